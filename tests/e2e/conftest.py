@@ -20,7 +20,7 @@ pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
     "advice", "client_programs", "ctl_tree", "deployment", "dns_pool", "growth", "labelled_store",
     "led_proxy", "mcrouter", "redis_walk", "routed", "web_page")))
 
-from harness import env, schedule  # noqa: E402
+from harness import env, schedule, timeouts  # noqa: E402
 from harness.agent import AGENT, Plane  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.deployment import KINDS, Deployment  # noqa: E402
@@ -171,6 +171,15 @@ def deployment(world, request):
     made.check_keys_still_move()
 
 
+@pytest.fixture
+def search_module():
+    """The options with which Redis loads RediSearch."""
+    path = "/usr/lib/redis/modules/redisearch.so"
+    if not os.path.exists(path):
+        pytest.skip("RediSearch is not installed; Debian 13 has no package of it")
+    return ["--loadmodule", path]
+
+
 @pytest.fixture(scope="session")
 def node_clients():
     """Installed on first use. Where no registry can be reached, the tests fail and say so, unless
@@ -198,6 +207,12 @@ def page(browser):
     complaints = browser.complaints()
     browser.open("about:blank")
     assert not complaints
+
+
+@pytest.hookimpl(tryfirst=True)  # before the fixtures
+def pytest_runtest_setup(item):
+    is_short = env.LONG or any(map(item.get_closest_marker, ("short_timeouts", "slow")))
+    timeouts.current = timeouts.SHORT if is_short else timeouts.LONG
 
 
 def _too_long(signum, frame):
@@ -267,6 +282,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
     config.addinivalue_line("markers", "quick_cases(*ids): the test's other cases are slow")
+    config.addinivalue_line("markers", "short_timeouts: it waits for a timeout; see harness/timeouts.py")
     config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")
     for program in (env.PROXY, AGENT):
         if env.UNDER_TEST == "twinring" and not program.exists():

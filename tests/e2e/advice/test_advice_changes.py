@@ -297,6 +297,7 @@ def follow_restart(site, name, unit, process):
     site.check()
 
 
+@pytest.mark.short_timeouts
 @enters("DEREGISTER")
 def test_a_host_that_is_gone(world):
     site, agent, proxy = two_hosts(world)

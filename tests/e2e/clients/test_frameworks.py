@@ -112,6 +112,7 @@ def test_rspamd_learns_and_classifies_as_with_one_redis(world, deployment):
     verdicts = rspamd_verdicts(world, "%s:%d" % proxy.addr())
     assert [list(verdict) for verdict in verdicts] == [["BAYES_SPAM"], ["BAYES_HAM"]] * 5
     assert verdicts == rspamd_verdicts(world, single.text)
-    counts = [sum(not key.startswith(b"twinring:") and key not in BALLAST for key in decode(server.call("KEYS", "*")))
+    not_rspamds = () if deployment.kind == "file" else (b"twinring:", *BALLAST)
+    counts = [sum(not key.startswith(not_rspamds) for key in decode(server.call("KEYS", "*")))
               for server in (single, *deployment.servers["p"])]
     assert counts[0] == sum(counts[1:]) and min(counts) > 0

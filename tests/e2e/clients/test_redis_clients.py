@@ -69,7 +69,7 @@ def test_library(world, deployment, request, name):
         assert c.silent(0.2) and c.resp("RPUSH", "low", "job") == b":1\r\n"
         publish("before")
         for server in servers:
-            server.restart()
+            assert server.call("CLIENT", "KILL", "TYPE", "pubsub") != b":0\r\n"
         publish("after")
     assert client.log().splitlines() == ["transaction 1 2", "watch 2 11", "scan 300", "pop low job",
                                          "message before", "message after"]

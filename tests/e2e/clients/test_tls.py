@@ -164,7 +164,7 @@ def test_clients_that_are_refused(world, ours, foreign, server_pair):
     good = ours.make("good", "DNS:web.shop")
     cases = [(None, "did not return a certificate"),
              (ours.make("other", "DNS:web.bank"), "no name that the listener allows"),
-             (ours.make("late", "DNS:web.shop", "-1"), "certificate has expired"),
+             (ours.make("late", "DNS:web.shop", "0"), "certificate has expired"),
              (foreign.make("foreign", "DNS:web.shop"), "unable to get local issuer certificate")]
     with Client(proxy.addr(), ours, good) as bystander:
         for pair, why in cases:
@@ -187,7 +187,7 @@ def test_clients_that_are_refused(world, ours, foreign, server_pair):
 
 def test_servers_that_are_refused(world, ours, foreign, server_pair):
     """The client gets an error, and the log says why. `insecure` takes them all."""
-    wrong_name, late = ours.make("wrong", "DNS:elsewhere"), ours.make("old", days="-1")
+    wrong_name, late = ours.make("wrong", "DNS:elsewhere"), ours.make("old", days="0")
     pairs = {"hostname mismatch": wrong_name, "certificate has expired": late,
              "unable to get local issuer certificate": foreign.make("server")}
     for why, pair in pairs.items():

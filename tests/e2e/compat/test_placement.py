@@ -12,7 +12,7 @@ from harness.checker import present
 from harness.servers import nutcracker_yaml
 from harness.wire import Raw, command
 
-KEYS = 10000
+KEYS = 10000 if env.LONG else 1500
 NAMES = ["alpha", "b", "cache-three", "d4"]
 # pool name: options. One file holds them all, as twemproxy's users have it.
 POOLS = {
@@ -133,6 +133,7 @@ def sites(module_world):
 
 @pytest.mark.parametrize("pool_name", [p for p in POOLS if p != "random"])
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
+@pytest.mark.long
 def test_same_placement_as_nutcracker(sites, seed, protocol, pool_name):
     """Write through one, look on the servers; the same for the other; and --where agrees."""
     site = sites(protocol)

@@ -215,6 +215,7 @@ def test_refuse(world, protocol):
     f.verdict(quiet, bad)
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_accepts_but_never_replies(world, protocol):
     """Row 11: the breaker opens after the limit, and from then on errors are immediate."""

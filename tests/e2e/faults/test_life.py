@@ -201,6 +201,7 @@ def test_a_proxy_with_its_own_file(world, lane):
     scene.proxy_lives()
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.long
 @pytest.mark.parametrize("lane", LANES)
 def test_a_proxy_beside_its_agent(world, plane, lane):
@@ -211,6 +212,7 @@ def test_a_proxy_beside_its_agent(world, plane, lane):
     assert scene.agent.alive()
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.long
 @pytest.mark.parametrize("lane", LANES)
 def test_an_agent_beside_its_proxy(world, plane, lane):

@@ -255,6 +255,7 @@ def test_keys_move_between_servers_whose_first_address_is_dead(world, dns, plane
     assert any(holds(three, key) for key in KEYS)
 
 
+@pytest.mark.short_timeouts
 def test_the_agent_ejects_a_name_that_is_gone_and_finds_it_at_its_new_address(world, dns, plane):
     one, _, _ = start(world, ONE, TWO, THREE, kind=Memcached)
     dns.names = {"a.test": [ONE], "b.test": [TWO], "c.test": ["127.0.0.20", THREE]}

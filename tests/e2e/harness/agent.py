@@ -14,7 +14,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import (ConnectionLoss, NodeExistsError, NoNodeError, NotEmptyError,
                               SessionExpiredError)
 
-from . import env, moved
+from . import env, moved, timeouts
 from .process import LaunchFailed, Process
 from .proxy import Control, Proxy, pool
 
@@ -30,8 +30,8 @@ EJECTION = {"cap_percent": 50, "min_interval_ms": 100, "backoff_ms": 1000, "back
 def spec(protocol, servers, **options):
     """What an operator writes to pools/P/spec; `options` of the pool and of the spec alike. Rings
     change at once: tests of transitions ask for transition="two_ring"."""
-    return {**pool(protocol, servers), "mode": "cache", "transition": "instant", "health": HEALTH,
-            "ejection": EJECTION, **options}
+    return {**pool(protocol, servers), "mode": "cache", "transition": "instant",
+            "health": {**HEALTH, "fall": timeouts.current.bad_probes}, "ejection": EJECTION, **options}
 
 
 class Agent(Process):
@@ -43,7 +43,8 @@ class Agent(Process):
         self.run_dir = self.workdir / f"{name}.run"
         self.state_dir = self.workdir / f"{name}.state"
         self.config_path = self.workdir / f"{name}.yml"
-        self.options = {"source": source, "id": name, "host": name, "session_timeout_ms": 2000,
+        self.options = {"source": source, "id": name, "host": name,
+                        "session_timeout_ms": timeouts.current.session_ms,
                         "run_dir": str(self.run_dir), "state_dir": str(self.state_dir),
                         "confirm_ms": 500, "log_level": "info",
                         "metrics": "127.0.0.1:0", **options}

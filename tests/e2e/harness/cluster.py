@@ -6,7 +6,7 @@ import time
 from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
-from . import scenario
+from . import scenario, timeouts
 from .agent import Plane, spec
 from .env import scaled, wait_for
 from .load import Load, now
@@ -33,7 +33,7 @@ class Cluster:
         kw = {"options": scenario.DURABLE if protocol == "redis" else ("-m", "1024")}
         self.servers = world.servers(protocol, total, **kw)
         self.wanted = {"mode": "storage" if storage else "cache", "transition": "two_ring",
-                       "timeout_ms": 2000, **(options or {})}
+                       "timeout_ms": timeouts.current.request_ms, **(options or {})}
         # A dozen processes share two CPUs here: HOLD may take much longer than the 250 ms by default.
         self.wanted["moving"] = {"hold_park_ms": 8000, **self.wanted.get("moving", {})}
         self.set_ring(range(n))

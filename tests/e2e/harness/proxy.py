@@ -11,7 +11,7 @@ from pathlib import Path
 
 import yaml
 
-from . import env, moved
+from . import env, moved, timeouts
 from .process import LaunchFailed, Process
 from .servers import nutcracker_yaml, read_stats
 from .wire import Raw
@@ -39,7 +39,7 @@ def pool(protocol, servers, weights=None, names=None, **options):
     """A pool in the native spelling; `servers` are Server objects or "host:port" texts. The hash is
     one that spreads numbered keys: with fnv1a_64 key1, key2, key3 ... share a server."""
     return {"protocol": protocol, "distribution": "ketama", "hash": "md5",
-            "timeout_ms": int(env.scaled(2000)), **options,
+            "timeout_ms": timeouts.current.request_ms, **options,
             "servers": servers_of(servers, weights, names)}
 
 

@@ -2,6 +2,8 @@
 
 import random
 import struct
+import subprocess
+import sys
 
 import pylibmc
 import pytest
@@ -70,7 +72,7 @@ def test_memjs(deployed, node_clients):
                          ids=lambda b: "-".join(b) or "plain")
 def test_pylibmc(deployed, behaviors):
     c = pylibmc.Client(["%s:%d" % deployed], binary=True, behaviors=behaviors)
-    values = {f"pl:m{i}": f"v{i}" * i for i in range(200)}
+    values = {f"pl:m{i}": f"v{i}" * i for i in range(1, 200)}
     assert c.set_multi(values) == [] and c.get_multi([*values, "pl:none"]) == values
     assert c.set("pl:a", {"any": ["object"]}, time=100) and c.get("pl:a") == {"any": ["object"]}
     assert c.add("pl:a", 1) is False and c.replace("pl:a", "text")
@@ -81,6 +83,21 @@ def test_pylibmc(deployed, behaviors):
         assert c.cas("pl:n", 5, token) and not c.cas("pl:n", 6, token) and c.get("pl:n") == 5
     assert c.delete_multi(list(values)) and c.delete("pl:a") and not c.delete("pl:a")
     c.disconnect_all()
+
+
+EMPTY_VALUE = """import pylibmc, sys
+for behaviors in {}, {"no_block": True, "tcp_nodelay": True}, {"cas": True}:
+    c = pylibmc.Client(sys.argv[1:], binary=True, behaviors=behaviors)
+    values = {"empty": "", "full": "v"}
+    assert c.set_multi(values) == [] and c.get_multi([*values, "none"]) == values
+    assert c.delete_multi(list(values))"""
+
+
+def test_pylibmc_reads_an_empty_value(world, deployed):
+    client = [sys.executable, "-c", EMPTY_VALUE]
+    if subprocess.run([*client, world.memcached()[0].text], cwd=world.dir).returncode < 0:
+        pytest.skip("this pylibmc aborts at an empty value, also from a plain memcached")
+    run([*client, "%s:%d" % deployed])
 
 
 def test_spymemcached(mc):
@@ -245,6 +262,7 @@ def test_a_server_down(world):
         assert [r.key for r in c.batch(b"".join(request("getkq", k) for k in lost + kept))] == kept
 
 
+@pytest.mark.short_timeouts
 def test_memory_is_short(world):
     """Many ask for more than there is room for, and read later: each reply is the value or an error."""
     proxy = world.proxy({"mc": pool("memcached", world.memcached(2))}, threads=1,

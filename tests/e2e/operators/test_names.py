@@ -83,6 +83,7 @@ def test_bytes_that_are_not_utf_8_are_refused(world, words, expect):
     assert t.read("pools/alpha/spec") == before and len(t.json("pool", "list")) == 1
 
 
+@pytest.mark.short_timeouts
 def test_a_server_with_a_name_that_zookeeper_refuses_is_voted_out(world, plane):
     servers = world.memcached(3)
     name = f".s{ODD}"

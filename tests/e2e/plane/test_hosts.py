@@ -4,6 +4,8 @@ their old files. No change waits for a host that is gone, and no store loses a k
 import subprocess
 import time
 
+import pytest
+
 from harness.agent import AGENT
 from harness.env import scaled, wait_for
 from harness.growth import KEYS, Growth
@@ -83,6 +85,7 @@ def test_a_host_whose_proxies_start_again_stays_registered(world, plane):
     assert agent.id not in plane.names("agents")
 
 
+@pytest.mark.short_timeouts
 def test_a_host_that_is_gone_for_long_is_deregistered(world, plane):
     """Its agent has died, and its proxy serves on by the old ring. That takes longer than a minute:
     proxies may have leases of that length."""

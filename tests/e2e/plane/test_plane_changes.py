@@ -93,6 +93,7 @@ def shown_for_apply(shown):
     return shown
 
 
+@pytest.mark.short_timeouts
 def test_a_large_topology_is_saved_by_its_changes(world, plane):
     [server] = world.memcached(1)
     plane.set_spec({**large_pool(server), "mode": "cache", "health": {"probe": "none"}}, "large")

@@ -216,6 +216,7 @@ def test_row_59_session_is_closed_by_a_second_handle(world, plane):
     calm(checker)
 
 
+@pytest.mark.short_timeouts
 def test_row_60_another_lineage(world, plane):
     """The tree is made anew: the last good topology stays, and the agent says why."""
     servers = world.memcached(3)

@@ -14,6 +14,8 @@ from harness.env import patience, scaled, wait_for
 from harness.netns import Namespace, Window
 from harness.wire import Raw
 
+pytestmark = pytest.mark.short_timeouts
+
 needs_namespaces = pytest.mark.skipif(not netns.available(), reason="needs root")
 
 # From the failure to the state that says so: `fall` intervals, and three seconds for everything else,

@@ -2,11 +2,14 @@
 
 import signal
 
+import pytest
+
 from harness import agent as agents
 from harness.agent import spec
 from harness.env import wait_for
 
 
+@pytest.mark.short_timeouts
 def test_the_new_process_follows_a_ring_change(world, plane):
     hanging, healthy = world.memcached(2)
     plane.set_spec(spec("memcached", [hanging], timeout_ms=600000))

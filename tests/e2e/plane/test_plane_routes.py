@@ -256,6 +256,7 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
     write_until_stable(lambda: set(keys_on(new)) != before, "the new name")
 
 
+@pytest.mark.short_timeouts
 def test_last_good_routes_stay(world, plane):
     """Neither a route whose pool is not there yet nor a damaged tree takes the route from clients."""
     site = Imported(world, plane, sizes=(1, 1, 1, 1))

@@ -187,6 +187,7 @@ def timeouts_at(state_dir):
 
 # --- 53 ------------------------------------------------------------------------------------------
 
+@pytest.mark.short_timeouts
 def test_row_53_damaged_files(world, plane):
     """Of the proxy's and the agent's, the newest is damaged: the one before serves, until ZooKeeper is
     heard. Both are: there is nothing to serve by, and nobody invents anything."""
@@ -232,6 +233,7 @@ def test_row_53_damaged_files(world, plane):
         assert serves(site.proxy)
 
 
+@pytest.mark.short_timeouts
 def test_row_53_damaged_cache_beside_a_running_proxy(world, plane):
     """The agent has only the generation before: what the proxy runs is further on, and stays."""
     site = Site(world, plane)
@@ -260,6 +262,7 @@ def test_row_53_damaged_cache_beside_a_running_proxy(world, plane):
     checker.verdict()
 
 
+@pytest.mark.short_timeouts
 def test_row_53_older_generation_put_back(world, plane):
     """Somebody restores yesterday's file: what is beside it is further on, and counts."""
     site = Site(world, plane)
@@ -292,6 +295,7 @@ def foreign(topology):
     return saved(body)
 
 
+@pytest.mark.short_timeouts
 def test_row_53_another_lineage(world, plane):
     """The proxy's file is another cluster's: it gives way to the agent's word at once, though its version
     is higher. A stale agent's word is not enough for that: then nothing is served by either."""
@@ -319,6 +323,7 @@ def test_row_53_another_lineage(world, plane):
     assert fenced(site.proxy)
 
 
+@pytest.mark.short_timeouts
 def test_row_53_cache_of_another_lineage(world, plane):
     """The agent's cache is not of this tree: it says so, and confirms nothing, so that a proxy that starts
     is fenced once that has lasted."""
@@ -345,6 +350,7 @@ def test_row_53_cache_of_another_lineage(world, plane):
 
 # --- 54 ------------------------------------------------------------------------------------------
 
+@pytest.mark.short_timeouts
 def test_row_54_two_hours_old(world, plane):
     """Both start from what was confirmed two hours ago, and ZooKeeper is away: fenced, until it is heard;
     or served all the same, if both were told to."""
@@ -393,6 +399,7 @@ def test_row_54_two_hours_old(world, plane):
         assert serves(site.proxy)
 
 
+@pytest.mark.short_timeouts
 def test_row_54_a_running_proxy_is_never_fenced(world, plane):
     """Age concerns the start alone: who serves goes on, whatever a stale agent pushes."""
     site = Site(world, plane)

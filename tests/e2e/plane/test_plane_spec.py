@@ -169,6 +169,7 @@ def says_broken(plane):
     assert "BROKEN" in r.stdout and status["problem"]["why"][:60] in r.stdout, r.stdout
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("what", BROKEN_STATES)
 def test_row_62_state_broken_by_an_operator(world, plane, what):
     """The last good one stays, also through a restart of the agent, and agents/ID says why. What the

@@ -57,6 +57,7 @@ class Reader(threading.Thread):
         self.join()
 
 
+@pytest.mark.short_timeouts
 @needs_root
 @pytest.mark.long
 def test_a_cache_grows_without_a_miss_and_bad_answers_change_nothing(world):

@@ -490,14 +490,15 @@ def test_commands_that_only_servers_know(world, seed):
                       if "proxy b'-ERR syntax error" not in d or "redis b'-" not in d.replace('"', "'")]
         assert len(different) < 20, "\n".join(different)
     assert not different, "\n".join(different)
-    assert sorted(set(names) - compared.served) == NOT_LEARNT
+    # Newer servers say that their description of these commands may leave out a key.
+    vague = [n for n in ("georadius", "georadiusbymember") if b"incomplete" in single.call("COMMAND", "INFO", n)]
+    assert sorted(set(names) - compared.served) == sorted(NOT_LEARNT + vague)
     undisturbed(proxy)
 
 
-def test_module(world):
+def test_module(world, search_module):
     """RediSearch: its dictionaries are spread over the servers by their keys, as everything is."""
-    module = ["--loadmodule", "/usr/lib/redis/modules/redisearch.so"]
-    proxy = world.proxy({"p": pool("redis", world.redis(3, options=module))})
+    proxy = world.proxy({"p": pool("redis", world.redis(3, options=search_module))})
     names = [b"dictionary%d" % i for i in range(20)]
     with proxy.raw() as c:
         for name in names:

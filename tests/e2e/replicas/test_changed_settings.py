@@ -31,6 +31,7 @@ def test_a_replica_that_loses_a_right_protects_nothing(world, plane, right):
     fleet.check()
 
 
+@pytest.mark.short_timeouts
 def test_a_replica_that_hides_its_keys_without_a_link_takes_over(world, plane):
     fleet = Fleet(world, plane).start().write()
     primary, [replica] = fleet.primary(), fleet.replicas()
@@ -79,6 +80,7 @@ def test_keys_that_a_copy_evicted_as_a_master_do_not_make_it_unfit(world, plane)
     fleet.check()
 
 
+@pytest.mark.short_timeouts
 def test_resetstat_brings_new_passwords(world, plane):
     """It hides a CONFIG REWRITE, whose file has the old ones."""
     fleet = Fleet(world, plane).start().write()
@@ -92,6 +94,7 @@ def test_resetstat_brings_new_passwords(world, plane):
     fleet.check()
 
 
+@pytest.mark.short_timeouts
 def test_no_proxy_takes_a_removed_primary_for_the_primary(world, plane):
     fleet = Fleet(world, plane).start()
     old, [new] = fleet.primary(), fleet.replicas()

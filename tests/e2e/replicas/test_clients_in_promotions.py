@@ -145,6 +145,7 @@ def test_the_pause_after_a_kill_is_short_at_default_settings(world, plane):
     assert not fleet.writers["s0"].not_run
 
 
+@pytest.mark.short_timeouts
 def test_requests_wait_in_their_order_for_the_next_primary(world, plane):
     fleet = Fleet(world, plane, timeout_ms=int(scaled(20000))).start()
     c, watcher = client_of(world, fleet), client_of(world, fleet)
@@ -196,6 +197,7 @@ def test_every_kind_of_pop_is_delivered_or_put_back(world, plane, resp):
     assert stats["pops_lost"] == 0 and stats["s0"]["confirmed_later"] > 0
 
 
+@pytest.mark.short_timeouts
 def test_a_blocking_move_whose_reply_comes_late_is_undone(world, plane):
     fleet = Fleet(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2)
     c, primary = client_of(world, fleet.start()), fleet.primary()

@@ -73,6 +73,7 @@ def assert_right(trials):
         pytest.fail("\n".join([*lines, *(t.story() for t in wrong[:3])]), pytrace=False)
 
 
+@pytest.mark.short_timeouts
 def test_a_sample_of_the_table(world):
     cells = {str(cell): cell for cell in rules.CELLS}
     assert_right(run_cells(world, [cells[name] for name in SAMPLE]))

@@ -21,6 +21,8 @@ from harness.tls import Certificates, tls_redis
 from harness.wire import Raw, bulk, command, decode
 from harness.successor import reaper, take_over
 
+pytestmark = pytest.mark.short_timeouts
+
 __all__ = ["reaper"]  # a fixture
 
 NO_PRIMARY = b"-TRYAGAIN "

@@ -84,6 +84,7 @@ def test_the_mover_counts_its_writes(world, plane):
     store.check()
 
 
+@pytest.mark.short_timeouts
 def test_reads_that_change_something_are_counted_by_the_proxy(world, plane):
     store = Store(world, plane, [2], 1)
     primary = store.shards[0].copies[0]

@@ -51,6 +51,7 @@ def test_a_stopped_primary_is_replaced(world, plane, copies):
     fleet.check()
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("saved", [False, pytest.param(True, marks=slow)])
 def test_a_primary_that_restarts_never_empties_its_replica(world, plane, saved):
     """Also while no coordinator runs: the replica's user is gone with the old process."""
@@ -69,6 +70,7 @@ def test_a_primary_that_restarts_never_empties_its_replica(world, plane, saved):
     fleet.check()
 
 
+@pytest.mark.short_timeouts
 def test_the_furthest_follower_wins(world, plane):
     fleet = Fleet(world, plane, copies=3, primary_racks=["b"], promoted_by="operator")
     fleet.start().write()
@@ -135,6 +137,7 @@ def test_with_two_copies_required_a_primary_never_goes_on_alone(world, plane):
     fleet.check()
 
 
+@pytest.mark.short_timeouts
 def test_nobody_is_promoted_while_a_follower_is_silent(world, plane):
     fleet = Fleet(world, plane, copies=3).start().write()
     old, (silent, _) = fleet.primary(), fleet.replicas()
@@ -212,6 +215,7 @@ def test_most_nannies_can_prevent_a_promotion(world, plane):
 
 # --- coordinators ---------------------------------------------------------------------------------
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("planned, failpoint", [
     (False, "copy cut"),
     *[pytest.param(False, f, marks=slow)

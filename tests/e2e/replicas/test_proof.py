@@ -75,6 +75,7 @@ def restart_all(fleet, *copies):
     fleet.agents[0].launch()
 
 
+@pytest.mark.short_timeouts
 def test_lose_writes_says_what_each_copy_has_and_takes_the_most(world, plane):
     fleet = fleet_of(world, plane)
     old, (replica,) = fleet.primary(), fleet.replicas()
@@ -128,6 +129,7 @@ def test_files_that_turn_up_after_the_primary_went_on_are_not_overwritten(world,
     assert fleet.primary() is replica and keys(old) == 100
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("command", ["CONFIG REWRITE", pytest.param("ACL SAVE", marks=slow)])
 def test_saved_logins_do_not_let_an_empty_primary_empty_its_replica(world, plane, command):
     fleet = fleet_of(world, plane, type("Filed", (FiledRedis,), {"acl": command == "ACL SAVE"}))

@@ -36,7 +36,10 @@ def sign(servers):
 
 
 def who(c):
-    return decode(c.resp("GET", "who")).decode()
+    reply = c.resp("GET", "who")
+    if reply.startswith(b"-"):
+        pytest.fail(f"the read failed: {reply}")
+    return decode(reply).decode()
 
 
 def calls(server, name):
@@ -105,7 +108,7 @@ def test_a_read_does_not_see_a_later_write(world):
 
 def test_reads_fail_over_from_copy_to_copy(world):
     a, b, c = sign(copies(world, 3))
-    proxy = start(world, [a, b, c], "near", "b", timeout_ms=int(scaled(300)))
+    proxy = start(world, [a, b, c], "near", "b", timeout_ms=1500)
     with proxy.raw() as client:
         assert who(client) == b.name
         b.pause()

@@ -47,6 +47,7 @@ def test_nannies_vote_at_once_when_the_primary_refuses_connections(world, plane)
     assert (vote["why"], vote["address"]) == ("the primary refuses connections", old.text)
 
 
+@pytest.mark.short_timeouts
 def test_an_old_primary_that_answers_ping_gets_no_good_vote(world, plane):
     """So it is when a planned promotion has cut the old primary, and the new one dies."""
     fleet = start(world, plane, health=SLOW_TO_FALL)
@@ -58,6 +59,7 @@ def test_an_old_primary_that_answers_ping_gets_no_good_vote(world, plane):
     assert not any("is well" in agent.log() for agent in fleet.agents[1:])
 
 
+@pytest.mark.short_timeouts
 def test_good_votes_for_the_old_primary_do_not_protect_its_dead_successor(world, plane):
     fleet = start(world, plane, copies=3)
     agent, old = fleet.agents[0], fleet.primary()

@@ -372,6 +372,7 @@ def test_purge_that_went_to_the_gutter(world):
     wait_for(lambda: not a.left([b"k"]), 10, "the old value to go")
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.long
 def test_a_site_is_cut_off(world, plane):
     """1,000 purges a second while the other site is silent. Proxy and agent are killed twice:

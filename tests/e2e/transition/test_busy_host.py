@@ -22,6 +22,7 @@ WRITES = {
 }
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("protocol", WRITES)
 def test_writes_wait_as_long_as_the_timeout_allows(world, protocol):
     old, new, other = world.servers(protocol, 3)
@@ -45,6 +46,7 @@ def test_writes_wait_as_long_as_the_timeout_allows(world, protocol):
         assert b"".join(client.line() for _ in range(reply.count(b"\n"))) == reply
 
 
+@pytest.mark.short_timeouts
 def test_a_proxy_that_starts_during_the_hand_over_keeps_its_connections(world):
     first, second, new = world.redis(3)
     pool = OperatedPool(world, "redis", [first, second], {"hold_max_ms": 120000}, mode="storage")

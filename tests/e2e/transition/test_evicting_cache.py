@@ -90,6 +90,7 @@ def test_a_late_batch_of_the_mover_undoes_no_delete(world, evicted):
     assert client.resp("EXISTS", *keys) == b":0\r\n"
 
 
+@pytest.mark.short_timeouts
 def test_a_paused_cache_serves_without_any_key_of_ours(world):
     """Forward, under a new coordinator, and on the way back."""
     servers = world.redis(2)

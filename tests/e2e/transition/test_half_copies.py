@@ -31,6 +31,7 @@ def stuck(world, *more):
     return pool, client, old, new
 
 
+@pytest.mark.short_timeouts
 def test_the_error_names_server_and_key_and_del_takes_the_half_copy(world):
     pool, client, _, new = stuck(world)
     said = pool.ctl("transition", "status", "p")
@@ -51,6 +52,7 @@ def test_a_half_copy_has_the_lifetime_of_its_key(world):
     assert 9 * 10**6 < decode(new.call("PTTL", half_copies(new)[0])) < 11 * 10**6
 
 
+@pytest.mark.short_timeouts
 def test_a_half_copy_goes_when_its_source_has_lost_the_key(world):
     """Another key needs the room. The agent that began the copy is gone."""
     pool, _, old, new = stuck(world)

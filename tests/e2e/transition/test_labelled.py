@@ -57,6 +57,7 @@ def test_a_store_that_never_had_labels_is_served(world):
         led.apply(pools, labelled=[1])
 
 
+@pytest.mark.short_timeouts
 def test_the_agent_says_that_it_has_written_labels(world, plane):
     s = Store(world, plane, in_ring=2, boxes=2, allow_flush=True)
     wait_for(lambda: plane.state().get("labelled"), scaled(10), "the note in the state")
@@ -76,6 +77,7 @@ def test_the_agent_says_that_it_has_written_labels(world, plane):
     wait_for(lambda: answers(s.proxy) == {b"+OK"}, scaled(10), "all servers to be served")
 
 
+@pytest.mark.short_timeouts
 def test_labels_count_through_a_ring_change_and_its_abort(world):
     servers = world.redis(4)
     pool = OperatedPool(world, "redis", servers[:2], mode="storage", moving={"keys_per_s": 1})

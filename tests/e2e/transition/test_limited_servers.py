@@ -173,6 +173,7 @@ def test_full_servers_give_keys_away(world, plane, mode):
     p.has_grown()
 
 
+@pytest.mark.short_timeouts
 def test_a_forgotten_proxy_stops_though_its_connections_stay_open(world, plane):
     """Its agent is dead and deregistered. No write that it acknowledges may be lost."""
     p = Pool(world, plane, MANAGED)
@@ -189,6 +190,7 @@ def test_a_forgotten_proxy_stops_though_its_connections_stay_open(world, plane):
         assert [r for r in (c.resp_raw() for _ in range(KEYS)) if r[:1] != b"-"] == []
 
 
+@pytest.mark.short_timeouts
 def test_a_restart_is_noticed_without_info(world, plane):
     """The new server comes back with a snapshot that has the mark, but not all keys."""
     p = Pool(world, plane, user("~* +@all -info"), moving=SLOW)
@@ -207,6 +209,7 @@ def test_a_restart_is_noticed_without_info(world, plane):
     p.has_grown()
 
 
+@pytest.mark.short_timeouts
 def test_a_cache_server_is_emptied_without_flushdb(world, plane):
     p = Pool(world, plane, user("~* +@all -@dangerous"), "cache")
     out = p.servers[1]

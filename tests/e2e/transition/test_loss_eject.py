@@ -10,6 +10,8 @@ from harness.checker import by_server
 from harness.env import scaled, wait_for
 from harness.wire import bulk
 
+pytestmark = pytest.mark.short_timeouts
+
 QUICK = {"cap_percent": 60, "min_interval_ms": 100, "backoff_ms": 300, "backoff_max_ms": 600,
          "quarantine_after": 0}
 

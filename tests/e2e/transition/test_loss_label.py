@@ -33,6 +33,7 @@ def promoted(world, plane, named=True):
     return s, new
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("old_keys", [0, KEYS], ids=["empty", "old"])
 def test_a_promoted_replica_takes_the_place_of_its_dead_master(world, plane, old_keys):
     s, new = promoted(world, plane)
@@ -45,6 +46,7 @@ def test_a_promoted_replica_takes_the_place_of_its_dead_master(world, plane, old
     wait_for(lambda: s.label(new)["server"] == "s0" and s.label(new)["ring"], 10, "the new label")
 
 
+@pytest.mark.short_timeouts
 def test_a_replica_that_was_detached_earlier_is_not_taken_for_a_copy(world, plane):
     s = Store(world, plane)
     old, new = s.boxes[0], s.boxes[3]
@@ -94,6 +96,7 @@ def test_has_data_of_a_refused_spec_is_not_believed_later(world, plane):
     assert s.missing("late") == []
 
 
+@pytest.mark.short_timeouts
 def test_a_dead_master_comes_back_while_nobody_leads(world, plane):
     """Its replica has taken its place. A host that is cut off has not heard of that, and the coordinator,
     which would shut the old master, dies. Nothing must be written there."""
@@ -116,6 +119,7 @@ def test_a_dead_master_comes_back_while_nobody_leads(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
 @pytest.mark.parametrize("fault", ["mount --bind -o ro {0} {0}", "cat /dev/zero >{0}/filler; true"],
                          ids=["read-only", "full"])
@@ -161,6 +165,7 @@ def test_a_server_that_closes_a_connection_is_asked_again_at_once(world, plane):
     wait_for(lambda: connects() > before, 10, "a new connection without any request")
 
 
+@pytest.mark.short_timeouts
 def test_a_host_that_was_stopped_serves_again_after_an_abort(world, plane):
     """It has not heard of the replacement, nor that it was taken back; the servers' labels tell it."""
     s, new = promoted(world, plane)
@@ -179,6 +184,7 @@ def test_a_host_that_was_stopped_serves_again_after_an_abort(world, plane):
     wait_for(lambda: served() > KEYS // 2, scaled(20), "it to serve the living servers again")
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("named", [True, False], ids=["names", "addresses"])
 def test_a_promoted_replica_and_a_new_server_in_one_change(world, plane, named):
     """Keys that the dead server gives to the new one are only on the replica."""
@@ -191,6 +197,7 @@ def test_a_promoted_replica_and_a_new_server_in_one_change(world, plane, named):
     assert s.missing() == [] and int(s.boxes[4].call("DBSIZE")[1:]) > KEYS // 16
 
 
+@pytest.mark.short_timeouts
 def test_the_same_without_a_word_about_the_replica_waits(world, plane):
     s, new = promoted(world, plane)
     s.set({**s.now, "s0": new, "s4": s.boxes[4]})
@@ -205,6 +212,7 @@ def test_the_same_without_a_word_about_the_replica_waits(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 def test_the_first_of_two_changes_is_aborted(world, plane):
     """Then the second does not begin either. And nobody knows any more what the old server has."""
     s, new = promoted(world, plane)
@@ -256,6 +264,7 @@ def test_a_word_about_a_copy_is_not_believed_once_the_master_has_served_again(wo
     assert s.missing("late") == []
 
 
+@pytest.mark.short_timeouts
 def test_a_living_master_that_its_copy_replaces_stops_nobody(world, plane):
     """The change waits for a silent host; all others are served meanwhile."""
     s = Store(world, plane)
@@ -276,6 +285,7 @@ def test_a_living_master_that_its_copy_replaces_stops_nobody(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 def test_a_server_that_was_given_up_cannot_be_asked_for_again(world, plane):
     """It is back with old values, and the others have taken writes for its keys: there is no way back."""
     s = Store(world, plane, in_ring=2)
@@ -293,6 +303,7 @@ def test_a_server_that_was_given_up_cannot_be_asked_for_again(world, plane):
         assert all(c.resp("SET", f"k{i}", "new") == b"+OK\r\n" for i in range(KEYS))
 
 
+@pytest.mark.short_timeouts
 def test_keys_go_back_if_the_server_that_gets_them_is_given_up(world, plane):
     s = Store(world, plane)
     s.fill()
@@ -307,6 +318,7 @@ def test_keys_go_back_if_the_server_that_gets_them_is_given_up(world, plane):
     wait_for(lambda: s.label(s.boxes[2])["ring"], scaled(10), "the label")
 
 
+@pytest.mark.short_timeouts
 def test_keys_move_to_a_server_that_was_given_up_and_is_back(world, plane):
     """It gives keys to the new server and gets some of the one that leaves. It comes back empty, and once more."""
     s = Store(world, plane, in_ring=1)
@@ -335,6 +347,7 @@ def test_keys_move_to_a_server_that_was_given_up_and_is_back(world, plane):
     wait_for(lambda: set(s.missing()) <= its, scaled(20), "all keys but those that were given up")
 
 
+@pytest.mark.short_timeouts
 def test_no_key_is_sent_to_a_server_that_was_given_up(world, plane):
     """While none has moved, the change can still be undone."""
     s = Store(world, plane)
@@ -353,6 +366,7 @@ def test_no_key_is_sent_to_a_server_that_was_given_up(world, plane):
     wait_for(s.takes_all, scaled(20), "all servers to be used")
 
 
+@pytest.mark.short_timeouts
 def test_a_cache_goes_on_when_a_server_that_gets_keys_was_out(world, plane):
     s = Store(world, plane, mode="cache")
     s.fill()
@@ -380,6 +394,7 @@ def test_each_of_two_new_servers_needs_a_word(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 def test_a_server_that_stands_still_is_not_given_up(world, plane):
     s = Store(world, plane)
     s.fill()
@@ -394,6 +409,7 @@ def test_a_server_that_stands_still_is_not_given_up(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 def test_a_dead_server_is_waited_for_until_an_operator_gives_it_up(world, plane):
     s = Store(world, plane)
     s.fill()
@@ -426,6 +442,7 @@ def growing_in_vain(s):
     s.waits_for("s3 may throw keys away")
 
 
+@pytest.mark.short_timeouts
 def test_no_pool_gets_a_server_that_keys_move_to(world, plane):
     """Also not from a coordinator that has just begun, and looks at that pool first."""
     s = Store(world, plane)
@@ -441,6 +458,7 @@ def test_no_pool_gets_a_server_that_keys_move_to(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 def test_no_keys_move_to_a_server_of_a_pool_that_is_back(world, plane):
     """A backup of the tree was restored, and it has a pool that had been removed."""
     s = Store(world, plane)
@@ -466,6 +484,7 @@ def test_no_keys_move_to_a_server_of_a_pool_that_is_back(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 def test_another_pool_that_begins_to_change_raises_no_alarm(world, plane):
     """Until its next ring is read, it might have any server of the store."""
     s, caches = Store(world, plane), world.memcached(2)

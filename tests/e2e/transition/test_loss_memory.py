@@ -57,6 +57,7 @@ def out_and_back(store):
     wait_for(lambda: not store.missing(), scaled(10), "all keys")
 
 
+@pytest.mark.short_timeouts
 def test_a_new_coordinator_behind_a_refused_spec_empties_no_store(world, plane):
     store = Store(world, plane)
     plane.set_spec(b"protocol: redis\nmode: storage\nserverz: []\n")
@@ -66,6 +67,7 @@ def test_a_new_coordinator_behind_a_refused_spec_empties_no_store(world, plane):
     out_and_back(store)
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("why", ["failed", "pinned"])
 def test_a_new_coordinator_behind_a_waiting_spec_empties_no_store(world, plane, why):
     store = Store(world, plane)
@@ -127,12 +129,14 @@ def restored(world, plane):
     return store
 
 
+@pytest.mark.short_timeouts
 def test_an_ejection_after_a_restore_keeps_the_ring(world, plane):
     store = restored(world, plane)
     out_and_back(store)
     assert store.ring() == 4
 
 
+@pytest.mark.short_timeouts
 def test_recover_after_a_restore_goes_by_steps(world, plane):
     store = restored(world, plane)
     subprocess.run([agents.AGENT.with_name("twinringctl"), "--source", plane.source, "recover"], check=True,
@@ -141,6 +145,7 @@ def test_recover_after_a_restore_goes_by_steps(world, plane):
     wait_for(lambda: not store.missing(), scaled(10), "all keys")
 
 
+@pytest.mark.short_timeouts
 def test_a_restored_tree_gets_back_what_is_in_force(world, plane):
     store = restored(world, plane)
     stranger = plane.agent()

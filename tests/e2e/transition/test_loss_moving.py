@@ -1,11 +1,15 @@
 """A store grows, and servers crash, come back with old snapshots, or lack what the others have: no
 acknowledged write is lost, and no acknowledged delete is undone."""
 
+import pytest
+
 from harness import oracle
 from harness.agent import spec
 from harness.clock import Clock
 from harness.env import wait_for
 from harness.growth import KEYS, Growth
+
+pytestmark = pytest.mark.short_timeouts
 
 
 def saves_snapshots(server):

@@ -39,6 +39,7 @@ def check_scripts(client, tags, total):
         assert last == b"%d" % total, "a later command has overtaken the script"
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("before, mode", [(1, "storage"), (2, "storage"), (2, "cache")])
 @pytest.mark.quick_cases("2-storage")
 def test_scripts_get_their_keys_from_every_server(world, before, mode):

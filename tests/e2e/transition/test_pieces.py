@@ -12,7 +12,6 @@ from harness.redis_walk import RedisWalk, moved
 from harness.sample_redis import RedisSample
 from harness.wire import command, decode
 
-SEARCH_MODULE = ["--loadmodule", "/usr/lib/redis/modules/redisearch.so"]
 PIECE = {"move_max_bytes": 1000}
 
 
@@ -105,6 +104,7 @@ def test_an_element_over_the_limit_of_arguments_arrives_whole(world):
     assert decode(walk.client.resp("LRANGE", key, 0, -1)) == [b"a", element, b"b", b"c"]
 
 
+@pytest.mark.short_timeouts
 def test_a_copy_that_the_target_loses_is_begun_again(world):
     """The mover copies slowly; the half-made copy is deleted, as by an eviction, and the agent is
     restarted."""
@@ -125,8 +125,8 @@ def test_a_copy_that_the_target_loses_is_begun_again(world):
     assert decode(new.call("LRANGE", "list", 0, -1)) == elements
 
 
-def test_a_key_that_the_target_cannot_hold_stays_readable_and_is_named(world):
-    [old], [new] = world.redis(options=SEARCH_MODULE), world.redis()
+def test_a_key_that_the_target_cannot_hold_stays_readable_and_is_named(world, search_module):
+    [old], [new] = world.redis(options=search_module), world.redis()
     pool, client = store(world, old)
     assert old.call("FT.SUGADD", "words", "hello", 1) == b":1\r\n"
     assert client.resp("SET", "plain", "v") == b"+OK\r\n"
@@ -185,6 +185,7 @@ def test_full_servers_exchange_keys(world):
         [b"%d" % i for i in range(1000)]
 
 
+@pytest.mark.short_timeouts
 def test_a_key_at_both_servers_keeps_both_values_and_is_named(world):
     old, new = world.redis(2)
     pool, client = store(world, old, keys_per_s=1, value_max=1000)

@@ -300,6 +300,7 @@ def test_row_65_a_host_that_never_followed_blocks_prepare_until_it_is_deregister
     wait_for(lambda: g.check() > 0, 10, "every key")
 
 
+@pytest.mark.short_timeouts
 def test_row_72_an_armed_host_that_dies_is_passed_over_when_its_leases_have_run_out(world, plane):
     """Its proxy lives on and is fenced; back with its agent, it follows."""
     g = Growth(world, plane, lease_ms=3000, timeout_ms=500, moving={"keys_per_s": 30})
@@ -332,6 +333,7 @@ def test_row_72_proxies_die(world, plane, phase):
     assert g.check() > 0
 
 
+@pytest.mark.short_timeouts
 def test_row_78_a_restarted_server_pauses_it(world, plane):
     g = Growth(world, plane)
     g.set(g.new, moving={"keys_per_s": 5})
@@ -397,6 +399,7 @@ def die_and_go_on(g, point, options):
     plane.delete_tree("log")
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.long
 def test_row_70_the_coordinator_dies_at(world, plane):
     g = Growth(world, plane, n_agents=1)
@@ -421,6 +424,7 @@ def test_row_70_the_coordinator_of_a_cache_dies_in_its_sweep(world, plane):
         die_and_go_on(g, point, lambda back: {"timeout_ms": 3000 + g.size})
 
 
+@pytest.mark.short_timeouts
 def test_an_abort_while_a_resumed_transition_takes_its_new_mark(world, plane):
     """Some servers have the mark of the resumed step then, and refuse any older one."""
     g = Growth(world, plane, n_agents=1, moving={"keys_per_s": 20})
@@ -475,6 +479,7 @@ def test_servers_know_a_later_step_than_the_tree(world, plane):
                 b"*0\r\n", b"*1\r\n$14\r\ntwinring:label\r\n"), 20, "the marks to go")
 
 
+@pytest.mark.short_timeouts
 def test_a_pool_that_the_tree_has_lost_delays_no_other(world, plane):
     """It was added after the backup was made that ZooKeeper came back from."""
     g = Growth(world, plane, moving={"keys_per_s": 20})

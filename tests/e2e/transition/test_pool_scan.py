@@ -45,7 +45,10 @@ def test_a_number_that_is_not_our_cursor_begins_anew(world):
     proxy = world.proxy({"p": pool("redis", world.redis(1))})
     client = world.add(proxy.raw())
     client.resp_all([("SET", key, 1) for key in KEYS[:20]])
-    cursors = [1 << 10 | digest for digest in range(1024)] + [1 << 43, 10 ** 14, 2 ** 63 - 1]
+    # The largest cursors have only 10 bits of the digest. These two must not have ours by chance.
+    other_digest = (step(client, 0, 1)[0] + 1) % 1024
+    large = [number // 1024 * 1024 + other_digest for number in (10 ** 14, 2 ** 63 - 1)]
+    cursors = [1 << 10 | digest for digest in range(1024)] + [1 << 43, *large]
     replies = client.resp_all([("SCAN", cursor, "COUNT", 1000) for cursor in cursors])
     assert {len(decode(reply)[1]) for reply in replies} == {20}
 

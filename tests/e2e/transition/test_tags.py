@@ -158,6 +158,7 @@ def test_a_script_waits_for_no_scan(world):
                 if words[-1] == b"2000" or any(w.startswith(b"*\\") for w in words)], "a proxy's"
 
 
+@pytest.mark.short_timeouts
 def test_a_new_coordinator_and_a_lost_list(world):
     old, new = world.redis(2)
     pool, client = tagged_pool(world, [old])
@@ -209,6 +210,7 @@ def test_the_key_that_is_named_as_the_tag_belongs_to_it(world):
     assert walk.client.resp("EVAL", read, 1, b, b"{%s}[*x" % b) == b"$1\r\nv\r\n"
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("mode, has_list", [
     ("storage", True), ("storage", False), pytest.param("cache", True, marks=pytest.mark.slow)])
 def test_on_the_way_back_a_script_may_write_a_key_that_was_deleted(world, mode, has_list):

@@ -69,6 +69,7 @@ def run(world, ensemble, kind, nemesis, phase, seed):
 ALL = [(k, n, p) for n in NEMESES for p in FORWARD for k in KINDS]
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("kind, nemesis, phase", ALL)
 @pytest.mark.quick_cases("store-coordinator-dual", "store-proxy-dual",
                          "store-cut-dual", "memcached-server-dual")

@@ -96,6 +96,7 @@ def test_there_and_back(walk):
         assert walk.where(key) and walk.where(key)[0] < 3 and len(walk.where(key)) == 1
 
 
+@pytest.mark.short_timeouts
 def test_no_key_comes_back(world):
     """A proxy whose RESTORE is delayed, until another one has moved the key and deleted it; or until
     a later epoch. The model's NOMARK and NOEPOCH."""

@@ -79,6 +79,7 @@ def test_accept_worse_counts_in_the_change_that_waits_for_it(world, plane):
     assert s.missing() == []
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("slices", [1, 16])
 def test_a_new_server_that_dies_is_given_up_after_the_abort(world, plane, slices):
     s = growing(world, plane, slices=slices)
@@ -91,6 +92,7 @@ def test_a_new_server_that_dies_is_given_up_after_the_abort(world, plane, slices
     wait_for(lambda: s.missing() == [], scaled(20), "the copies that the old servers have kept")
 
 
+@pytest.mark.short_timeouts
 def test_the_way_back_ends_without_an_old_server_that_is_gone(world, plane):
     s = growing(world, plane)
     assert s.missing() == []
@@ -117,6 +119,7 @@ def replacing(world, plane):
     return s
 
 
+@pytest.mark.short_timeouts
 @pytest.mark.parametrize("aborts_first", [True, pytest.param(False, marks=pytest.mark.slow)])
 def test_of_a_replaced_server_the_dead_machine_is_given_up(world, plane, aborts_first):
     s = replacing(world, plane)
@@ -133,6 +136,7 @@ def test_of_a_replaced_server_the_dead_machine_is_given_up(world, plane, aborts_
     wait_for(lambda: s.missing() == [], scaled(20), "the copies that the old machine has kept")
 
 
+@pytest.mark.short_timeouts
 def test_a_change_ends_when_both_machines_of_a_name_are_dead(world, plane):
     s = replacing(world, plane)
     s.boxes[1].kill()
