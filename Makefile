@@ -135,12 +135,12 @@ recording: all ## record the terminal of the README anew: deploy/doc/images/expa
 
 # --- check: everything, ending in "N passed, N failed" ------------------------------------------------
 .PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
-check: ## the tests for every change: about 9 minutes on two cores
+check: ## the tests for every change
 	@MODE=$(MODE) tests/check.sh
 check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
-check-e2e: ## end-to-end tests only; PYTEST_ARGS='-k swap' picks some
-	@MODE=$(MODE) tests/check.sh e2e
+check-e2e: ## end-to-end tests only, also the costly ones; PYTEST_ARGS='-k swap' picks some
+	@MODE=$(MODE) tests/check.sh e2e-all
 check-long: ## the other tests, in parts of at most 20 minutes; goes on where it stopped; PART='NAME...' runs these
 	@deploy/install-deps.sh long && MODE=$(MODE) tests/check_long.py $(PART)
 .PHONY: check-servers

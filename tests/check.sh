@@ -19,6 +19,8 @@ if [ "${1:-}" = long ]; then exec make --no-print-directory check-long; fi
 
 mode=${MODE:-release}
 jobs=$(nproc)
+# Most end-to-end tests wait most of the time, so it takes more workers than CPUs to keep those busy.
+workers=${E2E_JOBS:-$((jobs < 4 ? 5 * jobs : 16))}
 parts=("${@:-all}")
 out=build/check-$mode
 # Parts run in processes of their own, so they write their results to files in this folder.
@@ -246,8 +248,8 @@ run_parts() { # PART...
 		libfuzzer) timed "fuzzing corpora, with libFuzzer" run_corpora fuzz fuzz fuzz-build -runs=0 ;;
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
-		# Most tests wait for timers most of the time, so more run than there are CPUs.
-		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-$((jobs < 4 ? 4 * jobs : 16))}" ;;
+		e2e) timed "end-to-end tests" run_e2e "not slow and not costly" "$workers" ;;
+		e2e-all) timed "end-to-end tests, also the costly ones" run_e2e "not slow" "$workers" ;;
 		e2e-alone) TWINRING_LONG=1 timed "end-to-end tests that need the machine" run_e2e alone 0 ;;
 		# These tests compute. More of them at a time overload two cores.
 		e2e-long) TWINRING_LONG=1 timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}" ;;
@@ -261,7 +263,7 @@ run_parts() { # PART...
 		# New actions, and no program may keep growing.
 		chaos-long) timed "17 minutes at random" run_chaos --seconds 1020 --watch-memory ;;
 		all) run_all ;;
-		*) give_up "usage: $0 [all|long|lint|unit|sim|fuzz|model|e2e|chaos]..." ;;
+		*) give_up "usage: $0 [all|long|lint|unit|sim|fuzz|model|e2e|e2e-all|chaos]..." ;;
 		esac
 	done
 	return 0
@@ -285,7 +287,7 @@ asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
 # So that later complaints are about the code and not about the machine.
 check_packages() {
 	local missing need=unit
-	! asked 'model|model-quick|e2e|chaos|chaos-long|chaos-replicas|chaos-caching|all' || need=check
+	! asked 'model|model-quick|e2e|e2e-all|chaos|chaos-long|chaos-replicas|chaos-caching|all' || need=check
 	! asked 'e2e-alone|e2e-long|libfuzzer' || need=long
 	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
@@ -301,7 +303,7 @@ check_packages() {
 # Before any part starts, because two runs of make must not write the same file.
 build_programs() {
 	local targets=(all)
-	! asked 'e2e|e2e-alone|e2e-long|all' || targets+=(check-build-e2e)
+	! asked 'e2e|e2e-all|e2e-alone|e2e-long|all' || targets+=(check-build-e2e)
 	build "${targets[@]}" || return
 	! asked 'chaos|chaos-long|chaos-replicas|chaos-caching' || build MODE=release check-build-chaos
 }

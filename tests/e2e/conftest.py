@@ -254,6 +254,8 @@ def pytest_collection_modifyitems(items):
         quick = item.get_closest_marker("quick_cases")
         if quick and item.callspec.id not in quick.args:
             item.add_marker("slow")
+        if schedule.is_costly(item.nodeid):
+            item.add_marker("costly")
     items.sort(key=lambda item: schedule.place(item.nodeid))
     yield
     items[:] = share_of(items, "TWINRING_SHARE")
@@ -281,6 +283,7 @@ def pytest_xdist_make_scheduler(config, log):
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
+    config.addinivalue_line("markers", "costly: costly.txt names it")
     config.addinivalue_line("markers", "quick_cases(*ids): the test's other cases are slow")
     config.addinivalue_line("markers", "short_timeouts: it waits for a timeout; see harness/timeouts.py")
     config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")

@@ -98,8 +98,8 @@ def wait_for(check, seconds=10.0, what="condition", every=None):
     """Poll check() until it is true; returns what it returned. Fails with the last exception.
 
     `seconds` is the bound on a quiet machine; on a busy one it waits longer. Without `every`
-    it polls each 10 ms at first, and each 50 ms after half a second. After a slow check it
-    rests as long as the check took, up to 200 ms, to leave the CPU to what it waits for."""
+    it polls each 10 ms at first, and each 100 ms after half a second. After a slow check it
+    rests three times as long as the check took, up to 200 ms, to leave the CPU to what it waits for."""
     began = time.monotonic()
     last = None
     while True:
@@ -115,4 +115,4 @@ def wait_for(check, seconds=10.0, what="condition", every=None):
         if waited > scaled(seconds) and waited > patience(seconds):
             raise OutOfTime(f"waited {waited:.1f} s for {what}; last: {last!r}")
         took = time.monotonic() - asked
-        time.sleep(max(0.01, min(waited / 10, 0.05), min(took, 0.2)) if every is None else every)
+        time.sleep(max(0.01, min(waited / 5, 0.1), min(3 * took, 0.2)) if every is None else every)
