@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# root.sh - make FOLDER a clean Debian 12, in which no service starts. Needs root.
+# root.sh - make FOLDER a clean Debian, in which no service starts. Needs root.
 #
-#   tests/deb/root.sh FOLDER
+#   tests/deb/root.sh FOLDER [SUITE]        default: bookworm, which is Debian 12
 #
-# The clean Debian is made once, in build/check-deb/base, and copied.
+# The clean Debian is made once, in build/check-deb/SUITE, and copied.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 root=$1
-base=build/check-deb/base
+suite=${2:-bookworm}
+base=build/check-deb/$suite
 missing=$(deploy/install-deps.sh -n check-deb)
 [ -z "$missing" ] || { echo "missing: $missing: deploy/install-deps.sh check-deb installs them"; exit 1; }
 [ "$(id -u)" = 0 ] || { echo "$0: needs root"; exit 1; }
@@ -16,7 +17,7 @@ missing=$(deploy/install-deps.sh -n check-deb)
 if [ ! -d "$base" ]; then
 	mkdir -p build/check-deb
 	rm -rf "$base.new"
-	debootstrap --variant=minbase bookworm "$base.new" >build/check-deb/debootstrap.log ||
+	debootstrap --variant=minbase "$suite" "$base.new" >build/check-deb/debootstrap.log ||
 		{ tail build/check-deb/debootstrap.log; exit 1; }
 	mv "$base.new" "$base"
 fi

@@ -11,7 +11,7 @@ import pytest
 from harness import env, netns, page
 
 SKIPPED = {
-    "make demo     # on Debian 12: says what it installs, builds, shows everything at work, cleans up":
+    "make demo     # on Debian 12 or 13: says what it installs, builds, shows everything at work, cleans up":
         "it takes minutes, and `make check` is what runs this test: make check-readme",
     "deploy/install.sh memcached netcat-openbsd": "make check-readme",
     "deploy/install-deps.sh build        # compiler and libraries": "it is the build that is tested",
