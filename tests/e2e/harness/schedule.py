@@ -27,7 +27,8 @@ def rank(nodeid):
 
 
 def is_costly(nodeid):
-    return nodeid.partition("[")[0] in COSTLY or re.sub(r"(redis|valkey)-\d+\.\d+\.\d+", "SERVER", nodeid) in COSTLY
+    case = re.sub(r"(redis|valkey)-\d+\.\d+\.\d+", "SERVER", nodeid)
+    return case in COSTLY or case.partition("[")[0] in COSTLY
 
 
 def place(nodeid):

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from harness import env
-from harness.env import free_port, patience, scaled, wait_for
+from harness.env import free_port, patience, wait_for
 from harness.proxy import pool
 from harness.sentinels import OK, copies, entry, follow, info, masters, view
 from harness.wire import Raw, bulk, command, decode
