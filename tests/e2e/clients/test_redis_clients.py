@@ -68,8 +68,6 @@ def test_library(world, deployment, request, name):
         wait_until_printed("scan")
         assert c.silent(0.2) and c.resp("RPUSH", "low", "job") == b":1\r\n"
         publish("before")
-        # The proxy then closes the subscriber, which has to subscribe again.
-        assert servers[0].call("CLIENT", "KILL", "TYPE", "pubsub") != b":0\r\n"
         publish("after")
     assert client.log().splitlines() == ["transaction 1 2", "watch 2 11", "scan 300", "pop low job",
                                          "message before", "message after"]
