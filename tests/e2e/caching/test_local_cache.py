@@ -108,12 +108,12 @@ def test_no_value_outlives_its_lifetime(world):
 
     def cached():
         began = time.monotonic()
-        c.resp("SET", "k", "v", "PX", 700)
+        c.resp("SET", "k", "v", "PX", 2500)
         reply = warm(proxy, lambda: c.resp("GET", "k"))
-        unless_disturbed(time.monotonic() < began + 0.69, "the key may have expired")
+        unless_disturbed(time.monotonic() < began + 2.49, "the key may have expired")
         assert reply == bulk(b"v")
     undisturbed(cached)
-    time.sleep(0.71)
+    time.sleep(2.51)
     assert c.resp("GET", "k") == NIL
 
 
@@ -130,12 +130,14 @@ def test_no_field_outlives_its_lifetime(world, program, read):
     def cached():
         began = time.monotonic()
         c.resp_all([("HSET", "h", "kept", 1, "brief", "value"),
-                    ("HPEXPIRE", "h", 400, "FIELDS", 1, "brief")])
+                    ("HPEXPIRE", "h", 2000, "FIELDS", 1, "brief")])
         reply = warm(proxy, lambda: c.resp(*read.split()))
-        unless_disturbed(time.monotonic() < began + 0.39, "the field may have expired")
+        unless_disturbed(time.monotonic() < began + 1.99, "the field may have expired")
         assert b"value" in reply
-    undisturbed(cached)
-    end = time.monotonic() + 0.41
+        return began
+    began = undisturbed(cached)
+    end = time.monotonic() + 2.01
+    time.sleep(max(0, began + 1.7 - time.monotonic()))
     while time.monotonic() < end:  # so that a fetch meets the last millisecond
         c.resp(*read.split())
     assert c.resp(*read.split()) == server.call(*read.split())

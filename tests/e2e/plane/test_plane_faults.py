@@ -128,6 +128,13 @@ def test_row_58_everything_dies(world):
     calm(second)
 
 
+def assert_same_topology(plane, proxy, before):
+    """If the coordinator sees the only nanny abstain, it writes a verdict and, as its lock, the same
+    state again. Only that may give the same topology a new version."""
+    now = proxy.shown()
+    assert now == ({**before, "version": now["version"]} if plane.raw("pools/p/verdict") else before)
+
+
 def test_row_59_session_expires(world, plane):
     """The agent is stopped for longer than its session: it registers again under a new one."""
     servers = world.memcached(3)
@@ -139,7 +146,7 @@ def test_row_59_session_expires(world, plane):
     ephemerals = [f"live/{agent.id}", f"lock/nanny/{agent.id}"]
     owner = wait_for(lambda: all(plane.zk.exists(p) for p in ephemerals)
                      and plane.zk.exists(ephemerals[0]).ephemeralOwner, 5, "the nodes of the session")
-    version = proxy.hello()["topology"]["version"]
+    before = proxy.shown()
     agent.pause()
     wait_for(lambda: not any(plane.zk.exists(p) for p in ephemerals), 10, "the session to expire")
     agent.resume()
@@ -148,7 +155,7 @@ def test_row_59_session_expires(world, plane):
         stats = [plane.zk.exists(p) for p in ephemerals]
         return all(s and s.ephemeralOwner != owner for s in stats)
     wait_for(again, 10, "the agent to register again")
-    assert proxy.hello()["topology"]["version"] == version
+    assert_same_topology(plane, proxy, before)
     follows(proxy, edit(plane, servers, 1))
     plane.wait_status("ok")
     calm(checker)
@@ -198,7 +205,7 @@ def test_row_59_session_is_closed_by_a_second_handle(world, plane):
     owner = plane.zk.exists(ephemerals[0]).ephemeralOwner
     barrier = wait_for(lambda: (e := plane.state()["epoch"]) and plane.names(f"pools/p/barrier/{e}.0")
                        and f"pools/p/barrier/{e}.0/{agent.id}", 5, "the acknowledgement")
-    version, state = proxy.hello()["topology"]["version"], plane.raw("pools/p/state")
+    before, state = proxy.shown(), plane.raw("pools/p/state")
     # The library takes its session back within milliseconds, so this may need more than one try.
     began = wait_for(lambda: not close_session(plane, owner, ephemerals[0]) and time.monotonic(), 15,
                      "the session to be closed")
@@ -210,7 +217,7 @@ def test_row_59_session_is_closed_by_a_second_handle(world, plane):
     assert time.monotonic() - began < scaled(10)
     wait_for(lambda: len(plane.names("lock/coordinator")) == 1, 5, "one coordinator")
     assert plane.raw("pools/p/state") == state, "no ring changes"
-    assert proxy.hello()["topology"]["version"] == version
+    assert_same_topology(plane, proxy, before)
     follows(proxy, edit(plane, servers, 1))
     plane.wait_status("ok")
     calm(checker)
