@@ -316,6 +316,8 @@ void managed_pool_delete_wish(struct managed_pool *mp)
 	if (mp->wish_version < 0) return;
 	store_delete(mp->c->store, path, mp->wish_version, wish_on_deleted, mp->c);
 	mp->wish_version = -1;
+	/* No pass may see it again: a second delete could hit a new wish of the same version. */
+	if (mp->c->elected) mirror_refresh(mp->c->mirror, path);
 }
 
 /* A pass must see at least what it has written itself: decisions about which agents have followed

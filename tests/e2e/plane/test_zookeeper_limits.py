@@ -1,11 +1,12 @@
 """The watches of an agent have a limit, and a coordinator that cannot work gives up its lock."""
 
 import json
+import time
 
 import pytest
 from kazoo.security import make_acl, make_digest_acl
 
-from harness.agent import Agent
+from harness.agent import Agent, spec
 from harness.ctl import ctl
 from harness.env import wait_for
 from harness.pairs import Pair
@@ -121,3 +122,24 @@ def test_removed_pools_leave_nothing_behind(world, plane):
     assert plane.names("pools") == ["stays"]
     ctl("--source", plane.source, "pool", "add", "p0", f"servers={json.dumps(SPEC['servers'])}")
     assert plane.wait_status("ok", "p0")["epoch"] == 2
+
+
+def test_a_slow_coordinator_does_not_delete_the_next_wish_unread(world, plane):
+    """Each new wish has version 0, so a second delete of the last one would fit it."""
+    relay = world.relay(plane.ensemble.servers[0].addr)
+    servers = world.memcached(2)
+    plane.set_spec(spec("memcached", servers[:1], transition="two_ring"))
+    agent_behind(world, plane, relay)
+    plane.wait_status("ok")
+    plane.put("agents/ghost", {})  # the change waits for it
+    plane.set_spec(spec("memcached", servers, transition="two_ring"))
+    wait_for(lambda: plane.status().get("transition"), 10, "the change")
+    epoch = plane.state()["epoch"]
+    relay.up.delay = 0.5
+    plane.put("pools/p/wish", {"epoch": epoch, "wish": "resume"})
+    time.sleep(0.25)
+    plane.put("agents/another-ghost", {})  # causes a pass while the delete is on its way
+    wait_for(lambda: not plane.raw("pools/p/wish"), 10, "the first wish to go", every=0.01)
+    plane.put("pools/p/wish", {"epoch": epoch, "wish": "pause"})
+    wait_for(lambda: not plane.raw("pools/p/wish"), 10, "the second wish to go")
+    assert plane.state()["transition"]["paused"]
