@@ -39,7 +39,7 @@ class InsideProxy(Proxy):
         """How many established connections to `port` its kernel knows."""
         lines = Path(f"/proc/{self.pid}/net/tcp").read_text().splitlines()[1:]
         rows = [line.split() for line in lines]
-        return sum(r[2].endswith(f":{port:04X}") and r[3] == ESTABLISHED for r in rows)
+        return len({r[1] for r in rows if r[2].endswith(f":{port:04X}") and r[3] == ESTABLISHED})
 
 
 class Site:

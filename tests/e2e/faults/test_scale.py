@@ -32,14 +32,14 @@ def established(servers, pid):
         if link.startswith("socket:["):
             inodes.add(link[8:-1])
     ports = {"%04X" % s.port for s in servers}
-    count = 0
+    found = set()  # the file repeats lines while other sockets come and go
     with open("/proc/net/tcp") as f:
         next(f)
         for line in f:
             w = line.split()
             if w[3] == "01" and w[2].rpartition(":")[2] in ports and w[9] in inodes:
-                count += 1
-    return count
+                found.add(w[9])
+    return len(found)
 
 
 def connect_all(addr, n):

@@ -8,7 +8,7 @@ import urllib.request
 import yaml
 
 from . import env
-from .dynomite import has_polled
+from .dynomite import wait_first_polls
 from .proxy import Proxy
 from .wire import Raw
 
@@ -86,5 +86,6 @@ def start_nodes(world, places, protocol="redis", **keys):
     nodes = [node.launch() for node in make_nodes(world, places, protocol, **keys)]
     for node in nodes if protocol == "redis" else []:  # healing asks nodes that do not run yet
         env.wait_for(lambda n=node: n.metric("twinring_server_tko_workers") == 0, 20, "the links")
-        env.wait_for(lambda n=node: has_polled(n, len(nodes)), 20, "the first polls")
+    if protocol == "redis":
+        wait_first_polls(nodes, len(nodes))
     return nodes
