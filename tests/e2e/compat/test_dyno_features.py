@@ -41,8 +41,8 @@ def with_route(world, node, wrap):
     return world.proxy(config_path=path)
 
 
-def test_token_awareness(nodes):
-    a, b = nodes[:2]
+def test_token_awareness(world):
+    a, b, *_ = start(world, argv=["--no-heal"])  # its polls are requests to peers too
     hops = a.counter("peer_requests")
     assert (reader_of(a, LOW), a.counter("peer_requests")) == (a.name, hops)
     assert (reader_of(a, HIGH), a.counter("peer_requests")) == (b.name, hops + 1)

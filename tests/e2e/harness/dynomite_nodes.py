@@ -28,7 +28,7 @@ def run_dynomite(world, *options):
 class Node(Proxy):
     """`keys` is the mapping below `dyn_o_mite`; launch() and write() put it into the file."""
 
-    def __init__(self, world, store, site="dc1", rack="r1", token=0, **keys):
+    def __init__(self, world, store, site="dc1", rack="r1", token=0, argv=(), **keys):
         name = world.name("dynomite")
         self.store, self.site, self.rack, self.token = store, site, rack, token
         self.peer_addr = ("127.0.0.1", env.free_port())
@@ -38,7 +38,7 @@ class Node(Proxy):
             "servers": [f"{store.text}:1"], "timeout": int(env.scaled(30000)), **keys}
         path = world.dir / f"{name}.yml"
         argv = [dynomite_program(world), "-c", path, "--threads", "2", "--spool",
-                world.dir / f"{name}.spool"]
+                world.dir / f"{name}.spool", *argv]
         super().__init__(world.dir, name, config_path=path, argv=argv)
         world.add(self)
 
