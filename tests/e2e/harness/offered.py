@@ -139,8 +139,8 @@ def control_methods(site, methods):
     site.proxy.config_path.write_text("]")  # so that `takeover` leaves no new process running
     with site.proxy.control() as control, site.proxy.raw("limits") as client:
         if "usage" in methods:  # it has only clients of the last minute, by samples
-            env.wait_for(lambda: client.resp_all([("GET", "key1")] * 100) and control.call("usage")["clients"],
-                         30, "a sample of this client")
+            env.wait_for(lambda: client.resp_all([("GET", "key1")] * 100)
+                         and control.call("usage")["clients"], 30, "a sample of this client")
         site.servers["c0"].pause()
         client.send(b"GET key1\r\n")  # an open request keeps the proxy running after `drain`
         for method in sorted(methods, key=lambda m: (m in ENDS_THE_PROXY, m)):
