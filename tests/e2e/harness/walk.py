@@ -178,11 +178,15 @@ class Walk:
                     for _ in part:
                         c.resp_raw()
                 else:
-                    c.send(b"".join(b"get %s\r\n" % k for k in part))
-                    for _ in part:
-                        c.mc()
+                    wait_for(lambda: self.promote_all(c, part), 20, "a read of each moving key")
         if self.protocol == "redis":
             wait_for(lambda: not self.left(source), 20, "the sources to be empty")
+
+    @staticmethod
+    def promote_all(c, keys):
+        """False: some have not moved, as while the proxy has their server marked down."""
+        c.send(b"".join(b"get %s\r\n" % k for k in keys))
+        return all([c.mc().endswith(b"END\r\n") for _ in keys])
 
     def left(self, source):
         """Moving keys that a Redis source still has."""
