@@ -306,6 +306,7 @@ static void wish_on_deleted(void *ctx, enum store_rc rc, const struct store_stat
 	(void)stat;
 	(void)path;
 	struct coordination *c = ctx;
+	c->is_wish_stuck = rc == STORE_REFUSED || rc == STORE_NOT_EMPTY || rc == STORE_INVALID;
 	if (rc != STORE_OK) coordination_run_in(c, WISH_FAILED_MS);
 }
 
@@ -317,7 +318,7 @@ void managed_pool_delete_wish(struct managed_pool *mp)
 	store_delete(mp->c->store, path, mp->wish_version, wish_on_deleted, mp->c);
 	mp->wish_version = -1;
 	/* No pass may see it again: a second delete could hit a new wish of the same version. */
-	if (mp->c->elected) mirror_refresh(mp->c->mirror, path);
+	if (mp->c->elected && !mp->c->is_wish_stuck) mirror_refresh(mp->c->mirror, path);
 }
 
 /* A pass must see at least what it has written itself: decisions about which agents have followed

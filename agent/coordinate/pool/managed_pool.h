@@ -73,6 +73,7 @@ struct coordination {
 	void (*on_write_failed)(struct managed_pool *mp);
 	struct silent_agent *silent; /* barrier.c: registered agents without a session */
 	bool deregistering;	     /* barrier.c: one of them is being deregistered   */
+	bool is_wish_stuck;	     /* the store has refused the last delete of a wish */
 	/* Written by the coordinator. */
 	bool elected, connected;
 	char lineage[64];
