@@ -359,9 +359,10 @@ def answers(addr, data, last=request("quit"), chunks=()):
 def test_random_pipelines(world, seed, tags):
     """Good and bad requests, cut anywhere: the same replies as from one memcached."""
     rng = random.Random(seed)
-    direct = world.memcached(1)[0].addr
-    behind = world.proxy({"mc": pool("memcached", world.memcached(3), allow_flush=True,
-                                     cas_tags=tags)}).addr("mc")
+    # A flush of memcached 1.6.38 passes over a new item that one of these threads holds.
+    plain, *servers = world.memcached(4, options=["-o", "no_lru_maintainer,no_lru_crawler"])
+    direct = plain.addr
+    behind = world.proxy({"mc": pool("memcached", servers, allow_flush=True, cas_tags=tags)}).addr("mc")
     for _ in range(5000 if env.LONG else 30):
         requests, last = [any_request(rng) for _ in range(200)], last_request(rng)
         chunks = [rng.choice((1, 23, 24, 100, 1460, 16384)) for _ in range(rng.choice((0, 5, 50)))]

@@ -44,11 +44,13 @@ class MemcachedKeys:
 
     def start(self, count):
         """A segmented LRU holds an item for up to a second after a read. Meanwhile memcached itself
-        counts in another way: it pads no number, and loses the `T` of `ma`."""
+        counts in another way: it pads no number, and loses the `T` of `ma`. And 30 s after many
+        deletes it moves items to other pages, which gives them new cas tokens."""
         servers = programs.start(self.world, self.server, count)
         for server in servers:
             with server.raw() as c:
                 assert c.send(b"lru mode flat\r\n").line() == b"OK\r\n"
+                assert c.send(b"slabs automove 0\r\n").line() == b"OK\r\n"
         return servers
 
     @staticmethod
