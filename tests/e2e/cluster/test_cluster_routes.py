@@ -219,6 +219,7 @@ def test_a_cache_moves_without_a_miss_and_without_an_old_value(world, pools, mov
     proxies = [Routed(world, pools, steps[0]) for _ in range(2)]
     keys, direct = [*KEYS[:300], move.a], proxies[0].direct
     model, versions = dict(zip(keys, values(keys))), itertools.count()
+    at_step = dict.fromkeys(proxies, 0)
     proxies[0]("MSET", *pairs(keys))
 
     def use(changed):
@@ -227,8 +228,9 @@ def test_a_cache_moves_without_a_miss_and_without_an_old_value(world, pools, mov
             assert writer("MSET", *(word for key in written for word in (key, value))) == b"OK"
             assert writer("DEL", deleted) in (0, 1)
             model.update({**dict.fromkeys(written, value), deleted: None})
-            # In the first step nobody waits for the new pool. These reads come behind the copies.
-            writer.direct[new]("MGET", *changed)
+            if at_step[writer] == 1:  # nobody waits for its copies, and a read can pass a redirected one
+                wait_for(lambda: writer.direct[new]("MGET", *changed) == [model[key] for key in changed],
+                         10, "the copies")
             assert reader("MGET", *keys) == [model[key] for key in keys]
             assert reader.many([("GET", key) for key in changed]) == [model[key] for key in changed]
             changed = changed[::-1]
@@ -236,6 +238,7 @@ def test_a_cache_moves_without_a_miss_and_without_an_old_value(world, pools, mov
     for number, route in enumerate(steps[1:], 1):
         for r in proxies:
             r.reload(route)
+            at_step[r] = number
             use([keys[number], move.a, keys[-2 - number]])
         if number == 1:  # it has missed writes of the proxy that was late
             assert direct[new]("FLUSHALL") == b"OK"
