@@ -99,10 +99,16 @@ static void write_options(struct pool_pass *p)
 	options_write_in_force(p->mp, p->state);
 }
 
+static void ask_barrier(struct pool_pass *p)
+{
+	barrier_ask(p->mp, &p->barrier);
+}
+
 /* Also under a spec that is refused: the one before is in force, and its servers may fail. */
 static void judge_servers(struct pool_pass *p)
 {
-	if (options_in_force(p->mp)) ejector_judge(p->mp, p->state);
+	walker_stop_for_held_keys(p->mp);
+	if (options_in_force(p->mp)) ejector_judge(p->mp, p->state, &p->barrier);
 }
 
 /* True: the step is being written. */
@@ -117,19 +123,12 @@ static bool edit_replicas(struct pool_pass *p)
 	return true;
 }
 
-/* Finds out which agents have followed, and takes the next step of a transition. */
+/* Takes the next step of a transition. */
 static void walk(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
-	barrier_ask(mp, &p->barrier);
-	ejector_note_acked(mp, &p->barrier);
 	if (!mp->state.transition) walker_rest(mp, p->state, &p->barrier);
 	else if (options_in_force(mp) && !edit_replicas(p)) walker_run(mp, p->state, &p->barrier);
-}
-
-static void release_held_servers(struct pool_pass *p)
-{
-	ejector_release_held(p->mp, p->state, &p->barrier);
 }
 
 /* Note in the state that a store's servers have labels. From then on a proxy that starts without
@@ -171,9 +170,9 @@ static const struct {
 	bool needs_state; /* skipped while the pool has no state yet */
 } actions[] = {
 	{ .run = write_options },
-	{ .run = judge_servers },
+	{ .run = ask_barrier, .needs_state = true },
+	{ .run = judge_servers, .needs_state = true },
 	{ .run = walk, .needs_state = true },
-	{ .run = release_held_servers, .needs_state = true },
 	{ .run = note_labels, .needs_state = true },
 	{ .run = delete_old_barriers, .needs_state = true },
 	{ .run = delete_unused_bodies },
@@ -221,7 +220,7 @@ static bool may_rest(const struct pool_pass *p)
 	return mp->has_state && !mp->state.transition && !mp->state.unswept[0] && !mp->writing &&
 	       !mp->problem.why[0] && !mp->put_back && !mp->behind && !mp->unfollowed_us &&
 	       !p->barrier.pending && options_spec_is_applied(mp) && !options_refusal(mp)->why[0] &&
-	       !shared_servers_were_found(mp) && !ejector_notices(mp);
+	       !shared_servers_were_found(mp) && !mp->notices;
 }
 
 static void take_turn(struct managed_pool *mp)

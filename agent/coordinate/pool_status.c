@@ -86,7 +86,7 @@ static json_t *err_to_json(const struct err_at *at)
 static json_t *status_warnings(const struct managed_pool *mp)
 {
 	json_t *out = shared_servers_warnings(mp);
-	if (ejector_notices(mp)) json_array_extend(out, ejector_notices(mp));
+	if (mp->notices) json_array_extend(out, mp->notices);
 	walker_add_warnings(mp, out);
 	dns_spec_add_warnings(mp, out);
 	if (mp->body && mp->body->pools[0].tls.insecure)

@@ -3,8 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/ejector.h"
+#include "agent/coordinate/eject/emptying.h"
 #include "agent/coordinate/spec/options.h"
+#include "agent/coordinate/transition/transition.h"
 #include "agent/move/mover.h"
 #include "agent/move/mover_report.h"
 #include "common/base/clock.h"
@@ -23,17 +24,16 @@ struct sweep {
 	struct mover *mover; /* NULL: none runs */
 	uint64_t retry_us;   /* no other begins before, by clock_now_us() */
 	uint64_t errors;     /* of the mover, a second ago */
-	char why[300];	     /* it does not go on; "": it does */
+	bool is_swept;
+	char why[300]; /* it does not go on; "": it does */
 };
 
 struct sweeper {
 	struct managed_pool *mp;
-	uint64_t epoch; /* of the state that the sweeps are for */
-	uint32_t out;	/* servers whose keys others had taken over then */
-	uint64_t primary_changes;
-	struct sweep *sweeps; /* one for each server of the ring */
+	struct scratch about; /* see put_about() */
+	struct sweep *sweeps; /* one for each member */
 	uint32_t count;
-	json_t *swept; /* an object: the names of the servers that are finished */
+	bool is_busy;
 	struct mover_limits limits;
 };
 
@@ -66,76 +66,103 @@ static void sweep_on_done(void *ctx, bool ok, const char *why)
 	if (!ok && strcmp(s->why, why) != 0) log_warn("pool %s: sweep: %s", w->mp->name, why);
 	snprintf(s->why, sizeof(s->why), "%s", why);
 	text_make_valid(s->why);
-	if (ok) mover_note_swept(s->mover, w->swept);
+	json_t *swept = json_object();
+	if (ok) mover_note_swept(s->mover, swept);
+	s->is_swept = json_object_size(swept) > 0;
+	json_decref(swept);
 	mover_free(&s->mover);
 	s->retry_us = clock_now_us() + (ok ? UNLISTED_RETRY_MS : RETRY_MS) * 1000ull;
 	managed_pool_run_in(w->mp, 0);
 }
 
-/* An ejected server whose keys are held still owns them: the copies at other servers are old. */
-static bool is_out(const struct pool_state *state, const char *server)
+/* By which rings do proxies read keys? */
+enum rings_read { READS_OLD, READS_NEXT, READS_BOTH };
+
+static enum rings_read rings_read(const struct state_transition *t)
 {
-	const struct ejection *e = pool_state_ejection(state, server);
-	return e && !e->held;
+	if (!transition_is_under_way(t)) return READS_OLD;
+	const enum phase lead = transition_lead(t->rules.phases);
+	if (lead == PHASE_DRAIN_R) return READS_OLD;
+	return lead == PHASE_DRAIN ? READS_NEXT : READS_BOTH;
 }
 
-static void sweep_begin(struct sweep *s, const char *server)
+static struct topology *copy_ring(const struct managed_pool *mp, bool is_next)
+{
+	const struct pool_spec *ring = mp->body->pools;
+	return tree_ring_copy(&mp->state, ring, is_next ? mp->next_body->pools : ring, is_next);
+}
+
+/* A server whose keys are held still owns them: the copies at other servers are old. */
+static void sweep_begin(struct sweep *s, const struct member *m)
 {
 	static const struct mover_events events = { sweep_may_go_on, sweep_on_progress, NULL,
 						    sweep_on_done, NULL };
 	const struct managed_pool *mp = s->sweeper->mp;
-	struct topology *copy = topology_copy(mp->body);
-	if (!copy) abort();
-	struct pool_spec *ring = &copy->pools[0];
-	for (uint32_t i = 0; i < ring->server_count; i++)
-		ring->servers[i].ejected = is_out(&mp->state, ring->servers[i].ring_name);
-	json_t *names = json_pack("[s]", server);
+	const enum rings_read reads = rings_read(mp->state.transition);
+	const bool is_in_next =
+	    m->pool != mp->body->pools || pool_state_ejection(&mp->state, m->name);
+	struct topology *from = copy_ring(mp, is_in_next);
+	struct topology *to =
+	    copy_ring(mp, reads == READS_BOTH ? !is_in_next : reads == READS_NEXT);
+	json_t *names = json_pack("[s]", m->server->ring_name);
 	const struct mover_plan plan = { .kind = MOVER_SCRUB_SOURCES,
-					 .from = ring,
-					 .to = ring,
+					 .from = from->pools,
+					 .to = to->pools,
 					 .unswept = names,
+					 .keeps_both = reads == READS_BOTH,
 					 .primaries = mp->primary_watch,
 					 .limits = s->sweeper->limits };
 	s->errors = 0;
 	s->mover = mover_new(mp->c->loop, &plan, &events, s);
 	json_decref(names);
-	topology_free(&copy);
+	topology_free(&from);
+	topology_free(&to);
 }
 
-static void sweep_run(struct sweep *s, const char *server)
+static void sweep_run(struct sweep *s, const struct member *m)
 {
 	struct coordination *c = s->sweeper->mp->c;
 	const uint64_t now = clock_now_us();
+	s->sweeper->is_busy |= s->retry_us <= now + RETRY_MS * 1000ull;
 	if (!s->mover && now < s->retry_us) {
 		coordination_run_in(c, (s->retry_us - now) / 1000 + 1);
 		return;
 	}
 	coordination_confirm_leadership(c);
 	if (s->mover) return;
-	if (coordination_leads(c)) sweep_begin(s, server);
+	if (coordination_leads(c)) sweep_begin(s, m);
 	else coordination_run_in(c, LEAD_POLL_MS);
 }
 
 /* --- all servers --------------------------------------------------------------------------- */
 
-static uint32_t count_out(const struct pool_state *state)
+/* What the owners of keys depend on. */
+static void put_about(const struct managed_pool *mp, uint32_t count, struct scratch *out)
 {
-	uint32_t out = 0;
-	for (uint32_t i = 0; i < state->ejected_count; i++) out += !state->ejected[i].held;
-	return out;
+	const struct pool_state *s = &mp->state;
+	scratch_printf(out, "%llu %llu %d %u", (unsigned long long)s->epoch,
+		       (unsigned long long)primary_watch_changes(mp->primary_watch),
+		       (int)rings_read(s->transition), count);
+	for (uint32_t i = 0; i < s->ejected_count; i++)
+		scratch_printf(out, " %d%d%s", s->ejected[i].held, s->ejected[i].returning,
+			       s->ejected[i].server);
 }
 
-static struct sweeper *sweeper_new(struct managed_pool *mp)
+/* Begin again if keys have other owners now, perhaps. */
+static struct sweeper *sweeper_follow(struct sweeper **slot, struct managed_pool *mp,
+				      uint32_t count)
 {
-	struct sweeper *w = xcalloc(1, sizeof(*w));
-	w->mp = mp;
-	w->epoch = mp->state.epoch;
-	w->primary_changes = primary_watch_changes(mp->primary_watch);
-	w->out = count_out(&mp->state);
-	w->count = mp->body->pools[0].server_count;
-	w->sweeps = xcalloc(w->count + 1, sizeof(*w->sweeps));
-	for (uint32_t i = 0; i < w->count; i++) w->sweeps[i].sweeper = w;
-	w->swept = json_object();
+	struct scratch about = { 0 };
+	put_about(mp, count, &about);
+	if (*slot && slice_eq(scratch_slice(&(*slot)->about), scratch_slice(&about))) {
+		scratch_fini(&about);
+		return *slot;
+	}
+	sweeper_free(slot);
+	struct sweeper *w = *slot = xcalloc(1, sizeof(*w));
+	*w = (struct sweeper){ .mp = mp, .about = about, .count = count };
+	w->sweeps = xcalloc(count + 1, sizeof(*w->sweeps));
+	for (uint32_t i = 0; i < count; i++) w->sweeps[i].sweeper = w;
 	return w;
 }
 
@@ -152,72 +179,74 @@ static void sweeper_set_limits(struct sweeper *w)
 		if (w->sweeps[i].mover) mover_throttle(w->sweeps[i].mover, &w->limits);
 }
 
-/* A store never gives keys to another server outside of a transition, so it has no list. */
-static bool is_unswept(const struct sweeper *w, const struct server_spec *server)
+/* A store never gives keys to another server outside of a transition, so it has no list. An ejected
+ * server is emptied before it returns, or else swept afterwards. */
+static bool is_unswept(const struct sweep *s, const struct member *m)
 {
-	return options_in_force(w->mp)->mode == MODE_CACHE &&
-	       pool_state_is_unswept(&w->mp->state, server) &&
-	       !json_object_get(w->swept, server->ring_name);
-}
-
-/* An ejected server is swept after its return. One that was emptied for held keys is taken off the
- * list by the ejector, when it releases them. */
-static bool waits_for_ejector(struct sweeper *w, const char *server)
-{
-	const struct pool_state *state = &w->mp->state;
-	return pool_state_ejection(state, server) ||
-	       (w->out < state->ejected_count && ejector_has_emptied(w->mp, server));
+	const struct managed_pool *mp = s->sweeper->mp;
+	const struct spec *options = options_in_force(mp);
+	return options->mode == MODE_CACHE && pool_state_is_unswept(&mp->state, m->server) &&
+	       !s->is_swept &&
+	       (pool_state_serves(&mp->state, m->name) || options->on_rejoin != REJOIN_FLUSH);
 }
 
 /* Take the servers that are finished off the list in the state. */
-static void sweeper_publish(struct sweeper *w, const struct mirror_node *state)
+static void sweeper_publish(struct sweeper *w, const struct members *all,
+			    const struct mirror_node *state)
 {
 	struct managed_pool *mp = w->mp;
-	const struct pool_spec *ring = &mp->body->pools[0];
 	struct pool_state next;
 	pool_state_copy(&next, &mp->state);
 	next.unswept[0] = 0;
 	for (uint32_t i = 0; i < w->count; i++)
-		if (is_unswept(w, &ring->servers[i]))
-			pool_state_add_unswept(&next, &ring->servers[i]);
+		if (is_unswept(&w->sweeps[i], &all->items[i]))
+			pool_state_add_unswept(&next, all->items[i].server);
 	bool changed = !next.unswept[0];
 	for (uint32_t i = 0; i < w->count; i++) {
-		const struct server_spec *s = &ring->servers[i];
-		if (!json_object_get(w->swept, s->ring_name) ||
-		    !pool_state_is_unswept(&mp->state, s) || pool_state_is_unswept(&next, s))
+		const struct member *m = &all->items[i];
+		if (!w->sweeps[i].is_swept || !pool_state_is_unswept(&mp->state, m->server) ||
+		    pool_state_is_unswept(&next, m->server))
 			continue;
-		managed_pool_decide(mp, "swept", s->ring_name, "its old copies are deleted");
+		/* After a return that is no news. */
+		if (!next.unswept_by_returns)
+			managed_pool_decide(mp, "swept", m->name, "its old copies are deleted");
 		changed = true;
 	}
-	next.step++;
+	if (!next.unswept[0]) next.unswept_by_returns = false;
+	if (!next.transition) next.step++; /* in a transition it would stop the jobs */
 	if (changed) managed_pool_commit(mp, managed_pool_chain(mp), &next, state->stat.version);
 	pool_state_fini(&next);
 }
 
 void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mirror_node *state)
 {
-	const struct pool_spec *ring = &mp->body->pools[0];
-	const struct sweeper *old = *slot;
-	/* Keys have other owners now, perhaps: begin again. */
-	if (old && (!mp->state.unswept[0] || old->epoch != mp->state.epoch ||
-		    old->out != count_out(&mp->state) || old->count != ring->server_count ||
-		    old->primary_changes != primary_watch_changes(mp->primary_watch)))
+	if (!mp->state.unswept[0]) {
 		sweeper_free(slot);
-	if (!mp->state.unswept[0]) return;
-	if (!*slot) *slot = sweeper_new(mp);
-	struct sweeper *w = *slot;
+		return;
+	}
+	struct members all = managed_pool_members(mp);
+	struct sweeper *w = sweeper_follow(slot, mp, all.count);
 	sweeper_set_limits(w);
+	w->is_busy = false;
 	for (uint32_t i = 0; i < w->count; i++) {
-		const struct server_spec *server = &ring->servers[i];
+		const struct member *m = &all.items[i];
 		struct sweep *s = &w->sweeps[i];
-		if (!is_unswept(w, server) || waits_for_ejector(w, server->ring_name)) {
+		/* The ejector takes a server off the list that it has emptied for held keys. */
+		if (!is_unswept(s, m) || !pool_state_serves(&mp->state, m->name) ||
+		    (pool_state_holds_keys(&mp->state) && emptying_is_done(mp, m->name))) {
 			mover_free(&s->mover);
 			s->why[0] = 0;
-		} else if (ejector_may_empty(mp, server)) {
-			sweep_run(s, server->ring_name);
+		} else if (emptying_is_allowed(mp, m->server)) {
+			sweep_run(s, m);
 		}
 	}
-	sweeper_publish(w, state);
+	sweeper_publish(w, &all, state);
+	members_fini(&all);
+}
+
+bool sweeper_is_busy(const struct sweeper *w)
+{
+	return w && w->is_busy;
 }
 
 const char *sweeper_problem(const struct sweeper *w)
@@ -232,7 +261,7 @@ void sweeper_free(struct sweeper **slot)
 	struct sweeper *w = *slot;
 	if (!w) return;
 	for (uint32_t i = 0; i < w->count; i++) mover_free(&w->sweeps[i].mover);
-	json_decref(w->swept);
+	scratch_fini(&w->about);
 	free(w->sweeps);
 	free(w);
 	*slot = NULL;

@@ -1,12 +1,11 @@
-/* sweeper.h - finishes the sweep of a cache whose transition has ended without it.
+/* sweeper.h - deletes the old copies that a transition or a return has left in a cache.
  *
  * The state names the servers that are unswept: they may have old copies of keys that other servers
- * own. While the pool is not in transition, the sweeper deletes every key that such a server does
- * not own, and then takes the server off that list. A successor of the coordinator goes on from the
- * list.
+ * own. The sweeper deletes every key that proxies do not read at such a server, and then takes the
+ * server off that list. A successor of the coordinator goes on from the list.
  *
  * Until then no old copy is read. A transition deletes them in PREPARE, before it gives keys to the
- * server. After an ejection the ejector empties the server before it takes over keys.
+ * server. For ejections see eject/old_copies.h.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller keeps the pointer; sweeper_run() makes and frees the sweeper as needed.
@@ -19,12 +18,14 @@
 
 struct sweeper;
 
-/* A pass of a pool that is not in transition. Its ring and its options are known. It may begin to
+/* A pass of a pool. Its rings and its options are known. It may begin to
  * write the state. */
 void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mirror_node *state);
 /* "s0: ...": why a sweep does not go on; NULL: all go on, or `w` is NULL. Good until the next pass.
  */
 const char *sweeper_problem(const struct sweeper *w);
+/* False if all is swept that can be, or `w` is NULL. */
+bool sweeper_is_busy(const struct sweeper *w);
 /* Sets *slot to NULL; NULL is a no-op. */
 void sweeper_free(struct sweeper **slot);
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/ejector.h"
+#include "agent/coordinate/eject/emptying.h"
 #include "agent/coordinate/lost_servers.h"
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/options.h"
@@ -45,7 +45,7 @@ struct walker {
 	struct jobs *jobs;		 /* NULL: none yet */
 	struct restart_watch *restarts;	 /* NULL: a cache that is not in transition */
 	struct label_keeper *labels;	 /* NULL: in transition, or none yet */
-	struct sweeper *sweeper;	 /* NULL: in transition, or no server is unswept */
+	struct sweeper *sweeper;	 /* NULL: no server is unswept */
 	struct conflicts *conflicts;	 /* NULL: a cache */
 	char restarted[200];		 /* a server was restarted, which an operator has to look
 					  * at; "": none was */
@@ -81,12 +81,12 @@ static const struct pool_spec *swept_ring(const struct managed_pool *mp)
 static bool has_old_copies(struct managed_pool *mp, const struct server_spec *s)
 {
 	const struct server_spec *known = pool_spec_server(&mp->body->pools[0], s->ring_name);
-	bool emptied = known && server_spec_same(known, s) && ejector_has_emptied(mp, s->ring_name);
+	bool emptied = known && server_spec_same(known, s) && emptying_is_done(mp, s->ring_name);
 	return !emptied && !jobs_has_swept(mp->walker->jobs, s->ring_name);
 }
 
 /* After an abort in DRAIN: are the old copies gone from all sources that proxies would read? With
- * `empty`, sources that have some are emptied. lost_servers_are_stale() sees to lost servers. */
+ * `empty`, sources that have some are emptied. */
 static bool sources_are_emptied(struct managed_pool *mp, bool empty)
 {
 	const struct transition_rules *r = &mp->state.transition->rules;
@@ -99,7 +99,7 @@ static bool sources_are_emptied(struct managed_pool *mp, bool empty)
 		    pool_state_ejection(&mp->state, s->ring_name))
 			continue;
 		all = false;
-		if (empty) ejector_empty(mp, s);
+		if (empty) emptying_run(mp, mp, s->ring_name, s);
 	}
 	return all;
 }
@@ -115,6 +115,7 @@ static void note_unswept(struct managed_pool *mp, const struct pool_spec *ring,
 	const struct pool_spec *sources = swept_ring(mp);
 	bool sweeps = !t->rules.storage && !transition_is_prepared(t);
 	next->unswept[0] = 0;
+	if (sweeps) next->unswept_by_returns = false; /* their keys may have moved on */
 	for (uint32_t i = 0; i < ring->server_count; i++) {
 		const struct server_spec *s = &ring->servers[i];
 		bool left = false;
@@ -132,8 +133,26 @@ static void note_unswept(struct managed_pool *mp, const struct pool_spec *ring,
 	}
 }
 
+void walker_stop_for_held_keys(struct managed_pool *mp)
+{
+	struct jobs *jobs = mp->walker->jobs;
+	const struct state_transition *t = mp->state.transition;
+	if (!jobs || !pool_state_holds_keys(&mp->state) || (t && t->rules.storage)) return;
+	for (uint32_t i = 0; i < mp->state.ejected_count; i++) {
+		char why[VERDICT_WHY_MAX];
+		const char *server = mp->state.ejected[i].server;
+		const unsigned long long left = jobs_keys_left_at(jobs, server);
+		if (left == 0) continue;
+		snprintf(why, sizeof(why),
+			 "about %llu of its keys were not moved and become misses", left);
+		managed_pool_announce_server(mp, "keys given up", server, why);
+	}
+	jobs_forget(jobs);
+}
+
 /* When a cache leaves DUAL or DUAL-R, log how many keys become misses. */
-static void tell_given_up(struct managed_pool *mp, const struct transition_choice *c)
+static void note_given_up(struct managed_pool *mp, const struct transition_choice *c,
+			  struct pool_state *next)
 {
 	const struct state_transition *t = mp->state.transition;
 	enum phase from = transition_lead(t->rules.phases), to = transition_lead(c->phases);
@@ -152,6 +171,13 @@ static void tell_given_up(struct managed_pool *mp, const struct transition_choic
 			 left,
 			 unknown ? ", and more at servers that the mover could not list" : "");
 	managed_pool_decide(mp, "keys given up", NULL, why);
+	/* From now on a write to Redis leaves such a key at its source, and its target may fail. */
+	const struct pool_spec *sources =
+	    to == PHASE_DRAIN_R ? mp->next_body->pools : mp->body->pools;
+	if (sources->protocol != PROTOCOL_REDIS) return;
+	for (uint32_t i = 0; i < sources->server_count; i++)
+		pool_state_add_unswept(next, &sources->servers[i]);
+	next->unswept_by_returns = false;
 }
 
 /* --- jobs ---------------------------------------------------------------------------------- */
@@ -205,8 +231,9 @@ static void on_restart(void *ctx, const char *server, const char *why)
 	struct managed_pool *mp = ctx;
 	const struct state_transition *t = mp->state.transition;
 	if (!t || !mp->walker->jobs) return;
-	if (transition_is_prepared(t) && !t->dirty) {
-		/* No key has moved yet: it is enough to do all jobs again. */
+	if ((transition_is_prepared(t) && !t->dirty) ||
+	    (!t->rules.storage && !mp->state.replicas)) {
+		/* No key has moved yet, or it is a cache: it is enough to do all jobs again. */
 		log_notice("pool %s: %s was restarted: it is checked and cleaned again", mp->name,
 			   server);
 		jobs_forget(mp->walker->jobs);
@@ -321,16 +348,22 @@ static bool rolls_by_slices(const struct managed_pool *mp, uint32_t agents)
 	return slices > 1 || (slices == 0 && agents > ROLL_AGENTS);
 }
 
-/* Is the ring in force to stay after all? Operators want it back, or a server that was to return to
- * it has failed again. */
+static bool next_ring_has_server(const struct managed_pool *mp)
+{
+	const struct pool_spec *next = &mp->next_body->pools[0];
+	for (uint32_t i = 0; i < next->server_count; i++)
+		if (!tree_server_ejection(&mp->state, mp->body->pools, &next->servers[i], true))
+			return true;
+	return false;
+}
+
+/* Is the ring in force to stay after all? Operators want it back, or the new servers are gone. */
 static bool old_ring_is_wanted(struct managed_pool *mp)
 {
 	const struct spec *wanted = options_wanted(mp);
-	if (ejector_return_failed(mp) || dns_spec_target_is_gone(mp)) return true;
-	if (options_spec_is_applied(mp) || !wanted) return false;
-	/* A server returns by a transition to the same ring: another pace must not abort that. */
-	if (strcmp(mp->state.transition->next, mp->state.ring) == 0 &&
-	    options_change_only_moving(mp))
+	if (dns_spec_target_is_gone(mp)) return true;
+	if (!mp->state.transition->rules.storage && !next_ring_has_server(mp)) return true;
+	if (options_spec_is_applied(mp) || !wanted || pool_state_is_returning(&mp->state))
 		return false;
 	const struct pool_spec edited = replica_edits_apply(&mp->body->pools[0], wanted);
 	const bool stays = !transition_moves_keys(&edited, wanted->pool);
@@ -347,6 +380,22 @@ static bool is_scrubbed(const struct managed_pool *mp)
 	if (restart_watch_asked_since(k->restarts, done_us)) return true;
 	coordination_run_in(mp->c, LEAD_POLL_MS);
 	return false;
+}
+
+/* A cache does not wait for a host whose session has ended in order to give keys up, nor in a HOLD
+ * that cannot be taken back. But it waits while the owners of held keys are not settled. */
+static bool is_acked(const struct managed_pool *mp, const struct barrier_result *b,
+		     enum transition_wish wish)
+{
+	const struct transition_rules *r = &mp->state.transition->rules;
+	const enum phase lead = transition_lead(r->phases);
+	if (r->storage) return b->acked;
+	if (pool_state_holds_keys(&mp->state)) return false;
+	const bool is_urgent = wish == WISH_SKIP_MOVE || wish == WISH_SKIP_SWEEP ||
+			       wish == WISH_LOSE || lead == PHASE_HOLD_R ||
+			       (lead == PHASE_HOLD && r->lost_count > 0);
+	return b->acked ||
+	       (b->heard && is_urgent && mp->state.transition->dirty && mp->state.lease_ms > 0);
 }
 
 static void gather_facts(struct managed_pool *mp, const struct barrier_result *b,
@@ -366,8 +415,8 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.roll = !transition_is_whole(&t->rules) || rolls_by_slices(mp, b->registered),
 		.lost = t->rules.lost_count > 0,
 		.first_replica = k->has_first_replica,
-		.stale = lost_servers_are_stale(mp),
-		.acked = b->acked,
+		.sweeps = mp->state.unswept_by_returns && sweeper_is_busy(k->sweeper),
+		.was_acked = step->acked_ms > 0,
 		.restarted = k->restarted[0] != 0,
 		.newly_lost = k->lost.to_lose != NULL,
 		.restored = old_ring_is_wanted(mp),
@@ -438,14 +487,19 @@ static void state_set_step(struct managed_pool *mp, const struct transition_choi
 			transition_add_lost(&t->rules, json_string_value(name));
 }
 
-/* An ejection of a server that the new ring does not have, or has at another address, ends. */
-static void finish_ejections(struct managed_pool *mp, struct pool_state *next)
+/* The transition ends with `ring`. Only the ejections of its servers stay, under their plain names.
+ */
+static void settle_ejections(struct managed_pool *mp, const struct pool_spec *ring, bool is_next,
+			     struct pool_state *next)
 {
-	for (uint32_t i = next->ejected_count; i-- > 0;) {
-		char *name = next->ejected[i].server;
-		const struct server_spec *is = pool_spec_server(&mp->next_body->pools[0], name);
-		if (!is || !tree_server_ejection(next, &mp->body->pools[0], is, true))
-			pool_state_restore(next, name);
+	while (next->ejected_count > 0) pool_state_restore(next, next->ejected[0].server);
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const struct server_spec *s = &ring->servers[i];
+		const struct ejection *e =
+		    tree_server_ejection(&mp->state, mp->body->pools, s, is_next);
+		if (!e) continue;
+		pool_state_eject(next, s->ring_name, e->since_ms, e->why);
+		next->ejected[next->ejected_count - 1].held = e->held;
 	}
 }
 
@@ -462,9 +516,9 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	snprintf(from, sizeof(from), "%s", phase_name(transition_lead(t->rules.phases)));
 	switch (c->move) {
 	case MOVE_STEP:
-		if (t->back) lost_servers_take_back(mp, next.transition);
-		lost_servers_forget_emptied(mp, c);
-		tell_given_up(mp, c);
+		/* What was emptied has been in use since. */
+		if (!pool_state_holds_keys(&mp->state)) emptying_forget(mp, mp->name, NULL);
+		note_given_up(mp, c, &next);
 		state_set_step(mp, c, &next);
 		snprintf(why, sizeof(why), "%s > %s: %s", from,
 			 phase_name(transition_lead(c->phases)), c->why);
@@ -473,7 +527,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	case MOVE_FINISH:
 		snprintf(next.ring, sizeof(next.ring), "%s", t->next);
 		next.replicas = pool_replication_setting(&mp->next_body->pools[0]) != NULL;
-		finish_ejections(mp, &next);
+		settle_ejections(mp, &mp->next_body->pools[0], true, &next);
 		note_unswept(mp, &mp->next_body->pools[0], &next);
 		pool_state_end_transition(&next);
 		snprintf(why, sizeof(why), "ring %.12s, epoch %llu", next.ring,
@@ -484,7 +538,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 		/* The spec still wants the other ring: that waits until an operator asks again. */
 		if (strcmp(t->next, mp->state.ring) != 0)
 			pool_label_ring(&mp->next_body->pools[0], next.undone);
-		for (uint32_t i = 0; i < next.ejected_count; i++) next.ejected[i].returning = false;
+		settle_ejections(mp, &mp->body->pools[0], false, &next);
 		next.replicas = pool_replication_setting(&mp->body->pools[0]) != NULL;
 		note_unswept(mp, &mp->body->pools[0], &next);
 		pool_state_end_transition(&next);
@@ -589,7 +643,6 @@ static void begin_transition(struct managed_pool *mp)
 	if (!k->jobs) k->jobs = jobs_new(mp->c->loop, &events);
 	if (!k->restarts) k->restarts = restart_watch_new(mp->c->loop, on_restart, mp);
 	label_keeper_free(&k->labels);
-	sweeper_free(&k->sweeper);
 	if (mp->state.transition->dirty)
 		watch_conflicts(mp, mp->state.transition->rules.storage, &mp->next_body->pools[0]);
 }
@@ -605,12 +658,15 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	if (pending) return;
 	begin_transition(mp);
 	coordination_confirm_leadership(mp->c);
-	const struct step_times *step = barrier_note_step(mp, b->acked);
+	const bool acked = is_acked(mp, b, wish);
+	const struct step_times *step = barrier_note_step(mp, acked);
 	if (b->acked) mp->walker->has_first_replica = false;
 	wishes_note_discard(&mp->walker->wishes, mp, wish);
 	if (wish == WISH_RESUME || wish == WISH_LOSE) mp->walker->hold_retry_ms = 0;
 	note_new_primary(mp);
 	set_jobs(mp);
+	sweeper_run(&mp->walker->sweeper, mp, state);
+	if (mp->writing) return;
 	note_progress(mp);
 	note_lost_mark(mp);
 	lost_servers_find(&mp->walker->lost, mp,
@@ -618,6 +674,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 			  jobs_has_data(mp->walker->jobs));
 	gather_facts(mp, b, step, &f);
 	f.wish = wish;
+	f.acked = acked;
 	/* Costs two rings: so only when somebody wants to go back. */
 	f.one_way = (wish == WISH_ABORT || f.restored) &&
 		    pool_change_is_one_way(&mp->state.transition->rules, &mp->body->pools[0],
@@ -637,6 +694,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 			   mp->name);
 	if (c->wish_done) managed_pool_delete_wish(mp);
 	if (c->empty_sources) sources_are_emptied(mp, true);
+	if (!f.storage && pool_state_holds_keys(&mp->state)) c->jobs = 0;
 	run_jobs(mp, c);
 }
 
@@ -707,7 +765,10 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 	if (b->pending) return;
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	mp->walker->restarted[0] = 0;
-	if (mp->walker->jobs) jobs_end_upkeep(mp->walker->jobs);
+	if (mp->walker->jobs) {
+		jobs_forget(mp->walker->jobs); /* a return may have ended in the midst of one */
+		jobs_end_upkeep(mp->walker->jobs);
+	}
 	wishes_read(&mp->walker->wishes, mp, &pending);
 	if (!pending) managed_pool_delete_wish(mp); /* it was about a transition that is over */
 	if (!options_in_force(mp) || !managed_pool_ring(mp, &pending)) return;

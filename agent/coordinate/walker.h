@@ -27,6 +27,9 @@ void walker_watch_primaries(struct managed_pool *mp);
 /* The pool was removed: its servers are not asked any more. */
 void walker_stop_watching(struct managed_pool *mp);
 
+/* Held keys are about to get other owners, so the jobs have to begin anew. Call it before the
+ * ejector can release these keys. */
+void walker_stop_for_held_keys(struct managed_pool *mp);
 /* A pass of a pool in transition. The options in force are known. */
 void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 		const struct barrier_result *b);

@@ -10,6 +10,8 @@
 #include "common/base/memory.h"
 #include "common/net/resolver.h"
 
+enum { REFUSALS = 3, REFUSED_AGAIN_US = 150000 };
+
 struct probed_server {
 	LIST_ENTRY(probed_server) link;	    /* of owner->servers */
 	LIST_ENTRY(probed_server) troubled; /* of the nanny's list, if is_troubled */
@@ -24,8 +26,10 @@ struct probed_server {
 	struct probe *probe; /* under way */
 	struct probe_line line;
 	bool bad;
-	uint32_t run;	    /* results in a row that contradict `bad`       */
-	uint64_t turned_us; /* when our own probes found it bad; 0: they did not */
+	bool refuses, is_presumed; /* see struct nanny_vote */
+	uint32_t refusals;	   /* in a row */
+	uint32_t run;		   /* results in a row that contradict `bad`       */
+	uint64_t turned_us;	   /* when our own probes found it bad; 0: they did not */
 	uint64_t since_ms;
 	char why[PROBE_WHY_MAX];
 	char incarnation[PROBE_INCARNATION_MAX];
@@ -192,6 +196,7 @@ static struct probe_counts count_servers(const struct nanny *n, uint64_t now)
 	struct probe_counts s = { .total = n->server_count };
 	const struct probed_server *ps;
 	LIST_FOREACH (ps, &n->troubled, troubled) {
+		if (ps->refuses && ps->owner->pool.health.has_default_fall) continue;
 		s.bad += ps->bad;
 		if (ps->bad)
 			s.turned +=
@@ -282,6 +287,8 @@ static void server_vote(const struct probed_server *ps, bool changed, bool resta
 		.host = ps->host,
 		.port = ps->port,
 		.bad = ps->bad,
+		.refuses = ps->refuses,
+		.is_presumed = ps->is_presumed,
 		.changed = changed,
 		.restarted = restarted,
 		.why = ps->why,
@@ -350,10 +357,22 @@ static bool server_count_probe(struct probed_server *ps, const struct probe_resu
 		return false;
 	}
 	uint32_t limit = bad ? h->fall : h->rise;
-	if (++ps->run < limit && !loss) return false;
+	const bool is_dead = loss || (h->has_default_fall && ps->refusals >= REFUSALS);
+	if (++ps->run < limit && !is_dead) return false;
 	char why[PROBE_WHY_MAX];
 	snprintf(why, sizeof(why), "%u good probes in a row", ps->run);
 	server_set_bad(ps, bad, loss ? loss : bad ? r->why : why);
+	return true;
+}
+
+/* True: the vote against the server has to say something else now. */
+static bool server_note_cause(struct probed_server *ps, const struct probe_result *r)
+{
+	const bool refused = ps->refuses, was_presumed = ps->is_presumed;
+	ps->refuses = ps->bad && (refused || r->is_refused);
+	ps->is_presumed &= ps->bad && r->outcome == PROBE_GOOD;
+	if (!ps->bad || (refused == ps->refuses && was_presumed == ps->is_presumed)) return false;
+	snprintf(ps->why, sizeof(ps->why), "%s", r->why);
 	return true;
 }
 
@@ -382,6 +401,9 @@ static void server_schedule(struct probed_server *ps, uint64_t took_us)
 {
 	uint64_t interval = ps->owner->pool.health.interval_ms * 1000ull;
 	uint64_t wait = interval * 9 / 10 + nanny_random(ps->owner->nanny, interval / 5 + 1);
+	if (ps->owner->pool.health.has_default_fall && !ps->bad && ps->refusals > 0 &&
+	    wait > REFUSED_AGAIN_US)
+		wait = REFUSED_AGAIN_US;
 	io_timer_set(&ps->timer, wait > took_us ? wait - took_us : 0);
 }
 
@@ -401,6 +423,7 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	struct probed_server *ps = ctx;
 	struct nanny *n = ps->owner->nanny;
 	ps->probe = NULL;
+	ps->refusals = r->is_refused ? ps->refusals + 1 : 0;
 	server_schedule(ps, r->took_us);
 	if (ps->address) server_follow_name(ps, r);
 	if (r->outcome == PROBE_UNKNOWN) {
@@ -409,12 +432,13 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	}
 	ps->unprobed_told = false;
 	bool changed = server_count_probe(ps, r);
+	const bool knows_more = server_note_cause(ps, r);
 	server_set_troubled(ps, ps->bad || ps->run > 0);
 	bool restarted = server_note_process(ps, r);
 	/* Review before voting: if this is the reason to abstain, the vote must not count. While
 	 * it abstains a timer reviews, so that thousands of votes do not each count all servers. */
 	if (changed && !n->abstains) nanny_review(n);
-	if (changed || restarted) server_vote(ps, changed, restarted);
+	if (changed || restarted || knows_more) server_vote(ps, changed, restarted);
 }
 
 static struct net_addr address_at(const struct net_addr *addr, uint16_t port)
@@ -481,6 +505,15 @@ static void server_on_timer(int fd, short what, void *owner)
 
 /* --- servers ------------------------------------------------------------------------------- */
 
+/* Not at once: a process that dies may close its listener last. */
+static void server_on_line_down(void *ctx, const char *why)
+{
+	(void)why;
+	struct probed_server *ps = ctx;
+	if (!ps->probe && !ps->bad && ps->owner->pool.health.has_default_fall)
+		io_timer_set(&ps->timer, REFUSED_AGAIN_US / 3);
+}
+
 static uint32_t nanny_watch(struct nanny *n, const struct nanny_server *s)
 {
 	struct net_addr numeric;
@@ -492,7 +525,9 @@ static uint32_t nanny_watch(struct nanny *n, const struct nanny_server *s)
 
 static struct probed_server *server_new(struct probed_pool *pp, const struct nanny_server *s)
 {
+	static const struct server_conn_events resting = { NULL, server_on_line_down };
 	struct probed_server *ps = xcalloc(1, sizeof(*ps));
+	ps->line = (struct probe_line){ .events = &resting, .ctx = ps };
 	ps->owner = pp;
 	ps->name = strdup(s->name);
 	ps->host = strdup(s->host);
@@ -507,7 +542,7 @@ static struct probed_server *server_new(struct probed_pool *pp, const struct nan
 	HASH_ADD_KEYPTR(hh, pp->by_name, ps->name, strlen(ps->name), ps);
 	pp->nanny->server_count++;
 	if (!s->ejected) return ps;
-	ps->bad = true;
+	ps->bad = ps->is_presumed = true;
 	server_set_troubled(ps, true);
 	snprintf(ps->why, sizeof(ps->why), "ejected, and not probed good yet");
 	server_vote(ps, true, false);
@@ -522,7 +557,7 @@ static void server_free(struct probed_server *ps, bool tell)
 	ps->owner->nanny->server_count--;
 	server_set_troubled(ps, false);
 	if (tell && ps->bad) {
-		ps->bad = false;
+		ps->bad = ps->refuses = false;
 		snprintf(ps->why, sizeof(ps->why), "no longer looked after");
 		server_vote(ps, true, false);
 	}

@@ -4,6 +4,9 @@
  * probes are spread over one interval; later intervals differ by up to a tenth. Probes of
  * memcached and Redis keep their connections: probe_line.h.
  *
+ * With has_default_fall a server is probed at once when it closes that connection, and soon again
+ * if it refuses a new one. Three refusals make it bad. They are no reason to abstain.
+ *
  * A server whose primary is certainly gone turns bad at once, so that the nanny's veto does not
  * hold up a promotion: see nanny_set_losses().
  *
@@ -49,7 +52,9 @@ struct nanny_vote {
 	const char *host; /* ... and port: of the box that was probed */
 	uint16_t port;
 	bool bad;
-	bool changed;	   /* `bad` has changed; false: the server was only restarted */
+	bool is_presumed;  /* it is bad only because it was ejected: that must not eject it again */
+	bool refuses;	   /* it is bad, and has refused connections since it was good */
+	bool changed;	   /* `bad` has changed; false: only these two, or it was restarted */
 	bool restarted;	   /* it is another process than before, and may be empty */
 	const char *why;   /* printable */
 	uint64_t since_ms; /* of `bad`  */

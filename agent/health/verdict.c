@@ -13,6 +13,7 @@ struct verdict_record {
 	bool out;
 	bool pinned; /* out by an operator's pin; the fields below are from before */
 	bool quarantined;
+	bool refused;	   /* since it went out */
 	uint64_t since_ms; /* when it went out or came back */
 	uint64_t until_ms; /* back-off */
 	uint32_t level;	   /* ejections by vote, less one per VERDICT_STABLE_MS in the ring */
@@ -27,6 +28,7 @@ struct verdict {
 	uint64_t last_ms; /* ejection by vote; 0: none */
 	bool panic, blind;
 	bool had_returns; /* see verdict_had_returns() */
+	json_t *regained;
 	/* What verdict_decide() has returned. */
 	struct verdict_status *status;
 	struct verdict_event *events;
@@ -38,6 +40,7 @@ static void verdict_remove(struct verdict *v, uint32_t i);
 struct verdict *verdict_new(void)
 {
 	struct verdict *v = xcalloc(1, sizeof(*v));
+	v->regained = json_object();
 	return v;
 }
 
@@ -45,6 +48,7 @@ void verdict_free(struct verdict **v)
 {
 	if (!*v) return;
 	while ((*v)->count) verdict_remove(*v, (*v)->count - 1);
+	json_decref((*v)->regained);
 	free((*v)->records);
 	free((*v)->status);
 	free((*v)->events);
@@ -79,6 +83,11 @@ bool verdict_had_returns(const struct verdict *v)
 void verdict_forget_returns(struct verdict *v)
 {
 	v->had_returns = false;
+}
+
+json_t *verdict_regained(const struct verdict *v)
+{
+	return v->regained;
 }
 
 static struct verdict_record *verdict_add(struct verdict *v, const char *server,
@@ -121,6 +130,7 @@ static json_t *record_save(const struct verdict_record *r)
 	}
 	if (r->pinned) json_object_set_new(o, "pinned", json_true());
 	if (r->quarantined) json_object_set_new(o, "quarantined", json_true());
+	if (r->refused) json_object_set_new(o, "refused", json_true());
 	if (r->count > 0) {
 		json_t *times = json_array();
 		for (uint32_t i = 0; i < r->count; i++)
@@ -149,6 +159,8 @@ json_t *verdict_save(const struct verdict *v)
 			      returned, "panic", v->panic, "blind", v->blind, "last_ejection",
 			      (json_int_t)v->last_ms, "had_returns", v->had_returns);
 	if (!o) abort();
+	if (json_object_size(v->regained) > 0)
+		json_object_set_new(o, "regained", json_copy(v->regained));
 	return o;
 }
 
@@ -191,6 +203,7 @@ static void records_load(struct verdict *v, const json_t *list, bool out)
 		r->level = level < 32 ? (uint32_t)level : 32;
 		r->pinned = out && json_is_true(json_object_get(o, "pinned"));
 		r->quarantined = out && json_is_true(json_object_get(o, "quarantined"));
+		r->refused = out && json_is_true(json_object_get(o, "refused"));
 		snprintf(r->why, sizeof(r->why), "%s", why ? why : "");
 		times_load(r, o);
 	}
@@ -203,6 +216,7 @@ struct verdict *verdict_load(const json_t *state)
 	records_load(v, json_object_get(state, "returned"), false);
 	v->panic = json_is_true(json_object_get(state, "panic"));
 	v->blind = json_is_true(json_object_get(state, "blind"));
+	json_object_update(v->regained, json_object_get(state, "regained"));
 	v->last_ms = number_of(state, "last_ejection");
 	/* Older programs did not save it: assume that one has returned. */
 	v->had_returns =
@@ -217,7 +231,8 @@ struct tally {
 	uint32_t votes; /* of nannies that find it bad */
 	const char *why;
 	bool bad;
-	bool good; /* a majority of the voters does not find it bad */
+	bool good;    /* a majority of the voters does not find it bad */
+	bool refuses; /* it refuses a majority of the voters */
 };
 
 /* One call of verdict_decide(). */
@@ -277,14 +292,17 @@ static bool suspected(const struct verdict_input *in, const struct verdict_serve
 static struct tally tally(const struct verdict_call *c, const struct verdict_server *s)
 {
 	struct tally t = { 0 };
+	uint32_t refusals = 0;
 	for (uint32_t i = 0; i < s->vote_count; i++) {
 		if (!may_vote(c->in, s->votes[i].nanny) || voted_before(s, i)) continue;
 		t.votes++;
+		refusals += s->votes[i].refuses;
 		if (!t.why) t.why = s->votes[i].why;
 	}
 	bool majority = t.votes * 2 > c->voters;
 	t.bad = c->quorum && (majority || (t.votes > 0 && suspected(c->in, s)));
 	t.good = c->quorum && !t.bad && (c->voters - t.votes) * 2 > c->voters;
+	t.refuses = t.bad && refusals * 2 > c->voters;
 	return t;
 }
 
@@ -343,6 +361,18 @@ static void check_address(struct verdict_record *r, const struct verdict_server 
 	if (s->serves && !r->pinned) r->out = false;
 }
 
+/* The write of a state may have failed, or a transition has changed who is out. */
+static struct verdict_record *follow_state(struct verdict_call *c, const struct verdict_server *s,
+					   struct verdict_record *r)
+{
+	if ((r && r->out) != s->serves) return r;
+	if (!r) r = verdict_add(c->v, s->name, s->address);
+	r->out = !s->serves;
+	r->pinned = r->quarantined = r->refused = false;
+	r->since_ms = r->until_ms = c->now;
+	return r;
+}
+
 /* Drop records of servers that have left the pool, and those that hold nothing any more. */
 static void refresh_records(struct verdict_call *c)
 {
@@ -351,8 +381,10 @@ static void refresh_records(struct verdict_call *c)
 	for (uint32_t i = 0; i < c->in->server_count; i++) {
 		const struct verdict_server *s = &c->in->servers[i];
 		struct verdict_record *r = verdict_find(v, s->name);
+		if (c->in->follows_state) r = follow_state(c, s, r);
 		if (!r) continue;
 		r->listed = true;
+		r->refused |= r->out && c->tallies[i].refuses;
 		check_address(r, s);
 	}
 	for (uint32_t i = v->count; i-- > 0;) {
@@ -390,12 +422,14 @@ static void eject_by_vote(struct verdict_call *c, uint32_t i)
 	r->out = true;
 	r->pinned = false;
 	r->since_ms = c->now;
-	const bool at_once = c->in->returns_at_once && level == 0;
+	r->refused = t->refuses;
+	const bool at_once = c->in->returns_at_once || (t->refuses && set->has_default_backoff);
+	const bool counts = !(t->refuses && set->has_default_quarantine);
 	r->until_ms = c->now + (at_once ? 0 : backoff_ms(set, level));
-	r->level = level < 32 ? level + 1 : level;
-	if (r->count == VERDICT_TIMES_MAX)
+	r->level = level < 32 && !at_once ? level + 1 : level;
+	if (counts && r->count == VERDICT_TIMES_MAX)
 		memmove(r->times, r->times + 1, --r->count * sizeof(r->times[0]));
-	r->times[r->count++] = c->now;
+	if (counts) r->times[r->count++] = c->now;
 	c->v->last_ms = c->now;
 	char suspects[48] = "";
 	if (t->votes * 2 <= c->voters)
@@ -403,7 +437,7 @@ static void eject_by_vote(struct verdict_call *c, uint32_t i)
 	snprintf(r->why, sizeof(r->why), "%u of %u nannies%s: %s", t->votes, c->voters, suspects,
 		 t->why ? t->why : "no reason given");
 	tell(c->v, VERDICT_EJECTED, s->name, "%s", r->why);
-	uint32_t most = c->in->returns_at_once ? 0 : set->quarantine_after;
+	uint32_t most = c->in->returns_at_once || !counts ? 0 : set->quarantine_after;
 	if (most > VERDICT_TIMES_MAX - 1) most = VERDICT_TIMES_MAX - 1;
 	if (most == 0 || r->count <= most) return;
 	r->quarantined = true;
@@ -411,12 +445,12 @@ static void eject_by_vote(struct verdict_call *c, uint32_t i)
 	     "%u ejections within an hour: it stays out until `twinringctl server pin`", r->count);
 }
 
-/* False: it must be flushed first. */
+/* False: it is not ready. */
 static bool bring_back(struct verdict_call *c, const struct verdict_server *s,
 		       struct verdict_record *r, const char *why)
 {
 	if (s->hold) return false;
-	r->out = r->pinned = r->quarantined = false;
+	r->out = r->pinned = r->quarantined = r->refused = false;
 	r->since_ms = c->now;
 	r->until_ms = 0;
 	c->v->had_returns = true;
@@ -466,10 +500,12 @@ static bool apply_return(struct verdict_call *c, uint32_t i)
 {
 	const struct verdict_server *s = &c->in->servers[i];
 	struct verdict_record *r = verdict_find(c->v, s->name);
-	if (s->pin != PIN_NONE || !r || !r->out || r->pinned || r->quarantined) return false;
-	if (!c->tallies[i].good) return false;
+	const struct ejection_spec *set = &c->in->settings;
+	const bool is_needed = c->v->panic;
+	if (s->pin != PIN_NONE || !r || !r->out || r->pinned || !c->tallies[i].good) return false;
+	if (r->quarantined && !(is_needed && set->has_default_quarantine)) return false;
 	ask_again(c, r->until_ms);
-	if (c->now < r->until_ms) return false;
+	if (c->now < r->until_ms && !(is_needed && set->has_default_backoff)) return false;
 	char why[VERDICT_WHY_MAX];
 	snprintf(why, sizeof(why), "%u of %u nannies find it well", c->voters - c->tallies[i].votes,
 		 c->voters);
@@ -484,14 +520,22 @@ static bool is_out(const struct verdict_call *c, uint32_t i)
 	return r && r->out;
 }
 
-/* The server to eject next: with the most votes, then the least weight, then the first in the list.
- * -1: none. */
+static bool cap_ignores(const struct verdict_call *c, uint32_t i)
+{
+	const struct verdict_record *r = verdict_find(c->v, c->in->servers[i].name);
+	const bool refuses = c->tallies[i].refuses || (r && r->refused);
+	return c->in->servers[i].leaves || (refuses && c->in->settings.has_default_cap);
+}
+
+/* The server to eject next: one that the cap ignores; else with the most votes, then the least
+ * weight, then the first in the list. -1: none. */
 static int64_t candidate(const struct verdict_call *c)
 {
 	int64_t best = -1;
 	for (uint32_t i = 0; i < c->in->server_count; i++) {
 		const struct verdict_server *s = &c->in->servers[i];
 		if (!c->tallies[i].bad || s->pin != PIN_NONE || is_out(c, i)) continue;
+		if (cap_ignores(c, i)) return i;
 		const struct verdict_server *b = best < 0 ? NULL : &c->in->servers[best];
 		uint32_t votes = c->tallies[i].votes, most = b ? c->tallies[best].votes : 0;
 		if (!b || votes > most || (votes == most && s->weight < b->weight)) best = i;
@@ -501,8 +545,8 @@ static int64_t candidate(const struct verdict_call *c)
 
 /* Servers of a pool, and how many of them are out. */
 struct outage {
-	uint64_t total, out; /* weights */
-	uint32_t out_count;
+	uint64_t total, out; /* weights; `out` of those that the cap counts */
+	uint32_t out_count, counted;
 };
 
 static struct outage outage_now(const struct verdict_call *c)
@@ -511,18 +555,31 @@ static struct outage outage_now(const struct verdict_call *c)
 	for (uint32_t i = 0; i < c->in->server_count; i++) {
 		o.total += c->in->servers[i].weight;
 		if (!is_out(c, i)) continue;
-		o.out += c->in->servers[i].weight;
 		o.out_count++;
+		if (cap_ignores(c, i)) continue;
+		o.out += c->in->servers[i].weight;
+		o.counted++;
 	}
 	return o;
+}
+
+static bool has_only_one(const struct verdict_call *c, const struct outage *o)
+{
+	return o->out_count + 1 >= c->in->server_count;
 }
 
 /* May a server of this weight go out, too? */
 static bool fits_cap(const struct verdict_call *c, const struct outage *o, uint32_t weight)
 {
-	if (o->out_count + 1 >= c->in->server_count) return false; /* the last one */
-	if (o->out_count == 0) return true;
-	return (o->out + weight) * 100 <= o->total * c->in->settings.cap_percent;
+	if (has_only_one(c, o)) return false;
+	return o->counted == 0 || (o->out + weight) * 100 <= o->total * c->in->settings.cap_percent;
+}
+
+static bool may_go(const struct verdict_call *c, uint32_t i)
+{
+	const struct outage o = outage_now(c);
+	if (c->in->servers[i].leaves) return true;
+	return cap_ignores(c, i) ? !has_only_one(c, &o) : fits_cap(c, &o, c->in->servers[i].weight);
 }
 
 static int heaviest_first(const void *a, const void *b)
@@ -543,6 +600,7 @@ static uint32_t count_spare(const struct verdict_call *c)
 	while (n < count && fits_cap(c, &o, weights[n])) {
 		o.out += weights[n++];
 		o.out_count++;
+		o.counted++;
 	}
 	free(weights);
 	return n;
@@ -552,7 +610,11 @@ static void set_panic(struct verdict_call *c, const char *server)
 {
 	if (c->v->panic == (server != NULL)) return;
 	c->v->panic = server != NULL;
-	if (server)
+	const struct outage o = outage_now(c);
+	if (server && has_only_one(c, &o))
+		tell(c->v, VERDICT_PANIC_BEGUN, NULL, "%s is bad, but it is the last server",
+		     server);
+	else if (server)
 		tell(c->v, VERDICT_PANIC_BEGUN, NULL,
 		     "%s is bad, too, but ejecting it would exceed the cap of %u%% of the weight",
 		     server, c->in->settings.cap_percent);
@@ -562,9 +624,8 @@ static void set_panic(struct verdict_call *c, const char *server)
 static void eject_the_bad(struct verdict_call *c)
 {
 	int64_t i;
-	while ((i = candidate(c)) >= 0) {
-		struct outage o = outage_now(c);
-		if (!fits_cap(c, &o, c->in->servers[i].weight)) {
+	for (uint32_t n = 0; (i = candidate(c)) >= 0; n++) {
+		if (!may_go(c, (uint32_t)i) || (c->in->follows_state && n == c->in->room)) {
 			set_panic(c, c->in->servers[i].name);
 			return;
 		}
@@ -598,6 +659,7 @@ static void report(struct verdict_call *c, struct verdict_output *out)
 		struct verdict_status *s = &v->status[i];
 		s->out = true;
 		s->pinned = r->pinned;
+		s->refuses = c->tallies[i].refuses;
 		s->quarantined = r->quarantined;
 		s->since_ms = r->since_ms;
 		s->until_ms = r->until_ms;

@@ -23,6 +23,9 @@
  * Quarantined: after more than quarantine_after ejections in an hour (0: never) a server stays out
  * until an operator pins it, either way, and removes the pin, or gives it another address.
  *
+ * The default limits of a cache guard against our own doubt. So they ignore a server that refuses a
+ * majority of the voters, and in a panic they keep no good server out.
+ *
  * A pin outranks votes, quorum, cap and back-off.
  *
  * Time:      milliseconds since 1970, so that a successor on another host can go on. A stored time
@@ -50,6 +53,7 @@ enum {
 struct verdict_vote {
 	const char *nanny; /* a vote counts only from a registered nanny that does not abstain */
 	const char *why;   /* may be NULL */
+	bool refuses;	   /* nothing listens at the server's address */
 };
 
 struct verdict_server {
@@ -62,8 +66,9 @@ struct verdict_server {
 	uint32_t vote_count;
 	uint32_t suspects; /* agents whose proxies have it marked down ... */
 	uint32_t racks;	   /* ... on so many racks                         */
-	bool hold;	   /* it has to be emptied first: do not return it, only set `returnable` */
-	bool serves;	   /* it is not ejected by the state in force */
+	bool hold;	   /* it is not ready: do not return it, only set `returnable` */
+	bool serves;	   /* by the state in force it is not ejected, or is on its way back */
+	bool leaves;	   /* operators take it out of a cache anyway: the cap ignores it */
 };
 
 struct verdict_nanny {
@@ -78,7 +83,10 @@ struct verdict_input {
 	const struct verdict_nanny *nannies; /* all that are registered */
 	uint32_t nanny_count;
 	uint32_t agents;      /* live ones, for the share that suspects                     */
-	bool returns_at_once; /* no back-off after the first ejection, and no quarantine */
+	bool returns_at_once; /* no back-off, and no quarantine */
+	/* The state has every verdict at once. Where they differ, `serves` is right. */
+	bool follows_state;
+	uint32_t room; /* with follows_state: the state can take so many more ejections now */
 };
 
 enum verdict_what {
@@ -102,6 +110,7 @@ struct verdict_status {
 	bool pinned; /* out by an operator's pin */
 	bool quarantined;
 	bool returnable; /* out, and only `hold` keeps it from returning */
+	bool refuses;	 /* a majority of the voters says so */
 	uint64_t since_ms, until_ms;
 	const char *why; /* while out; until the next call */
 };
@@ -123,7 +132,8 @@ struct verdict *verdict_new(void);
 /* From what verdict_save() made. Missing and invalid parts are left out, so that the state of a
  * pool does, too: it has `ejected`. NULL: as verdict_new(). */
 struct verdict *verdict_load(const json_t *state);
-/* {"ejected", "returned", "panic", "blind", "last_ejection", "had_returns"}: a new reference. */
+/* {"ejected", "returned", "panic", "blind", "last_ejection", "had_returns", "regained"}: a new
+ * reference. */
 json_t *verdict_save(const struct verdict *v);
 /* Sets *v to NULL; NULL is a no-op. */
 void verdict_free(struct verdict **v);
@@ -134,6 +144,9 @@ bool verdict_is_pinned_out(const struct verdict *v, const char *server);
  * (failover: pool:NAME) still has old copies of them. */
 bool verdict_had_returns(const struct verdict *v);
 void verdict_forget_returns(struct verdict *v);
+/* As keys: the servers that have returned without a transition since the pool was last swept. The
+ * object is borrowed; the caller changes it, and it is saved with the verdict. */
+json_t *verdict_regained(const struct verdict *v);
 
 void verdict_decide(struct verdict *v, const struct verdict_input *in, uint64_t now_ms,
 		    struct verdict_output *out);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "agent/health/members.h"
 #include "agent/health/nanny.h"
 #include "agent/notify/agent_metrics.h"
 #include "agent/store/chain.h"
@@ -16,26 +17,32 @@
 
 /* --- what the nanny is to look after, and where its votes go ------------------------------- */
 
+static void voter_count(struct voter *voter, const struct nanny_vote *v)
+{
+	agent_count(voter->metrics, AGENT_METRIC_vote_changes);
+	if (v->bad) metric_add(&voter->metrics->m[AGENT_METRIC_votes], 1);
+	else metric_sub(&voter->metrics->m[AGENT_METRIC_votes], 1);
+	log_notice("pool %s: server %s is %s%s%s", v->pool, v->server, v->bad ? "bad" : "good",
+		   v->bad ? ": " : "", v->bad ? v->why : "");
+}
+
 static void voter_on_vote(void *ctx, const struct nanny_vote *v)
 {
 	struct voter *voter = ctx;
 	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
 	if (v->restarted) log_notice("pool %s: server %s was restarted", v->pool, v->server);
-	if (!v->changed) return;
-	agent_count(voter->metrics, AGENT_METRIC_vote_changes);
-	if (v->bad) metric_add(&voter->metrics->m[AGENT_METRIC_votes], 1);
-	else metric_sub(&voter->metrics->m[AGENT_METRIC_votes], 1);
+	if (!v->changed && !v->bad) return;
+	if (v->changed) voter_count(voter, v);
 	node_name(node, v->server);
 	pool_path(path, v->pool, "votes/%.150s/%.100s", node, voter->config->id);
-	log_notice("pool %s: server %s is %s%s%s", v->pool, v->server, v->bad ? "bad" : "good",
-		   v->bad ? ": " : "", v->bad ? v->why : "");
 	if (!v->bad) {
 		keeper_unset(voter->keeper, path);
 		return;
 	}
-	json_t *doc = json_pack("{s:s, s:o, s:I}", "why", v->why, "address",
-				json_sprintf("%.280s:%u", v->host, v->port), "since",
-				(json_int_t)v->since_ms);
+	json_t *doc =
+	    json_pack("{s:s, s:o, s:I, s:b, s:b}", "why", v->why, "address",
+		      json_sprintf("%.280s:%u", v->host, v->port), "since", (json_int_t)v->since_ms,
+		      "refuses", v->refuses, "presumed", v->is_presumed);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
 	if (text) keeper_set(voter->keeper, path, slice_of(text), true);
 	free(text);
@@ -92,27 +99,36 @@ static struct spec *voter_health(const struct pool_spec *pool, const char *path,
 	return spec;
 }
 
-static void fill_pool(const struct pool_spec *pool, const struct spec *spec,
-		      struct nanny_server *servers, struct nanny_pool *out)
+/* What a nanny borrows of one pool. */
+struct pool_order {
+	struct spec *spec;
+	struct members members;
+	struct nanny_server *servers;
+};
+
+static struct nanny_pool order_fill(struct pool_order *o, const struct pool_spec *pool)
 {
-	for (uint32_t i = 0; i < pool->server_count; i++)
-		servers[i] =
-		    (struct nanny_server){ pool->servers[i].ring_name,
-					   pool->servers[i].endpoint.host,
-					   pool->servers[i].endpoint.port, pool->servers[i].ejected,
-					   server_login_of(pool, &pool->servers[i]) };
-	*out = (struct nanny_pool){ .name = pool->name,
-				    .health = spec->health,
-				    .servers = servers,
-				    .server_count = pool->server_count };
+	const struct transition *t = pool->transition;
+	const bool uses_next = t && !t->rules.storage && t->rules.phases[0] != PHASE_PREPARE;
+	o->members = members_of(pool, uses_next ? t->next : NULL);
+	o->servers = xcalloc(o->members.count + 1, sizeof(*o->servers));
+	for (uint32_t i = 0; i < o->members.count; i++) {
+		const struct member *m = &o->members.items[i];
+		const struct server_spec *s = m->server;
+		o->servers[i] = (struct nanny_server){ m->name, s->endpoint.host, s->endpoint.port,
+						       s->ejected, server_login_of(m->pool, s) };
+	}
+	return (struct nanny_pool){ .name = pool->name,
+				    .health = o->spec->health,
+				    .servers = o->servers,
+				    .server_count = o->members.count };
 }
 
 void voter_follow(struct voter *voter, const struct topology *t)
 {
 	if (!t) return;
 	struct nanny_pool *pools = xcalloc(t->pool_count + 1, sizeof(*pools));
-	struct spec **specs = xcalloc(t->pool_count + 1, sizeof(*specs));
-	struct nanny_server **servers = xcalloc(t->pool_count + 1, sizeof(*servers));
+	struct pool_order *orders = xcalloc(t->pool_count + 1, sizeof(*orders));
 	json_t *health_ids = json_object();
 	uint32_t count = 0, place = 0;
 	mirror_mark(voter->mirror);
@@ -130,21 +146,19 @@ void voter_follow(struct voter *voter, const struct topology *t)
 			pools[count++] = (struct nanny_pool){ .name = name, .is_same = true };
 			continue;
 		}
-		struct spec *spec = voter_health(&t->pools[i], path, node);
-		if (!spec) continue;
-		specs[count] = spec;
-		servers[count] = xcalloc(t->pools[i].server_count + 1, sizeof(**servers));
-		fill_pool(&t->pools[i], spec, servers[count], &pools[count]);
+		orders[count].spec = voter_health(&t->pools[i], path, node);
+		if (!orders[count].spec) continue;
+		pools[count] = order_fill(&orders[count], &t->pools[i]);
 		count++;
 	}
 	mirror_sweep(voter->mirror);
 	nanny_want(voter->nanny, pools, count);
 	for (uint32_t i = 0; i < count; i++) {
-		spec_free(&specs[i]);
-		free(servers[i]);
+		spec_free(&orders[i].spec);
+		members_fini(&orders[i].members);
+		free(orders[i].servers);
 	}
-	free(servers);
-	free(specs);
+	free(orders);
 	free(pools);
 	voter_fini(voter);
 	voter->followed = topology_share(t);

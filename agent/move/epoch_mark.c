@@ -541,12 +541,10 @@ static bool is_lost(const struct epoch_mark_plan *plan, const struct server_spec
 	return false;
 }
 
-/* Other servers of a cache have taken over its keys, so no key comes from it or goes to it. It may
- * well be dead. */
-static bool is_out_of_cache(const struct epoch_mark_plan *plan, const struct pool_spec *pool,
-			    const struct server_spec *s)
+/* No key comes from an ejected server of a cache, or goes to it. It may well be dead. */
+static bool is_out_of_cache(const struct epoch_mark_plan *plan, const struct server_spec *s)
 {
-	return !plan->label && s->ejected && !s->held && pool->failover == FAILOVER_RING;
+	return !plan->label && s->ejected;
 }
 
 /* A mark is a key, and so belongs to one database of a server. */
@@ -555,7 +553,7 @@ static bool pool_has(const struct epoch_mark_plan *plan, const struct pool_spec 
 {
 	for (uint32_t i = 0; i < pool->server_count && pool->redis_db == db; i++)
 		if (servers_share_data(pool, &pool->servers[i], s) &&
-		    !is_out_of_cache(plan, pool, &pool->servers[i]))
+		    !is_out_of_cache(plan, &pool->servers[i]))
 			return true;
 	return false;
 }
@@ -568,13 +566,13 @@ static void nodes_add(struct epoch_mark *e, const struct epoch_mark_plan *plan)
 	e->nodes = xcalloc(most + 1, sizeof(*e->nodes));
 	for (uint32_t i = 0; i < from->server_count; i++) {
 		const struct server_spec *s = &from->servers[i];
-		if (is_lost(plan, s) || is_out_of_cache(plan, from, s)) continue;
+		if (is_lost(plan, s) || is_out_of_cache(plan, s)) continue;
 		node_add(e, plan, from, s, plan->back || pool_has(plan, to, s, from->redis_db));
 	}
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *s = &to->servers[i];
 		bool known = pool_has(plan, from, s, to->redis_db);
-		if (known || is_lost(plan, s) || is_out_of_cache(plan, to, s)) continue;
+		if (known || is_lost(plan, s) || is_out_of_cache(plan, s)) continue;
 		node_add(e, plan, to, s, !plan->back);
 		e->nodes[e->node_count - 1].left = mark_is_patient(e);
 	}

@@ -219,11 +219,11 @@ static void job_begin(struct mover *m, const struct mover_plan *plan)
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
 		spool_init(&n->spool, MOVER_SPOOL_BYTES);
-		if (m->strays && !names_have(plan->unswept, n->name)) continue;
+		if (m->strays && !(n->names[0] && names_have(plan->unswept, n->names[0]))) continue;
 		if (n->lost && !mover_node_gets_keys(n)) continue;
 		mover_node_connect(n);
 		if (!mover_node_is_listed(n)) continue;
-		n->scan = SCAN_START;
+		n->scan = plan->only_sets_up ? SCAN_DONE : SCAN_START;
 		listed = true;
 	}
 	/* Servers of a store may still keep copies of keys that a lost one had. */
@@ -243,6 +243,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->protocol = plan->from->protocol;
 	m->back = plan->back;
 	m->strays = plan->unswept != NULL;
+	m->keeps_both = plan->keeps_both;
 	m->storage = plan->storage && m->protocol == PROTOCOL_REDIS;
 	m->mark = xstrdup(plan->mark ? plan->mark : "");
 	m->move_max_bytes = plan->move_max_bytes;

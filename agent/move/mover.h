@@ -78,10 +78,12 @@ struct mover_plan {
 				  * are at the target already: not read, and their keys are not
 				  * deleted at the targets */
 	uint32_t lost_count;
-	/* SCRUB_SOURCES of a cache, after its transition: an array of ring names. Only these
-	 * servers are listed, and every key that they do not own by `to` is deleted. `from` is
-	 * `to`, and no mark is needed. NULL: a job of a transition. */
+	/* SCRUB_SOURCES of a cache, for the sweeper: an array of ring names in `from`. Only these
+	 * servers are listed, and every key that they do not own by `to` is deleted. No mark is
+	 * needed. NULL: a job of a transition. */
 	const json_t *unswept;
+	bool keeps_both;   /* with `unswept`: what they own by `from` stays, too */
+	bool only_sets_up; /* SCRUB_TARGETS: give the targets what they need, and list no keys */
 	/* As keys: ring names of targets that are dead for good. An operator has given up the keys
 	 * that would move there: they stay at their sources. May be NULL. */
 	const json_t *abandoned;

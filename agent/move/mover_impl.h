@@ -339,6 +339,7 @@ struct mover {
 	enum protocol protocol;
 	bool back, storage;
 	bool strays; /* see mover_plan.unswept */
+	bool keeps_both;
 	enum mover_stage stage;
 	char *mark;
 	uint64_t move_max_bytes;

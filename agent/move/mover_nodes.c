@@ -69,10 +69,11 @@ static bool add_pool(struct mover *m, int which, const struct mover_plan *plan)
 		if (which == (m->back ? 0 : 1))
 			n->discard_leftovers = names_apply_to(plan->discard, s->ring_name);
 		m->node_of[which][i] = (uint32_t)(n - m->nodes);
-		n->in[which] |= !(s->ejected && pool->failover == FAILOVER_RING);
+		n->in[which] |= !s->ejected || (m->storage && pool->failover != FAILOVER_RING);
 		/* Only a source may be lost: no key can be moved to a target that is. */
 		if (which == (m->back ? 1 : 0)) n->lost |= is_lost(plan, s->ring_name);
-		else if (json_object_get(plan->abandoned, s->ring_name))
+		else if (json_object_get(plan->abandoned, s->ring_name) ||
+			 (m->kind == MOVER_MOVE && !n->in[0] && !n->in[1]))
 			n->lost = n->abandoned = true;
 	}
 	m->hash_random[which] = pool->distribution == RING_RANDOM;
@@ -325,8 +326,6 @@ bool mover_nodes_ready(struct mover *m)
 		if (!n->conn || n->lost) continue;
 		/* A server that is down must not keep the others from being swept. */
 		if (m->kind == MOVER_SCRUB_SOURCES && n->was_down) continue;
-		/* Nor must an ejected memcached, whose name may have no address any more. */
-		if (!m->ops->identify && n->spec->ejected && n->was_down) continue;
 		if (m->ops->identify ? !n->identity[0] : !server_conn_addr(n->conn)) return false;
 	}
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {

@@ -33,14 +33,15 @@ static bool is_wanted(const struct mover_node *n, struct slice key)
 	const struct mover *m = n->m;
 	struct mover_node *src, *dst;
 	const bool moves = mover_key_moves(m, key, &src, &dst);
-	if (m->strays) return dst && dst != n;
+	if (m->strays)
+		return (dst || src) && (dst ? dst : src) != n && !(m->keeps_both && src == n);
 	if (m->kind != MOVER_SCRUB_TARGETS) return moves && n == src;
 	/* All that a new server has is left from earlier, also what others have and keep. In a
 	 * cache a server that was out of the ring counts as new, too. */
-	const bool is_new = !m->back && src && (m->storage ? !n->names[0] : !n->in[0]);
+	const bool is_new = !m->back && (m->storage ? src && !n->names[0] : !n->in[0]);
 	/* In a store the keys of a lost source are here already, or nowhere. What a cache has of
 	 * them is old. */
-	return (is_new || (moves && n == dst)) && !(src->lost && m->storage);
+	return (is_new || (moves && n == dst)) && !(m->storage && src->lost);
 }
 
 static void node_count_checked(struct mover_node *n)

@@ -65,6 +65,15 @@ static void mover_count_left(const struct mover *m, struct mover_progress *out)
 	}
 }
 
+uint64_t mover_left_at(const struct mover *m, const char *source)
+{
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		const char *name = m->nodes[i].names[m->back];
+		if (name && strcmp(name, source) == 0) return m->nodes[i].left;
+	}
+	return 0;
+}
+
 void mover_progress(const struct mover *m, struct mover_progress *out)
 {
 	double keys = 0, done = 0;

@@ -61,6 +61,7 @@ struct probe_result {
 	char incarnation[PROBE_INCARNATION_MAX]; /* "": not known                           */
 	struct replication_position written;
 	bool has_answered; /* to PING or version, perhaps with an error */
+	bool is_refused;   /* nothing listens at the server's address */
 	uint64_t took_us;
 	struct net_addr addr; /* that was tried last; len 0: not known */
 };

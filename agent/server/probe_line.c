@@ -41,7 +41,7 @@ static uint64_t hash_of(const struct server_peer *peer)
 static void on_up(void *ctx)
 {
 	const struct probe_conn *c = ctx;
-	if (c->events != NULL) c->events->on_up(c->ctx);
+	if (c->events != NULL && c->events->on_up != NULL) c->events->on_up(c->ctx);
 }
 
 static void on_down(void *ctx, const char *why)
@@ -102,7 +102,8 @@ void probe_line_keep(struct probe_line *line, struct probe_conn **c)
 		return;
 	}
 	server_conn_trim((*c)->conn);
-	(*c)->events = NULL;
+	(*c)->events = line->events;
+	(*c)->ctx = line->ctx;
 	line->resting = *c;
 	resting_count++;
 	*c = NULL;

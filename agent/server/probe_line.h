@@ -22,7 +22,7 @@ enum { PROBE_LINE_USES = 10 }; /* after the first probe: at least, and less than
 /* A connection whose events go to whichever probe uses it. */
 struct probe_conn {
 	struct server_conn *conn;
-	const struct server_conn_events *events; /* NULL: it rests */
+	const struct server_conn_events *events; /* while it rests: those of its line */
 	void *ctx;
 	uint64_t peer_hash;
 	uint32_t uses_left;
@@ -30,6 +30,9 @@ struct probe_conn {
 
 struct probe_line {
 	struct probe_conn *resting; /* or NULL */
+	/* on_down hears when the resting connection breaks. The owner may set these two. */
+	const struct server_conn_events *events;
+	void *ctx;
 };
 
 /* A new connection. It does not connect again after a break. */

@@ -174,6 +174,7 @@ void probe_on_down(void *ctx, const char *why)
 		io_timer_set(&p->timer, 0);
 		return;
 	}
+	if (!p->over && !p->fit) p->result.is_refused = e == ECONNREFUSED || e == ENOENT;
 	probe_finish(p, errno_is_ours(e) ? PROBE_UNKNOWN : PROBE_ILL, "%s", why);
 }
 

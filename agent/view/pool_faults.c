@@ -194,7 +194,8 @@ static json_t *why_it_stays(const struct pool_view *v, const json_t *report, con
 			return json_sprintf("too few nannies vote (%s abstains: %s)",
 					    out_string(nanny, "agent"),
 					    out_string(nanny, "abstains"));
-	if (v->state.transition != NULL) return json_string("no server is ejected while keys move");
+	if (v->state.transition != NULL && v->state.transition->rules.storage)
+		return json_string("no server is ejected while keys move");
 	return NULL;
 }
 

@@ -31,7 +31,7 @@ struct silent_agent {
 
 struct barrier {
 	struct step_times times;
-	/* Agents that do not follow while a server returns to a cache. */
+	/* Agents that do not follow while a server is out. */
 	struct silent_agent *late;
 	/* Older steps than this one are deleted. */
 	uint64_t swept_epoch;
@@ -136,26 +136,20 @@ static uint64_t exclusion_ms(const struct managed_pool *mp)
 	return mp->state.lease_ms && mp->body ? lease_end_ms(mp, mp->state.lease_ms) : 0;
 }
 
-/* The return of a cache's server does not wait for ever for an agent that does not follow: while
- * that server is out, all hosts lose more than this one would. The proxies of this agent keep their
- * old state, so they may read old values until they follow, as after an ejection that they have not
- * heard of. Never for a store, nor when the ring itself changes. */
-static bool barrier_passes_late(struct managed_pool *mp, struct barrier_result *b,
-				const char *agent)
+/* Does an ejection or a return wait for this agent, which has not acknowledged? Not if its session
+ * has ended, and not for ever: while a server is out, all hosts lose more than this one would. The
+ * proxies of this agent keep their old state, so they may read old values until they follow. */
+static bool holds_up_servers(struct managed_pool *mp, const char *agent, bool live)
 {
-	if (!mp->body || !pool_state_is_returning(&mp->state) ||
-	    mp->state.transition->rules.storage)
-		return false;
+	if (!live) return false;
+	const uint64_t late = silent_ms(mp->barrier->late, agent);
+	if (!mp->body || mp->state.ejected_count == 0 || !(late || barrier_is_late(mp)))
+		return true;
 	silent_note(&mp->barrier->late, agent, clock_boot_us());
-	uint64_t late = silent_ms(mp->barrier->late, agent);
 	uint64_t after =
 	    lease_end_ms(mp, mp->state.lease_ms ? mp->state.lease_ms : RETURN_LEASE_MS);
-	if (late < after) {
-		coordination_run_in(mp->c, after - late);
-		return false;
-	}
-	b->excluded++;
-	return true;
+	if (late < after) coordination_run_in(mp->c, after - late);
+	return late < after;
 }
 
 bool barrier_is_late(const struct managed_pool *mp)
@@ -206,7 +200,12 @@ static void barrier_wait(struct barrier_result *b, const char *agent, const char
 static void barrier_judge(struct managed_pool *mp, struct barrier_result *b, const char *agent,
 			  bool live)
 {
-	if (mp->state.transition && !mp->put_back && barrier_passes_late(mp, b, agent)) return;
+	if (mp->put_back || holds_up_servers(mp, agent, live)) {
+		b->heard = false;
+	} else if (pool_state_is_returning(&mp->state)) {
+		b->excluded++;
+		return;
+	}
 	if (!live && mp->put_back) {
 		barrier_wait(b, agent, "silent: start it, or, if the host is dead: %s",
 			     ADVISE(DEREGISTER, .host = agent));
@@ -283,6 +282,7 @@ void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
 		     passed->state == MIRROR_PENDING;
 	if (b->pending) return;
 	b->registered = agents->count;
+	b->heard = true;
 	for (struct silent_agent *s = mp->barrier->late; s; s = s->next) s->listed = false;
 	for (uint32_t i = 0; i < agents->count; i++)
 		if (!mirror_lists(passed, agents->names[i]))

@@ -8,6 +8,8 @@
  * after the step was published. Once a lost state was put back (see newer.h), no agent is passed
  * over before all have been heard.
  *
+ * Ejections by vote and returns wait only for agents that have a session.
+ *
  * Threads:   the agent's loop.
  * Ownership: a result is the caller's, until barrier_result_fini().
  * Errors:    none; what has not been read yet is `pending`.
@@ -22,6 +24,7 @@
 struct barrier_result {
 	bool pending;		  /* not known yet                          */
 	bool acked;		  /* by every agent that counts             */
+	bool heard;		  /* ... or at least by those of them that have a session */
 	uint32_t registered;	  /* agents                                 */
 	uint32_t missing;	  /* ... that count and have not acknowledged */
 	uint32_t excluded;	  /* ... that were passed over              */

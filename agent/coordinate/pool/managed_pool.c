@@ -14,6 +14,7 @@
 
 enum {
 	LOG_KEEP = 500,
+	NOTICES_MAX = 20,
 	LOG_PRUNE_EVERY = 50,
 	CONFIRM_EVERY_MS = 300,
 	CONFIRM_FOR_MS = 60000,
@@ -435,6 +436,13 @@ bool managed_pool_read_rings(struct managed_pool *mp)
 	       here;
 }
 
+struct members managed_pool_members(const struct managed_pool *mp)
+{
+	const struct state_transition *t = mp->state.transition;
+	const bool uses_next = t && t->dirty && !t->rules.storage;
+	return members_of(&mp->body->pools[0], uses_next ? &mp->next_body->pools[0] : NULL);
+}
+
 bool managed_pool_knows_rings(struct managed_pool *mp)
 {
 	char path[STORE_PATH_MAX];
@@ -573,6 +581,13 @@ bool managed_pool_read_epoch(struct managed_pool *mp)
 	if (mp->epoch_floor < mp->c->epoch_floor) mp->epoch_floor = mp->c->epoch_floor;
 	ask_own_agent(mp);
 	return true;
+}
+
+void managed_pool_notice(struct managed_pool *mp, const char *server, const char *text)
+{
+	if (!mp->notices) mp->notices = json_array();
+	if (json_array_size(mp->notices) < NOTICES_MAX)
+		json_array_append_new(mp->notices, json_sprintf("server %s %s", server, text));
 }
 
 void managed_pool_tell_problem(struct managed_pool *mp)

@@ -16,6 +16,7 @@
 #define TWINRING_AGENT_COORDINATE_POOL_MANAGED_POOL_H
 
 #include "agent/coordinate/pool/address_set.h"
+#include "agent/health/members.h"
 #include "agent/promote/replica_link.h"
 #include "agent/promote/serial_memory.h"
 #include "agent/store/chain.h"
@@ -163,11 +164,13 @@ struct managed_pool {
 	struct shared_servers *shared; /* shared_servers.c */
 	struct barrier *barrier;       /* barrier.c */
 	struct ejector *ejector;       /* ejector.c */
+	struct emptying *emptyings;    /* emptying.c; a list */
 	struct walker *walker;	       /* walker.c */
 	struct replicas *replicas;     /* replicas.c */
 	struct pool_status *status;    /* pool_status.c */
 	struct dns_spec *dns;	       /* dns_spec.c; NULL unless the spec has `dns` */
 
+	json_t *notices; /* see managed_pool_notice(); ejector.c clears them. NULL: none */
 	struct spec_loss spec_loss; /* written by spec_loss.c */
 
 	/* Written by walker.c: where the other parts reach servers with replicas. May be NULL. */
@@ -209,6 +212,8 @@ bool managed_pool_read_epoch(struct managed_pool *mp);
 const struct pool_spec *managed_pool_ring(struct managed_pool *mp, bool *pending_out);
 /* In a transition: read both rings. False: one has not arrived yet. */
 bool managed_pool_read_rings(struct managed_pool *mp);
+/* A cache has the new servers, too, once they may have keys. The rings have been read. */
+struct members managed_pool_members(const struct managed_pool *mp);
 /* Each of its rings has been read, or cannot be. */
 bool managed_pool_knows_rings(struct managed_pool *mp);
 /* pool_label_ring() of the ring in force; "": not known. */
@@ -219,6 +224,8 @@ struct diagnosis_scene managed_pool_scene(const struct managed_pool *mp, const j
 bool managed_pool_stays_missing(struct managed_pool *mp, bool missing);
 /* Something is wrong with what is in force. It counts until the state is read again. */
 void managed_pool_set_problem(struct managed_pool *mp, const char *where, const char *why);
+/* Tell operators why a server stays out, or what its ejection waits for. */
+void managed_pool_notice(struct managed_pool *mp, const char *server, const char *text);
 /* Log and report when a problem begins or ends. */
 void managed_pool_tell_problem(struct managed_pool *mp);
 

@@ -159,7 +159,10 @@ static void make_next_state(struct managed_pool *mp, const struct pool_spec *poo
 	snprintf(next->ring, sizeof(next->ring), "%s", hex);
 	if (next->epoch != mp->state.epoch || !mp->has_state) next->step = 0;
 	pool_label_ring(pool, ring_id);
-	if (strcmp(ring_id, managed_pool_ring_id(mp)) != 0) next->ring_epoch = next->epoch;
+	if (strcmp(ring_id, managed_pool_ring_id(mp)) != 0) {
+		next->ring_epoch = next->epoch;
+		next->unswept_by_returns = false;
+	}
 	next->replicas = pool_replication_setting(pool) != NULL;
 	next->lease_ms = options_wanted(mp)->lease_ms;
 	pool_state_end_transition(next);
@@ -169,7 +172,7 @@ static void make_next_state(struct managed_pool *mp, const struct pool_spec *poo
 static void chain_health(struct managed_pool *mp, struct chain *chain)
 {
 	char path[STORE_PATH_MAX];
-	json_t *doc = spec_to_json(options_wanted(mp));
+	json_t *doc = spec_to_policy(options_wanted(mp));
 	if (pool_is_cluster(options_wanted(mp)->pool))
 		json_object_set_new(doc, "health",
 				    json_pack("{s:s}", "probe", probe_kind_name(PROBE_NONE)));
@@ -530,7 +533,6 @@ static void apply_checked(struct managed_pool *mp, const struct pool_spec *curre
 {
 	const struct spec *spec = options_wanted(mp);
 	struct err_at at = { 0 };
-	bool held = false;
 	if (is_aborted(mp, current)) {
 		struct pool_spec options = keep_ring(current, spec->pool);
 		if (keys_stay_in_reach(mp, current, &options))
@@ -538,14 +540,13 @@ static void apply_checked(struct managed_pool *mp, const struct pool_spec *curre
 		return;
 	}
 	if (current && !keys_stay_in_reach(mp, current, spec->pool)) return;
-	for (uint32_t i = 0; i < mp->state.ejected_count; i++) held |= mp->state.ejected[i].held;
 	switch (plan_change(mp, current, &at)) {
 	case CHANGE_AT_ONCE:
 		if (mp->has_state) apply_at_once(mp, spec->pool, PART_ALL, state);
 		else apply_first(mp, state);
 		break;
 	case CHANGE_BY_STEPS:
-		if (!held) apply_by_steps(mp, current, state);
+		if (!pool_state_holds_keys(&mp->state)) apply_by_steps(mp, current, state);
 		break;
 	case CHANGE_REFUSED: options_refuse(mp, &at); break;
 	}
@@ -632,7 +633,8 @@ bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state)
 	if (mp->state.transition) return true; /* the spec waits until that is over */
 	mp->apply->retry = read_retry(mp, &pending) || options_is_recovered(mp);
 	if (pending) return false;
-	if (options_spec_is_applied(mp) && !mp->apply->retry && !has_other_cache(mp, current))
+	if (options_spec_is_applied(mp) && !mp->apply->retry && !has_other_cache(mp, current) &&
+	    !options_have_old_defaults(mp))
 		return true;
 	pool_path(path, mp->name, "health");
 	if (mirror_data(mp->c->mirror, path)->state == MIRROR_PENDING ||

@@ -145,6 +145,18 @@ bool options_spec_is_applied(const struct managed_pool *mp)
 	return strcmp(mp->state.spec_sum, o->spec_sum) == 0;
 }
 
+bool options_have_old_defaults(const struct managed_pool *mp)
+{
+	const struct spec *a = mp->options->spec, *b = mp->options->in_force;
+	return a && b && !pool_is_cluster(a->pool) &&
+	       (a->health.rise != b->health.rise ||
+		a->health.has_default_fall != b->health.has_default_fall ||
+		a->ejection.min_interval_ms != b->ejection.min_interval_ms ||
+		a->ejection.has_default_cap != b->ejection.has_default_cap ||
+		a->ejection.has_default_backoff != b->ejection.has_default_backoff ||
+		a->ejection.has_default_quarantine != b->ejection.has_default_quarantine);
+}
+
 bool options_spec_waits(const struct managed_pool *mp)
 {
 	return mp->options->spec_id && !options_spec_is_applied(mp);
@@ -199,7 +211,7 @@ void options_chain_policy(struct managed_pool *mp, struct chain *chain, const st
 			  struct pool_state *next)
 {
 	char path[STORE_PATH_MAX];
-	char *text = yaml_json_take(spec_to_json(s), JSON_COMPACT | JSON_SORT_KEYS);
+	char *text = yaml_json_take(spec_to_policy(s), JSON_COMPACT | JSON_SORT_KEYS);
 	ring_body_hash(slice_of(text), next->policy);
 	pool_path(path, mp->name, "policies/%s", next->policy);
 	chain_create(chain, path, slice_of(text), STORE_PARENTS);
@@ -217,7 +229,7 @@ static struct spec *parse_policy(struct managed_pool *mp, struct slice text, con
 
 bool options_policy_reads_back(struct managed_pool *mp)
 {
-	char *text = yaml_json_take(spec_to_json(mp->options->spec), JSON_COMPACT);
+	char *text = yaml_json_take(spec_to_policy(mp->options->spec), JSON_COMPACT);
 	struct spec *copy = parse_policy(mp, slice_of(text), "policy");
 	const bool good = copy != NULL;
 	spec_free(&copy);
@@ -314,19 +326,6 @@ const struct moving_spec *options_moving(const struct managed_pool *mp)
 	return o->spec ? &o->spec->moving : &o->in_force->moving;
 }
 
-bool options_change_only_moving(const struct managed_pool *mp)
-{
-	const struct pool_options *o = mp->options;
-	if (!o->spec || !o->in_force) return false;
-	json_t *wanted = spec_to_json(o->spec), *in_force = spec_to_json(o->in_force);
-	json_object_del(wanted, "moving");
-	json_object_del(in_force, "moving");
-	const bool same = json_equal(wanted, in_force);
-	json_decref(wanted);
-	json_decref(in_force);
-	return same;
-}
-
 void options_write_in_force(struct managed_pool *mp, const struct mirror_node *state)
 {
 	const struct pool_options *o = mp->options;
@@ -360,7 +359,7 @@ void options_write_spec(struct managed_pool *mp)
 	wanted.pool = t && !t->back ? &mp->next_body->pools[0] : &mp->body->pools[0];
 	wanted.has_data_count = wanted.confirm_shrink_to = 0;
 	wanted.confirm_loss = 0;
-	json_t *doc = spec_to_json(&wanted), *pool = pool_text_native(wanted.pool);
+	json_t *doc = spec_to_policy(&wanted), *pool = pool_text_native(wanted.pool);
 	json_object_set(doc, "servers", json_object_get(pool, "servers"));
 	json_decref(pool);
 	char *text = yaml_json_take(doc, JSON_INDENT(2) | JSON_SORT_KEYS);

@@ -2,7 +2,7 @@
  *
  * The spec in the tree does not say which options are in force: it may be refused, or wait for a
  * transition to end. So the coordinator writes each spec that it applies to pools/P/policies/HEX,
- * whole and with every value spelled out, and names it in the state. HEX is the SHA-256 of the
+ * whole and with its values spelled out, and names it in the state. HEX is the SHA-256 of the
  * text; the node never changes. A successor reads it there and assumes nothing: a guessed mode
  * would let it empty servers that hold the only copy of their keys.
  *
@@ -40,6 +40,8 @@ const struct err_at *options_refusal(const struct managed_pool *mp);
 /* Is it the one that was applied last? By its text: in a tree that was copied modification ids
  * begin anew. */
 bool options_spec_is_applied(const struct managed_pool *mp);
+/* An earlier release has applied the spec, and has spelled out defaults that are others now. */
+bool options_have_old_defaults(const struct managed_pool *mp);
 /* A spec has been read, and is not applied yet. */
 bool options_spec_waits(const struct managed_pool *mp);
 /* It is applied, but its ring is not in force: an operator has aborted the transition to it, or the
@@ -81,8 +83,6 @@ char *options_news(const struct managed_pool *mp, const struct pool_spec *pool, 
 /* Limits and pace of the transition. Those of a spec that waits count at once. The options in force
  * must be known. */
 const struct moving_spec *options_moving(const struct managed_pool *mp);
-/* Does the spec differ from the options in force in `moving` alone? */
-bool options_change_only_moving(const struct managed_pool *mp);
 /* Add the policy of `s` to the chain, and name it in `next`. */
 void options_chain_policy(struct managed_pool *mp, struct chain *chain, const struct spec *s,
 			  struct pool_state *next);

@@ -37,7 +37,6 @@ struct job {
 	struct jobs *jobs;
 	enum transition_job kind;
 	enum job_state state;
-	bool begun;	 /* for `about`: servers may have changed already */
 	char about[160]; /* the facts that its result depends on: when they change, do it again */
 	char why[600];	 /* it failed, or what it waits for */
 	char silent[LOST_ENTRY_MAX]; /* the mark has failed, as this server did not answer; or "" */
@@ -70,6 +69,7 @@ struct jobs {
 	struct moving_spec moving;
 	bool redis, paused, promote;
 	char mark[40];
+	bool is_marking; /* see jobs_marking() */
 	json_t *names;
 	json_t *former, *pools;
 	json_t *told, *told_before; /* has_data and had_data of the plan */
@@ -536,6 +536,7 @@ static void begin_scrub(struct job *b)
 static void begin_mark(struct job *b)
 {
 	failpoint("mark begins");
+	b->jobs->is_marking = true;
 	mark_begin(b, EPOCH_WRITE_AND_KILL, b->jobs->mark, MARK_TIMEOUT_MS, mark_on_done);
 }
 
@@ -622,7 +623,6 @@ void jobs_run(struct jobs *j, unsigned bits, const json_t *names)
 		if (b->state == JOB_FAILED) job_await_retry(b, now);
 		if (b->state != JOB_IDLE) continue;
 		b->state = JOB_RUNS;
-		b->begun = true;
 		begin[i](b);
 	}
 	jobs_keep_mark(j);
@@ -635,7 +635,6 @@ static void job_set(struct job *b, const char *about)
 	if (strcmp(b->about, about) == 0) return;
 	job_stop(b);
 	b->state = JOB_IDLE;
-	b->begun = false;
 	b->why[0] = b->silent[0] = 0;
 	b->big_tries = b->told_count = 0;
 	b->left = 0;
@@ -653,30 +652,13 @@ static uint32_t ejected_sum(const struct pool_spec *p)
 	return sum;
 }
 
-static struct topology *keep_pool(const struct jobs_plan *plan, bool is_next)
-{
-	const struct pool_spec *p = is_next ? plan->next : plan->ring;
-	const struct topology of = { .pools = (struct pool_spec *)(uintptr_t)p, .pool_count = 1 };
-	struct topology *copy = topology_copy(&of);
-	if (!copy) abort();
-	struct pool_spec *own = &copy->pools[0];
-	for (uint32_t i = 0; i < own->server_count; i++) {
-		struct server_spec *s = &own->servers[i];
-		const struct ejection *e =
-		    tree_server_ejection(plan->state, plan->ring, s, is_next);
-		s->ejected = e != NULL;
-		s->held = e && e->held;
-	}
-	return copy;
-}
-
 static void jobs_keep(struct jobs *j, const struct jobs_plan *plan)
 {
 	topology_free(&j->ring);
 	topology_free(&j->next);
 	pool_state_fini(&j->state);
-	j->ring = keep_pool(plan, false);
-	j->next = keep_pool(plan, true);
+	j->ring = tree_ring_copy(plan->state, plan->ring, plan->ring, false);
+	j->next = tree_ring_copy(plan->state, plan->ring, plan->next, true);
 	pool_state_copy(&j->state, plan->state);
 	jobs_set_pace(j, plan->moving);
 	jobs_set_abandoned(j, plan->abandoned);
@@ -709,6 +691,15 @@ static void jobs_follow_primaries(struct jobs *j, bool has_other_copies)
 	}
 }
 
+/* An ejection is a step, too, but servers keep the mark that they have taken before it. */
+static bool has_same_mark(const struct jobs *j, const struct pool_state *s)
+{
+	if (s->epoch != j->state.epoch || !j->state.transition) return false;
+	const struct transition_rules *a = jobs_rules(j), *b = &s->transition->rules;
+	return memcmp(a->phases, b->phases, sizeof(a->phases)) == 0 &&
+	       strcmp(a->mark ? a->mark : "", b->mark ? b->mark : "") == 0;
+}
+
 void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 {
 	char about[160], told[80];
@@ -721,6 +712,7 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	const bool has_other_copies = epoch == j->state.epoch && j->state.transition &&
 				      (strcmp(j->state.ring, plan->state->ring) != 0 ||
 				       strcmp(j->state.transition->next, t->next) != 0);
+	j->is_marking &= has_same_mark(j, plan->state);
 	jobs_keep(j, plan);
 	jobs_follow_primaries(j, has_other_copies);
 	snprintf(told, sizeof(told), "%u %zu %d %zu", r->lost_count, json_array_size(j->told),
@@ -732,8 +724,11 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	snprintf(about, sizeof(about), "%llu.%u", epoch, plan->state->step);
 	job_set(&j->job[JOB_FENCE], about);
 	job_set(&j->job[JOB_MARK], about);
-	snprintf(about, sizeof(about), "%llu %s %d %u %zu %llu", epoch, mark, jobs_go_back(j),
-		 r->lost_count, json_object_size(j->abandoned),
+	/* In a cache, keys have other owners after an ejection. */
+	const uint32_t out =
+	    r->storage ? 0 : ejected_sum(j->ring->pools) * 65599 + ejected_sum(j->next->pools);
+	snprintf(about, sizeof(about), "%llu %s %d %u %u %zu %llu", epoch, mark, jobs_go_back(j),
+		 out, r->lost_count, json_object_size(j->abandoned),
 		 (unsigned long long)r->move_max_bytes);
 	job_set(&j->job[JOB_MOVE], about);
 	job_set(&j->job[JOB_EMPTY], about);
@@ -799,8 +794,8 @@ bool jobs_marking(const struct jobs *j)
 {
 	/* The mover of a cache meets a higher mark when a predecessor had begun to write one. */
 	const char *why = j->job[JOB_MOVE].why;
-	return j->job[JOB_MARK].begun || (!jobs_rules(j)->storage && strstr(why, "-EPOCH is ") &&
-					  !strstr(why, "-EPOCH is not "));
+	return j->is_marking || (!jobs_rules(j)->storage && strstr(why, "-EPOCH is ") &&
+				 !strstr(why, "-EPOCH is not "));
 }
 
 void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size)
@@ -846,6 +841,12 @@ uint64_t jobs_keys_left(struct jobs *j, bool *unknown_out)
 	job_note_mover(b);
 	*unknown_out = !b->left_known;
 	return b->left;
+}
+
+uint64_t jobs_keys_left_at(const struct jobs *j, const char *source)
+{
+	const struct mover *m = j->job[JOB_MOVE].mover;
+	return m ? mover_left_at(m, source) : 0;
 }
 
 bool jobs_has_swept(const struct jobs *j, const char *server)

@@ -312,9 +312,9 @@ static bool drained(const struct transition_facts *f, struct transition_choice *
 		choose_wait(c, WAIT_DRAIN);
 	}
 	bool swept = f->storage || (!early && gives_up(f, c, WISH_SKIP_SWEEP)) ||
-		     job_done(f, c, JOB_SWEEP, WAIT_SWEEP);
-	if (f->stale) choose_wait(c, WAIT_SWEEP);
-	return swept && !f->stale && !early;
+		     (job_done(f, c, JOB_SWEEP, WAIT_SWEEP) && !f->sweeps);
+	if (!swept) choose_wait(c, WAIT_SWEEP);
+	return swept && !early;
 }
 
 /* May proxies read the sources again, after DRAIN? In DRAIN a write to Redis leaves the key at the
@@ -390,10 +390,6 @@ static bool back_wave(const struct transition_facts *f, struct transition_choice
 {
 	bool holds = any_in(f->phases, PHASE_HOLD) || any_in(f->phases, PHASE_HOLD_R);
 	if (!holds && !any_in(f->phases, PHASE_DUAL)) return false;
-	if (f->stale) {
-		choose_wait(c, WAIT_SCRUB);
-		return true;
-	}
 	/* A new mark each time keys change hands, also from HOLD to HOLD-R: proxies that have not
 	 * followed must not be served any more. */
 	if (holds && !marked(f, c)) return true;
@@ -462,9 +458,21 @@ static void decide(const struct transition_facts *f, struct transition_choice *o
 	if (f->paused && out->move == MOVE_NONE && out->wait != WAIT_MARK) out->wait = WAIT_PAUSED;
 }
 
+/* A host that comes or goes holds up the next step, but not the jobs of this one. Only the mark
+ * waits: it would close the connections of that host. */
+static unsigned jobs_that_run_on(const struct transition_facts *f)
+{
+	struct transition_facts acked = *f;
+	struct transition_choice c;
+	acked.acked = true;
+	decide(&acked, &c);
+	return c.jobs & ~(1u << JOB_MARK);
+}
+
 void transition_decide(const struct transition_facts *f, struct transition_choice *out)
 {
 	decide(f, out);
+	if (out->wait == WAIT_AGENTS && f->was_acked) out->jobs |= jobs_that_run_on(f);
 	bool same_phases = memcmp(out->phases, f->phases, sizeof(f->phases)) == 0;
 	if (skips_job(f)) out->wish_done = out->move > MOVE_STEP || !same_phases;
 	/* Whatever ends this step, be it an abort or a HOLD that failed: servers that took the mark
@@ -551,6 +559,11 @@ bool transition_returns_by_steps(const struct spec *options, const struct pool_s
 bool transition_is_prepared(const struct state_transition *t)
 {
 	return transition_is_whole(&t->rules) && t->rules.phases[0] == PHASE_PREPARE;
+}
+
+bool transition_is_under_way(const struct state_transition *t)
+{
+	return t && !transition_is_prepared(t);
 }
 
 /* --- texts --------------------------------------------------------------------------------- */

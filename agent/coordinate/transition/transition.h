@@ -55,6 +55,8 @@ void transition_begin(const struct spec *spec, const struct pool_spec *ring, con
 bool transition_returns_by_steps(const struct spec *options, const struct pool_spec *ring);
 /* No key moves yet: requests are routed as in a stable pool. */
 bool transition_is_prepared(const struct state_transition *t);
+/* There is a transition, and it is past that. `t` may be NULL. */
+bool transition_is_under_way(const struct state_transition *t);
 /* Redis: lead from DUAL or DUAL-R through HOLD, so that the servers get a new mark. Other phases
  * stay: a new mark follows them anyway. */
 void transition_renew_mark(enum phase p[TRANSITION_SLICES], bool back);
@@ -152,13 +154,13 @@ struct transition_facts {
 	bool lost;	    /* some servers are lost                                     */
 	bool one_way;	    /* see pool_change_is_one_way(); known if the old ring is wanted */
 	bool first_replica; /* a server has got one, and not all agents have followed since */
-	bool stale;	 /* a cache's lost server may have old values of moving keys: it has missed
-			  * deletes, and has not been emptied since                   */
-	bool lists_tags; /* the keys are being listed by hash tag: see tag_list_is_behind() */
+	bool sweeps;	    /* the sweeper deletes what a return has left */
+	bool lists_tags;    /* the keys are being listed by hash tag: see tag_list_is_behind() */
 	/* What has happened. */
 	bool acked;	 /* all agents that count have acknowledged this step           */
+	bool was_acked;	 /* ... or had, before a host came or went */
 	bool restarted;	 /* a server was restarted and may have lost keys: an operator must look */
-	bool newly_lost; /* servers are to be added to `lost`: ejected from a cache, given up by an
+	bool newly_lost; /* servers are to be added to `lost`: given up by an
 			  * operator, or their data are at the new address already          */
 	bool restored;	 /* the old ring is wanted again                             */
 	enum transition_wish wish;

@@ -202,7 +202,8 @@ const struct ctl_command cmd_transition_resume = {
 	.name = "transition resume",
 	.operands = "POOL",
 	.help = "go on after a pause, the coordinator's own included",
-	.more = "A transition pauses by itself when a server is started anew while keys move.\n"
+	.more = "A store, or a pool with replicas, pauses by itself when a server restarts while "
+		"keys move.\n"
 		"After a hold that took too long, this tries the next one at once.\n",
 	.least = 1,
 	.most = 1,

@@ -9,7 +9,7 @@
 #include "common/model/pool/ring_body.h"
 #include "common/model/document/settings.h"
 #include "common/model/pool/topology.h"
-#define SERVER_NAME_MAX (NAME_BYTES_MAX + 6) /* host:port */
+#define SERVER_NAME_MAX (LOST_ENTRY_MAX - 1)
 
 enum { DOUBT_CHARS = 8 };
 #define DOUBT_ALL "*"
@@ -107,6 +107,8 @@ static const struct setting memory_items[] = {
 	{ .key = "stale_data", .type = SETTING_CUSTOM, FIELD(stale_data), .ops = &stale_ops },
 	{ .key = "labelled", .type = SETTING_BOOL, FIELD(labelled), .def = "false", .late = true },
 	{ .key = "unswept", .type = SETTING_CUSTOM, FIELD(unswept), .ops = &unswept_ops },
+	{ .key = "unswept_by_returns", .type = SETTING_BOOL, FIELD(unswept_by_returns), .def = "false",
+	  .late = true },
 	{ .key = "replicas", .type = SETTING_BOOL, FIELD(replicas), .def = "false", .late = true },
 };
 #undef FIELD
@@ -301,6 +303,14 @@ enum err pool_state_print(const struct pool_state *s, struct scratch *out)
 	return ERR_INVALID;
 }
 
+size_t pool_state_room(const struct pool_state *s)
+{
+	json_t *doc = state_to_json(s, DETAIL_LEAST);
+	const size_t n = json_dumpb(doc, NULL, 0, JSON_COMPACT);
+	json_decref(doc);
+	return n < POOL_STATE_BYTES_MAX ? POOL_STATE_BYTES_MAX - n : 0;
+}
+
 /* --- order --------------------------------------------------------------------------------- */
 
 enum pool_state_order pool_state_compare(const struct pool_state *a, const struct pool_state *b)
@@ -330,6 +340,19 @@ bool pool_state_is_returning(const struct pool_state *s)
 {
 	for (uint32_t i = 0; i < s->ejected_count; i++)
 		if (s->ejected[i].returning) return true;
+	return false;
+}
+
+bool pool_state_serves(const struct pool_state *s, const char *server)
+{
+	const struct ejection *e = pool_state_ejection(s, server);
+	return e == NULL || e->returning;
+}
+
+bool pool_state_holds_keys(const struct pool_state *s)
+{
+	for (uint32_t i = 0; i < s->ejected_count; i++)
+		if (s->ejected[i].held) return true;
 	return false;
 }
 
@@ -453,12 +476,31 @@ const struct ejection *tree_server_ejection(const struct pool_state *state,
 					    const struct pool_spec *ring,
 					    const struct server_spec *s, bool in_next)
 {
-	const struct ejection *e = pool_state_ejection(state, s->ring_name);
-	if (e != NULL && e->returning && in_next) return NULL;
-	for (uint32_t i = 0; e != NULL && i < ring->server_count; i++)
-		if (strcmp(ring->servers[i].ring_name, s->ring_name) == 0)
-			return server_spec_same(&ring->servers[i], s) ? e : NULL;
-	return e;
+	char room[LOST_ENTRY_MAX];
+	/* Most servers begin no entry, and need no search in the ring. */
+	for (uint32_t i = 0; i < state->ejected_count; i++) {
+		if (!slice_begins(slice_of(state->ejected[i].server), slice_of(s->ring_name)))
+			continue;
+		const struct ejection *e = pool_state_ejection(state, lost_entry(ring, s, room));
+		return e != NULL && e->returning && in_next ? NULL : e;
+	}
+	return NULL;
+}
+
+struct topology *tree_ring_copy(const struct pool_state *state, const struct pool_spec *ring,
+				const struct pool_spec *pool, bool in_next)
+{
+	const struct topology of = { .pools = (struct pool_spec *)(uintptr_t)pool,
+				     .pool_count = 1 };
+	struct topology *copy = topology_copy(&of);
+	if (!copy) abort();
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		struct server_spec *s = &copy->pools[0].servers[i];
+		const struct ejection *e = tree_server_ejection(state, ring, s, in_next);
+		s->ejected = e != NULL;
+		s->held = e && e->held;
+	}
+	return copy;
 }
 
 void pool_state_spec_sum(struct slice text, char sum_out[SPEC_SUM_SIZE])

@@ -29,7 +29,7 @@ enum { STALE_DATA_MAX = 128, UNSWEPT_MAX = 256 };
 
 /* One ejected server. */
 struct ejection {
-	char *server;	   /* its name in the ring                           */
+	char *server;	   /* its name in the ring: see lost_entry()         */
 	uint64_t since_ms; /* Unix time, for people only; 0: not said        */
 	char *why;	   /* for people; NULL: not said                     */
 	bool held;	   /* no other server may take its keys yet          */
@@ -72,6 +72,9 @@ struct pool_state {
 	bool labelled;
 	/* Since format 3. */
 	char unswept[UNSWEPT_MAX + 1]; /* see pool_state_add_unswept(); "": no server */
+	/* All old copies are of keys of the servers in verdict_regained(). An older coordinator
+	 * drops this field; then they may be of any keys. */
+	bool unswept_by_returns;
 	/* Since format 4. */
 	bool replicas; /* one of its rings has settings for replicas */
 };
@@ -84,6 +87,8 @@ enum err pool_state_parse(struct slice text, struct pool_state *out, struct err_
  * ejections are left out, then their times, and then all servers count as unswept if any is.
  * ERR_INVALID: it is still too long, so the pool cannot eject one more server. */
 enum err pool_state_print(const struct pool_state *s, struct scratch *out);
+/* By how many bytes the shortest form of the state may still grow. */
+size_t pool_state_room(const struct pool_state *s);
 
 enum pool_state_order {
 	POOL_STATE_FOREIGN, /* another lineage: neither is later           */
@@ -110,6 +115,10 @@ void pool_state_begin_transition(struct pool_state *s, const char *next, enum ph
 void pool_state_end_transition(struct pool_state *s);
 /* Does the transition bring ejected servers back into the ring? */
 bool pool_state_is_returning(const struct pool_state *s);
+/* Is the server not ejected, or on its way back? */
+bool pool_state_serves(const struct pool_state *s, const char *server);
+/* Do the keys of some ejected server fail for now? */
+bool pool_state_holds_keys(const struct pool_state *s);
 /* End the ejection of this server, if there is one. */
 void pool_state_restore(struct pool_state *s, const char *server);
 
@@ -121,8 +130,9 @@ void pool_state_doubt(struct pool_state *s, const struct server_spec *box);
 bool pool_state_doubts(const struct pool_state *s, const struct server_spec *box);
 
 /* A server of a cache is unswept while it may have old copies of keys that other servers own: a
- * transition has ended before its sweep. Such a server must not get keys back. The state knows it
- * by its address. If there are too many for the state, all servers count as unswept. */
+ * transition has ended before its sweep, or a server has returned without one. Such a server must
+ * not get keys back. The state knows it by its address. If there are too many for the state, all
+ * servers count as unswept. */
 void pool_state_add_unswept(struct pool_state *s, const struct server_spec *server);
 bool pool_state_is_unswept(const struct pool_state *s, const struct server_spec *server);
 
@@ -139,12 +149,14 @@ struct tree_pool {
 	const struct pool_spec *next; /* of the body that state->transition names; NULL without   */
 };
 
-/* The ejection of server `s`, or NULL. `ring` is the ring in force, and ejections are about its
- * servers: a server with the same name but another address there is not ejected. `in_next`: `s` is
- * in the next ring, where servers that return are no longer ejected. */
+/* The ejection of server `s` of either ring, or NULL. `ring` is the ring in force. `in_next`: `s`
+ * is in the next ring, where servers that return are no longer ejected. */
 const struct ejection *tree_server_ejection(const struct pool_state *state,
 					    const struct pool_spec *ring,
 					    const struct server_spec *s, bool in_next);
+/* A copy of `pool`, which is either ring, with its servers ejected and held as the state says. */
+struct topology *tree_ring_copy(const struct pool_state *state, const struct pool_spec *ring,
+				const struct pool_spec *pool, bool in_next);
 
 /* What `spec_sum` is for a spec with this text. */
 enum { SPEC_SUM_SIZE = 17 };

@@ -58,19 +58,19 @@ static const char *format_mark(const struct pool_spec *pool)
 	return pool_has_extended_auth(pool) ? FORMAT_2_MARK : "";
 }
 
+enum err pool_ring_build_whole(const struct pool_spec *pool, struct ring **ring_out)
+{
+	struct pool_spec whole = *pool;
+	whole.failover = FAILOVER_ERROR; /* so ejected servers keep their keys */
+	return pool_ring_build(&whole, ring_out);
+}
+
 /* What a ring without ejections looks like. */
 static enum err ring_body_measure(const struct pool_spec *pool, uint32_t *points_out,
 				  char checksum_out[CHECKSUM_CHARS + 1])
 {
 	struct ring *ring;
-	struct pool_spec whole = *pool;
-	whole.servers = xcalloc(pool->server_count + 1, sizeof(*whole.servers));
-	for (uint32_t i = 0; i < pool->server_count; i++) {
-		whole.servers[i] = pool->servers[i]; /* its texts are borrowed */
-		whole.servers[i].ejected = false;
-	}
-	enum err e = pool_ring_build(&whole, &ring);
-	free(whole.servers);
+	enum err e = pool_ring_build_whole(pool, &ring);
 	if (e != ERR_NONE) return e;
 	*points_out = ring_point_count(ring);
 	snprintf(checksum_out, CHECKSUM_CHARS + 1, "%s%016llx", format_mark(pool),

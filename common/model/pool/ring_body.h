@@ -54,6 +54,8 @@ bool ring_hex_is_valid(const char *hex);
 /* Numbers of servers in the ring are places in pool->servers. An ejected server owns no keys,
  * unless pool_server_is_off_ring() is false. The caller frees the ring. */
 enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out);
+/* As if no server were ejected. */
+enum err pool_ring_build_whole(const struct pool_spec *pool, struct ring **ring_out);
 /* The same with ring_spec.slot_owners. */
 enum err pool_ring_build_slots(const struct pool_spec *pool, const uint16_t *slot_owners,
 			       struct ring **ring_out);

@@ -8,6 +8,7 @@
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/address/listen_spec.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
 #include "common/model/document/yaml.h"
@@ -416,6 +417,38 @@ static uint32_t hold_park_default_ms(uint32_t timeout_ms)
 	return timeout_ms < HOLD_PARK_MAX_MS ? timeout_ms : HOLD_PARK_MAX_MS;
 }
 
+static bool is_unstated(const struct node *doc, const char *group, const char *key)
+{
+	const struct node *options = node_get(doc, group);
+	return options == NULL || node_get(options, key) == NULL;
+}
+
+/* A slow server of a cache keeps its keys for a while, and a dead one goes at once. Nobody can take
+ * the keys of a store's server, so one good probe brings it back. */
+static void spec_finish_health(struct spec *s, const struct node *doc)
+{
+	enum { FALL = 3, RISE = 5, CAP_PERCENT = 20, INTERVAL_MS = 10000 };
+	enum { CACHE_FALL = 11, CACHE_CAP_PERCENT = 34 };
+	const bool is_alone = !pool_is_replicated(s->pool);
+	const bool is_cache = is_alone && s->mode == MODE_CACHE;
+	struct health_spec *h = &s->health;
+	struct ejection_spec *e = &s->ejection;
+	if (is_unstated(doc, "health", "fall")) {
+		h->has_default_fall =
+		    is_cache && h->probe != PROBE_HTTP && h->probe != PROBE_SCRIPT;
+		h->fall = h->has_default_fall ? CACHE_FALL : FALL;
+	}
+	if (is_unstated(doc, "health", "rise")) h->rise = is_alone && !is_cache ? 1 : RISE;
+	if (is_unstated(doc, "ejection", "cap_percent")) {
+		e->has_default_cap = is_cache;
+		e->cap_percent = is_cache ? CACHE_CAP_PERCENT : CAP_PERCENT;
+	}
+	if (is_unstated(doc, "ejection", "min_interval_ms"))
+		e->min_interval_ms = is_cache ? 0 : INTERVAL_MS;
+	e->has_default_backoff = is_cache && is_unstated(doc, "ejection", "backoff_ms");
+	e->has_default_quarantine = is_cache && is_unstated(doc, "ejection", "quarantine_after");
+}
+
 /* What was not given and depends on other options. */
 static void spec_finish(struct spec *s, const struct node *doc)
 {
@@ -431,11 +464,11 @@ static void spec_finish(struct spec *s, const struct node *doc)
 	if (s->transition == TRANSITION_TWO_RING && p->protocol == PROTOCOL_MEMCACHED &&
 	    node_get(doc, "cas_tags") == NULL)
 		p->cas_tags = true;
-	const struct node *moving = node_get(doc, "moving");
-	if (moving == NULL || node_get(moving, "hold_park_ms") == NULL)
+	if (is_unstated(doc, "moving", "hold_park_ms"))
 		s->moving.hold_park_ms = hold_park_default_ms(p->timeout_ms);
 	if (s->health.probe == PROBE_AUTO)
 		s->health.probe = p->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
+	spec_finish_health(s, doc);
 }
 
 static void spec_keep_places(struct spec *s, const struct node *doc)
@@ -657,6 +690,16 @@ json_t *spec_to_json(const struct spec *s)
 	return out;
 }
 
+json_t *spec_to_policy(const struct spec *s)
+{
+	json_t *out = spec_to_json(s), *ejection = json_object_get(out, "ejection");
+	if (s->health.has_default_fall) json_object_del(json_object_get(out, "health"), "fall");
+	if (s->ejection.has_default_cap) json_object_del(ejection, "cap_percent");
+	if (s->ejection.has_default_backoff) json_object_del(ejection, "backoff_ms");
+	if (s->ejection.has_default_quarantine) json_object_del(ejection, "quarantine_after");
+	return out;
+}
+
 void spec_free(struct spec **s)
 {
 	if (*s == NULL) return;
@@ -730,9 +773,12 @@ static const struct setting health_items[] = {
 	  .max = 3600000, .def = "300", .unit = "ms",
 	  .help = "a probe without an answer by then is bad; not longer than `interval_ms`" },
 	{ .key = "fall", .type = SETTING_U32, FIELD(health.fall), .min = 1, .max = 1000,
-	  .def = "3", .help = "bad probes in a row until a nanny votes against the server" },
+	  .def = "(3; 11 in a cache without replicas, unless the probe is http or script)",
+	  .help = "bad probes in a row until a nanny votes against the server. If such a cache does "
+		  "not set it, three refused connections within 0.3 s are enough" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
-	  .def = "5", .help = "good probes in a row until the nanny withdraws its vote" },
+	  .def = "(5; 1 in a storage pool without replicas)",
+	  .help = "good probes in a row until the nanny withdraws its vote" },
 	{ .key = "http_path", .type = SETTING_NAME, FIELD(health.http_path), .min = 1, .max = 2000,
 	  .def = "/", .help = "with `probe: http`, what to GET: a 2xx status is good" },
 	{ .key = "http_port", .type = SETTING_U16, FIELD(health.http_port), .max = PORT_MAX,
@@ -751,15 +797,16 @@ const struct settings spec_health_settings = {
 
 static const struct setting ejection_items[] = {
 	{ .key = "cap_percent", .type = SETTING_U32, FIELD(ejection.cap_percent), .max = 100,
-	  .def = "20",
+	  .def = "(20; 34 in a cache without replicas)",
 	  .help = "votes never eject more of the pool's servers at the same time; one server may "
-		  "always be ejected" },
+		  "always be ejected. A cache does not count servers that its spec no longer has" },
 	{ .key = "min_interval_ms", .type = SETTING_U32, FIELD(ejection.min_interval_ms),
-	  .max = NUMBER_MAX, .def = "10000", .unit = "ms", .help = "between two ejections" },
+	  .max = NUMBER_MAX, .def = "(10000; 0 in a cache without replicas)", .unit = "ms",
+	  .help = "between two ejections" },
 	{ .key = "backoff_ms", .type = SETTING_U32, FIELD(ejection.backoff_ms), .max = NUMBER_MAX,
 	  .def = "30000", .unit = "ms",
 	  .help = "an ejected server stays out for at least this time, and twice as long each time it "
-		  "fails again; in a storage pool it returns at once the first time" },
+		  "fails again; in a storage pool it returns at once" },
 	{ .key = "backoff_max_ms", .type = SETTING_U32, FIELD(ejection.backoff_max_ms),
 	  .max = NUMBER_MAX, .def = "900000", .unit = "ms",
 	  .help = "the longest such time; not less than `backoff_ms`" },
@@ -771,7 +818,9 @@ static const struct setting ejection_items[] = {
 
 const struct settings spec_ejection_settings = {
 	.title = "pool spec ejection",
-	.intro = "`ejection` of a pool spec: how far votes may go.",
+	.intro = "`ejection` of a pool spec: how far votes may go. In a cache without replicas, the "
+		 "limits that the spec does not set ignore a server that refuses connections, and keep "
+		 "no good server out while a bad one has to stay in.",
 	.items = ejection_items, .count = COUNT(ejection_items),
 };
 

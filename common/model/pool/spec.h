@@ -59,6 +59,7 @@ struct health_spec {
 	char *http_path;       /* begins with '/'                                            */
 	uint16_t http_port;    /* 0: the server's own                                        */
 	char *script;	       /* a file's name in the agent's own folder of scripts, or NULL */
+	bool has_default_fall; /* of a cache: a server that refuses turns bad sooner */
 };
 
 struct ejection_spec {
@@ -68,6 +69,8 @@ struct ejection_spec {
 	uint32_t backoff_max_ms;   /* >= backoff_ms                                             */
 	uint32_t quarantine_after; /* ejections within an hour after which only a person lets it
 				    * back; 0: never                                           */
+	/* Of a cache. Such a limit does not count a server that refuses connections. */
+	bool has_default_cap, has_default_backoff, has_default_quarantine;
 };
 
 /* How a pool comes from one ring to the next, with TRANSITION_TWO_RING. */
@@ -162,6 +165,8 @@ bool spec_has_data(const struct spec *s, const struct server_spec *server);
  * becomes one that lists the servers which it has now. A Redis Cluster lacks the options that it
  * cannot have. */
 json_t *spec_to_json(const struct spec *s);
+/* The same, to be parsed again: without the defaults that a stated value cannot stand for. */
+json_t *spec_to_policy(const struct spec *s);
 
 /* Frees and sets *s to NULL; NULL is a no-op. */
 void spec_free(struct spec **s);

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "common/base/memory.h"
+#include "common/model/pool/ring_body.h"
 #include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/dual_mc.h"
 #include "proxy/routes/moving/dual_redis.h"
@@ -26,8 +27,9 @@ struct dual_route {
 	struct staying_route *staying; /* [servers of both rings]; owned */
 	bool changes_tags;	       /* redis_tags_change() */
 	bool one_point;		       /* both rings hash a key alike                   */
-	uint64_t *next_boxes;	       /* [servers of pool->next] */
-	uint64_t boxes[]; /* [servers]: equal numbers are the same box: see box_number() */
+	struct ring *whole[2]; /* both rings without their ejections; owned. NULL: it has none */
+	uint64_t *next_boxes;  /* [servers of pool->next] */
+	uint64_t boxes[];      /* [servers]: equal numbers are the same box: see box_number() */
 };
 
 /* Both owners of a key. */
@@ -35,6 +37,40 @@ struct owners {
 	uint32_t old, new; /* places in pool->servers and pool->next->servers, or RING_NONE */
 	bool moves;
 };
+
+static bool phase_is_plain(enum phase p)
+{
+	return p == PHASE_STABLE || p == PHASE_PREPARE;
+}
+
+static enum phase dual_phase(const struct route *r, struct slice key)
+{
+	const struct pool_spec *spec = r->pool->spec;
+	return transition_phase(&spec->transition->rules, hash_cut_apply(key, &spec->cut));
+}
+
+/* A key whose source is ejected still counts as moving, from that source, in two cases. Its old
+ * ring may have no server left. Or its new server stands in for the source, and may still have the
+ * lease of a copy that was under way: a plain read would take that for an empty value. */
+static __attribute__((noinline)) void
+keep_ejected_source(const struct dual_route *d, struct slice key, uint64_t *rng, struct owners *o)
+{
+	const enum phase phase = dual_phase(&d->base, key);
+	const bool back = !phase_is_forward(phase);
+	const struct pool_spec *spec = d->base.pool->spec;
+	const struct pool_spec *sources = back ? spec->transition->next : spec;
+	const bool has_leases = spec->protocol == PROTOCOL_MEMCACHED &&
+				spec->transition->rules.promote && phase != PHASE_HOLD &&
+				phase != PHASE_HOLD_R;
+	uint32_t *source = back ? &o->new : &o->old;
+	if (phase_is_plain(phase) || !d->whole[back] || (back ? o->old : o->new) == RING_NONE ||
+	    (*source != RING_NONE && !has_leases))
+		return;
+	const uint32_t home = ring_lookup(d->whole[back], key, rng);
+	if (home == RING_NONE || !pool_server_is_off_ring(sources, &sources->servers[home])) return;
+	*source = home;
+	o->moves = true;
+}
 
 static struct owners dual_owners(const struct route *r, struct slice key, uint64_t *rng)
 {
@@ -51,12 +87,8 @@ static struct owners dual_owners(const struct route *r, struct slice key, uint64
 	}
 	o.moves =
 	    o.old != RING_NONE && o.new != RING_NONE && d->boxes[o.old] != d->next_boxes[o.new];
+	if (!o.moves && (d->whole[0] || d->whole[1])) keep_ejected_source(d, key, rng, &o);
 	return o;
-}
-
-static bool phase_is_plain(enum phase p)
-{
-	return p == PHASE_STABLE || p == PHASE_PREPARE;
 }
 
 static void dual_fill(struct dual_way *way, const struct snapshot_view *view,
@@ -81,14 +113,9 @@ static void dual_fill(struct dual_way *way, const struct snapshot_view *view,
 	const struct pool_server *leaving =
 	    forward ? &pool->servers[o->old] : &next->servers[o->new];
 	way->source_lost =
-	    transition_is_lost_box(&way->transition->rules, pool->spec, leaving->spec);
+	    transition_is_lost_box(&way->transition->rules, pool->spec, leaving->spec) ||
+	    (way->source_out && !leaving->spec->held && !way->transition->rules.storage);
 	way->source_out |= way->source_lost;
-}
-
-static enum phase dual_phase(const struct route *r, struct slice key)
-{
-	const struct pool_spec *spec = r->pool->spec;
-	return transition_phase(&spec->transition->rules, hash_cut_apply(key, &spec->cut));
 }
 
 /* Another server already has the data of this one, or the data was given up. If this server comes
@@ -298,6 +325,8 @@ static void dual_free(struct route *r)
 	struct dual_route *d = (struct dual_route *)r;
 	route_free(d->plain);
 	route_free(d->next);
+	ring_free(&d->whole[0]);
+	ring_free(&d->whole[1]);
 	free(d->staying);
 	free(d);
 }
@@ -440,6 +469,15 @@ static uint64_t box_number(const struct server_pool *pool, uint32_t i, struct sc
 	return XXH3_64bits(text->p, text->n);
 }
 
+static struct ring *whole_ring(const struct pool_spec *spec)
+{
+	struct ring *ring = NULL;
+	for (uint32_t i = 0; i < spec->server_count && !ring; i++)
+		if (pool_server_is_off_ring(spec, &spec->servers[i]))
+			pool_ring_build_whole(spec, &ring);
+	return ring;
+}
+
 struct route *route_dual_new(struct route *plain)
 {
 	const struct server_pool *pool = plain->pool;
@@ -464,6 +502,8 @@ struct route *route_dual_new(struct route *plain)
 		    (struct staying_route){ { .type = &staying_ops, .pool = pool }, &d->base };
 	d->plain = plain;
 	d->next = next;
+	d->whole[0] = whole_ring(pool->spec);
+	d->whole[1] = whole_ring(pool->next->spec);
 	d->one_point = ring_shares_points(pool->ring, pool->next->ring);
 	d->changes_tags = redis_tags_change(pool->spec, pool->next->spec);
 	d->next_boxes = d->boxes + servers;

@@ -29,7 +29,7 @@ struct dual_way {
 	uint32_t old_place, new_place; /* of its servers in the two rings; only by dual_way_of() */
 	bool owner_out;	  /* ejected: not to be asked                                  */
 	bool source_out;  /* ejected, or lost for good: not to be asked                */
-	bool source_lost; /* lost for good: its keys count as deleted */
+	bool source_lost; /* lost, or out of a cache and not held: its keys count as deleted */
 };
 
 /* The way of any key of `r`, a DualRoute. true: it moves, and is not in STABLE or an unfenced

@@ -308,6 +308,12 @@ static const struct mc_sequence vivify_in_hold = ROW(GET_B, PARK, MISS);
 void dual_mc_send(const struct dual_way *way, struct request *req)
 {
 	struct mc_ask ask;
+	/* While a source is held, other proxies may still copy the key from there. */
+	if (!way->fenced && (way->owner_out || (way->source_out && !way->source_lost))) {
+		const struct dest *out = way->owner_out ? way->owner : way->source;
+		request_fail_later(req->view->core, req, ERR_TKO, out->server->spec->ring_name);
+		return;
+	}
 	mc_ask_parse(req->info, req->head, req->body, &ask);
 	const struct mc_sequence *sequence = mc_sequence(ask.kind, mc_column(way));
 	if (ask.vivify.p && sequence->act[0] == MC_ACT_GET_B) sequence = &vivify_in_hold;

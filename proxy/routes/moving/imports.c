@@ -52,8 +52,11 @@ static struct moved moved_entry(const struct transition *t, const struct redis_k
 				const struct dest *owner, uint32_t owner_breaks)
 {
 	const char *mark = t->rules.mark ? t->rules.mark : "";
+	/* In a cache the source stands in for an owner that is ejected for some steps. */
+	const uint64_t step = t->rules.storage ? 0 : t->next->ring_step;
 	struct moved m = { .key_hash = hash_of(key),
-			   .mark_hash = XXH3_64bits(mark, strlen(mark)) + owner_breaks,
+			   .mark_hash =
+			       XXH3_64bits_withSeed(mark, strlen(mark), step) + owner_breaks,
 			   .owner = owner->id,
 			   .source = key->lost ? 0 : key->source->id,
 			   .kind = key->is_tag ? MOVED_TAG + key->slice : MOVED_RECORDED,

@@ -22,6 +22,7 @@ struct item {
 
 struct cache_server {
 	uint16_t port;
+	enum cache_health health;
 	struct item *items;
 	uint64_t cas, started_s;
 };
@@ -47,6 +48,14 @@ static void item_free(struct cache_server *s, struct item *it)
 	free(it->key);
 	free(it->value);
 	free(it);
+}
+
+static void items_free(struct cache_server *s)
+{
+	struct item *it, *next;
+	HASH_ITER (hh, s->items, it, next) {
+		item_free(s, it);
+	}
 }
 
 static struct item *item_find(struct cache_server *s, const char *key)
@@ -113,6 +122,13 @@ static void do_delete(struct cache_server *s, const struct order *o, struct scra
 	struct item *it = item_find(s, o->words[1]);
 	scratch_puts(out, it ? SLICE("DELETED\r\n") : SLICE("NOT_FOUND\r\n"));
 	if (it) item_free(s, it);
+}
+
+static void do_flush(struct cache_server *s, const struct order *o, struct scratch *out)
+{
+	(void)o;
+	items_free(s);
+	scratch_puts(out, SLICE("OK\r\n"));
 }
 
 /* --- meta commands ------------------------------------------------------------------------- */
@@ -238,6 +254,7 @@ static const struct command {
 	{ "mg", do_mg, 2, 0 },		 { "ms", do_ms, 3, 2 },
 	{ "md", do_md, 2, 0 },		 { "stats", do_stats, 1, 0 },
 	{ "version", do_version, 1, 0 }, { "lru_crawler", do_list, 3, 0 },
+	{ "flush_all", do_flush, 1, 0 },
 };
 
 static const struct command *command_of(const struct order *o)
@@ -270,8 +287,21 @@ static size_t order_do(struct cache_server *s, const char *in, size_t n, struct 
 	return length;
 }
 
+void cache_server_set_health(struct cache_server *s, enum cache_health health)
+{
+	if (s->health == CACHE_DEAD) s->started_s = now_s();
+	s->health = health;
+	fake_set_accept(s->port, health == CACHE_DEAD ? ACCEPT_REFUSE : ACCEPT_LATER);
+	if (health != CACHE_DEAD) return;
+	items_free(s);
+	for (int fd = FAKE_FD; fd < FAKE_FD + (int)fake_sock_count(); fd++)
+		if (fake_sock(fd)->port == s->port && !fake_sock(fd)->closed)
+			fake_cut(fake_sock(fd));
+}
+
 bool cache_server_turn(struct cache_server *s)
 {
+	if (s->health != CACHE_WELL) return false;
 	bool any = false;
 	struct scratch out = { 0 };
 	for (int fd = FAKE_FD; fd < FAKE_FD + (int)fake_sock_count(); fd++) {
@@ -300,10 +330,7 @@ struct cache_server *cache_server_new(uint16_t port)
 
 void cache_server_free(struct cache_server **s)
 {
-	struct item *it, *next;
-	HASH_ITER (hh, (*s)->items, it, next) {
-		item_free(*s, it);
-	}
+	items_free(*s);
 	free(*s);
 	*s = NULL;
 }

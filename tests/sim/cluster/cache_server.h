@@ -14,6 +14,12 @@ struct cache_server;
 struct cache_server *cache_server_new(uint16_t port);
 /* Sets *s to NULL. */
 void cache_server_free(struct cache_server **s);
+enum cache_health {
+	CACHE_WELL,
+	CACHE_DEAD,   /* it loses its keys, and its port refuses */
+	CACHE_SILENT, /* it keeps its keys, and answers later */
+};
+void cache_server_set_health(struct cache_server *s, enum cache_health health);
 /* Answer all that has come. false: nothing has. */
 bool cache_server_turn(struct cache_server *s);
 /* NULL: it does not have the key. */

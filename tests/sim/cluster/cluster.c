@@ -48,7 +48,7 @@ static struct {
 	pthread_t proxy_thread;
 	bool proxy_runs, proxy_serves;
 	struct sock *client;
-	const char *agent_lines; /* or NULL */
+	const char *agent_lines, *pool_lines; /* or NULL */
 	bool stops_at_step, is_at_step;
 	uint64_t began_us;
 	struct scratch trace;
@@ -297,9 +297,20 @@ static void proxy_stop(void)
 
 /* --- the pool ------------------------------------------------------------------------------ */
 
+void cluster_set_health(uint32_t server, enum cache_health health)
+{
+	cache_server_set_health(cluster.servers[server], health);
+}
+
+void cluster_configure_pool(const char *lines)
+{
+	cluster.pool_lines = lines;
+}
+
 static void pool_text(uint32_t count, struct scratch *out)
 {
-	scratch_puts(out, SLICE("protocol: memcached\nhealth: {probe: none}\nservers:\n"));
+	scratch_printf(out, "protocol: memcached\n%sservers:\n",
+		       cluster.pool_lines ? cluster.pool_lines : "health: {probe: none}\n");
 	for (uint32_t i = 0; i < count; i++)
 		scratch_printf(out, "  - 127.0.0.1:%u:1 s%u\n", CLUSTER_PORT + i, i);
 	scratch_put(out, "", 1);

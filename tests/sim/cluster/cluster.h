@@ -13,6 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "tests/sim/cluster/cache_server.h"
+
 enum { CLUSTER_PORT = 1000, CLUSTER_SERVERS = 4 };
 
 /* The servers run, and the store has a cluster without pools. */
@@ -34,6 +36,10 @@ void cluster_start_proxy(const char *host);
 /* Break the connection between the proxy and its agent. */
 void cluster_cut_control(void);
 
+void cluster_set_health(uint32_t server, enum cache_health health);
+
+/* Lines of YAML for the specs from now on, in place of the one that turns the probes off. */
+void cluster_configure_pool(const char *lines);
 /* As an operator writes it: the pool has its first `count` servers. */
 void cluster_resize_pool(uint32_t count);
 /* Is the ring of so many servers in force, and no transition under way? */

@@ -325,6 +325,8 @@ START_TEST(an_ejected_server_is_held_until_nobody_asks_it)
 {
 	char path[STORE_PATH_MAX];
 	rig_create(&rig, "agents/slow", "{}", STORE_PARENTS);
+	rig_create(&rig, "agents/dead", "{}", STORE_PARENTS);
+	keeper_set(keeper, "live/slow", SLICE("{}"), true);
 	rig_create(&rig, "pools/p/spec", SPEC, STORE_PARENTS);
 	await_topologies(1);
 	keeper_set(keeper, "lock/nanny/n1", SLICE("{\"abstains\":null}"), true);

@@ -78,13 +78,13 @@ START_TEST(defaults)
 	ck_assert_int_eq(spec->health.probe, PROBE_MEMCACHED);
 	ck_assert_uint_eq(spec->health.interval_ms, 1000);
 	ck_assert_uint_eq(spec->health.timeout_ms, 300);
-	ck_assert_uint_eq(spec->health.fall, 3);
+	ck_assert_uint_eq(spec->health.fall, 11);
 	ck_assert_uint_eq(spec->health.rise, 5);
 	ck_assert_str_eq(spec->health.http_path, "/");
 	ck_assert_uint_eq(spec->health.http_port, 0);
 	ck_assert_ptr_null(spec->health.script);
-	ck_assert_uint_eq(spec->ejection.cap_percent, 20);
-	ck_assert_uint_eq(spec->ejection.min_interval_ms, 10000);
+	ck_assert_uint_eq(spec->ejection.cap_percent, 34);
+	ck_assert_uint_eq(spec->ejection.min_interval_ms, 0);
 	ck_assert_uint_eq(spec->ejection.backoff_ms, 30000);
 	ck_assert_uint_eq(spec->ejection.backoff_max_ms, 900000);
 	ck_assert_uint_eq(spec->ejection.quarantine_after, 3);

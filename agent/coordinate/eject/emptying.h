@@ -1,0 +1,28 @@
+/* emptying.h - empties servers of a cache, and never one that may have the keys of a store.
+ *
+ * Callers ask in each pass until the answer is true. It stays true until emptying_forget().
+ *
+ * Threads:   the agent's loop.
+ * Ownership: the pool has the list; emptying_forget() frees it.
+ * Errors:    an attempt that fails is repeated; the pool's notices say why.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_EJECT_EMPTYING_H
+#define TWINRING_AGENT_COORDINATE_EJECT_EMPTYING_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+
+/* May keys of this server be deleted: is it known that no store has keys there? */
+bool emptying_is_allowed(const struct managed_pool *mp, const struct server_spec *s);
+/* Empty the server `s` of the pool `of`, which is `mp` or takes over for it. `name`: as a member.
+ * True: it is empty. */
+bool emptying_run(struct managed_pool *mp, struct managed_pool *of, const char *name,
+		  const struct server_spec *s);
+bool emptying_is_done(const struct managed_pool *mp, const char *name);
+/* Give a server that is out and emptied what the others have besides keys, such as function
+ * libraries. True: that is done, or takes too long. */
+bool emptying_set_up(struct managed_pool *mp, const struct member *m);
+/* They have to be emptied again. `pool` NULL: all servers of all pools; `name` NULL: all servers of
+ * `pool`. */
+void emptying_forget(struct managed_pool *mp, const char *pool, const char *name);
+
+#endif

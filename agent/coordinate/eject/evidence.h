@@ -1,0 +1,27 @@
+/* evidence.h - reads the votes and suspicions on a pool's servers from the tree, for a verdict.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: it borrows from the members and the mirror, so it lasts for one pass.
+ * Errors:    none; what has not been read yet is `pending`.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_EJECT_EVIDENCE_H
+#define TWINRING_AGENT_COORDINATE_EJECT_EVIDENCE_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+#include "agent/health/verdict.h"
+
+/* All that verdict_decide() borrows. */
+struct evidence {
+	struct verdict_input in;
+	struct verdict_server *servers; /* one for each member */
+	struct verdict_nanny *nannies;
+	char (*addresses)[300];
+	json_t *reasons; /* votes: their texts are borrowed */
+	bool pending;
+};
+
+/* The caller adds what it knows itself: settings, pins, and who is ready to return. */
+void evidence_read(struct evidence *ev, struct managed_pool *mp, const struct members *all);
+void evidence_fini(struct evidence *ev);
+
+#endif

@@ -1,0 +1,27 @@
+/* members.h - the servers of a pool that nannies probe, and that the coordinator may eject.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: the list borrows from both rings; members_fini() frees the rest.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_HEALTH_MEMBERS_H
+#define TWINRING_AGENT_HEALTH_MEMBERS_H
+
+#include "common/model/pool/topology.h"
+
+struct member {
+	char *name; /* in votes and ejections: see lost_entry() */
+	const struct server_spec *server;
+	const struct pool_spec *pool; /* the ring that `server` is from */
+};
+
+struct members {
+	struct member *items;
+	uint32_t count;
+};
+
+/* The servers of `ring` in their order, and then those that only `next` has. `next` may be NULL. */
+struct members members_of(const struct pool_spec *ring, const struct pool_spec *next);
+void members_fini(struct members *all);
+
+#endif
