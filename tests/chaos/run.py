@@ -37,6 +37,8 @@ def parse_arguments():
     p.add_argument("--watch-memory", action="store_true", help="fail when a program keeps growing")
     p.add_argument("--replicas", action="store_true", help="the store's servers have replicas")
     p.add_argument("--caching", action="store_true", help="clients and proxies cache the store's keys")
+    p.add_argument("--unattended", action="store_true",
+                   help="a cache without an operator: memcached for even seeds, Redis for odd ones")
     p.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     a = p.parse_args()
     a.build = a.build.resolve()
@@ -61,6 +63,7 @@ def start_run(arguments, seed):
              "--pace", arguments.pace]
     argv += ["--keep"] * arguments.keep + ["--watch-memory"] * arguments.watch_memory
     argv += ["--replicas"] * arguments.replicas + ["--caching"] * arguments.caching
+    argv += ["--unattended"] * arguments.unattended
     process = subprocess.Popen([str(a) for a in argv], stdout=out, stderr=out,
                                preexec_fn=die_with_parent)
     return seed, process, out
@@ -82,7 +85,8 @@ def report(seed, process, out):
 
 
 def summary(figures):
-    optional = ["promotions", "aborts", "ejections", "reloads", "upgrades", "client hits", "local hits"]
+    optional = ["promotions", "aborts", "ejections", "reloads", "upgrades", "client hits", "local hits",
+                "hits", "failed", "old by a host without a session", "old by a late write"]
     names = ["requests", "operations", "ring changes", "faults", *[n for n in optional if n in figures],
              "violations"]
     first = figures.get("first_s")
@@ -120,7 +124,10 @@ def run_inside(arguments):
     os.environ["TWINRING_PROXY"] = str(arguments.build / "twinring-proxy")
     sys.path.insert(0, str(ROOT / "tests/e2e"))
     from chaos import Chaos  # needs the path
-    chaos = Chaos(arguments, f"{FOLDER}/{arguments.seed}", ROOT / "build/release/tests")
+    from unattended import Unattended
+    folder = f"{FOLDER}/{arguments.seed}"
+    chaos = Unattended(arguments, folder) if arguments.unattended \
+        else Chaos(arguments, folder, ROOT / "build/release/tests")
     try:
         figures = chaos.run()
     except BaseException:
@@ -145,7 +152,8 @@ def main():
         run_inside(arguments)
     if os.geteuid():
         sys.exit("run.py: only root can make the namespaces of this test")
-    build_tools()
+    if not arguments.unattended:
+        build_tools()
     sys.exit(run_all(arguments))
 
 

@@ -1,0 +1,222 @@
+"""An application that reads through a cache, fills it after a miss, and gives up after a second.
+
+Requests leave at a fixed rate, whatever happens to earlier ones. Each has a connection to itself.
+Only requests for the same key wait for each other, so the application causes no old value."""
+
+import hashlib
+import select
+import socket
+import threading
+import time
+from collections import defaultdict, deque
+from dataclasses import dataclass
+
+from program import wait_until
+
+RATE, TICKS_PER_S, PATIENCE_S = 192, 8, 1
+OUTCOMES = {"get": {b"END": "miss", b"$-1": "miss"},
+            "set": {b"STORED": "done", b"+OK": "done"},
+            "delete": dict.fromkeys((b"DELETED", b"NOT_FOUND", b":0", b":1"), "done")}
+OUTCOMES["fill"] = OUTCOMES["set"]
+
+
+def key_names(count, prefix="k"):
+    """Names that differ only at their end would not spread evenly."""
+    return [prefix + hashlib.md5(b"%d" % i).hexdigest()[:12] for i in range(count)]
+
+
+def value_of(key, place):
+    """place: of the command that stores the value, in the key's history."""
+    return f"{key}:{place}:".ljust(100, ".")
+
+
+def encode(protocol, verb, key, place=0):
+    value = value_of(key, place) if verb in ("set", "fill") else None
+    if protocol == "memcached":
+        text = f"set {key} 0 0 {len(value)}\r\n{value}\r\n" if value else f"{verb} {key}\r\n"
+    else:
+        words = ("set", key, value) if value else (verb[:3], key)
+        text = f"*{len(words)}\r\n" + "".join(f"${len(w)}\r\n{w}\r\n" for w in words)
+    return text.encode()
+
+
+def decode(verb, data):
+    """(outcome, text), or None if the reply is not complete."""
+    line, end, rest = data.partition(b"\r\n")
+    if not end:
+        return None
+    if line in OUTCOMES[verb] and not rest:
+        return OUTCOMES[verb][line], ""
+    if verb == "get" and line.startswith((b"VALUE ", b"$")):
+        size = int(line.lstrip(b"$").split()[-1])
+        tail = b"\r\n" if line[:1] == b"$" else b"\r\nEND\r\n"
+        if len(rest) < size + len(tail):
+            return None
+        if rest[size:] == tail:
+            return "hit", rest[:size].decode("latin-1")
+    return "error" if line.startswith((b"-", b"SERVER_ERROR")) else "garbage", repr(data)
+
+
+def store_all(protocol, host, keys):
+    """True if the host's proxy has acknowledged each key."""
+    with socket.socket(socket.AF_UNIX) as s, s.makefile("rb") as replies:
+        s.settimeout(30)
+        s.connect(host.listen)
+        stored = 0
+        for first in range(0, len(keys), 200):
+            batch = keys[first:first + 200]
+            s.sendall(b"".join(encode(protocol, "set", key) for key in batch))
+            stored += sum(replies.readline().strip() in OUTCOMES["set"] for _ in batch)
+    return stored == len(keys)
+
+
+@dataclass(slots=True)
+class Command:
+    """`set` and `delete` follow a change in the database; `fill` stores what the database has."""
+    verb: str
+    key: str
+    host: object
+    host_starts: int
+    began: float
+    ended: float = 0
+    outcome: str = ""  # hit, miss, done; error, closed, timeout, garbage
+    text: str = ""
+    late: str = ""     # the outcome that came after a timeout
+    late_at: float = 0
+
+    @property
+    def failed(self):
+        return self.outcome not in ("hit", "miss", "done")
+
+
+class Application(threading.Thread):
+    """requests: an iterator of (verb, key, number of a host). The thread ends with it."""
+
+    def __init__(self, site, keys, requests):
+        super().__init__(daemon=True)
+        self.site, self.requests = site, requests
+        self.poll, self.sockets, self.idle = select.epoll(), {}, defaultdict(list)
+        self.open, self.queues = {}, {}  # descriptor: (command, bytes so far); key: requests
+        self.lag_s, self.is_complete = 0, False
+        for host in site.hosts:
+            wait_until(lambda: store_all(site.protocol, host, keys[:50]), 60, host.name)
+            host.has_clients = True
+        wait_until(lambda: store_all(site.protocol, host, keys), 60, "a warm cache")
+        now = time.monotonic()
+        self.history = {key: [Command("set", key, host, host.starts, now, now, "done")]
+                        for key in keys}
+
+    def run(self):
+        due, batch = time.monotonic(), True
+        while batch or self.queues:
+            now = time.monotonic()
+            for descriptor, _ in self.poll.poll(max(0, due - now)):
+                self.receive(descriptor)
+            if now < due:
+                continue
+            self.lag_s = max(self.lag_s, now - due)
+            due += 1 / TICKS_PER_S
+            for command, _ in list(self.open.values()):
+                if not command.outcome and now - command.began > PATIENCE_S:
+                    self.end(command, "timeout")
+            batch = [r for _, r in zip(range(RATE // TICKS_PER_S), self.requests)]
+            for request in batch:
+                queue = self.queues.setdefault(request[1], deque())
+                queue.append(request)
+                if len(queue) == 1:
+                    self.send(*request)
+        self.is_complete = True
+
+    def finish(self):
+        self.join()
+        if not self.is_complete:
+            raise RuntimeError("the application has crashed")
+
+    def send(self, verb, key, number):
+        hosts = self.site.hosts
+        host = next(h for h in hosts[number:] + hosts if h.has_clients)
+        command = Command(verb, key, host, host.starts, time.monotonic())
+        self.history[key].append(command)
+        s = self.idle[host].pop() if self.idle[host] else socket.socket(socket.AF_UNIX)
+        try:
+            if s.fileno() not in self.sockets:
+                self.sockets[s.fileno()] = s, host
+                s.setblocking(False)
+                s.connect(host.listen)
+                self.poll.register(s, select.EPOLLIN)
+            s.sendall(encode(self.site.protocol, verb, key, len(self.history[key]) - 1))
+            self.open[s.fileno()] = command, b""
+        except OSError as e:
+            self.close(s.fileno())
+            self.end(command, "closed", str(e))
+
+    def close(self, descriptor):
+        s, host = self.sockets.pop(descriptor)
+        if s in self.idle[host]:
+            self.idle[host].remove(s)
+        s.close()
+
+    def receive(self, descriptor):
+        try:
+            s, host = self.sockets[descriptor]
+            data = s.recv(4096)
+        except (KeyError, BlockingIOError):  # send() has closed the socket of this event
+            return
+        except OSError:
+            data = b""
+        if descriptor not in self.open:
+            return self.close(descriptor)
+        command, before = self.open.pop(descriptor)
+        reply = decode(command.verb, before + data) if data else ("closed", "")
+        if not reply:
+            self.open[descriptor] = command, before + data
+            return
+        if reply[0] in ("hit", "miss", "done"):
+            self.idle[host].append(s)
+        else:
+            self.close(descriptor)
+        if command.outcome:
+            command.late, command.late_at = reply[0], time.monotonic()
+        else:
+            self.end(command, *reply)
+
+    def end(self, command, outcome, text=""):
+        command.ended, command.outcome, command.text = time.monotonic(), outcome, text
+        queue = self.queues[command.key]
+        if outcome == "miss":
+            return self.send("fill", *queue[0][1:])
+        queue.popleft()
+        if queue:
+            self.send(*queue[0])
+        else:
+            del self.queues[command.key]
+
+    def commands(self):
+        """All but those that warmed the cache."""
+        return [command for history in self.history.values() for command in history[1:]]
+
+    def wrong_replies(self):
+        """Yields (command, store, changes): it got the value of `store`, though `changes` were
+        acknowledged in between. `store` is None if nobody stored such a value under this key."""
+        for key, history in self.history.items():
+            stores, changes = {}, []
+            for place, c in enumerate(history):
+                if c.verb in ("set", "delete") and not c.failed:
+                    changes.append(c)
+                if c.verb in ("set", "fill"):
+                    stores[value_of(key, place)] = c, len(changes)
+                if c.outcome in ("hit", "garbage"):
+                    store, known = stores.get(c.text, (None, len(changes)))
+                    if not store or changes[known:]:
+                        yield c, store, changes[known:]
+
+
+def describe(commands, journal):
+    return "".join(f"{journal.seconds(c.began):8.3f} to {journal.seconds(c.ended):8.3f} "
+                   f"{c.host.name} {c.verb} {c.key} #{place}: {c.outcome} {c.text.rstrip('.')}"
+                   f"{c.late and 'and later ' + c.late}\n" for place, c in commands)
+
+
+def write_histories(application, journal):
+    with open(application.site.logs / "histories", "w") as f:
+        f.writelines(describe(enumerate(h), journal) for h in application.history.values())
