@@ -79,6 +79,7 @@ struct pool_server {
 	struct host_name *name; /* all its addresses, up to date; NULL: the host is numeric */
 	uint64_t id;		/* same id: same host and credentials; never reused          */
 	struct stats_server *stats;
+	uint32_t *late_count; /* atomic, one for each `id`: server/late_writes.h; or NULL */
 	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
 	 * NULL. */
 	struct server_copy *copy;
@@ -128,6 +129,12 @@ struct server_pool {
 static inline bool pool_tells_outcome(const struct server_pool *pool)
 {
 	return pool->has_replicas || pool->slots != NULL;
+}
+
+/* A topology does not name a pool's mode. False: the pool is known to be more than a cache. */
+static inline bool pool_may_be_cache(const struct server_pool *pool)
+{
+	return !pool->is_labelled && !pool->has_replicas && pool->slots == NULL;
 }
 
 /* True if a key may go from one of its servers to another. */

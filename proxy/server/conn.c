@@ -21,6 +21,7 @@
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
 #include "proxy/server/host_name.h"
+#include "proxy/server/late_writes.h"
 #include "proxy/server/open_writes.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/redirection.h"
@@ -411,6 +412,7 @@ void conn_close(struct conn *c, enum err e)
 	if (c->confirm) conn_confirm_on_trouble(c);
 	slot_queues_on_trouble(c->dest);
 	conn_redis_abandon(c);
+	const bool has_lost_write = late_writes_on_close(c, e);
 	conn_set_state(c, CONN_CLOSED);
 	if (quarantined) LIST_REMOVE(c, quarantine);
 	conn_close_socket(c);
@@ -429,6 +431,7 @@ void conn_close(struct conn *c, enum err e)
 	dest_ref(d); /* the last request may be what keeps it */
 	dest_on_conn_gone(d, c);
 	if (blame) dest_on_failure(d, e);
+	if (has_lost_write) dest_on_lost_write(d);
 	conn_fail_queue(c, orphans, e == ERR_NONE ? ERR_CLOSED : e);
 	core_discard(core, &c->garbage, conn_free);
 	dest_unref(d);
@@ -467,6 +470,8 @@ static bool conn_move_queue(struct conn *c)
 	fresh->tail = c->tail;
 	fresh->cursor = c->cursor;
 	fresh->was_late = c->was_late;
+	fresh->late_write = c->late_write;
+	c->late_write.since_us = 0;
 	fresh->count = c->count;
 	fresh->unsent = c->unsent;
 	fresh->out = c->out;
@@ -529,7 +534,9 @@ static void conn_break(struct conn *c, bool eof)
 	if (eof) dest_ask_again(c->dest);
 	if (c->carried) dest_look_again(c->dest);
 	conn_count_break(c);
-	conn_close(c, idle || conn_move_queue(c) ? ERR_NONE : ERR_CLOSED);
+	const bool is_empty = idle || conn_move_queue(c);
+	if (has_hung_up) late_writes_rule_out(c);
+	conn_close(c, is_empty ? ERR_NONE : ERR_CLOSED);
 }
 
 /* --- sending ------------------------------------------------------------------------------- */
@@ -864,6 +871,7 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	if (req->flags & REQ_TRACED) conn_trace_reply(c, req, bytes.n, reply);
 	if (!(req->flags & REQ_EXPIRED)) return false;
 	conn_count(c, SERVER_late_replies, 1);
+	late_writes_on_reply(c, req);
 	conn_count_resolved(c);
 	if (!(req->flags & REQ_AWAITED) || !req->wants_late) {
 		request_unqueue(c->core, req);
@@ -1123,7 +1131,10 @@ static size_t conn_read(struct conn *c, bool *full_out)
 		conn_on_end(c, got);
 		return 0;
 	}
-	if (c->state != CONN_GREETING) conn_count(c, SERVER_response_bytes, (uint64_t)got);
+	if (c->state != CONN_GREETING) {
+		conn_count(c, SERVER_response_bytes, (uint64_t)got);
+		c->read_us = core_now(c->core);
+	}
 	const size_t at =
 	    c->confirm ? conn_parse_all_to_confirm(c, b) : conn_parse_all(c, b, false);
 	if (c->state == CONN_CLOSED) {
@@ -1200,9 +1211,24 @@ static bool conn_is_too_late(const struct conn *c, uint64_t now_us)
 	       c->head->deadline_us + dest_write_extra_us(c->dest) <= now_us;
 }
 
+/* True if a read times out although replies flow: clients ask for more than the link carries. The
+ * replies behind it would come too late as well, and would take the link from wanted ones. */
+static bool conn_is_saturated(const struct conn *c, uint64_t now_us)
+{
+	const struct request *req = c->cursor;
+	if (c->state != CONN_READY || !req || !req->deadline_us || req->deadline_us > now_us ||
+	    !req->dest_next || c->read_us + c->dest->pool->spec->timeout_ms * 500ull <= now_us ||
+	    !late_writes_are_watched(c->dest))
+		return false;
+	/* A server that catches up after a pause will soon confirm its late writes. */
+	if (conn_is_late(c) && (!c->in || c->late_write.since_us)) return false;
+	return c->head->info->access == OP_READ && !(conn_must_wait(c) && conn_redis_has_writes(c));
+}
+
 static void conn_expire(struct conn *c, uint64_t now_us)
 {
-	if (conn_is_too_late(c, now_us)) dest_give_up(c->dest, c);
+	if (conn_is_too_late(c, now_us) || late_writes_are_overdue(c, now_us))
+		dest_give_up(c->dest, c);
 	if (c->state == CONN_CLOSED) return;
 	if (c->deadline_us && c->deadline_us <= now_us) {
 		if (c->state == CONN_RESOLVING) conn_go_on(c);
@@ -1215,6 +1241,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (c->confirm && c->cursor && c->cursor->deadline_us && c->cursor->deadline_us <= now_us)
 		conn_confirm_on_trouble(c);
 	const bool is_patient = c->state != CONN_QUARANTINE && dest_write_extra_us(c->dest) > 0;
+	const bool is_saturated = conn_is_saturated(c, now_us);
 	uint32_t expired = 0, late_writes = 0;
 	struct request **link = &c->head;
 	while (c->cursor && c->cursor->deadline_us <= now_us) {
@@ -1227,6 +1254,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 			continue;
 		}
 		req->flags |= REQ_EXPIRED;
+		late_writes_on_timeout(c, req);
 		c->core->conns.in_flight--;
 		expired++;
 		/* The request keeps its place: the reply may still come, and is dropped then. */
@@ -1241,6 +1269,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	}
 	if (expired + late_writes > 0 && c->state == CONN_READY)
 		dest_on_timeouts(c->dest, expired + late_writes);
+	if (is_saturated) conn_close(c, ERR_LATE);
 	/* Too few failed to mark the server down, and nobody asks it any more. */
 	struct request *oldest = c->head;
 	if (c->state == CONN_READY && !is_patient && oldest && (oldest->flags & REQ_EXPIRED) &&

@@ -66,6 +66,7 @@ struct conn {
 	uint64_t late_bytes;	/* of replies that nobody awaited, since the queue was empty */
 	uint64_t unheard_bytes; /* at least the sum of request.unheard_bytes in the queue ... */
 	uint64_t unheard_from;	/* ... last made when the oldest had this `queued_at`         */
+	uint64_t read_us;	/* when the last bytes of a reply came */
 	uint64_t deadline_us;	/* until READY: stop waiting then; QUARANTINE: close then */
 
 	uint32_t greeting;		     /* handshake requests answered so far */
@@ -94,6 +95,11 @@ struct conn {
 		uint64_t oldest_at; /* `queued_at` of the oldest request, which an answer changes */
 		uint64_t sum, largest;
 	} unanswered;
+	struct {
+		uint64_t since_us;  /* it has had late writes since then; 0: it has none */
+		uint64_t queued_at; /* of the newest one */
+		bool is_ruled_out;
+	} late_write; /* late_writes.h */
 };
 
 enum { CONN_OWED_US = 10000000 /* how long a connection may owe replies that nobody awaits */ };

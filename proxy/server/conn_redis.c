@@ -8,6 +8,7 @@
 #include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/server/conn_role.h"
+#include "proxy/server/late_writes.h"
 
 /* --- earlier connections ------------------------------------------------------------------- */
 
@@ -57,6 +58,7 @@ static void dest_on_killed(struct dest *d, uint64_t id, bool closed)
 	LIST_FOREACH_SAFE (old, &d->quarantine, quarantine, next) {
 		if (old->server_id != id) continue;
 		old->server_id = 0; /* no connection of the server's any more */
+		late_writes_rule_out(old);
 		conn_close(old, ERR_NONE);
 	}
 }

@@ -12,6 +12,7 @@
 #include "proxy/server/conn_login.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/host_name.h"
+#include "proxy/server/late_writes.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/server/site_link.h"
@@ -28,6 +29,8 @@ enum {
 	TRY_AGAIN_US = 10000,	      /* from a refused connection to the next           */
 	QUARANTINE_WAIT_US = 1000000, /* how long a healthy server waits for them          */
 };
+
+static uint32_t never_late; /* for a server without a count; stays 0 */
 
 static void dest_on_probe_timer(int fd, short what, void *owner);
 static void dest_set_state(struct dest *d, enum dest_state state, const char *why);
@@ -178,6 +181,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->pool = pool;
 	d->server = server;
 	d->stats = stats;
+	d->late_count = server->late_count ? server->late_count : &never_late;
 	d->sees_replies |= pool->counts_results;
 	d->fast_count_max = pool->spec->server_connections == 1 ? pool->spec->inflight_max : 0;
 	if (pool->has_replicas) dest_begin_confirming(d);
@@ -236,6 +240,7 @@ void dest_unref(struct dest *d)
 		if (d->lanes[i]) conn_close(d->lanes[i], ERR_SHUTDOWN);
 	if (d->probe) conn_close(d->probe, ERR_SHUTDOWN);
 	while (!LIST_EMPTY(&d->quarantine)) conn_close(LIST_FIRST(&d->quarantine), ERR_SHUTDOWN);
+	late_writes_settle(d);
 	dest_count_bytes(d);
 	dest_leave_state(d);
 	io_timer_stop(&d->probe_timer);
@@ -306,6 +311,7 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 	const char *name = d->server->stats->name; /* that of a replica has its address */
 	switch (state) {
 	case DEST_READY:
+		late_writes_settle(d);
 		d->failures = 0;
 		io_timer_stop(&d->probe_timer);
 		log_notice("server %s is back: %s", name, why);
@@ -460,6 +466,14 @@ void dest_give_up(struct dest *d, struct conn *c)
 	dest_unref(d);
 }
 
+void dest_on_lost_write(struct dest *d)
+{
+	if (d->state != DEST_READY) return;
+	d->last_error = ERR_TIMEOUT;
+	dest_set_state(d, DEST_TKO, "it may still run a write that was given up");
+	dest_schedule_probe(d, 0);
+}
+
 void dest_fail_all(struct dest *d, enum err e)
 {
 	dest_ref(d);
@@ -578,7 +592,11 @@ void dest_depose(struct dest *d)
 static void dest_forget_connections(struct dest *d)
 {
 	struct conn *c;
-	LIST_FOREACH (c, &d->quarantine, quarantine) c->server_id = 0;
+	LIST_FOREACH (c, &d->quarantine, quarantine) {
+		c->server_id = 0;
+		late_writes_rule_out(c);
+	}
+	late_writes_settle(d);
 	d->abandoned_count = 0;
 }
 
@@ -614,17 +632,25 @@ static void dest_probe_failed(struct dest *d, enum err e)
 	d->probe_delay_ms += dest_is_shared(d) ? (d->probe_delay_ms + 1) / 2 : d->probe_delay_ms;
 	if (d->probe_delay_ms > most_ms) d->probe_delay_ms = most_ms;
 	if (e != ERR_NONE) dest_on_failure(d, e);
+	late_writes_on_failed_probe(d);
+	/* Writes wait for the probes of all workers. A probe that times out is slow enough. */
+	if (dest_late_count(d) > 0 &&
+	    (d->last_error == ERR_TIMEOUT || d->last_error == ERR_CONNECT_TIMEOUT) &&
+	    d->probe_delay_ms > d->pool->spec->probe_initial_ms)
+		d->probe_delay_ms = d->pool->spec->probe_initial_ms;
 	dest_schedule_probe(d, d->probe_delay_ms);
 }
 
 /* After an outage of the network the kernel still sends what was on its way then: an old write
  * would replace a new one. Redis is told to close such connections; and while keys move, nobody may
- * be sure that an old request will never run. */
+ * be sure that an old request will never run. But a connection with late writes always goes,
+ * because it holds up all other writes. */
 static void dest_forget_owed(struct dest *d)
 {
-	struct conn *c;
-	if (d->pool->codec->protocol == PROTOCOL_REDIS || d->pool->in_transition) return;
-	while ((c = LIST_FIRST(&d->quarantine))) {
+	struct conn *c, *next;
+	const bool keeps = d->pool->codec->protocol == PROTOCOL_REDIS || d->pool->in_transition;
+	LIST_FOREACH_SAFE (c, &d->quarantine, quarantine, next) {
+		if (c->state == CONN_CLOSED || (keeps && !c->late_write.since_us)) continue;
 		io_forget_unsent(c->fd);
 		conn_close(c, ERR_LATE);
 	}
@@ -655,15 +681,22 @@ static void dest_on_probe_reply(struct frame *f, struct request *req, const stru
 	uint64_t now = core_now(d->core);
 	d->failures = 0;
 	if (!d->answered_us) d->answered_us = now;
-	if (!LIST_EMPTY(&d->quarantine) && now - d->answered_us < QUARANTINE_WAIT_US) {
+	const uint64_t wait_us =
+	    LIST_EMPTY(&d->quarantine) ? d->lost_write_wait_us : QUARANTINE_WAIT_US;
+	if (now - d->answered_us < wait_us) {
 		dest_schedule_probe(d, PROBE_AGAIN_MS);
 		return;
 	}
 	dest_ref(d); /* the last old request may be what keeps it */
+	late_writes_settle(d);
 	dest_forget_owed(d);
 	const bool is_last = d->refs == 1;
 	dest_unref(d);
 	if (is_last) return;
+	if (d->lost_write_wait_us) {
+		dest_schedule_probe(d, PROBE_AGAIN_MS);
+		return;
+	}
 	d->probe = NULL;
 	/* Those that have waited for this are sent now. */
 	for (struct request *next = c->head; next; next = next->dest_next) next->was_down = false;
@@ -839,7 +872,8 @@ static bool dest_send_after_probe(struct dest *d, struct request *req)
 	const bool is_unheard = req->unheard_bytes > 0;
 	const uint32_t lane = dest_lane(d, req);
 	if (d->state != DEST_TKO || d->last_error != ERR_REFUSED || spec->auto_eject_hosts ||
-	    dest_is_shared(d) || !LIST_EMPTY(&d->quarantine) || (lane != 0 && !is_unheard))
+	    dest_is_shared(d) || !LIST_EMPTY(&d->quarantine) || (lane != 0 && !is_unheard) ||
+	    late_writes_forbid(d, NULL, req))
 		return false;
 	if (!d->probe &&
 	    core_now(d->core) >= (is_unheard ? d->tried_us : d->failed_us) + TRY_AGAIN_US) {
@@ -897,6 +931,11 @@ void dest_send_direct(struct dest *d, struct request *req)
 	uint32_t lane = dest_lane(d, req);
 	if (lane >= d->lane_count) dest_add_lanes(d, lane);
 	struct conn *c = d->lanes[lane];
+	if (dest_late_count(d) > 0 && late_writes_forbid(d, c, req)) {
+		metric_add(&d->stats->m[SERVER_fast_fails], 1);
+		dest_fail(d, req, ERR_TIMEOUT);
+		return;
+	}
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return;
 	if (req->unheard_bytes ? conn_takes_unheard(c, req)
@@ -945,7 +984,7 @@ void dest_send(struct dest *d, struct request *req)
 {
 	struct conn *c = d->lanes[0];
 	if (d->state == DEST_READY && req->via.dialect == 2 && req->via.kind == LANE_SHARED && c &&
-	    c->count < d->fast_count_max && req->unheard_bytes == 0)
+	    c->count < d->fast_count_max && (req->unheard_bytes | dest_late_count(d)) == 0)
 		conn_queue(c, req);
 	else dest_send_any(d, req);
 }

@@ -85,9 +85,11 @@ struct dest {
 	struct conn **lanes; /* [lane_count]; NULL: not connected */
 	uint32_t lane_count;
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */
-	uint64_t answered_us;	 /* TKO: when a probe was first answered; 0: not yet */
-	uint64_t failed_us;	 /* the last time */
-	uint64_t tried_us;	 /* when a request last caused a probe */
+	uint32_t *late_count;	 /* dest_late_count() */
+	uint32_t lost_write_wait_us; /* probes must be good for so long; 0: no write is lost */
+	uint64_t answered_us;	     /* TKO: when a probe was first answered; 0: not yet */
+	uint64_t failed_us;	     /* the last time */
+	uint64_t tried_us;	     /* when a request last caused a probe */
 	uint32_t probe_delay_ms;
 	struct io_timer probe_timer;
 	struct conn *probe; /* a connection that is being tried */
@@ -236,12 +238,19 @@ static inline void dest_on_success(struct dest *d, const struct request *req, st
 void dest_on_failure(struct dest *d, enum err e);
 /* So many requests of one connection have timed out at the same moment. */
 void dest_on_timeouts(struct dest *d, uint32_t count);
+/* Connections with late writes, and workers with lost ones: late_writes.h. */
+static inline uint32_t dest_late_count(const struct dest *d)
+{
+	return __atomic_load_n(d->late_count, __ATOMIC_RELAXED);
+}
+/* A connection was closed with a write that the server may still run. */
+void dest_on_lost_write(struct dest *d);
 /* How much longer than reads the writes to this server wait. */
 static inline uint64_t dest_write_extra_us(const struct dest *d)
 {
 	return d->server->spec->is_own_store ? 0 : d->pool->spec->write_extra_ms * UINT64_C(1000);
 }
-/* The oldest request of `c` has waited for that time, too. */
+/* The oldest request of `c` has waited for that time, too, or its late writes are overdue. */
 void dest_give_up(struct dest *d, struct conn *c);
 /* Close all connections that owe replies; their requests fail. */
 void dest_fail_all(struct dest *d, enum err e);

@@ -9,6 +9,7 @@ struct server_identity {
 	char *key;
 	uint64_t id;
 	uint32_t refs;
+	uint32_t late_count;
 	UT_hash_handle hh, id_hh;
 };
 
@@ -93,6 +94,13 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 uint64_t identities_begin_snapshot(struct identities *ids)
 {
 	return ++ids->serial;
+}
+
+uint32_t *identity_late_count(struct identities *ids, uint64_t id)
+{
+	struct server_identity *i;
+	HASH_FIND(id_hh, ids->by_id, &id, sizeof(id), i);
+	return i ? &i->late_count : NULL;
 }
 
 void identity_release(struct identities *ids, uint64_t id)

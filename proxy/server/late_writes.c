@@ -1,0 +1,90 @@
+#include "proxy/server/late_writes.h"
+
+#include "proxy/server/conn_redis.h"
+
+enum {
+	/* The kernel repeats dropped packets at growing intervals. A probe finds the server sooner.
+	 */
+	OVERDUE_US = 1000000,
+	/* How long a server must answer probes after a write was lost. */
+	WAKING_SERVER_US = 1000000, /* each of its threads has to catch up */
+	RUNNING_SERVER_US = 50000,  /* it only has to notice the reset */
+};
+
+bool late_writes_are_watched(const struct dest *d)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	const struct transition *change = d->pool->label_spec->transition;
+	return pool_may_be_cache(d->pool) && !(change && change->rules.storage) && !spec->rack &&
+	       spec->distribution != RING_DYNOMITE && spec->write_extra_ms == 0 &&
+	       spec->tko == TKO_PER_WORKER && spec->tko_upper == 0 && d->server->late_count;
+}
+
+bool late_writes_forbid(const struct dest *d, const struct conn *c, const struct request *req)
+{
+	const uint32_t own_count = c && c->late_write.since_us ? 1 : 0;
+	return dest_late_count(d) > own_count && req->info->access == OP_WRITE;
+}
+
+void late_writes_on_timeout(struct conn *c, const struct request *req)
+{
+	if (req->info->access != OP_WRITE || c->late_write.is_ruled_out ||
+	    !late_writes_are_watched(c->dest))
+		return;
+	c->late_write.queued_at = req->queued_at;
+	if (c->late_write.since_us) return;
+	c->late_write.since_us = core_now(c->core);
+	__atomic_add_fetch(c->dest->late_count, 1, __ATOMIC_SEQ_CST);
+}
+
+static void end_late_write(struct conn *c)
+{
+	if (c->late_write.since_us) __atomic_sub_fetch(c->dest->late_count, 1, __ATOMIC_SEQ_CST);
+	c->late_write.since_us = 0;
+}
+
+void late_writes_on_reply(struct conn *c, const struct request *req)
+{
+	if (req->queued_at >= c->late_write.queued_at) end_late_write(c);
+}
+
+bool late_writes_are_overdue(const struct conn *c, uint64_t now_us)
+{
+	return c->late_write.since_us && c->late_write.since_us + OVERDUE_US <= now_us &&
+	       c->dest->state == DEST_READY;
+}
+
+void late_writes_rule_out(struct conn *c)
+{
+	c->late_write.is_ruled_out = true;
+	end_late_write(c);
+}
+
+bool late_writes_on_close(struct conn *c, enum err e)
+{
+	struct dest *d = c->dest;
+	const bool gives_up = c->late_write.since_us || e == ERR_LATE || e == ERR_TIMEOUT;
+	const bool may_run = gives_up && late_writes_are_watched(d) && conn_redis_has_writes(c);
+	const bool is_lost = may_run && !c->late_write.is_ruled_out && e != ERR_SHUTDOWN;
+	if (may_run) io_forget_unsent(c->fd);
+	if (is_lost) {
+		const uint32_t wait_us = e == ERR_LATE ? RUNNING_SERVER_US : WAKING_SERVER_US;
+		if (!d->lost_write_wait_us) __atomic_add_fetch(d->late_count, 1, __ATOMIC_SEQ_CST);
+		if (d->lost_write_wait_us < wait_us) d->lost_write_wait_us = wait_us;
+	}
+	end_late_write(c);
+	return is_lost;
+}
+
+void late_writes_on_failed_probe(struct dest *d)
+{
+	/* The process that had the write has ended. */
+	if (d->last_error == ERR_REFUSED) late_writes_settle(d);
+	if (d->lost_write_wait_us) d->lost_write_wait_us = WAKING_SERVER_US;
+}
+
+void late_writes_settle(struct dest *d)
+{
+	if (d->lost_write_wait_us) __atomic_sub_fetch(d->late_count, 1, __ATOMIC_SEQ_CST);
+	d->lost_write_wait_us = 0;
+}
