@@ -315,6 +315,7 @@ INSTALL := \
 	644:deploy/man/twinring-agent.8:$(PREFIX)/share/man/man8/twinring-agent.8 \
 	644:deploy/completion/twinring-agent.bash:$(PREFIX)/share/bash-completion/completions/twinring-agent \
 	644:deploy/systemd/twinring-agent.service:$(PREFIX)/lib/systemd/system/twinring-agent.service \
+	644:deploy/systemd/twinring-leave.service:$(PREFIX)/lib/systemd/system/twinring-leave.service \
 	644:deploy/man/twinringctl.8:$(PREFIX)/share/man/man8/twinringctl.8 \
 	644:deploy/completion/twinringctl.bash:$(PREFIX)/share/bash-completion/completions/twinringctl \
 	644:deploy/man/twinring-proxy.8:$(PREFIX)/share/man/man8/twinring-proxy.8 \

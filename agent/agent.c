@@ -13,6 +13,7 @@
 #include "agent/coordinate/reach_contest.h"
 #include "agent/coordinate/transition/transition.h"
 #include "agent/follow/follower.h"
+#include "agent/follow/host_stop.h"
 #include "agent/follow/identity.h"
 #include "agent/follow/lease.h"
 #include "agent/follow/pool_list.h"
@@ -44,6 +45,7 @@ struct agent {
 	struct lease lease;
 	struct registration registration;
 	struct goodbye goodbye;
+	struct host_stop stop;
 	struct voter voter; /* its nanny is NULL unless this agent is one */
 	struct suspects suspects;
 	struct usage_teller *teller;
@@ -466,6 +468,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 		    &(struct reach_home){ a->loop, a->host.store, a->host.keeper, a->election,
 					  a->coordinator, c->id, &a->topology });
 	}
+	host_stop_init(&a->stop, a->loop, &a->registration);
 	snprintf(cache, sizeof(cache), "%.500s/tree.json", c->state_dir);
 	a->host.reader = reader_new(a->loop, a->host.store, cache, c->reread_ms, &reader);
 	agent_check_age(a); /* before the proxies get what is in the cache */
@@ -502,6 +505,11 @@ enum goodbye_state agent_say_goodbye(struct agent *a)
 	return goodbye_say(&a->goodbye);
 }
 
+bool agent_announce_stop(struct agent *a)
+{
+	return host_stop_announce(&a->stop);
+}
+
 void agent_free(struct agent **a)
 {
 	struct agent *x = *a;
@@ -510,6 +518,7 @@ void agent_free(struct agent **a)
 		io_timer_stop(&x->second);
 		lease_stop(&x->lease);
 	}
+	host_stop_fini(&x->stop);
 	nanny_free(&x->voter.nanny);
 	voter_fini(&x->voter);
 	/* First, so that every call that is under way gets its answer while its owner still is. */

@@ -26,6 +26,8 @@ bool agent_metrics_name(const struct agent *a, char name[NET_NAME_MAX]);
 bool agent_leave(struct agent *a);
 /* Deregister this host once its proxies have ended by themselves: see goodbye_say(). */
 enum goodbye_state agent_say_goodbye(struct agent *a);
+/* Ahead of agent_free(): see host_stop_announce(). */
+bool agent_announce_stop(struct agent *a);
 /* Stop listening at the address of /metrics, ahead of agent_free(), which may wait for ZooKeeper.
  */
 void agent_close_port(struct agent *a);

@@ -24,12 +24,13 @@ enum {
 	LEAVE_STATUS = 3, /* the agent has left: its service must not be started again */
 	LEAVE_POLL_MS = 100,
 	LEAVE_WAIT_S = 60,
+	STOP_POLL_US = 10000,
 };
 
 struct program {
 	struct io_loop loop;
 	struct agent *agent;
-	struct io_timer leave;
+	struct io_timer leave, stop;
 	struct io_timer goodbye;   /* armed after TERM, with leave_at_stop_ms */
 	uint32_t goodbye_ms;	   /* that option */
 	uint64_t goodbye_until_us; /* monotonic */
@@ -116,10 +117,19 @@ static void program_on_goodbye(int fd, short what, void *owner)
 	p->stopped = true;
 }
 
+static void program_on_stop(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	struct program *p = owner;
+	if (agent_announce_stop(p->agent)) p->stopped = true;
+	else io_timer_set(&p->stop, STOP_POLL_US);
+}
+
 static void program_on_term(struct program *p)
 {
 	if (!p->goodbye_ms || io_timer_armed(&p->goodbye)) {
-		p->stopped = true;
+		program_on_stop(-1, 0, p);
 		return;
 	}
 	log_notice("waiting up to %u ms for the proxies to end, to deregister this host",
@@ -203,7 +213,7 @@ static void program_on_signal(int fd, short what, void *owner)
 	case SIGUSR2: program_on_leave(-1, 0, p); break;
 	case SIGTTOU: log_notice("log level is %d", log_level_add(-1)); break;
 	case SIGTERM: program_on_term(p); break;
-	default: p->stopped = true;
+	default: program_on_stop(-1, 0, p);
 	}
 }
 
@@ -270,6 +280,7 @@ static int run(struct program *p, const struct agent_options *o, const struct ag
 	while (!p->stopped) io_loop_turn(&p->loop);
 	daemon_notify("STOPPING=1");
 	io_timer_stop(&p->leave);
+	io_timer_stop(&p->stop);
 	io_timer_stop(&p->goodbye);
 	agent_close_port(p->agent);
 	lock_file_release(&p->pid_file);
@@ -298,6 +309,7 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 		io_timer_init(&p.watchdog, &p.loop, program_on_watchdog, &p);
 		io_timer_init(&p.leave, &p.loop, program_on_leave, &p);
 		io_timer_init(&p.goodbye, &p.loop, program_on_goodbye, &p);
+		io_timer_init(&p.stop, &p.loop, program_on_stop, &p);
 		p.goodbye_ms = c->leave_at_stop_ms;
 		program_take_lock(&p, c);
 		status = run(&p, o, c, &ready_fd);

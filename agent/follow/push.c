@@ -51,6 +51,7 @@ struct push {
 	struct io_timer lease;
 	struct io_timer later; /* what must not happen within a callback of a peer */
 	bool look, tell;       /* for `later` */
+	json_t *ended;	       /* {NAME: push_peer_marks_stop() of its last process that ended} */
 	uint64_t ended_us;     /* push_end_proxies(): when it last saw a proxy; 0: never */
 };
 
@@ -128,6 +129,8 @@ static void push_check(struct push *p, struct push_entry *e)
 	if (push_peer_up(e->peer)) return;
 	if (!e->current || push_lock(p, push_peer_name(e->peer), &pid, why) == RUN_LOCK_FREE) {
 		log_notice("%s has ended", push_peer_name(e->peer));
+		json_object_set_new(p->ended, push_peer_name(e->peer),
+				    json_boolean(push_peer_marks_stop(e->peer)));
 		push_remove(p, e);
 	} else {
 		push_peer_alive(e->peer, pid, why);
@@ -271,6 +274,14 @@ void push_stale(struct push *p, bool stale)
 	p->env.stale = stale;
 }
 
+void push_withhold(struct push *p, bool withholds)
+{
+	struct push_entry *e;
+	p->env.withholds = withholds;
+	if (withholds) return;
+	TAILQ_FOREACH (e, &p->entries, link) push_peer_topology(e->peer, false);
+}
+
 static void push_renew(struct push *p)
 {
 	struct push_entry *e;
@@ -315,6 +326,26 @@ bool push_finds_proxy(struct push *p)
 {
 	push_look(p);
 	return p->unreadable || p->overfull || push_list(p, NULL, 0) > 0;
+}
+
+static void push_on_any_name(void *ctx, const char *name)
+{
+	(void)name;
+	*(bool *)ctx = true;
+}
+
+enum push_stop push_stop_state(struct push *p)
+{
+	const char *name;
+	const json_t *has_marked;
+	/* A proxy deletes its lock file when it begins to stop. */
+	bool has_lock_file = false;
+	if (!run_dir_names(p->dir, push_on_any_name, &has_lock_file) || has_lock_file)
+		return PUSH_STOP_NO;
+	if (push_finds_proxy(p)) return PUSH_STOP_UNDER_WAY;
+	json_object_foreach (p->ended, name, has_marked)
+		if (!json_is_true(has_marked)) return PUSH_STOP_NO;
+	return json_object_size(p->ended) > 0 ? PUSH_STOP_DONE : PUSH_STOP_NONE_SEEN;
 }
 
 void push_close(struct push *p)
@@ -418,6 +449,7 @@ struct push *push_new_timed(struct io_loop *l, const char *run_dir,
 {
 	struct push *p = xcalloc(1, sizeof(*p));
 	TAILQ_INIT(&p->entries);
+	p->ended = json_object();
 	p->env = (struct push_env){
 		.loop = l,
 		.times = { or_default(times->answer_ms, PROXY_LINK_ANSWER_MS),
@@ -458,6 +490,7 @@ void push_free(struct push **push)
 	io_timer_stop(&p->missing_poll);
 	seen_proxies_free(&p->seen);
 	free(p->missing);
+	json_decref(p->ended);
 	run_dir_free(&p->dir);
 	json_decref(p->env.doc);
 	scratch_fini(&p->env.labelled);

@@ -75,6 +75,9 @@ void push_topology(struct push *p, const json_t *topology);
  * already serves still uses it. A proxy that has just started waits for a lease first. */
 void push_stale(struct push *p, bool stale);
 
+/* true: send no topology for now. false: send the newest. */
+void push_withhold(struct push *p, bool withholds);
+
 /* Give each proxy a lease: it may serve for lease_ms, but not after until_us (clock_boot_us()). The
  * lease is renewed after each third of that time. A proxy whose lease has ended gets a new one only
  * when it is PUSH_DRAINED. lease_ms 0: renew no more. */
@@ -86,6 +89,15 @@ bool push_end_proxies(struct push *p);
 
 /* Look at the run directory now. True: a proxy runs, or that cannot be ruled out. */
 bool push_finds_proxy(struct push *p);
+
+enum push_stop {
+	PUSH_STOP_NONE_SEEN, /* no proxy has run beside this agent */
+	PUSH_STOP_NO,	     /* a proxy runs, has crashed, or is of an older release */
+	PUSH_STOP_UNDER_WAY, /* the last proxies finish their requests */
+	PUSH_STOP_DONE,
+};
+/* Look at the run directory now: were all proxies stopped in good order? */
+enum push_stop push_stop_state(struct push *p);
 /* Ignore all proxies that start from now on. */
 void push_close(struct push *p);
 

@@ -24,6 +24,7 @@ struct push_peer {
 	bool unspoken;	     /* speaks no version of the control protocol that we do */
 	bool takes_labelled; /* an older proxy refuses a topology with that member */
 	bool takes_changes;  /* it knows topology.change */
+	bool marks_stop;
 	int pid;
 	uint32_t ring_format; /* see struct push_proxy */
 	bool lacks_final_dot; /* the same */
@@ -337,7 +338,7 @@ static bool peer_holds(struct push_peer *p)
 static void peer_apply(struct push_peer *p)
 {
 	const struct push_env *env = p->env;
-	if (!env->doc || p->applying || p->unspoken || !push_peer_up(p)) return;
+	if (!env->doc || env->withholds || p->applying || p->unspoken || !push_peer_up(p)) return;
 	io_timer_stop(&p->retry);
 	if (peer_holds(p)) return;
 	p->held_us = 0;
@@ -399,6 +400,7 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	p->lacks_final_dot = !json_is_true(json_object_get(hello, "final_dot"));
 	p->takes_labelled = json_is_true(json_object_get(hello, "takes_labelled"));
 	p->takes_changes = json_is_true(json_object_get(hello, "takes_changes"));
+	p->marks_stop = json_is_true(json_object_get(hello, "marks_stop"));
 	p->unspoken = !ctlmsg_agree(json_object_get(hello, "protocol"), p->error, sizeof(p->error));
 	if (p->unspoken) {
 		log_warn("%s: process %d, version %s: %s", p->name, p->pid, version ? version : "?",
@@ -531,6 +533,11 @@ const char *push_peer_name(const struct push_peer *p)
 bool push_peer_foreign(const struct push_peer *p)
 {
 	return p->foreign;
+}
+
+bool push_peer_marks_stop(const struct push_peer *p)
+{
+	return p->marks_stop;
 }
 
 void push_peer_describe(const struct push_peer *p, struct push_proxy *out)

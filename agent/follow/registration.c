@@ -82,12 +82,13 @@ static void report_self(struct registration *r)
 	    r->armed, "proxies", report_proxies(r));
 	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
 	json_object_set_new(doc, "final_dot", json_boolean(report_final_dot(r)));
+	if (r->is_stopped) json_object_set_new(doc, "stopped", json_true());
 	if (r->faults.report) json_object_set(doc, "faults", r->faults.report);
 	if (json_object_size(r->faults.dns_warnings) > 0)
 		json_object_set(doc, "dns_warnings", r->faults.dns_warnings);
 	if (json_object_size(r->faults.keys_by_chance) > 0)
 		json_object_set(doc, "keys_by_chance", r->faults.keys_by_chance);
-	if (json_array_size(r->dead.report) > 0)
+	if (json_array_size(r->dead.report) > 0 && !r->is_stopped)
 		json_object_set(doc, "dead_proxies", r->dead.report);
 	host_slowness_report(&r->slowness, clock_now_us(), doc);
 	host_clusters_report(&r->clusters, clock_now_us(), doc);
@@ -96,6 +97,13 @@ static void report_self(struct registration *r)
 	if (text && !r->left) keeper_set(r->host->keeper, path, slice_of(text), false);
 	free(text);
 	json_decref(doc);
+}
+
+bool registration_is_written(const struct registration *r)
+{
+	char path[STORE_PATH_MAX];
+	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
+	return keeper_has_written(r->host->keeper, path);
 }
 
 bool registration_leave(struct registration *r)

@@ -17,9 +17,10 @@
 /* The owner sets `host` and leaves the other fields zero. */
 struct registration {
 	const struct follower *host;
-	json_t *armed; /* {pool: epoch} of transitions that our proxies have leases for */
-	json_t *acked; /* {pool: our last acknowledgement of one of its steps} */
-	bool left;     /* registration_leave() has deregistered this agent, or is about to */
+	json_t *armed;	 /* {pool: epoch} of transitions that our proxies have leases for */
+	json_t *acked;	 /* {pool: our last acknowledgement of one of its steps} */
+	bool left;	 /* registration_leave() has deregistered this agent, or is about to */
+	bool is_stopped; /* set by host_stop.c */
 	uint64_t dropped_version; /* of the topology, when removed pools were last dropped */
 	struct host_slowness slowness;
 	struct host_clusters clusters;
@@ -29,6 +30,8 @@ struct registration {
 
 /* Call it whenever the topology or the state of a proxy may have changed. */
 void registration_update(struct registration *r);
+/* Does agents/ID hold what was reported last? */
+bool registration_is_written(const struct registration *r);
 /* Ends the proxies of this host, and then deletes the registration. Call it until it is true. */
 bool registration_leave(struct registration *r);
 void registration_fini(struct registration *r);

@@ -248,6 +248,13 @@ bool keeper_has(const struct keeper *k, const char *path)
 	return x && x->wanted && x->made && k->connected;
 }
 
+bool keeper_has_written(const struct keeper *k, const char *path)
+{
+	const struct kept *x;
+	HASH_FIND_STR(k->kept, path, x);
+	return x && x->there && k->connected;
+}
+
 void keeper_session(struct keeper *k, enum store_session session)
 {
 	struct kept *x, *next;

@@ -36,6 +36,8 @@ void keeper_each(struct keeper *k, const char *prefix, void (*fn)(void *ctx, con
 bool keeper_wants(const struct keeper *k, const char *path);
 /* Has it been there since the store was last connected, though perhaps with older content? */
 bool keeper_has(const struct keeper *k, const char *path);
+/* Is it there with the newest content? */
+bool keeper_has_written(const struct keeper *k, const char *path);
 void keeper_session(struct keeper *k, enum store_session session);
 void keeper_free(struct keeper **k);
 

@@ -27,6 +27,7 @@
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/stats_files.h"
+#include "proxy/process/stop_mark.h"
 #include "proxy/process/takeover.h"
 #include "proxy/redis/blocking/element_file.h"
 #include "proxy/snapshot/addresses.h"
@@ -231,12 +232,22 @@ static void proxy_trim(struct proxy *p)
 	if (p->hooks->forget_page(p) || is_due) malloc_trim(0);
 }
 
+static void proxy_end_caches_wait(struct proxy *p)
+{
+	if (!p->snapshot || !p->caches_wait_until_us || clock_now_us() < p->caches_wait_until_us)
+		return;
+	p->caches_wait_until_us = 0;
+	log_warn("no agent has confirmed the saved topology: caches are served by it");
+	proxy_publish_or_log(p);
+}
+
 static void proxy_on_second(int fd, short what, void *owner)
 {
 	(void)fd;
 	(void)what;
 	struct proxy *p = owner;
 	if (ejections_expire(&p->ejections, clock_now_us())) proxy_publish_or_log(p);
+	proxy_end_caches_wait(p);
 	if (p->process.ready) proxy_note_no_pool(p);
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) p->hooks->restore_files(p);
@@ -289,6 +300,7 @@ void proxy_terminate(struct proxy *p)
 {
 	proxy_drain(p);
 	p->hooks->close_ports(p);
+	stop_mark_set(p);
 	/* A connected agent stays connected, and so still knows of the requests in flight. */
 	if (p->control && !p->left) p->hooks->leave(p);
 	/* Last, because scripts start the next process when this file is gone. */
@@ -489,6 +501,7 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 		log_warn("this host is deregistered: the saved topology waits for an agent");
 		p->stale = true;
 	}
+	stop_mark_read(p);
 	dns_servers_follow(p);
 	dns_servers_wait(p, FIRST_ANSWERS_MS);
 	addresses_want(p->addresses, p->topology, NULL);
@@ -538,6 +551,9 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 		if (!proxy_knows_pools(p) && clock_now_us() - since_us >= AGENT_WAIT_US)
 			listeners_start(&p->listeners);
 	}
+	/* An agent that runs confirms the topology in a moment, so a restart fails no request. */
+	while (!p->stopped && p->caches_wait_until_us && clock_now_us() - since_us < POOLS_WAIT_US)
+		io_loop_turn(&p->loop);
 	if (p->succeeds) takeover_await_agent(p);
 	proxy_start_listeners(p);
 	while (p->stopping && !p->stopped) io_loop_turn(&p->loop);
@@ -559,6 +575,7 @@ void proxy_fini(struct proxy *p)
 	config_files_free(&p->files);
 	stats_files_free(&p->stats_files);
 	if (p->worker_count) listeners_fini(&p->listeners);
+	stop_mark_set(p);
 	if (p->control) p->hooks->stop(p);
 	p->hooks->close_ports(p);
 	for (uint32_t i = 0; i < p->worker_count; i++)

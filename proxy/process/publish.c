@@ -9,6 +9,7 @@
 #include "proxy/process/options_mcrouter.h"
 #include "proxy/process/replica_report.h"
 #include "proxy/process/saved_topology.h"
+#include "proxy/process/stop_mark.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/searches.h"
@@ -107,6 +108,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .routes = p->config->topology->routes,
 				     .about = options_mcrouter_about(p->options, p->config),
 				     .stale = p->stale,
+				     .caches_wait = p->caches_wait_until_us != 0,
 				     .labelled = &p->labelled,
 				     .is_unconfirmed = !p->confirmed,
 				     .searches = p->searches,
@@ -196,14 +198,20 @@ enum err proxy_confirm(struct proxy *p, struct err_at *where_out)
 	if (p->pushed && first) proxy_save(p);
 	else proxy_touch_saved(p);
 	const bool was_stale = p->stale;
-	if (!was_stale && !p->snapshot->needs_labels) return ERR_NONE;
+	const uint64_t wait_until_us = p->caches_wait_until_us;
+	stop_mark_clear(p);
+	if (!was_stale && !wait_until_us && !p->snapshot->needs_labels) return ERR_NONE;
+	p->caches_wait_until_us = 0;
 	p->stale = false;
 	enum err e = proxy_publish(p, where_out);
-	if (e != ERR_NONE) p->stale = was_stale;
-	else
-		log_notice("topology %llu is confirmed: serving by it",
-			   (unsigned long long)p->topology->version);
-	return e;
+	if (e != ERR_NONE) {
+		p->stale = was_stale;
+		p->caches_wait_until_us = wait_until_us;
+		return e;
+	}
+	log_notice("topology %llu is confirmed: serving by it",
+		   (unsigned long long)p->topology->version);
+	return ERR_NONE;
 }
 
 void proxy_on_snapshot_dead(struct proxy *p, struct snapshot *s)

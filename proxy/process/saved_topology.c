@@ -29,6 +29,14 @@ char *proxy_element_folder(const struct proxy_spec *spec)
 	return folder;
 }
 
+char *proxy_stop_mark_path(const struct proxy_spec *spec)
+{
+	char *topology = topology_file_path(spec);
+	char *path = topology ? xasprintf("%s.stopped", topology) : NULL;
+	free(topology);
+	return path;
+}
+
 char *proxy_journal_folder(const struct proxy_spec *spec)
 {
 	if (spec->heal_journal) return xstrdup(spec->heal_journal);

@@ -26,6 +26,8 @@ void proxy_touch_saved(const struct proxy *p);
 bool proxy_take_saved(struct proxy *p);
 /* The folder of redis/blocking/element_file.h; NULL: there is none. The caller frees it. */
 char *proxy_element_folder(const struct proxy_spec *spec);
+/* The same for the file of stop_mark.h. */
+char *proxy_stop_mark_path(const struct proxy_spec *spec);
 /* The same for the journals of writes to racks. */
 char *proxy_journal_folder(const struct proxy_spec *spec);
 

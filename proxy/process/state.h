@@ -52,6 +52,8 @@ struct control_hooks {
 	/* Tell subscribers how the servers are: once a second, and at once when one goes down or
 	 * comes back. */
 	void (*health)(struct proxy *p);
+	/* Is an agent connected? */
+	bool (*has_agent)(const struct proxy *p);
 	/* Give up the socket and its lock for another process. Connections stay open. */
 	void (*leave)(struct proxy *p);
 	/* Take both back, because that process has failed. */
@@ -109,6 +111,8 @@ struct proxy {
 	uint64_t health_told_us; /* monotonic: when subscribers last heard of it                */
 	uint32_t lease_late_ms;	 /* a lease that begins once all is drained; 0: none            */
 	uint64_t lease_late_us;	 /* boot clock: when it was granted                             */
+
+	uint64_t caches_wait_until_us; /* monotonic: stop_mark.h; 0: they are served */
 
 	uint64_t passwords_read_us; /* monotonic: password_watch.h */
 	char password_trouble[240]; /* the last that was logged; "": none */

@@ -122,6 +122,11 @@ static bool needs_labels(const struct server_pool *p, const struct snapshot_inpu
 	return (p->checks_labels && in->stale) || (p->is_labelled && in->is_unconfirmed);
 }
 
+static bool waits_for_agent(const struct server_pool *p, const struct snapshot_input *in)
+{
+	return in->caches_wait && pool_may_be_cache(p);
+}
+
 /* The new address of a replaced server has counters of its own until the ring has changed: its
  * failures must not count against the old address, which still serves. */
 static struct stats_server *next_server_stats(const struct server_pool *in_force,
@@ -218,6 +223,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 	/* The new servers of a next ring get their labels only in the course of the change. */
 	p->is_labelled = is_in_force && is_labelled(p, in);
 	p->needs_labels = needs_labels(p, in);
+	p->limits.makes_misses |= is_in_force && waits_for_agent(p, in);
 	enum err e = pool_build_ring(p, site->before, &b->shared[index], where_out);
 	return e == ERR_NONE && p->checks_labels ? pool_build_label(p) : e;
 }
@@ -225,6 +231,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 /* Why nothing of the pool may be served; ERR_NONE: it may. */
 static enum err pool_fence(const struct server_pool *p, const struct snapshot_input *in)
 {
+	if (waits_for_agent(p, in)) return ERR_STALE;
 	if (!p->checks_labels) return in->stale ? ERR_STALE : ERR_NONE;
 	if (!in->labels || labels_allow(in->labels, p->cluster, p->spec, p->ring_label))
 		return ERR_NONE;
@@ -268,6 +275,7 @@ static enum err build_root(struct built_pool *b, const struct snapshot_input *in
 	if (p->slots) p->slots_route = p->root;
 	if (p->root && p->next) p->root = route_dual_new(p->root);
 	b->fence = pool_fence(p, in);
+	b->waits = waits_for_agent(p, in);
 	if (p->root && b->fence != ERR_NONE) p->root = route_fence_new(p->root, b->fence);
 	return p->root ? ERR_NONE : ERR_NOMEM;
 }
@@ -309,7 +317,8 @@ static bool has_same_tls(const struct server_pool *p)
 static bool has_same_labels(struct built_pool *b, const struct snapshot_input *in)
 {
 	const struct server_pool *p = &b->rings[0];
-	if (b->is_stale != in->stale || p->checks_labels != checks_labels(p->spec, in) ||
+	if (b->is_stale != in->stale || b->waits != waits_for_agent(p, in) ||
+	    p->checks_labels != checks_labels(p->spec, in) ||
 	    p->is_labelled != is_labelled(p, in) || p->needs_labels != needs_labels(p, in))
 		return false;
 	if (b->label_changes != in->label_changes && pool_fence(p, in) != b->fence) return false;

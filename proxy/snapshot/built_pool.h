@@ -28,7 +28,7 @@ struct built_pool {
 	struct shared_ring *shared[2];
 	struct cluster_plan *plan; /* of a Redis Cluster; or NULL */
 	struct identities *identities;
-	bool is_stale, has_names;
+	bool is_stale, waits, has_names;
 	uint64_t label_changes; /* snapshot_input.label_changes when `fence` was found */
 	uint64_t checked_us;	/* since then no address of its servers is known to have changed */
 };

@@ -37,6 +37,7 @@ struct snapshot_input {
 	json_t *about;			  /* the answers to mcrouter's operators; or NULL */
 	/* It may be too old: only servers whose label confirms it are served. */
 	bool stale;
+	bool caches_wait; /* no cache is served yet: process/stop_mark.h */
 	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
 	bool is_unconfirmed;
 	const struct labelled *labelled; /* or NULL */

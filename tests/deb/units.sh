@@ -30,6 +30,7 @@ ask() { # a key, on a connection that stays open
 connect_and_ask() { exec 3<>/dev/tcp/127.0.0.1/22122 && ask; } 2>/dev/null
 
 systemctl is-active --quiet twinring-proxy twinring-agent || fail "a unit did not start"
+[ "$(systemctl is-enabled twinring-leave)" = disabled ] || fail "twinring-leave is not disabled"
 wait_for 30 connect_and_ask
 echo "  ok     units_serve"
 

@@ -33,6 +33,11 @@ static void proxy_control_restore_files(struct proxy *p)
 	if (control_restore_files(p->control) && p->pushed) proxy_save(p);
 }
 
+static bool proxy_control_has_agent(const struct proxy *p)
+{
+	return control_has_subscribers(p->control, CONTROL_TROUBLE);
+}
+
 static void proxy_control_leave(struct proxy *p)
 {
 	proxy_fold_saved(p);
@@ -86,6 +91,7 @@ const struct control_hooks control_hooks = {
 	.restore_files = proxy_control_restore_files,
 	.drained = proxy_control_drained,
 	.health = proxy_control_health,
+	.has_agent = proxy_control_has_agent,
 	.leave = proxy_control_leave,
 	.stay = proxy_control_stay,
 	.stop = proxy_control_stop,

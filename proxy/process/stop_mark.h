@@ -1,0 +1,23 @@
+/* stop_mark.h - after a stop in good order, serve no cache by the saved topology at first.
+ *
+ * The agent may stop next, and then caches change without this host: agent/follow/host_stop.h. So
+ * a proxy that stops while its agent is connected leaves a file beside the saved topology. The next
+ * process serves caches when an agent has confirmed the topology, or after 10 s.
+ *
+ * Threads:   main only.
+ * Ownership: the state is part of struct proxy.
+ * Errors:    are logged.
+ */
+#ifndef TWINRING_PROXY_PROCESS_STOP_MARK_H
+#define TWINRING_PROXY_PROCESS_STOP_MARK_H
+
+#include "proxy/process/state.h"
+
+/* At a stop, before the control socket is given up. */
+void stop_mark_set(const struct proxy *p);
+/* At the start: sets p->caches_wait_until_us if the mark is there. */
+void stop_mark_read(struct proxy *p);
+/* An agent has confirmed the topology. */
+void stop_mark_clear(const struct proxy *p);
+
+#endif
