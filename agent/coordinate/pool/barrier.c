@@ -5,6 +5,7 @@
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
+#include "agent/coordinate/pool/stopped_hosts.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -261,6 +262,7 @@ static bool agent_had_followed(struct managed_pool *mp, const char *agent)
 static void barrier_count(struct managed_pool *mp, struct barrier_result *b, const char *agent,
 			  bool live)
 {
+	if (!live && stopped_host_is_excused(mp, agent)) return;
 	const uint32_t missing = b->missing;
 	barrier_judge(mp, b, agent, live);
 	if (b->missing == missing || (!live && agent_had_followed(mp, agent))) return;
