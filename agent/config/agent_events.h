@@ -11,6 +11,7 @@
 #define AGENT_EVENT_TABLE(X)                                                                      \
 	X(APPLIED,     "applied",     "the coordinator made a spec the state of its pool")         \
 	X(REFUSED,     "refused",     "the coordinator refused a spec")                            \
+	X(CHANGE_WAITS, "change waits", "a new ring would delete keys of another cache, and waits for an operator") \
 	X(RESTORED,    "spec restored", "a deleted spec is back, or the one in force has replaced a refused one") \
 	X(SPEC_DELETED, "spec deleted", "a pool's spec is gone, and the pool was not removed")     \
 	X(ROUTES_APPLIED, "routes applied", "the node `routes` has changed")                       \
@@ -31,12 +32,14 @@
 	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have old copies") \
 	X(SWEPT,       "swept",       "the old copies at such a server are deleted")               \
 	X(EMPTIED,     "emptied",     "such a server was emptied, as it takes over keys of an ejected one") \
-	X(RESTARTED,   "server restarted", "a server restarted while keys move: the transition is paused")             \
+	X(RESTARTED,   "server restarted", "a server is another process than before, and may have lost its keys") \
 	X(PROMOTED,    "promoted",    "another copy of a server is its primary now")               \
 	X(UNPROTECTED, "unprotected", "a server with replicas has no primary, or no replica that is in step") \
 	X(PROTECTED,   "protected",   "a replica of the server has every acknowledged write")      \
 	X(FAILING,     "failing",     "clients have got errors for some seconds: the cause and the advice of `status`") \
 	X(FAULT_ENDED, "fault ended", "clients no longer get these errors")                        \
+	X(HITS_COLLAPSED, "hits collapsed", "a pool's share of hits has fallen below half of the usual") \
+	X(COLLAPSE_ENDED, "collapse ended", "no host reports that collapse of hits any more")      \
 	X(PANIC_BEGUN, "panic begun", "more servers of a pool are bad than may be ejected")        \
 	X(PANIC_ENDED, "panic ended", "fewer servers of the pool are bad again")                                                 \
 	X(BLIND_BEGUN, "blind begun", "too few nannies vote to eject a pool's servers")            \

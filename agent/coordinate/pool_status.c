@@ -6,6 +6,7 @@
 #include "agent/coordinate/pool/barrier.h"
 #include "agent/coordinate/pool/managed_pool.h"
 #include "agent/coordinate/pool/replicas.h"
+#include "agent/coordinate/spec/apply_spec.h"
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/shared_servers.h"
@@ -115,12 +116,15 @@ void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 	    "{s:I, s:s, s:o, s:o, s:o, s:I, s:i, s:o, s:o, s:o, s:o}", "spec_version",
 	    (json_int_t)spec->stat.mzxid, "state", status_word(mp, waiting), "rejected",
 	    err_to_json(options_refusal(mp)), "problem", err_to_json(&mp->problem), "blocked_on",
-	    blocked_on ? json_incref(blocked_on) : json_array(), "epoch",
+	    blocked_on ? json_copy(blocked_on) : json_array(), "epoch",
 	    (json_int_t)(mp->has_state ? mp->state.epoch : mp->epoch_floor), "step",
 	    (int)mp->state.step, "transition", walker_describe(mp, b), "warnings",
 	    status_warnings(mp), "server_problem", conflict ? json_string(conflict) : json_null(),
 	    "deregistered_at", barrier_deregistrations(mp->c));
 	if (!doc) abort();
+	if (apply_spec_waits_for(mp))
+		json_array_append_new(json_object_get(doc, "blocked_on"),
+				      json_string(apply_spec_waits_for(mp)));
 	status_write(mp, doc);
 	json_decref(doc);
 }

@@ -3,7 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/change/neighbour_keys.h"
+#include "agent/change/new_addresses.h"
 #include "agent/change/reach.h"
+#include "agent/config/agent_events.h"
 #include "agent/coordinate/pool/replicas.h"
 #include "agent/coordinate/spec/moving_edits.h"
 #include "agent/coordinate/spec/old_programs.h"
@@ -26,7 +29,9 @@ enum {
 struct apply_spec {
 	/* a spec whose confirm_loss named the epoch when it was first judged */
 	int64_t confirmed_id;
-	bool retry; /* an operator wants its ring, though it was aborted before */
+	bool retry;	     /* an operator wants its ring, though it was aborted before */
+	char waits_for[400]; /* see apply_spec_waits_for() */
+	int64_t told_id;     /* the spec whose wait is in the log */
 };
 
 /* --- how can the pool get to the ring that its spec wants? --------------------------------- */
@@ -84,11 +89,11 @@ static enum change_way refuse_shared(const struct managed_pool *mp, const struct
 	snprintf(at->where, sizeof(at->where), "%.150s", options_wanted(mp)->label);
 	snprintf(at->why, sizeof(at->why),
 		 moving
-		     ? "server %.60s is used by pool %.60s, whose keys are moving: this waits "
+		     ? "server %.60s %s used by pool %.60s, whose keys are moving: this waits "
 		       "until that is over"
-		     : "server %.60s is used by pool %.60s, too: no keys can move while two pools "
+		     : "server %.60s %s used by pool %.60s, too: no keys can move while two pools "
 		       "share a server; remove one of the pools",
-		 s->ring_name, other->name);
+		 s->ring_name, shared_servers_verb(other), other->name);
 	return CHANGE_REFUSED;
 }
 
@@ -311,6 +316,14 @@ static void put_difference(const struct pool_spec *pool, const struct pool_spec 
 	if (before != sign) scratch_printf(out, "; ");
 }
 
+static void take_box(struct server_spec *s, const struct server_spec *wanted)
+{
+	s->name = wanted->name; /* a name that came from the old address */
+	s->endpoint = wanted->endpoint;
+	s->rack = wanted->rack;
+	s->replicas = wanted->replicas;
+}
+
 /* A server of a store may get a new box that has its data already, as a promoted replica has. If
  * the same spec also gives keys to other servers, the new boxes have to come first, in a transition
  * of their own: a transition reads neither the old box nor the new one, so it could not move those
@@ -335,10 +348,7 @@ static bool ring_with_copies(const struct managed_pool *mp, const struct pool_sp
 		if (!wanted || server_spec_same(s, wanted) || !spec_has_data(spec, wanted) ||
 		    (!doubted && pool_state_doubts(&mp->state, wanted)))
 			continue;
-		s->name = wanted->name; /* a name that came from the old address */
-		s->endpoint = wanted->endpoint;
-		s->rack = wanted->rack;
-		s->replicas = wanted->replicas;
+		take_box(s, wanted);
 		any = true;
 	}
 	if (!any) free(out->servers);
@@ -361,14 +371,12 @@ static bool is_aborted(struct managed_pool *mp, const struct pool_spec *current)
 }
 
 /* First all other options that the spec changes, on the ring in force; in a later pass the ring,
- * step by step. */
+ * step by step. `boxes`: a ring with new addresses that comes before the spec's; or NULL. */
 static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *current,
-			   const struct mirror_node *state)
+			   const struct pool_spec *boxes, const struct mirror_node *state)
 {
 	const struct spec *spec = options_wanted(mp);
-	struct pool_spec copies;
-	const bool copies_first = ring_with_copies(mp, current, false, &copies);
-	const struct pool_spec *to = copies_first ? &copies : spec->pool;
+	const struct pool_spec *to = boxes ? boxes : spec->pool;
 	struct scratch body = { 0 };
 	struct pool_state next;
 	char hex[RING_HEX_CHARS + 1], why[160];
@@ -385,14 +393,14 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 		next.step = 0;
 		next.undone[0] = 0;
 		/* Until the rest has followed, the spec counts as new. */
-		if (!copies_first) options_mark_applied(mp, &next);
+		if (!boxes) options_mark_applied(mp, &next);
 		else if (mp->apply->retry) state_forget_spec(&next);
 		transition_begin(spec, current, hex, &next);
 		next.replicas |= pool_replication_setting(to) != NULL;
 		struct scratch change = { 0 };
 		put_difference(to, current, "+ ", &change);
 		put_difference(current, to, "- ", &change);
-		if (copies_first) scratch_printf(&change, "new boxes first; ");
+		if (boxes) scratch_printf(&change, "new boxes first; ");
 		snprintf(why, sizeof(why), "%.*sring %.12s to %.12s, epoch %llu",
 			 change.n < 80 ? (int)change.n : 80, change.n ? change.p : "",
 			 mp->state.ring, hex, (unsigned long long)next.epoch);
@@ -404,8 +412,108 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 		write_next(mp, to, &body, hex, spec, &next, state);
 		pool_state_fini(&next);
 	}
-	if (copies_first) free(copies.servers);
 	scratch_fini(&body);
+}
+
+/* --- caches that share servers ------------------------------------------------------------- */
+
+/* For each server: is it ejected, or does a nanny or a host find it bad? Only servers that the spec
+ * changes are looked at. The caller frees the list. NULL: something is not read yet. */
+static bool *find_dead(const struct managed_pool *mp, const struct pool_spec *ring)
+{
+	static const char *const kinds[] = { "votes", "suspects" };
+	bool *is_dead = xcalloc(ring->server_count + 1, sizeof(*is_dead)), is_read = true;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
+		const struct server_spec *s = &ring->servers[i];
+		const struct server_spec *wanted =
+		    pool_spec_server(options_wanted(mp)->pool, s->ring_name);
+		if (wanted && server_spec_same(s, wanted)) continue;
+		is_dead[i] = pool_state_ejection(&mp->state, s->ring_name) != NULL;
+		node_name(node, s->ring_name);
+		for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++) {
+			pool_path(path, mp->name, "%s/%.150s", kinds[k], node);
+			const struct mirror_node *voters = mirror_list(mp->c->mirror, path);
+			is_read &= voters->state != MIRROR_PENDING;
+			is_dead[i] |= voters->count > 0;
+		}
+	}
+	if (is_read) return is_dead;
+	free(is_dead);
+	return NULL;
+}
+
+/* Give dead servers their new addresses, while the rest of the spec waits. False: there is none. */
+static bool replace_dead_first(struct managed_pool *mp, const struct pool_spec *current,
+			       const bool *is_dead, const struct mirror_node *state)
+{
+	const struct pool_spec *pool = options_wanted(mp)->pool;
+	struct pool_spec boxes = keep_ring(current, pool);
+	char ring_id[LABEL_RING_CHARS + 1];
+	boxes.servers = xcalloc(current->server_count + 1, sizeof(*boxes.servers));
+	for (uint32_t i = 0; i < current->server_count; i++) {
+		const struct server_spec *wanted =
+		    pool_spec_server(pool, current->servers[i].ring_name);
+		boxes.servers[i] = current->servers[i];
+		if (wanted && is_dead[i]) take_box(&boxes.servers[i], wanted);
+	}
+	pool_label_ring(&boxes, ring_id);
+	const bool begins = neighbour_keys_replaces_dead(current, &boxes, is_dead) &&
+			    !pool_spec_doubled(&boxes) &&
+			    (mp->apply->retry || strcmp(ring_id, mp->state.undone) != 0);
+	if (begins) apply_by_steps(mp, current, &boxes, state);
+	free(boxes.servers);
+	return begins;
+}
+
+/* This is no refusal, because the pins of a refused spec do not count. */
+static void wait_for_consent(struct managed_pool *mp, const struct server_spec *s,
+			     const struct managed_pool *other)
+{
+	struct apply_spec *a = mp->apply;
+	snprintf(a->waits_for, sizeof(a->waits_for),
+		 "an operator: server %.60s is used by pool %.60s, too, and moving keys can delete "
+		 "keys of that pool; if that is meant, add confirm_loss: %llu",
+		 s->ring_name, other->name, (unsigned long long)mp->state.epoch);
+	text_make_valid(a->waits_for);
+	if (a->told_id != options_wanted_id(mp))
+		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_CHANGE_WAITS),
+				      a->waits_for + strlen("an operator: "));
+	a->told_id = options_wanted_id(mp);
+}
+
+/* False: the spec's ring has to wait, because another cache would lose keys. */
+static bool neighbours_allow(struct managed_pool *mp, const struct pool_spec *current,
+			     const struct mirror_node *state)
+{
+	const struct pool_spec *wanted = options_wanted(mp)->pool;
+	const struct managed_pool *other = NULL;
+	const struct server_spec *s = shared_servers_at_risk(mp, current, wanted, &other);
+	if (!s || mp->apply->confirmed_id == options_wanted_id(mp)) return true;
+	bool *is_dead = find_dead(mp, current);
+	if (!is_dead) return false;
+	const bool allow = neighbour_keys_replaces_dead(current, wanted, is_dead);
+	if (!allow && !replace_dead_first(mp, current, is_dead, state))
+		wait_for_consent(mp, s, other);
+	free(is_dead);
+	return allow;
+}
+
+const char *apply_spec_waits_for(const struct managed_pool *mp)
+{
+	return mp->apply->waits_for[0] ? mp->apply->waits_for : NULL;
+}
+
+/* --- judging a spec ------------------------------------------------------------------------ */
+
+static void begin_steps(struct managed_pool *mp, const struct pool_spec *current,
+			const struct mirror_node *state)
+{
+	struct pool_spec copies;
+	if (!neighbours_allow(mp, current, state)) return;
+	const bool has_copies = ring_with_copies(mp, current, false, &copies);
+	apply_by_steps(mp, current, has_copies ? &copies : NULL, state);
+	if (has_copies) free(copies.servers);
 }
 
 /* pools/P/wish: {"epoch": E, "wish": "retry"}: the ring that was aborted is wanted again. */
@@ -442,6 +550,7 @@ static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
 		return false;
 	}
 	if (spec_check_mode(spec, options_in_force(mp), &at) != ERR_NONE ||
+	    (current && !new_addresses_check(current, spec->pool, &at)) ||
 	    (current && spec_check_shrink(spec, current, &at) != ERR_NONE)) {
 		options_refuse(mp, &at);
 		return false;
@@ -546,7 +655,7 @@ static void apply_checked(struct managed_pool *mp, const struct pool_spec *curre
 		else apply_first(mp, state);
 		break;
 	case CHANGE_BY_STEPS:
-		if (!pool_state_holds_keys(&mp->state)) apply_by_steps(mp, current, state);
+		if (!pool_state_holds_keys(&mp->state)) begin_steps(mp, current, state);
 		break;
 	case CHANGE_REFUSED: options_refuse(mp, &at); break;
 	}
@@ -577,8 +686,8 @@ static bool admit_replicas(struct managed_pool *mp, const struct spec *wanted)
 		    s->replicas.count > 0 ? shared_servers_find_neighbour(mp, true, pool, s) : NULL;
 		if (!other) continue;
 		snprintf(at.why, sizeof(at.why),
-			 "server %.60s is used by pool %.60s, too: it cannot have replicas",
-			 s->ring_name, other->name);
+			 "server %.60s %s used by pool %.60s, too: it cannot have replicas",
+			 s->ring_name, shared_servers_verb(other), other->name);
 		options_refuse(mp, &at);
 		return false;
 	}
@@ -626,6 +735,7 @@ bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state)
 	const struct spec *spec = options_wanted(mp);
 	char path[STORE_PATH_MAX];
 	bool pending;
+	mp->apply->waits_for[0] = 0;
 	if (!spec || spec->pool->server_count == 0) return true; /* DNS has named none */
 	const struct pool_spec *current = managed_pool_ring(mp, &pending);
 	if (pending) return false;
@@ -676,4 +786,5 @@ struct apply_spec *apply_spec_new(void)
 void apply_spec_forget(struct managed_pool *mp)
 {
 	mp->apply->confirmed_id = 0;
+	mp->apply->waits_for[0] = 0;
 }

@@ -17,6 +17,9 @@ void apply_spec_forget(struct managed_pool *mp);
 /* Begin to write what the spec wants, or note why it is refused. False: something that this needs
  * has not been read yet. */
 bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state);
+/* What the spec's ring waits for, to follow "a change waits for"; NULL: no other pool holds it up.
+ */
+const char *apply_spec_waits_for(const struct managed_pool *mp);
 /* May these edits of the spec come into force during the transition? False: they are refused, or
  * their new copies have not all been asked yet. Call it in each pass until then. */
 bool apply_spec_admit_edits(struct managed_pool *mp, const struct moving_edits *e);

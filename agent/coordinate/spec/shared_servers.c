@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "agent/change/neighbour_keys.h"
 #include "agent/coordinate/spec/options.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
@@ -35,21 +36,65 @@ static bool ring_uses(const struct topology *t, const struct address_set *addres
 	return false;
 }
 
+/* The other ring of the pool's transition; NULL: there is none, or it is not read. */
+static const struct topology *next_ring(const struct managed_pool *n)
+{
+	const struct state_transition *t = n->has_state ? n->state.transition : NULL;
+	return t && strcmp(t->next, n->next_hex) == 0 ? n->next_body : NULL;
+}
+
+static bool surely_uses(const struct managed_pool *n, const struct pool_spec *pool,
+			const struct server_spec *s)
+{
+	return ring_uses(n->body, &n->body_addresses, pool, s) ||
+	       ring_uses(next_ring(n), &n->next_addresses, pool, s);
+}
+
+static bool may_use(const struct managed_pool *n, const struct pool_spec *pool,
+		    const struct server_spec *s)
+{
+	if (ring_uses(n->body, &n->body_addresses, pool, s)) return true;
+	/* While a state is read again after a write, both of its rings may be in use. */
+	if (n->has_state && !n->state.transition) return false;
+	if (n->next_body || !n->has_state)
+		return ring_uses(n->next_body, &n->next_addresses, pool, s);
+	/* Its next ring is not read, and may have any server of the same protocol and database. */
+	return !n->body || (n->body->pools[0].protocol == pool->protocol &&
+			    n->body->pools[0].redis_db == pool->redis_db);
+}
+
+static bool is_rival(const struct managed_pool *mp, bool store, const struct managed_pool *n)
+{
+	return n != mp && n->has_spec && (store || options_is_store(n));
+}
+
 const struct managed_pool *shared_servers_find_neighbour(const struct managed_pool *mp, bool store,
 							 const struct pool_spec *pool,
 							 const struct server_spec *s)
 {
-	for (const struct managed_pool *n = mp->c->pools; n; n = n->next) {
-		if (n == mp || !n->has_spec || (!store && !options_is_store(n))) continue;
-		/* While a state is read again after a write, both of its rings may be in use. */
-		bool moves = !n->has_state || n->state.transition;
-		if (ring_uses(n->body, &n->body_addresses, pool, s) ||
-		    (moves && ring_uses(n->next_body, &n->next_addresses, pool, s)))
-			return n;
-		/* Its next ring cannot be read, and may have any server. */
-		if (n->has_state && n->state.transition && !n->next_body) return n;
-	}
+	for (const struct managed_pool *n = mp->c->pools; n; n = n->next)
+		if (is_rival(mp, store, n) && may_use(n, pool, s)) return n;
 	return NULL;
+}
+
+const char *shared_servers_verb(const struct managed_pool *other)
+{
+	return other->has_state && other->state.transition && !other->next_body ? "may be" : "is";
+}
+
+const struct server_spec *shared_servers_at_risk(const struct managed_pool *mp,
+						 const struct pool_spec *from,
+						 const struct pool_spec *to,
+						 const struct managed_pool **other_out)
+{
+	const struct server_spec *s = NULL;
+	for (const struct managed_pool *n = mp->c->pools; n && !s; n = n->next) {
+		if (n == mp || !n->has_spec || !n->body) continue;
+		s = neighbour_keys_at_risk(from, to, n->body->pools);
+		if (!s && next_ring(n)) s = neighbour_keys_at_risk(from, to, next_ring(n)->pools);
+		*other_out = n;
+	}
+	return s;
 }
 
 const char *shared_servers_other_pool(const struct managed_pool *mp, const struct server_spec *s)
@@ -64,18 +109,6 @@ static bool rings_overlap(const struct managed_pool *n, const struct address_set
 {
 	return address_sets_overlap(&n->body_addresses, addresses) ||
 	       address_sets_overlap(&n->next_addresses, addresses);
-}
-
-/* False: shared_servers_find_neighbour() finds none for any server of the ring in force. */
-static bool may_have_neighbour(const struct managed_pool *mp)
-{
-	for (const struct managed_pool *n = mp->c->pools; n; n = n->next) {
-		if (n == mp || !n->has_spec || (!options_is_store(mp) && !options_is_store(n)))
-			continue;
-		if (n->has_state && n->state.transition && !n->next_body) return true;
-		if (rings_overlap(n, &mp->body_addresses)) return true;
-	}
-	return false;
 }
 
 bool shared_servers_were_found(const struct managed_pool *mp)
@@ -100,24 +133,26 @@ void shared_servers_wake_neighbours(struct managed_pool *mp)
 			managed_pool_run_in(other, 0);
 }
 
-json_t *shared_servers_warnings(const struct managed_pool *mp)
+static void warn_of(const struct pool_spec *ring, const struct managed_pool *other, json_t *out)
 {
-	json_t *out = json_array();
-	/* No key of a Redis Cluster is moved, so several pools may have the same seeds. */
-	const bool may_share = mp->has_state && mp->body && !pool_is_cluster(&mp->body->pools[0]) &&
-			       may_have_neighbour(mp);
-	for (uint32_t i = 0; may_share && json_array_size(out) < WARNINGS_MAX &&
-			     i < mp->body->pools[0].server_count;
-	     i++) {
-		const struct server_spec *s = &mp->body->pools[0].servers[i];
-		const char *pool = shared_servers_other_pool(mp, s);
-		if (!pool) continue;
+	for (uint32_t i = 0; i < ring->server_count && json_array_size(out) < WARNINGS_MAX; i++) {
+		if (!surely_uses(other, ring, &ring->servers[i])) continue;
 		json_array_append_new(
 		    out,
 		    json_sprintf("server %s is used by pool %s, too: while it is, no keys can be "
 				 "moved to or from it, and it is never emptied",
-				 s->ring_name, pool));
+				 ring->servers[i].ring_name, other->name));
 	}
+}
+
+json_t *shared_servers_warnings(const struct managed_pool *mp)
+{
+	json_t *out = json_array();
+	/* No key of a Redis Cluster is moved, so several pools may have the same seeds. */
+	const bool may_share = mp->has_state && mp->body && !pool_is_cluster(&mp->body->pools[0]);
+	for (const struct managed_pool *n = mp->c->pools; may_share && n; n = n->next)
+		if (is_rival(mp, options_is_store(mp), n) && rings_overlap(n, &mp->body_addresses))
+			warn_of(&mp->body->pools[0], n, out);
 	mp->shared->shares_servers = json_array_size(out) > 0;
 	return out;
 }
@@ -156,9 +191,9 @@ bool shared_servers_may_move(struct managed_pool *mp)
 	const struct server_spec *s = find_shared_in_transition(mp, &other);
 	if (!s) return true;
 	snprintf(why, sizeof(why),
-		 "server %.60s is used by pool %.60s, too: no keys can move until one of the pools "
+		 "server %.60s %s used by pool %.60s, too: no keys can move until one of the pools "
 		 "is removed",
-		 s->ring_name, other->name);
+		 s->ring_name, shared_servers_verb(other), other->name);
 	managed_pool_set_problem(mp, "transition", why);
 	return false;
 }

@@ -28,6 +28,13 @@ const struct managed_pool *shared_servers_find_neighbour(const struct managed_po
 const struct server_spec *shared_servers_find(const struct managed_pool *mp, bool store,
 					      const struct pool_spec *pool, bool moving,
 					      const struct managed_pool **other_out);
+/* "is", or "may be" if the next ring of `other` cannot be read: for "server S is used by". */
+const char *shared_servers_verb(const struct managed_pool *other);
+/* neighbour_keys_at_risk() for all other pools, also caches. */
+const struct server_spec *shared_servers_at_risk(const struct managed_pool *mp,
+						 const struct pool_spec *from,
+						 const struct pool_spec *to,
+						 const struct managed_pool **other_out);
 /* The name of another pool that keeps data on this server of `mp`, when one of the two is a store:
  * then nothing may be deleted there. NULL: there is none. */
 const char *shared_servers_other_pool(const struct managed_pool *mp, const struct server_spec *s);

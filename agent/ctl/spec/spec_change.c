@@ -1,6 +1,5 @@
 #include "agent/ctl/spec/spec_change.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
@@ -8,12 +7,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "agent/change/new_addresses.h"
 #include "agent/change/reach.h"
 #include "agent/ctl/args.h"
 #include "agent/ctl/cluster_guard.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec/change_wait.h"
 #include "agent/ctl/spec/edit.h"
+#include "agent/ctl/spec/neighbour_guard.h"
 #include "agent/ctl/spec/new_settings.h"
 #include "agent/ctl/spec/reach_guard.h"
 #include "agent/ctl/spec/replica_guard.h"
@@ -26,7 +27,6 @@
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/memory.h"
-#include "common/model/document/lookalike.h"
 #include "common/model/document/yaml.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/label.h"
@@ -103,79 +103,6 @@ static void check_shrink(const struct pool_view *now, const struct spec *wanted,
 	issues_add(issues, &at);
 }
 
-/* Digits and dots can only be an IPv4 address, and a colon is in IPv6 addresses alone. */
-static bool host_is_possible(const char *host)
-{
-	struct in_addr v4;
-	struct in6_addr v6;
-	char text[INET6_ADDRSTRLEN];
-	if (host[0] == '/') return true;
-	if (host[strspn(host, "0123456789.")] == '\0') return inet_aton(host, &v4) != 0;
-	if (strchr(host, ':') == NULL) return true;
-	snprintf(text, sizeof(text), "%.*s", (int)strcspn(host, "%"), host);
-	return inet_pton(AF_INET6, text, &v6) == 1;
-}
-
-static bool pool_has_host(const struct pool_spec *p, const char *host)
-{
-	for (uint32_t i = 0; p != NULL && i < p->server_count; i++)
-		for (uint32_t k = 0; k < server_copy_count(&p->servers[i]); k++)
-			if (strcmp(server_copy_at(&p->servers[i], k).endpoint.host, host) == 0)
-				return true;
-	return false;
-}
-
-static void check_host(const struct server_spec *s, const char *host, struct config_issues *issues)
-{
-	struct err_at at;
-	struct lookalike found;
-	const bool pasted = host[0] != '/' && lookalike_find(slice_of(host), &found);
-	if (!pasted && host_is_possible(host)) return;
-	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
-	if (strchr(host, '@') != NULL) {
-		/* The server's name may be made of its host. */
-		snprintf(at.where, sizeof(at.where), "servers");
-		snprintf(at.why, sizeof(at.why),
-			 "the host '...%.100s' has a login: a user and a password belong in 'auth'",
-			 strrchr(host, '@'));
-	} else if (pasted)
-		snprintf(at.why, sizeof(at.why), "the host '%.100s' holds %s: type it again", host,
-			 found.what);
-	else snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", host);
-	issues_add(issues, &at);
-}
-
-/* Only of servers that this spec brings: one that is there already must not prevent other changes.
- */
-static void check_addresses(const struct pool_view *now, const struct spec *wanted,
-			    struct config_issues *issues)
-{
-	const struct pool_spec *old = now->spec != NULL ? now->spec->pool : NULL;
-	for (uint32_t i = 0; i < wanted->pool->server_count; i++) {
-		const struct server_spec *s = &wanted->pool->servers[i];
-		for (uint32_t k = 0; k < server_copy_count(s); k++) {
-			const char *host = server_copy_at(s, k).endpoint.host;
-			if (!pool_has_host(old, host)) check_host(s, host, issues);
-		}
-	}
-}
-
-/* Two operators may have added the same server, each under a name of his own. The ring could not
- * be changed step by step any more. */
-static void check_doubled(const struct pool_view *now, const struct spec *wanted,
-			  struct config_issues *issues)
-{
-	struct err_at at;
-	const struct pool_spec *old = now->spec != NULL ? now->spec->pool : NULL;
-	const struct server_spec *s = pool_spec_doubled(wanted->pool);
-	if (s == NULL || old == NULL || pool_spec_doubled(old)) return;
-	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
-	snprintf(at.why, sizeof(at.why),
-		 "%.100s:%u is in the pool twice, under two names: give it a higher weight instead",
-		 s->endpoint.host, s->endpoint.port);
-	issues_add(issues, &at);
-}
-
 enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slice text,
 			 const char *label, struct spec **spec_out,
 			 struct config_issues *issues_out)
@@ -186,10 +113,11 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 	spec_parse(text.p, text.n, now->name, label, &spec, &issues);
 	if (spec != NULL) {
 		view_complete_spec(now, spec);
-		check_addresses(now, spec, &issues);
-		check_doubled(now, spec, &issues);
-		check_shrink(now, spec, &issues);
 		struct err_at at;
+		if (!new_addresses_check(now->spec != NULL ? now->spec->pool : view_goal(now),
+					 spec->pool, &at))
+			issues_add(&issues, &at);
+		check_shrink(now, spec, &issues);
 		if (spec_check_mode(spec, now->spec, &at) != ERR_NONE) issues_add(&issues, &at);
 	}
 	if (spec != NULL && c->client != NULL) {
@@ -630,6 +558,12 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 	if (single->n > 0) out_note("%s: %.*s", d->now->name, (int)single->n, single->p);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
 	if (e != CTL_OK) return e;
+	if (d->cost.kind == COST_CARRIED && !d->cost.store && !confirmed) {
+		bool confirm = false;
+		e = neighbour_guard(c, d->now, wanted->pool, lose, &confirm);
+		if (e != CTL_OK) return e;
+		if (confirm) return draft_confirm(d);
+	}
 	if (d->cost.kind == COST_AWAY) {
 		if (lose) return CTL_OK;
 		ctl_say("%s: to accept that, add --lose-keys; the keys are back when the server "
@@ -680,6 +614,11 @@ static void draft_warn(const struct draft *d, const struct spec *wanted)
 	if (before != NULL && before->pool->local_cache.memory_bytes > 0 &&
 	    wanted->pool->local_cache.memory_bytes == 0)
 		out_note("%s: this switches the local cache off", d->now->name);
+	/* `pool add` writes this option, so the operator's own file may lack it. */
+	if (before != NULL && before->pool->on_error == ON_ERROR_MISS &&
+	    wanted->pool->on_error != ON_ERROR_MISS)
+		out_note("%s: without `on_error: miss`, clients get an error for a failed read",
+			 d->now->name);
 	if (before != NULL && before->mode == MODE_STORAGE && wanted->mode == MODE_CACHE &&
 	    !pool_is_cluster(wanted->pool))
 		out_note("%s: from now on it is a cache: a server that fails is emptied before it "
@@ -704,6 +643,10 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 	/* With `dns` a confirmation counts once for each time that the spec is written. */
 	if (now->spec != NULL && dns_source_name(&now->spec->dns) != NULL &&
 	    now->spec->confirm_shrink_to != 0)
+		same = false;
+	/* The same text may wait for just this consent. */
+	if (change->lose_keys && now->has_state && now->state.transition == NULL &&
+	    !spec_is_done(now) && now->spec != NULL && now->spec->mode == MODE_CACHE)
 		same = false;
 	if (e == CTL_OK && !same)
 		e = spec_check(c, now, scratch_slice(&d.text),

@@ -1,0 +1,24 @@
+/* neighbour_keys.h - would a transition delete keys of another pool on the same servers?
+ *
+ * The mover takes every key that it finds at a server for a key of its own pool.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: arguments are borrowed, and the result points into `from` or `to`.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_CHANGE_NEIGHBOUR_KEYS_H
+#define TWINRING_AGENT_CHANGE_NEIGHBOUR_KEYS_H
+
+#include "common/model/pool/topology.h"
+
+/* A server of `other` that the transition would clean or sweep; NULL: there is none. */
+const struct server_spec *neighbour_keys_at_risk(const struct pool_spec *from,
+						 const struct pool_spec *to,
+						 const struct pool_spec *other);
+
+/* True if `to` only has other servers in the place of dead ones. Such a change never waits for a
+ * neighbour. `is_dead` has an entry for each server of `from`. */
+bool neighbour_keys_replaces_dead(const struct pool_spec *from, const struct pool_spec *to,
+				  const bool *is_dead);
+
+#endif
