@@ -421,7 +421,7 @@ void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t to
 		add_recent(sum, p);
 		add_local_cache(sum, old, p, took_us);
 		add(sum, "hits", growth(old, p, "hits"));
-		add(sum, "misses", growth(old, p, "misses"));
+		add(sum, "misses", growth(old, p, "misses") + growth(old, p, "batch_misses"));
 		json_object_foreach (p, server, s)
 			if (json_is_object(s))
 				add_server(member(servers, server), json_object_get(old, server), s,

@@ -6,6 +6,7 @@
 #include "proxy/stats/command_times.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
+#include "proxy/stats/hit_watch.h"
 #include "proxy/stats/refusals.h"
 #include "proxy/stats/slowness.h"
 
@@ -64,6 +65,24 @@ static void look_at_refusals(const struct server_pool *pool, bool is_new,
 			log_change(pool->spec->name, NULL, FAULT_NONE, f);
 }
 
+/* Only main writes the gauge, in the slot of worker 0. */
+static void look_at_hits(struct stats_pool *stats, const struct fault_look *look)
+{
+	struct hit_watch *w = stats->hit_watch;
+	const bool was_collapsed = w->is_collapsed;
+	if (look->history_us > 0) history_add_hits(stats);
+	hit_watch_look(w, stats_pool_sum(stats, POOL_hits), stats_pool_missed_keys(stats),
+		       look->now_us, look->wall_ms);
+	if (w->is_collapsed == was_collapsed) return;
+	if (was_collapsed) {
+		metric_sub(&stats->slots[0].m[POOL_hits_collapsed], 1);
+		return;
+	}
+	metric_add(&stats->slots[0].m[POOL_hits_collapsed], 1);
+	log_notice("pool %s: hits fell from %u %% to %u %%", stats->name, w->usual_percent,
+		   w->percent);
+}
+
 static void look_at_pool(const struct server_pool *pool, const struct fault_look *look)
 {
 	struct stats_pool *stats = pool->stats;
@@ -82,6 +101,7 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	const enum fault was = stats->faults->fault;
 	faults_look(stats->faults, now, look->now_us, look->wall_ms);
 	log_change(pool->spec->name, NULL, was, stats->faults->fault);
+	look_at_hits(stats, look);
 	/* A server that is in both rings has one state. */
 	const uint32_t next_count = pool->next != NULL ? pool->next->spec->server_count : 0;
 	for (uint32_t i = 0; i < next_count; i++)
@@ -169,12 +189,19 @@ json_t *fault_watch_pool(const struct server_pool *pool)
 	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
 	const uint64_t keys = stats_pool_sum(pool->stats, POOL_lacking_keys);
 	const uint64_t servers = stats_pool_sum(pool->stats, POOL_uncompared_servers);
-	if (!fails && keys + servers == 0) {
+	const struct hit_watch *hits = pool->stats->hit_watch;
+	if (!fails && keys + servers == 0 && !hits->is_collapsed) {
 		json_decref(faults);
 		return NULL;
 	}
 	json_t *out =
 	    json_pack("{s:i, s:o}", "failed_percent", fails ? (int)percent : 0, "faults", faults);
+	if (hits->is_collapsed)
+		json_object_set_new(out, "hit_collapse",
+				    json_pack("{s:I, s:i, s:i}", "since",
+					      (json_int_t)hits->since_ms, "usual_percent",
+					      (int)hits->usual_percent, "percent",
+					      (int)hits->percent));
 	if (keys > 0) json_object_set_new(out, "lacking_keys", json_integer((json_int_t)keys));
 	if (servers > 0)
 		json_object_set_new(out, "uncompared_servers", json_integer((json_int_t)servers));

@@ -67,6 +67,11 @@ static void listener_drop(const struct listener *l, int fd)
 	if (l->set->on_refused) l->set->on_refused(l->set->ctx, l->number);
 }
 
+static void listener_tell_full(const struct listener *l, enum fault limit)
+{
+	if (l->set->on_full) l->set->on_full(l->set->ctx, l->number, limit);
+}
+
 static bool listener_allows(const struct listener *l, int fd)
 {
 	struct net_addr peer = { .len = sizeof(peer.ss) };
@@ -109,10 +114,12 @@ static void listener_hand_over(struct listener *l, int fd)
 	}
 	if (limit && listener_clients(l) >= limit) {
 		listener_refuse(l, fd, limit, "its");
+		listener_tell_full(l, FAULT_CLIENT_LIMIT);
 		return;
 	}
 	if (listeners_clients(set) >= set->clients_max) {
 		listener_refuse(l, fd, set->clients_max, "the process's (ulimit -n)");
+		listener_tell_full(l, FAULT_FILE_LIMIT);
 		return;
 	}
 	net_nodelay(fd);
@@ -140,6 +147,8 @@ static void listener_on_event(int fd, short what, void *owner)
 		}
 		if (errno == EAGAIN) return;
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+			if (errno == EMFILE || errno == ENFILE)
+				listener_tell_full(l, FAULT_FILE_LIMIT);
 			/* The client waits in the backlog. Asking again at once would spin. */
 			log_warn("%s: cannot accept: %s", l->address->text, strerror(errno));
 			listeners_watch(l->set, IO_NONE);

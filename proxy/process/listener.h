@@ -11,6 +11,7 @@
 #define TWINRING_PROXY_PROCESS_LISTENER_H
 
 #include "common/model/config.h"
+#include "common/model/pool/fault.h"
 #include "common/net/io.h"
 #include "proxy/worker/worker.h"
 
@@ -39,6 +40,8 @@ struct listeners {
 	uint32_t
 	    clients_max; /* of all listeners; the other descriptors are for servers and files */
 	void (*on_refused)(void *ctx, uint16_t number); /* a client, over a limit; or NULL */
+	/* A limit keeps a client out, who is refused or stays in the backlog; or NULL. */
+	void (*on_full)(void *ctx, uint16_t number, enum fault limit);
 	void *ctx;
 };
 

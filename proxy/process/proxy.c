@@ -35,6 +35,7 @@
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/searches.h"
 #include "proxy/spool/spool.h"
+#include "proxy/stats/refusals.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/own_store.h"
 
@@ -55,6 +56,14 @@ static void proxy_on_refused(void *ctx, uint16_t number)
 	const struct snapshot *s = p->snapshot;
 	if (!s || number >= s->entry_count || !s->entries[number]) return;
 	metric_add(&s->entries[number]->pool->stats->slots[0].m[POOL_client_refused], 1);
+}
+
+static void proxy_on_full(void *ctx, uint16_t number, enum fault limit)
+{
+	const struct proxy *p = ctx;
+	const struct snapshot *s = p->snapshot;
+	if (!s || number >= s->entry_count || !s->entries[number]) return;
+	refusals_note_client(s->entries[number]->pool->stats->refusals, limit);
 }
 
 /* Without it no pool is known: the agent has not sent any yet. */
@@ -490,6 +499,7 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	p->ejections.worker_count = p->worker_count;
 	listeners_init(&p->listeners, &p->loop, &p->shared, p->workers, p->worker_count);
 	p->listeners.on_refused = proxy_on_refused;
+	p->listeners.on_full = proxy_on_full;
 	p->listeners.ctx = p;
 	e = topology_read_passwords(p->topology, NULL, where_out);
 	if (e != ERR_NONE) return e;

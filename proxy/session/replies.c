@@ -227,11 +227,23 @@ client_on_error(struct client_conn *c, const struct request *req, const struct a
 	    first ? (struct slice){ first->buf->data + first->off, first->len } : a->bytes;
 	/* The proxy words this error itself when a key cannot be moved. */
 	const bool is_stuck = req->pool->in_transition && slice_begins(text, SLICE("-TRYAGAIN "));
+	const enum fault f = is_stuck ? FAULT_MOVING : fault_of_reply(text);
 	faults_count_pool(req->pool->stats, c->worker->core.index,
-			  is_stuck ? FAULT_MOVING : fault_of_reply(text));
+			  f != FAULT_NONE ? f : fault_of_error(a->part_err));
 	client_count_error(c, req->pool, req->info, text);
 	if (!a->server) refusals_note_reply(req->pool->stats->refusals, text);
 	client_learn_size(c, a->chain ? a->chain->bytes : a->bytes.n, req->key_count);
+}
+
+/* A read of several keys, of which the reply lacks some. */
+static __attribute__((noinline)) void
+client_count_gaps(struct client_conn *c, const struct request *req, const struct answer *a)
+{
+	const uint32_t counted = a->hits ? a->hits : 1;
+	if (a->part_err) client_on_failure(c, req, a->part_err); /* `on_error: miss` hides it */
+	else if (req->info->merge == MERGE_VALUES || req->info->merge == MERGE_ARRAY)
+		metric_add(&client_pool_slot(c, req->pool)->m[POOL_batch_misses],
+			   req->key_count - counted);
 }
 
 static void client_count_answer(struct client_conn *c, const struct request *req,
@@ -253,6 +265,7 @@ static void client_count_answer(struct client_conn *c, const struct request *req
 	if (req->info->access != OP_READ) return;
 	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
 	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
+	if (req->key_count > 1 && a->hits < req->key_count) client_count_gaps(c, req, a);
 }
 
 /* Replies whose turn has come, because the one before was just written. */

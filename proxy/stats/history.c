@@ -13,6 +13,14 @@ struct history {
 	} points[HISTORY_POINTS];
 };
 
+struct hit_history {
+	uint64_t hits, misses; /* the counters at the newest point */
+	uint64_t count;	       /* points ever added */
+	struct {
+		uint32_t hits, misses;
+	} points[HISTORY_POINTS];
+};
+
 static uint32_t per_second(uint64_t count, uint64_t took_us)
 {
 	return (uint32_t)((count * 1000000 + took_us / 2) / took_us);
@@ -34,6 +42,29 @@ void history_add(struct stats_server *s, uint64_t took_us)
 	h->failed = failed;
 }
 
+void history_add_hits(struct stats_pool *p)
+{
+	const uint64_t hits = stats_pool_sum(p, POOL_hits), misses = stats_pool_missed_keys(p);
+	if (hits + misses == 0) return;
+	if (p->history == NULL) p->history = xcalloc(1, sizeof(*p->history));
+	struct hit_history *h = p->history;
+	const uint64_t at = h->count++ % HISTORY_POINTS;
+	h->points[at].hits = (uint32_t)(hits - h->hits);
+	h->points[at].misses = (uint32_t)(misses - h->misses);
+	h->hits = hits;
+	h->misses = misses;
+}
+
+static json_t *hits_json(const struct hit_history *h, uint64_t most)
+{
+	json_t *hits = json_array(), *misses = json_array();
+	for (uint64_t i = h->count > most ? h->count - most : 0; i < h->count; i++) {
+		json_array_append_new(hits, json_integer(h->points[i % HISTORY_POINTS].hits));
+		json_array_append_new(misses, json_integer(h->points[i % HISTORY_POINTS].misses));
+	}
+	return json_pack("{s:o, s:o}", "hits", hits, "misses", misses);
+}
+
 static json_t *points_json(const struct history *h, uint64_t most)
 {
 	json_t *requests = json_array(), *errors = json_array();
@@ -51,7 +82,7 @@ static json_t *points_json(const struct history *h, uint64_t most)
 
 json_t *history_json(const struct stats *s)
 {
-	json_t *pools = json_object();
+	json_t *pools = json_object(), *reads = json_object();
 	uint64_t count = 1, written = 0;
 	for (const struct stats_pool *p = s->pools; p != NULL; p = p->next)
 		count += HASH_COUNT(p->servers);
@@ -65,6 +96,9 @@ json_t *history_json(const struct stats *s)
 			give_way_each(16, written++);
 		}
 		json_object_set_new(pools, p->name, servers);
+		if (p->history != NULL)
+			json_object_set_new(reads, p->name, hits_json(p->history, most));
 	}
-	return json_pack("{s:i, s:o}", "step_ms", HISTORY_STEP_MS, "pools", pools);
+	return json_pack("{s:i, s:o, s:o}", "step_ms", HISTORY_STEP_MS, "pools", pools, "reads",
+			 reads);
 }

@@ -52,11 +52,18 @@ void refusals_note_error(struct refusals *r, enum err e)
 
 /* --- the main thread ----------------------------------------------------------------------- */
 
+void refusals_note_client(struct refusals *r, enum fault f)
+{
+	note(r, f);
+}
+
 void refusals_look(struct refusals *r, uint64_t now_us, uint64_t wall_ms)
 {
 	for (struct refusal_run *run = r->runs; run < r->runs + KINDS; run++) {
 		const uint64_t noted = __atomic_exchange_n(&run->noted, 0, __ATOMIC_RELAXED);
-		if (now_us - run->last_us > REFUSALS_QUIET_US) run->requests = run->looks = 0;
+		const bool is_of_clients = FAULT_FIRST_RULE + (run - r->runs) >= FAULT_CLIENT_LIMIT;
+		if (now_us - run->last_us > (is_of_clients ? REFUSED_CLIENT_US : REFUSALS_QUIET_US))
+			run->requests = run->looks = 0;
 		if (noted == 0) continue;
 		if (run->looks++ == 0) run->since_ms = wall_ms;
 		run->requests += noted;
@@ -75,5 +82,6 @@ void refusals_reset(struct refusals *r)
 uint64_t refusals_since_ms(const struct refusals *r, enum fault f)
 {
 	const struct refusal_run *run = &r->runs[f - FAULT_FIRST_RULE];
+	if (f >= FAULT_CLIENT_LIMIT && run->requests > 0) return run->since_ms;
 	return run->requests >= REFUSALS_LEAST && run->looks >= REFUSALS_LOOKS ? run->since_ms : 0;
 }

@@ -2,7 +2,8 @@
  * or a limit. Some clients hide such errors, so nobody else would tell the operator.
  *
  * A kind of refusal is a fault once it has hit REFUSALS_LEAST requests, in REFUSALS_LOOKS different
- * seconds. It is forgotten after REFUSALS_QUIET_US without one.
+ * seconds. It is forgotten after REFUSALS_QUIET_US without one. A refused client is a fault at
+ * once, for REFUSED_CLIENT_US.
  *
  * Threads:   workers call the functions that note. The rest is for the main thread.
  * Ownership: struct stats_pool owns one struct refusals. Zeros mean that there are none.
@@ -14,6 +15,7 @@
 #include "common/model/pool/fault.h"
 
 enum { REFUSALS_LEAST = 10, REFUSALS_LOOKS = 3, REFUSALS_QUIET_US = 60000000 };
+enum { REFUSED_CLIENT_US = 20000000 };
 
 struct refusal_run {
 	uint64_t noted;	   /* atomic: requests since the last look */
@@ -32,6 +34,8 @@ void refusals_note_reply(struct refusals *r, struct slice reply);
 /* A client's request has failed with `e`. */
 void refusals_note_error(struct refusals *r, enum err e);
 
+/* A new client is not served. `f` is FAULT_CLIENT_LIMIT or later. */
+void refusals_note_client(struct refusals *r, enum fault f);
 /* Call it once a second. */
 void refusals_look(struct refusals *r, uint64_t now_us, uint64_t wall_ms);
 /* Forget all refusals so far. */

@@ -6,6 +6,7 @@
 #include "proxy/shared/scripts.h"
 #include "proxy/stats/fault_state.h"
 #include "proxy/stats/heavy.h"
+#include "proxy/stats/hit_watch.h"
 #include "proxy/stats/notable.h"
 #include "proxy/stats/refusals.h"
 
@@ -108,6 +109,7 @@ static struct stats_pool *stats_pool_new(struct stats *s, const char *name,
 	p->heavy = heavy_new();
 	p->faults = stats_alloc(1, sizeof(*p->faults));
 	p->refusals = stats_alloc(1, sizeof(*p->refusals));
+	p->hit_watch = stats_alloc(1, sizeof(*p->hit_watch));
 	p->at_reset = stats_alloc(POOL_METRIC_MAX + codec->op_count, sizeof(*p->at_reset));
 	p->workers = s->workers;
 	p->slots = stats_alloc(s->workers, sizeof(*p->slots));
@@ -151,6 +153,8 @@ void stats_pool_unref(struct stats_pool *p)
 	for (uint32_t i = 0; i < COMMAND_NOTES; i++) free(p->command_notes[i]);
 	free(p->faults);
 	free(p->refusals);
+	free(p->hit_watch);
+	free(p->history);
 	free(p->name);
 	free(p);
 }
@@ -160,6 +164,11 @@ uint64_t stats_pool_sum(const struct stats_pool *p, enum pool_metric m)
 	uint64_t sum = 0;
 	for (uint32_t w = 0; w < p->workers; w++) sum += metric_get(&p->slots[w].m[m]);
 	return sum;
+}
+
+uint64_t stats_pool_missed_keys(const struct stats_pool *p)
+{
+	return stats_pool_sum(p, POOL_misses) + stats_pool_sum(p, POOL_batch_misses);
 }
 
 void stats_pool_latency(const struct stats_pool *p, struct hist *out)

@@ -104,13 +104,15 @@ struct scripts;
 struct stats_pool {
 	char *name;
 	const struct codec *codec;
-	struct pool_slot *slots;    /* [worker] */
-	struct notable *notable;    /* its slow requests and hot keys */
-	struct heavy *heavy;	    /* its busiest clients and largest values */
-	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
-	struct refusals *refusals;  /* refusals.h */
-	uint64_t *at_reset;	    /* atomic: since_reset.h */
-	struct recent *recent;	    /* main only: recent.h */
+	struct pool_slot *slots;     /* [worker] */
+	struct notable *notable;     /* its slow requests and hot keys */
+	struct heavy *heavy;	     /* its busiest clients and largest values */
+	struct fault_state *faults;  /* of the proxy itself, and what clients get: faults.h */
+	struct refusals *refusals;   /* refusals.h */
+	struct hit_watch *hit_watch; /* main only: hit_watch.h */
+	struct hit_history *history; /* main only: history.h; NULL: no read yet */
+	uint64_t *at_reset;	     /* atomic: since_reset.h */
+	struct recent *recent;	     /* main only: recent.h */
 	/* Main only: command_times.h. The newest is first; NULL: not made yet. */
 	struct command_note *command_notes[COMMAND_NOTES];
 	uint64_t local_cache_limit_bytes; /* main only; 0: the pool has no local cache */
@@ -169,6 +171,8 @@ void stats_server_unref(struct stats_server *s);
 
 uint64_t stats_pool_sum(const struct stats_pool *p, enum pool_metric m);
 uint64_t stats_server_sum(const struct stats_server *s, enum server_metric m);
+/* All keys that reads did not find. */
+uint64_t stats_pool_missed_keys(const struct stats_pool *p);
 /* Requests of this kind: op_info.id. */
 uint64_t stats_pool_commands(const struct stats_pool *p, uint32_t op_id);
 uint64_t stats_server_replies_in_time(const struct stats_server *s);

@@ -298,6 +298,14 @@ static void help_fault(struct patient *p, json_t *fault)
 	case FAULT_REQUEST_MAX: say(p, "raise `request_max`: " IN_THE_FILE); break;
 	case FAULT_REPLY_MAX: say(p, "raise `reply_max`: " IN_THE_FILE); break;
 	case FAULT_WATCH_MAX: say(p, "raise `watch_max`: " IN_THE_FILE); break;
+	case FAULT_CLIENT_LIMIT:
+		say(p, "look for an application that leaks connections, or raise the "
+		       "limit: " IN_THE_FILE);
+		break;
+	case FAULT_FILE_LIMIT:
+		say(p, "look for an application that leaks connections, or restart the proxy with "
+		       "a higher `LimitNOFILE` (ulimit -n)");
+		break;
 	}
 }
 

@@ -65,6 +65,10 @@ static const struct {
 			      "proxies keep refusing replies that are larger than `reply_max`" },
 	[FAULT_WATCH_MAX] = { "watch_max",
 			      "proxies keep refusing WATCH and WAIT, as `watch_max` is reached" },
+	[FAULT_CLIENT_LIMIT] = { "client_connections",
+				 "proxies refuse new clients, as `client_connections` is reached" },
+	[FAULT_FILE_LIMIT] = { "open_files",
+			       "proxies refuse new clients, as they have too many open files" },
 };
 
 /* --- which fault it is --------------------------------------------------------------------- */
@@ -299,4 +303,31 @@ void fault_lacks_add(json_t *sum, const json_t *report)
 		if (n > json_integer_value(json_object_get(sum, names[i])))
 			json_object_set_new(sum, names[i], json_integer(n));
 	}
+}
+
+json_t *fault_hits_sentence(const json_t *report)
+{
+	const json_t *collapse = json_object_get(report, "hit_collapse");
+	struct scratch text = { 0 };
+	if (!json_is_object(collapse)) return NULL;
+	scratch_printf(&text, "hits are low (they fell from %lld %% to %lld %%)",
+		       (long long)json_integer_value(json_object_get(collapse, "usual_percent")),
+		       (long long)json_integer_value(json_object_get(collapse, "percent")));
+	put_since(json_integer_value(json_object_get(collapse, "since")), &text);
+	json_t *out = json_stringn(text.p, text.n);
+	scratch_fini(&text);
+	return out;
+}
+
+void fault_hits_add(json_t *sum, const json_t *report, const char *host)
+{
+	const json_t *told = json_object_get(report, "hit_collapse");
+	if (!json_is_object(told)) return;
+	if (json_object_get(sum, "hit_collapse") == NULL)
+		json_object_set_new(sum, "hit_collapse", json_deep_copy(told));
+	if (host == NULL) return;
+	json_t *collapse = json_object_get(sum, "hit_collapse");
+	if (json_object_get(collapse, "hosts") == NULL)
+		json_object_set_new(collapse, "hosts", json_array());
+	json_array_append_new(json_object_get(collapse, "hosts"), json_string(host));
 }

@@ -60,6 +60,9 @@ enum fault {
 	FAULT_REQUEST_MAX,
 	FAULT_REPLY_MAX,
 	FAULT_WATCH_MAX,
+	/* The proxy turns new clients away. */
+	FAULT_CLIENT_LIMIT,
+	FAULT_FILE_LIMIT,
 	FAULT_MAX
 };
 
@@ -109,5 +112,12 @@ json_t *fault_sentence(const json_t *report);
 json_t *fault_lacks_sentence(const json_t *report);
 /* Raise these two numbers of `sum` to those of `report`. Zeros are left out. */
 void fault_lacks_add(json_t *sum, const json_t *report);
+
+/* A pool's report may have "hit_collapse": {"since", "usual_percent", "percent"}. NULL: it has
+ * none. */
+json_t *fault_hits_sentence(const json_t *report);
+/* Give `sum` the collapse of `report`, unless it has one. `host` joins its "hosts"; it may be NULL.
+ */
+void fault_hits_add(json_t *sum, const json_t *report, const char *host);
 
 #endif

@@ -92,7 +92,8 @@ function showTime(ms) {
 
 /* --- charts -------------------------------------------------------------------------------- */
 
-/* Points [time, requests, errors, median, 99 %] of the last minutes, by scope, pool and server. */
+/* Points [time, requests, errors, median, 99 %] of the last minutes, by scope, pool and server.
+ * Without a server: points [time, per cent of hits or null] of the pool. */
 const measured = new Map();
 const keyOf = (scope, pool, server) => JSON.stringify([scope, pool, server]);
 
@@ -106,12 +107,22 @@ function remember(key, atMs, traffic) {
 	return points;
 }
 
+function rememberHits(key, atMs, percent) {
+	const points = (measured.get(key) || []).filter((p) => p[0] >= atMs - CHART_MS && p[0] < atMs);
+	points.push([atMs, percent]);
+	measured.set(key, points);
+	return points;
+}
+
 /* What the proxies have kept from before this page looked. It ends just before `atMs`. */
 function rememberHistory(history, atMs) {
 	for (const [pool, servers] of Object.entries(history.pools || {}))
 		for (const [server, { requests, errors, p50_us = [], p99_us = [] }] of Object.entries(servers))
 			measured.set(keyOf("host", pool, server), requests.map((count, i) =>
 				[atMs - (requests.length - i) * history.step_ms, count, errors[i], p50_us[i] || 0, p99_us[i] || 0]));
+	for (const [pool, { hits, misses }] of Object.entries(history.reads || {}))
+		measured.set(keyOf("host", pool), hits.map((count, i) => [atMs - (hits.length - i) * history.step_ms,
+			count + misses[i] > 0 ? 100 * count / (count + misses[i]) : null]));
 }
 
 function forgetOld(atMs) {
@@ -129,6 +140,24 @@ function drawChart(svg, points, atMs) {
 	find(".line", svg).setAttribute("d", at.length > 1 ? "M" + at.join("L") : "");
 	find(".area", svg).setAttribute("d", at.length > 1
 		? `M${at[0].split(" ")[0]} 40L${at.join("L")}L${at.at(-1).split(" ")[0]} 40Z` : "");
+}
+
+function fillSpan(figure, spanMs) {
+	const seconds = Math.round(spanMs / 1000);
+	setText(find(".span span", figure), seconds < 120 ? `${seconds} s ago` : `${Math.round(seconds / 60)} min ago`);
+}
+
+/* The line has a gap where nothing was read. "h0" makes a dot of a single point. */
+function drawHits(figure, points, atMs) {
+	const known = points.filter((p) => isNumber(p[1]));
+	figure.hidden = known.length === 0;
+	if (figure.hidden) return;
+	const spanMs = Math.max(CHART_LEAST_MS, atMs - known[0][0]);
+	find(".found", figure).setAttribute("d", points.map((p, i) => !isNumber(p[1]) ? ""
+		: `${isNumber(points[i - 1]?.[1]) ? "L" : "M"}${(300 - (atMs - p[0]) / spanMs * 300).toFixed(1)} `
+			+ `${(100 - p[1]).toFixed(1)}h0`).join(""));
+	fillSpan(figure, spanMs);
+	find("svg", figure).setAttribute("aria-label", `Hits went from ${show(known[0][1])} % to ${show(known.at(-1)[1])} %`);
 }
 
 function makeLatencyLines() {
@@ -162,8 +191,7 @@ function drawLatency(figure, servers, lines, atMs) {
 		g.firstElementChild.setAttribute("d", path(points, 3));
 		g.lastElementChild.setAttribute("d", path(points, 4));
 	});
-	const seconds = Math.round((atMs - firstMs) / 1000);
-	setText(find(".span span", figure), seconds < 120 ? `${seconds} s ago` : `${Math.round(seconds / 60)} min ago`);
+	fillSpan(figure, atMs - firstMs);
 	find("svg", figure).setAttribute("aria-label", "99 % of the replies came within: "
 		+ servers.map((s) => `${s.server} ${showMs(s.traffic?.recent_p99_us)} ms`).join(", "));
 }
@@ -289,7 +317,9 @@ function chartLines(name, doc, fleet) {
 	const own = linesOf("host", null), all = fleet ? linesOf("fleet", fleet) : [];
 	const isOwn = !fleet || (own.some((points) => points.some((p) => p[1] + p[2] > 0))
 		&& !all.some((points) => points.length > 0 && points[0][0] <= doc.at_ms - CHART_LEAST_MS));
-	return { lines: isOwn ? own : all, isOwn };
+	const hitsOf = (scope, told) => rememberHits(keyOf(scope, name), doc.at_ms, poolOf(name, doc, told).hit_percent);
+	const ownHits = hitsOf("host", null), allHits = fleet ? hitsOf("fleet", fleet) : [];
+	return { lines: isOwn ? own : all, hits: isOwn ? ownHits : allHits, isOwn };
 }
 
 function fillLocalCache(list, cache) {
@@ -304,7 +334,7 @@ function fillLocalCache(list, cache) {
 
 function fillPool(section, words, doc, fleet) {
 	const known = poolOf(words.pool, doc, fleet);
-	const { lines, isOwn } = chartLines(words.pool, doc, fleet);
+	const { lines, hits, isOwn } = chartLines(words.pool, doc, fleet);
 	for (const note of section.querySelectorAll(".whose")) setText(note, fleet && isOwn ? ", this host" : "");
 	section.dataset.pool = words.pool;
 	setText(find("h2", section), words.pool);
@@ -320,6 +350,7 @@ function fillPool(section, words, doc, fleet) {
 	setText(find("dd.slowest", section), withUnit(showMs(known.recent_p99_us), "ms"));
 	fillLocalCache(find(".local-cache", section), known.local_cache);
 	drawLatency(find(".latency", section), known.servers, lines, doc.at_ms);
+	drawHits(find(".hit-chart", section), hits, doc.at_ms);
 	drawRing(find(".ring", section), words, known.servers);
 	fillList(find("tbody", section), known.servers, copyOf("server"),
 		(tr, server, i) => fillServer(tr, server, i, lines[i], doc.at_ms));

@@ -233,6 +233,15 @@ static bool describe_lacks(const struct server_pool *pool, json_t *lines)
 	return line != NULL && json_array_append_new(lines, line) == 0;
 }
 
+static void describe_hits(const struct server_pool *pool, json_t *lines)
+{
+	json_t *report = fault_watch_pool(pool), *line = fault_hits_sentence(report);
+	if (line != NULL)
+		json_array_append_new(lines, json_sprintf("warning: %s", json_string_value(line)));
+	json_decref(line);
+	json_decref(report);
+}
+
 /* Add a line for each server that is much slower than its peers. */
 static bool describe_slow(const struct server_pool *pool, json_t *lines)
 {
@@ -281,6 +290,7 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 	else if (!word)
 		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,
 							  spec->server_count == 1 ? "" : "s"));
+	describe_hits(pool, lines);
 	describe_cluster(cluster, CLUSTER_WARNING, lines);
 	const char *color = rank > RANK_NOTE ? "red" : rank > RANK_OK ? "yellow" : "green";
 	return json_pack("{s:s, s:s, s:s, s:o, s:n, s:i}", "pool", spec->name, "word",

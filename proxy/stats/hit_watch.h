@@ -1,0 +1,34 @@
+/* hit_watch.h - notices when a pool's share of hits falls far below the usual.
+ *
+ * A sample lasts from one look to the first later one that has seen 50 keys read. The usual share
+ * is that of about the last five minutes. A collapse begins after five samples in a row below half
+ * of it. A pool that usually finds less than 40 % of its keys has none.
+ *
+ * Threads:   main only.
+ * Ownership: struct stats_pool owns one struct hit_watch. Zeros mean that nothing is known.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_STATS_HIT_WATCH_H
+#define TWINRING_PROXY_STATS_HIT_WATCH_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct hit_watch {
+	bool is_collapsed;
+	uint64_t since_ms;	/* Unix time of the first low sample */
+	uint32_t usual_percent; /* before that sample */
+	uint32_t percent;	/* of the lowest sample until the collapse began */
+	/* Private from here. */
+	uint64_t hits, misses; /* the counters at the end of the last sample */
+	uint64_t sampled_us, collapsed_us;
+	uint64_t sample_count;
+	uint32_t run;		       /* samples in a row that contradict `is_collapsed` */
+	double usual_hits, usual_keys; /* sums in which older samples weigh less */
+};
+
+/* Call it once a second, with the keys that were ever found and not found. */
+void hit_watch_look(struct hit_watch *w, uint64_t hits, uint64_t misses, uint64_t now_us,
+		    uint64_t wall_ms);
+
+#endif
