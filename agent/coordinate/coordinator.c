@@ -10,6 +10,7 @@
 #include "agent/coordinate/pool/replicas.h"
 #include "agent/coordinate/pool_pass.h"
 #include "agent/coordinate/pool_status.h"
+#include "agent/coordinate/restart_log.h"
 #include "agent/coordinate/routes_log.h"
 #include "agent/coordinate/spec/apply_spec.h"
 #include "agent/coordinate/spec/dns_spec.h"
@@ -29,6 +30,7 @@ struct coordinator {
 	struct coordination shared; /* all that the parts see */
 	struct routes_log routes;
 	struct fault_log faults;
+	struct restart_log restarts;
 	/* Removed pools. The first `removed_calls` calls of the store may still call back into
 	 * them. */
 	struct managed_pool *removed;
@@ -43,7 +45,12 @@ void coordinator_observe(const struct coordinator *c, struct agent_metrics *m)
 {
 	if (!c->shared.elected) return;
 	for (const struct managed_pool *mp = c->shared.pools; mp; mp = mp->next) {
-		if (mp->has_spec) pool_observe(mp, agent_metrics_pool(m, mp->name));
+		if (mp->has_spec) {
+			struct agent_pool_metrics *pool = agent_metrics_pool(m, mp->name);
+			pool_observe(mp, pool);
+			pool->managed[AGENT_MANAGED_servers_restarted] =
+			    restart_log_count(&c->restarts, mp);
+		}
 		replicas_observe(mp, m);
 	}
 }
@@ -219,6 +226,7 @@ static void coordinator_pass(void *ctx)
 		barrier_deregister_silent(c);
 		routes_log_note(&coordinator->routes, c);
 		fault_log_note(&coordinator->faults, c);
+		restart_log_note(&coordinator->restarts, c);
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
 	coordinator_check_able(coordinator);
@@ -252,6 +260,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	coordinator->unread_us = 0;
 	routes_log_forget(&coordinator->routes);
 	fault_log_forget(&coordinator->faults);
+	restart_log_forget(&coordinator->restarts);
 	barrier_forget_silent(c);
 	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_forget(mp);
 	if (elected) {
@@ -287,6 +296,7 @@ void coordinator_free(struct coordinator **c)
 	barrier_forget_silent(shared);
 	routes_log_forget(&(*c)->routes);
 	fault_log_forget(&(*c)->faults);
+	restart_log_forget(&(*c)->restarts);
 	coordination_fini(shared);
 	free(*c);
 	*c = NULL;

@@ -107,18 +107,43 @@ static void tell_ended(struct managed_pool *mp, const struct diagnosis_scene *sc
 	}
 }
 
+/* A collapse has the entry "hits" in `now`. It has no "is_told", so tell_ended() leaves it out. */
+static void tell_hits(struct managed_pool *mp, const json_t *reports, const json_t *before,
+		      json_t *now)
+{
+	const bool was_told = json_object_get(before, "hits") != NULL;
+	json_t *sentence = NULL;
+	for (size_t i = 0; sentence == NULL && i < json_array_size(reports); i++)
+		sentence = fault_hits_sentence(json_array_get(reports, i));
+	if (sentence != NULL) json_object_set_new(now, "hits", json_object());
+	if (sentence != NULL && !was_told)
+		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_HITS_COLLAPSED),
+				      json_string_value(sentence));
+	if (sentence == NULL && was_told)
+		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_COLLAPSE_ENDED),
+				      "no host reports a fall of hits any more");
+	json_decref(sentence);
+}
+
 static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *known_out)
 {
 	const json_t *reports = json_object_get(l->reports, mp->name), *report = NULL;
 	json_t *before = json_object_get(l->known, mp->name);
 	size_t i = 0;
-	if ((reports == NULL && before == NULL) || !mp->has_state || mp->body == NULL) return;
+	if (reports == NULL && before == NULL) return;
+	if (!mp->has_state || mp->body == NULL) {
+		/* The state is read again after each write: what was told must not be told again.
+		 */
+		if (before != NULL && mp->has_spec) json_object_set(known_out, mp->name, before);
+		return;
+	}
 	json_t *faults = json_array(), *replicated = replicas_reports(mp);
 	const struct diagnosis_scene scene = managed_pool_scene(mp, replicated);
 	json_array_foreach (reports, i, report)
 		pool_faults_of_host(&scene, &mp->state, report, faults);
 	json_t *now = tell_new(mp, &scene, faults, before);
 	tell_ended(mp, &scene, faults, before);
+	tell_hits(mp, reports, before, now);
 	if (json_object_size(now) > 0) json_object_set(known_out, mp->name, now);
 	json_decref(now);
 	json_decref(replicated);

@@ -45,6 +45,14 @@ static json_t *add_up(struct host_faults *h, uint64_t now_us)
 			json_object_del(h->heard, name);
 		else fault_reports_add(sum, json_object_get(value, "faults"), FAULTS_PER_POOL_MAX);
 	}
+	/* Pools that only lack hits must not take the room of those that fail. */
+	json_object_foreach_safe(sum, next, name, value)
+	{
+		if (json_object_size(sum) > REPORTED_POOLS_MAX &&
+		    json_object_get(value, "hit_collapse") != NULL &&
+		    json_array_size(json_object_get(value, "faults")) == 0)
+			json_object_del(sum, name);
+	}
 	json_object_foreach_safe(sum, next, name, value) if (++pools > REPORTED_POOLS_MAX)
 	    json_object_del(sum, name);
 	if (pools > 0) return sum;
@@ -76,6 +84,10 @@ static enum difference compare(const json_t *told, json_t *now)
 	json_object_foreach (now, pool, is) {
 		const json_t *was = json_object_get(told, pool);
 		if (!json_equal(json_object_get(was, "faults"), json_object_get(is, "faults")))
+			return DIFFERENCE_FAULTS;
+		const json_t *collapse = json_object_get(is, "hit_collapse");
+		if (out_integer(json_object_get(was, "hit_collapse"), "since") !=
+		    out_integer(collapse, "since"))
 			return DIFFERENCE_FAULTS;
 		const json_int_t lacked = out_integer(was, "lacking_keys");
 		const json_int_t lacks = out_integer(is, "lacking_keys");

@@ -12,6 +12,7 @@
 #include "agent/store/ephemeral.h"
 #include "common/base/clock.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/restarts.h"
 #include "common/model/pool/ring_body.h"
 
 /* JSON refuses a text that was cut inside a UTF-8 character: leave out what is left of it. */
@@ -90,6 +91,8 @@ static void report_self(struct registration *r)
 		json_object_set(doc, "keys_by_chance", r->faults.keys_by_chance);
 	if (json_array_size(r->dead.report) > 0 && !r->is_stopped)
 		json_object_set(doc, "dead_proxies", r->dead.report);
+	restarts_drop_old(r->restarts, clock_wall_us() / 1000);
+	if (json_array_size(r->restarts) > 0) json_object_set(doc, "restarts", r->restarts);
 	host_slowness_report(&r->slowness, clock_now_us(), doc);
 	host_clusters_report(&r->clusters, clock_now_us(), doc);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
@@ -254,6 +257,7 @@ void registration_fini(struct registration *r)
 {
 	json_decref(r->armed);
 	json_decref(r->acked);
+	json_decref(r->restarts);
 	host_faults_fini(&r->faults);
 	dead_proxies_fini(&r->dead);
 	host_slowness_fini(&r->slowness);

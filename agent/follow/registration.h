@@ -24,6 +24,7 @@ struct registration {
 	uint64_t dropped_version; /* of the topology, when removed pools were last dropped */
 	struct host_slowness slowness;
 	struct host_clusters clusters;
+	json_t *restarts; /* restarts.h; the owner makes the list, and its nanny fills it */
 	struct host_faults faults;
 	struct dead_proxies dead;
 };

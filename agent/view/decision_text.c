@@ -87,7 +87,10 @@ static bool put_known(const json_t *entry, struct scratch *out)
 		scratch_puts(out, SLICE("transition done: the new list of servers is in force"));
 	else if (strcmp(what, "transition undone") == 0)
 		scratch_puts(out, SLICE("transition undone: the servers stay as they were"));
-	else if (strcmp(what, "failing") == 0) scratch_printf(out, "%s", why);
+	else if (strcmp(what, "failing") == 0 || strcmp(what, "hits collapsed") == 0)
+		scratch_printf(out, "%s", why);
+	else if (strcmp(what, "server restarted") == 0 && *out_string(entry, "server") != '\0')
+		scratch_printf(out, "server restarted: %s; %s", out_string(entry, "server"), why);
 	else if (strcmp(what, "refused") == 0)
 		scratch_printf(out, "spec refused: %s%s%s", where, *where != '\0' ? ": " : "", why);
 	else if (strcmp(what, "put back") == 0 && epoch != NULL)

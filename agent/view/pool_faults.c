@@ -120,6 +120,7 @@ static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *p
 		const json_t *told = json_object_get(json_object_get(agent, "faults"), v->name);
 		if (told == NULL || !json_is_true(json_object_get(agent, "live"))) continue;
 		fault_lacks_add(pool, told);
+		fault_hits_add(pool, told, out_string(agent, "agent"));
 		if (!pool_faults_of_host(&scene, &v->state, told, faults) &&
 		    !has_failing_keys(pool))
 			continue;
@@ -288,6 +289,80 @@ static void add_silent(struct store_client *c, const struct pool_view *v, const 
 	json_decref(found);
 }
 
+/* --- servers that pass probes and fail clients --------------------------------------------- */
+
+/* Only a listener for a pool names it. A proxy without such listeners may use any pool. */
+static bool may_use_pool(const json_t *agent, const char *pool)
+{
+	const json_t *proxy = NULL, *name = NULL;
+	size_t i = 0, k = 0;
+	json_array_foreach (json_object_get(agent, "proxies"), i, proxy) {
+		if (json_array_size(json_object_get(proxy, "listens")) == 0) return true;
+		json_array_foreach (json_object_get(proxy, "listens"), k, name)
+			if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0)
+				return true;
+	}
+	return false;
+}
+
+static bool fails_on_most_hosts(const json_t *agents, const char *pool, const char *server)
+{
+	const json_t *agent = NULL;
+	size_t i = 0, failing = 0, others = 0;
+	json_array_foreach (agents, i, agent) {
+		const json_t *told = json_object_get(json_object_get(agent, "faults"), pool);
+		if (fault_list_find(json_object_get(told, "faults"), server) != NULL) failing++;
+		else
+			others += json_is_true(json_object_get(agent, "live")) &&
+				  may_use_pool(agent, pool);
+	}
+	return failing > others;
+}
+
+/* True if a server that works would take the keys of an ejected one. */
+static bool has_stand_in(const struct pool_view *v, const json_t *faults)
+{
+	const struct pool_spec *ring = view_pool(v);
+	if (ring == NULL || pool_is_cluster(ring) || ring->failover == FAILOVER_ERROR) return false;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const char *name = ring->servers[i].ring_name;
+		if (fault_list_find(faults, name) == NULL &&
+		    pool_state_ejection(&v->state, name) == NULL)
+			return true;
+	}
+	return false;
+}
+
+static void advise_ejections(const struct pool_view *v, const json_t *report, json_t *pool)
+{
+	enum { VOTES_TAKE_MS = 10000 }; /* a server that only pauses should keep its keys */
+	const json_int_t before_ms = (json_int_t)(clock_wall_us() / 1000) - VOTES_TAKE_MS;
+	json_t *faults = json_object_get(pool, "faults"), *fault = NULL;
+	size_t i = 0;
+	if (json_array_size(faults) == 0 || !has_stand_in(v, faults)) return;
+	json_t *voted = json_object();
+	find_silent(v, pool, "votes", json_object_get(report, "nannies"), voted);
+	json_array_foreach (faults, i, fault) {
+		char node[NODE_NAME_MAX];
+		const char *name = out_string(fault, "server");
+		const struct server_spec *s = pool_spec_server(view_pool(v), name);
+		if (!has_address(s, out_string(fault, "address")) || s->replicas.count > 0)
+			continue;
+		node_name(node, name);
+		if (json_object_get(voted, node) != NULL ||
+		    out_integer(fault, "since") > before_ms ||
+		    !fails_on_most_hosts(json_object_get(report, "agents"), v->name, name))
+			continue;
+		json_object_set_new(
+		    fault, "help",
+		    json_sprintf("%s; %s", out_string(fault, "help"),
+				 ADVISE(EJECT_UNNOTICED, .pool = v->name, .server = name)));
+	}
+	json_decref(voted);
+}
+
+/* --- all of it ----------------------------------------------------------------------------- */
+
 /* The nannies' reason may quote a refusal, which needs other help than a dead server. */
 static void diagnose_ejection(const struct diagnosis_scene *scene, json_t *e)
 {
@@ -323,6 +398,7 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 	add_dns_warning(v, json_object_get(report, "agents"), pool);
 	const struct diagnosis_scene scene = scene_of(v, pool);
 	pool_faults_diagnose(&scene, pool);
+	advise_ejections(v, report, pool);
 }
 
 /* --- servers that are about to return ------------------------------------------------------ */

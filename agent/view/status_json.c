@@ -12,9 +12,11 @@
 #include "agent/view/replica_status.h"
 #include "agent/view/replica_text.h"
 #include "agent/view/status_text.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
+#include "common/model/pool/restarts.h"
 #include "common/model/pool/transition.h"
 #include "common/model/usage/cluster_report.h"
 
@@ -324,6 +326,9 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 	json_t *label = json_object_get(v->status, "server_problem");
 	json_object_set(out, "server_problem", label != NULL ? label : json_null());
 	json_object_set_new(out, "warnings", told_list(v, "warnings"));
+	if (v->state_node.rc == STORE_NO_NODE && view_lacks_init(c))
+		json_array_append_new(json_object_get(out, "warnings"),
+				      json_string(ADVISE(INIT_LATE, 0)));
 	json_object_set_new(out, "transition",
 			    v->has_state && v->state.transition ? walk_json(v) : json_null());
 	json_object_set_new(out, "spec_in_force", json_boolean(spec_is_in_force(v)));
@@ -451,6 +456,17 @@ static void pool_add_cluster(const struct pool_view *v, const json_t *agents, js
 	json_decref(report);
 }
 
+static void pool_add_restarts(const struct pool_view *v, const json_t *agents, json_t *pool)
+{
+	json_t *servers = json_object();
+	const json_t *agent;
+	size_t i;
+	json_array_foreach (agents, i, agent)
+		restarts_of_pool(json_object_get(agent, "restarts"), view_pool(v), servers);
+	if (json_object_size(servers) > 0) json_object_set(pool, "restarted", servers);
+	json_decref(servers);
+}
+
 enum store_rc report_of(struct store_client *c, const struct pool_views *views, json_t **out)
 {
 	int64_t version = 0;
@@ -480,6 +496,7 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 		json_t *pool = json_array_get(json_object_get(doc, "pools"), i);
 		pool_add_cluster(v, json_object_get(doc, "agents"), pool);
 		pool_faults_add(c, v, doc, pool);
+		pool_add_restarts(v, json_object_get(doc, "agents"), pool);
 		pool_slowness_add_hosts(pool, json_object_get(doc, "agents"));
 		json_object_set_new(pool, "health",
 				    pool_health(pool, out_integer(v->status, "since")));

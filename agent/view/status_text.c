@@ -316,6 +316,8 @@ static void say_impact(const json_t *pool, struct pool_story *s)
 		say(s, COLOR_RED, "DEGRADED", "%lld %% of requests fail%s", (long long)percent,
 		    hosts.p);
 		s->impact = json_array_get(s->lines, json_array_size(s->lines) - 1);
+	} else if (*hosts.p != '\0') {
+		say(s, COLOR_RED, "DEGRADED", "seen%s", hosts.p);
 	}
 	scratch_fini(&hosts);
 }
@@ -433,6 +435,38 @@ static void say_slow(const json_t *pool, struct pool_story *s)
 	json_decref(lines);
 }
 
+static void say_restarts(const json_t *pool, struct pool_story *s)
+{
+	json_t *names = json_array(), *at;
+	struct scratch text = { 0 };
+	const char *server;
+	json_int_t last_ms = 0;
+	char last[32];
+	json_object_foreach (json_object_get(pool, "restarted"), server, at) {
+		json_array_append_new(names, json_string(server));
+		if (json_integer_value(at) > last_ms) last_ms = json_integer_value(at);
+	}
+	put_names("", names, 0, &text);
+	if (text.n > 0)
+		say(s, COLOR_NONE, "OK", "warning: %.*s restarted%s at %s", (int)text.n, text.p,
+		    json_array_size(names) > 1 ? ", the last one" : "", moment(last_ms, last));
+	scratch_fini(&text);
+	json_decref(names);
+}
+
+static void say_hits(const json_t *pool, struct pool_story *s)
+{
+	json_t *sentence = fault_hits_sentence(pool);
+	struct scratch hosts = { 0 };
+	if (sentence == NULL) return;
+	put_names(", on ", json_object_get(json_object_get(pool, "hit_collapse"), "hosts"), 0,
+		  &hosts);
+	scratch_put(&hosts, "", 1);
+	say(s, COLOR_NONE, "OK", "warning: %s%s", json_string_value(sentence), hosts.p);
+	scratch_fini(&hosts);
+	json_decref(sentence);
+}
+
 static void say_well(const json_t *pool, struct pool_story *s)
 {
 	const json_t *cluster = json_object_get(pool, "cluster");
@@ -477,6 +511,8 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	say_slow(pool, out);
 	rank_as(out, RANK_CHANGING);
 	if (out->word == NULL) say_well(pool, out);
+	say_hits(pool, out);
+	say_restarts(pool, out);
 	say_cluster(pool, CLUSTER_WARNING, COLOR_NONE, "OK", out);
 	say_copies(pool, REPLICAS_WARNING, COLOR_NONE, "OK", out);
 	if (*out_string(pool, "server_problem") != '\0')

@@ -101,6 +101,15 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 	return out->is_closed ? STORE_REFUSED : STORE_OK;
 }
 
+bool view_lacks_init(struct store_client *c)
+{
+	if (!client_is_zookeeper(c)) return false;
+	struct client_node n = client_get(c, "cluster", CLIENT_ONCE);
+	const bool lacks = n.rc == STORE_NO_NODE;
+	client_node_fini(&n);
+	return lacks;
+}
+
 void view_complete_spec(const struct pool_view *v, struct spec *spec)
 {
 	if (dns_source_name(&spec->dns) != NULL && view_goal(v) != NULL)
@@ -287,6 +296,7 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 		take(out, from, "keys_by_chance");
 	if (live && json_is_array(json_object_get(from, "dead_proxies")))
 		take(out, from, "dead_proxies");
+	if (live && json_is_array(json_object_get(from, "restarts"))) take(out, from, "restarts");
 	if (live && json_is_object(json_object_get(from, "slow_servers")))
 		take(out, from, "slow_servers");
 	if (live && json_is_object(json_object_get(from, "clusters"))) take(out, from, "clusters");

@@ -63,6 +63,9 @@ void view_complete_spec(const struct pool_view *v, struct spec *spec);
 enum view_ejected { VIEW_EJECTED, VIEW_WHOLE };
 enum err view_ring(const struct pool_view *v, enum view_ejected how, struct ring **ring_out);
 
+/* True if `init` has not run in this ZooKeeper tree. A directory needs none. */
+bool view_lacks_init(struct store_client *c);
+
 /* "pools/NAME/PART", or "pools/NAME" when `part` is NULL. */
 void view_path(const char *pool, const char *part, char path_out[STORE_PATH_MAX]);
 

@@ -446,3 +446,32 @@ tests:
             exp_annotations:
               summary: >-
                 The Redis Cluster b is down, and serves no key. Its shards: twinringctl servers b
+
+  - name: servers restart and hits collapse; in pool b only on a host that reads little
+    interval: 15s
+    input_series:
+      - {series: 'twinring_agent_pool_servers_restarted{pool="a"}', values: '0x4 3x8'}
+      - {series: 'twinring_pool_hits_collapsed{pool="a",instance="web1"}', values: '0x4 1x8'}
+      - {series: 'twinring_pool_reads_total{pool="a",instance="web1"}', values: '0+1000x13'}
+      - {series: 'twinring_pool_hits_collapsed{pool="b",instance="web1"}', values: '0x13'}
+      - {series: 'twinring_pool_reads_total{pool="b",instance="web1"}', values: '0+1000x13'}
+      - {series: 'twinring_pool_hits_collapsed{pool="b",instance="web2"}', values: '1x13'}
+      - {series: 'twinring_pool_reads_total{pool="b",instance="web2"}', values: '0+100x13'}
+    alert_rule_test:
+      - {alertname: TwinringServersRestarted, eval_time: 1m, exp_alerts: []}
+      - {alertname: TwinringHitsCollapsed, eval_time: 1m, exp_alerts: []}
+      - alertname: TwinringServersRestarted
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: a}
+            exp_annotations:
+              summary: >-
+                Pool a: 3 of its servers restarted in the last 10 minutes. Which ones: twinringctl status a
+      - alertname: TwinringHitsCollapsed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: a}
+            exp_annotations:
+              summary: >-
+                Pool a: its hits have collapsed, so the database gets more reads. Since when, and which
+                servers restarted: twinringctl status a

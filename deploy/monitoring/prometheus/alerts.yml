@@ -94,6 +94,18 @@ groups:
             Pool {{ $labels.pool }}: server {{ $labels.server }} is much slower than the others.
             By how much, and for which hosts: twinringctl status {{ $labels.pool }}
 
+      # Each proxy compares its hits with those of the minutes before. Busy proxies count more.
+      - alert: TwinringHitsCollapsed
+        expr: |
+          sum by (pool) (twinring_pool_hits_collapsed * rate(twinring_pool_reads_total[5m]))
+            / sum by (pool) (rate(twinring_pool_reads_total[5m])) > 0.5
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: its hits have collapsed, so the database gets more reads.
+            Since when, and which servers restarted: twinringctl status {{ $labels.pool }}
+
   # The metrics of pools come from the coordinator alone: one of the agents, elected. The alerts leave
   # its name out, so that an alert goes on when another agent is elected.
   - name: twinring-agent
@@ -143,6 +155,14 @@ groups:
           summary: >-
             Pool {{ $labels.pool }}: a server is out of the ring; {{ $value }} more may be ejected.
             Start it again, and it returns by itself. Which one: twinringctl status {{ $labels.pool }}
+
+      - alert: TwinringServersRestarted
+        expr: max by (pool) (twinring_agent_pool_servers_restarted) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: {{ $value }} of its servers restarted in the last 10 minutes.
+            Which ones: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringPoolCapReached
         expr: max by (pool) (twinring_agent_pool_cap_reached) == 1

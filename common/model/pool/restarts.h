@@ -1,0 +1,26 @@
+/* restarts.h - the servers that a nanny has seen restart in the last minutes.
+ *
+ * The list is [{"pool", "server", "process", "at"}], as in agents/ID. All nannies have the same
+ * "process" for one restart. "at" is the Unix time in ms at which this nanny noticed it.
+ *
+ * Threads:   any.
+ * Ownership: the caller owns the list.
+ * Errors:    none; a full list drops its oldest entry. Members of a wrong type count as missing.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_RESTARTS_H
+#define TWINRING_COMMON_MODEL_POOL_RESTARTS_H
+
+#include <jansson.h>
+
+#include "common/model/pool/topology.h"
+
+enum { RESTARTS_KEPT_MS = 600000 };
+
+/* Does nothing if `list` is NULL. */
+void restarts_note(json_t *list, const char *pool, const char *server, const char *process);
+void restarts_drop_old(json_t *list, uint64_t wall_ms);
+/* Add the restarts of the ring's servers to `servers`: {SERVER: the latest "at"}. `ring` may be
+ * NULL. */
+void restarts_of_pool(const json_t *list, const struct pool_spec *ring, json_t *servers);
+
+#endif
