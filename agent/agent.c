@@ -448,10 +448,12 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	a->host.identity = identity_new(a->loop, a->host.store, c, agent_on_identity, a);
 	a->host.keeper = keeper_new(a->loop, a->host.store);
 	a->suspects = (struct suspects){ .keeper = a->host.keeper, .agent_id = c->id };
+	a->registration.restarts = json_array();
 	a->voter = (struct voter){ .config = c,
 				   .keeper = a->host.keeper,
 				   .mirror = mirror_new(a->loop, a->host.store, agent_on_mirror, a),
-				   .metrics = &a->metrics };
+				   .metrics = &a->metrics,
+				   .restarts = a->registration.restarts };
 	a->teller = usage_teller_new(a->loop, &a->host);
 	a->newer = newer_new(a->host.store);
 	if (c->nanny) voter_start(&a->voter, a->loop);

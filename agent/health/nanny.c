@@ -291,6 +291,7 @@ static void server_vote(const struct probed_server *ps, bool changed, bool resta
 		.is_presumed = ps->is_presumed,
 		.changed = changed,
 		.restarted = restarted,
+		.process = ps->incarnation,
 		.why = ps->why,
 		.since_ms = ps->since_ms,
 	};

@@ -52,12 +52,13 @@ struct nanny_vote {
 	const char *host; /* ... and port: of the box that was probed */
 	uint16_t port;
 	bool bad;
-	bool is_presumed;  /* it is bad only because it was ejected: that must not eject it again */
-	bool refuses;	   /* it is bad, and has refused connections since it was good */
-	bool changed;	   /* `bad` has changed; false: only these two, or it was restarted */
-	bool restarted;	   /* it is another process than before, and may be empty */
-	const char *why;   /* printable */
-	uint64_t since_ms; /* of `bad`  */
+	bool is_presumed; /* it is bad only because it was ejected: that must not eject it again */
+	bool refuses;	  /* it is bad, and has refused connections since it was good */
+	bool changed;	  /* `bad` has changed; false: only these two, or it was restarted */
+	bool restarted;	  /* it is another process than before, and may be empty */
+	const char *process; /* the incarnation of probe.h */
+	const char *why;     /* printable */
+	uint64_t since_ms;   /* of `bad`  */
 };
 
 struct nanny_events {

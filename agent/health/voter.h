@@ -13,12 +13,13 @@
 #include "agent/store/ephemeral.h"
 #include "agent/store/mirror.h"
 
-/* The owner sets the first four fields and leaves the others zero. */
+/* The owner sets the first five fields and leaves the others zero. */
 struct voter {
 	const struct agent_config *config;
 	struct keeper *keeper;
 	struct mirror *mirror; /* for pools/P/health; nobody else may use it */
 	struct agent_metrics *metrics;
+	json_t *restarts;	   /* restarts.h */
 	struct nanny *nanny;	   /* NULL until voter_start() */
 	char doubt[200];	   /* why the nanny abstains; empty: it does not */
 	struct topology *followed; /* as the nanny has it ... */
