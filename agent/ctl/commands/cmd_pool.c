@@ -126,6 +126,26 @@ static void advise_on_hash(const char *pool, struct slice text)
 	json_decref(doc);
 }
 
+/* Some memcached clients give up the whole proxy after one error in place of a value. The option's
+ * default cannot change, because stored and imported pools rely on it. */
+static enum ctl_exit add_on_error(const char *pool, struct scratch *text)
+{
+	json_t *doc = edit_document(scratch_slice(text));
+	const bool is_set = json_object_get(doc, "on_error") != NULL;
+	json_decref(doc);
+	if (is_set) return CTL_OK;
+	struct scratch edited = { 0 };
+	const struct edit miss = { .op = EDIT_SET,
+				   .path = { { .key = "on_error" } },
+				   .depth = 1,
+				   .value = json_string("miss") };
+	const enum ctl_exit e = spec_edit_text(scratch_slice(text), pool, &miss, 1, &edited);
+	json_decref(miss.value);
+	scratch_fini(text);
+	*text = edited;
+	return e;
+}
+
 static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const struct pool_view *none)
 {
 	struct wanted w = { .ctl = c, .args = a };
@@ -138,6 +158,10 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 		e = spec_check(c, none, scratch_slice(&text), from != NULL ? from : none->name,
 			       &spec, NULL);
 	if (spec != NULL) unlisted_replicas_warn(NULL, spec->pool);
+	/* A pool with a state is not new: only its spec was deleted. */
+	if (spec != NULL && spec->pool->protocol == PROTOCOL_MEMCACHED &&
+	    none->state_node.rc != STORE_OK)
+		e = add_on_error(none->name, &text);
 	spec_free(&spec);
 	if (e == CTL_OK)
 		e = pool_write_new(c, none->name, scratch_slice(&text), lose_keys_given(a));
@@ -162,6 +186,8 @@ static enum ctl_exit pool_add_run(struct ctl *c, const struct args *a)
 	} else if (rc != STORE_OK && rc != STORE_NO_NODE) e = ctl_exit_of(rc, pool);
 	else e = pool_add_new(c, a, &now);
 	if (e == CTL_OK) open_tree_note_password(c, pool);
+	if (e == CTL_OK && view_lacks_init(c->client))
+		out_note("warning: %s", ADVISE(INIT_LATE, 0));
 	view_fini(&now);
 	return e;
 }
@@ -177,7 +203,8 @@ const struct ctl_command cmd_pool_add = {
 	.operands = "NAME [KEY=VALUE]...",
 	.help = "make a pool from a spec",
 	.more =
-	    "With --from the text is kept as it is; KEY=VALUE then changes it as pool set does.\n",
+	    "With --from the text is kept as it is; KEY=VALUE then changes it as pool set does.\n"
+	    "A memcached pool also gets `on_error: miss`, unless you set that option.\n",
 	.least = 1,
 	.most = CTL_OPERANDS_MAX,
 	.makes_tree = true,
