@@ -1,0 +1,101 @@
+"""Trouble that no error reply shows: restarts, lost hits, hidden failures, refused clients."""
+
+import json
+import re
+
+import pytest
+
+from harness.advice import KEYS, POOL, Client, Operator, Site, server_name
+from harness.env import wait_for
+from harness.incidents import ctl
+from harness.proxy import pool
+from harness.web_page import show
+
+GET_ALL = f"get {' '.join(KEYS)}\r\n".encode()
+
+
+def test_restarts_and_lost_hits_are_told_once(world):
+    """One server of four keeps its keys, so each multi-get still finds something."""
+    servers = world.memcached(4)
+    site = Site(world, servers, "memcached", nanny=True, hash="md5",
+                pins={server_name(i): "in" for i in range(4)}).fill()
+    site.add_host("web2", nanny=True)
+    site.repeat(lambda c: c.mc(GET_ALL))
+
+    def points_with_hits():
+        reads = json.loads(site.proxy.http("/history.json")[1])["reads"]
+        return sum(count > 0 for count in reads.get(POOL, {}).get("hits", []))
+    wait_for(lambda: points_with_hits() >= 4, 60, "the usual share to be known", every=0.3)
+    assert "warning" not in site.status()
+    for server in servers[:3]:
+        server.kill()
+        server.restart()
+    site.wait_text("hits are low", "on web1\n", "restarted, the last one at")
+    wait_for(lambda: [len(a.get("restarts", [])) for a in json.loads(
+        site.ctl("status", "--json"))["agents"]] == [3, 3], 30, "both nannies", every=0.3)
+    log = site.wait_text("hits are low", *(f"restarted: {server_name(i)}" for i in range(3)),
+                         read=site.log)
+    assert (log.count("server restarted"), log.count("hits are low")) == (3, 1)
+    assert set(site.pool()["restarted"]) == {server_name(i) for i in range(3)}
+    assert re.search(r"pool_servers_restarted\{.*\} 3", site.agent.http("/metrics"))
+    assert site.proxy.metric("twinring_pool_hits_collapsed") == 1
+    assert site.proxy.metric("twinring_pool_batch_misses_total") > 0
+    site.fill()
+    site.wait_text("collapse ended", read=site.log)
+    assert "hits are low" not in site.status()
+
+
+@pytest.mark.slow
+def test_the_page_has_a_chart_of_hits(world, page):
+    [server] = world.memcached(1)
+    proxy = world.proxy({"p": pool("memcached", [server])}, threads=1)
+    world.add(proxy.raw()).mc_set(b"k", b"v")
+    world.add(Client(proxy, lambda c: c.mc(b"get k other\r\n"))).start()
+    wait_for(lambda: json.loads(proxy.http("/history.json")[1])["reads"], 30, "a point")
+    server.flush()
+    show(page, proxy)
+    label = 'return document.querySelector(".hit-chart:not([hidden]) svg")?.ariaLabel'
+    wait_for(lambda: page.run(label) == "Hits went from 50 % to 0 %", 30, "the chart", every=0.3)
+
+
+def test_only_a_new_memcached_pool_gets_on_error_miss(world):
+    operator = Operator(world, f"file:{world.dir / 'tree'}")
+    servers = f'["{world.memcached(1)[0].text}:1 s"]'
+    path = world.dir / "spec.yml"
+
+    def added(name, *words):
+        operator.ctl("pool", "add", name, *words)
+        return (world.dir / f"tree/pools/{name}/spec").read_text()
+    path.write_text(f"# ours\nservers: {servers}\n")
+    assert added("a", "--from", path) == path.read_text() + "on_error: miss\n"
+    assert "miss" in added("b", f"servers={servers}")
+    assert "miss" not in added("c", "--from", path, "on_error=error")
+    assert "miss" not in added("d", "--from", path, "protocol=redis", "mode=cache")
+    assert "without `on_error: miss`" in operator.ctl("pool", "set", "a", "--from", path)
+
+
+@pytest.mark.parametrize("on_error", ["miss", "error"])
+def test_each_failed_read_counts_once(world, on_error):
+    servers = world.memcached(2)
+    proxy = world.proxy({"p": pool("memcached", servers, on_error=on_error)}, threads=1)
+    c = world.add(proxy.raw())
+    for key in KEYS:
+        c.mc_set(key.encode(), b"v")
+    direct = world.add(servers[0].raw())
+    lost = next(key.encode() for key in KEYS if direct.mc_get(key.encode()))
+    servers[0].kill()
+    for count, read in enumerate([b"get %s\r\n" % lost, b"mg %s v k\r\n" % lost, GET_ALL], 1):
+        assert (b"SERVER_ERROR" in c.mc(read)) == (on_error == "error")
+        assert proxy.metric("twinring_pool_failed_requests_total") == count
+
+
+@pytest.mark.parametrize("limit, text", [({"client_connections": 3}, "`client_connections`"),
+                                         ({}, "too many open files")])
+def test_a_refused_client_fails_the_check(world, limit, text):
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1))}, threads=1,
+                        listener_options=limit, nofile=128)
+    check = ("status", "--check", f"--socket={proxy.control_path}")
+    ctl(*check, expect=0)
+    while world.add(proxy.raw()).mc(b"version\r\n").startswith(b"VERSION"):
+        pass
+    wait_for(lambda: text in ctl(*check, expect=1).stdout, 30, "the refusal", every=0.3)
