@@ -22,7 +22,9 @@ AGENT_OPTIONS = [
     ("deregister_after_ms", 20000, "never by default: a host that is gone waits for an operator. The"
      " leases of its proxies make it more than a minute here, too"),
 ]
-OWN_OPTIONS = {CACHE: {}, STORE: {"protocol": "redis", "mode": "storage", "hash_tag": '"{}"'}}
+# The judge must be able to tell a failed read from a miss.
+OWN_OPTIONS = {CACHE: {"on_error": "error"},
+               STORE: {"protocol": "redis", "mode": "storage", "hash_tag": '"{}"'}}
 # With --replicas. A plain read of a primary that is cut off may be stale, which the judge forbids.
 REPLICA_OPTIONS = {"reads": "confirmed"}
 # What the clients of features.py need, besides that hash tag.

@@ -18,6 +18,7 @@ servers:
   # the new box
   - 10.0.0.3:11211:1 s3
 timeout_ms: 200
+on_error: error
 """
 
 

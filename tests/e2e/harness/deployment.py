@@ -52,7 +52,7 @@ class Deployment:
         tree.run_dir = self.agent.run_dir
         tree("init")
         for name, options in self.pools.items():
-            settings = {**options, "servers": servers_of(self.servers[name])}
+            settings = {"on_error": "error", **options, "servers": servers_of(self.servers[name])}
             tree("pool", "add", name, *(f"{k}={json.dumps(v)}" for k, v in settings.items()))
         self.agent.launch()
         for name in self.pools:

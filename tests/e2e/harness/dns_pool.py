@@ -44,7 +44,7 @@ class Fleet:
 
     def __init__(self, world, pods, **options):
         self.world, self.pods, self.tree = world, pods, world.dir / "tree"
-        spec = {"dns": QUICK, **PATIENT, "moving": PATIENT_MOVING, **options}
+        spec = {"dns": QUICK, **PATIENT, "moving": PATIENT_MOVING, "on_error": "error", **options}
         spec = {key: value for key, value in spec.items() if value is not None}
         (world.dir / "spec.json").write_text(json.dumps(spec))
         self.agent = world.add(Agent(world.dir, "agent", f"file:{self.tree}", run=pods.dns.run))

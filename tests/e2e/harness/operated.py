@@ -28,8 +28,8 @@ class OperatedPool:
         self.ctl_program = programs / CTL.name if programs else CTL
         self.world, self.tree = world, world.dir / world.name("tree")
         entries = servers if isinstance(servers[0], dict) else servers_of(servers)
-        spec = {"protocol": protocol, "servers": entries, **PATIENT, **options,
-                "moving": {**PATIENT_MOVING, **(moving or {})}}
+        spec = {"protocol": protocol, "servers": entries, **PATIENT, "on_error": "error",
+                **options, "moving": {**PATIENT_MOVING, **(moving or {})}}
         path = self.tree.with_suffix(".json")
         path.write_text(json.dumps(spec))
         self.agent = world.add(Agent(world.dir, world.name("agent"), f"file:{self.tree}",

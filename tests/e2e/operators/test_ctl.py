@@ -260,6 +260,7 @@ servers:
   - 10.0.0.3:11211:1 s3
   - 10.0.0.4:11211:2 s4
 timeout_ms: 300
+on_error: error
 health:
   fall: 5
 hash_tag: "{}"
