@@ -98,7 +98,9 @@ def print_row(row: tuple[str, ...], we: Result | None, they: Result | None) -> b
     worse = [what for what, excess in (("failed", we.failed_percent - they.failed_percent),
                                        ("database", we.database_percent - they.database_percent))
              if excess > MARGIN_PERCENT]
-    misses = (worse if row[0] == "refusing" else []) + ["old"] * bool(we.old) \
+    # A dead coordinator has no successor before its session has ended.
+    has_target = row[0] == "refusing" and row[2] != "coordinator"
+    misses = (worse if has_target else []) + ["old"] * bool(we.old) \
         + ["a program ended"] * bool(we.crashes + they.crashes)
     verdict = f"MISSED: {', '.join(misses)}" if misses else "worse, no target" if worse else "ok"
     lag_s = max(we.lag_s, they.lag_s)

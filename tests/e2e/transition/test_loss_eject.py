@@ -216,8 +216,7 @@ def test_a_vote_does_not_lose_a_stores_server(world, plane):
         return not refused
     wait_for(all_answer, 30, "an answer for every key")
     assert not gone, f"{len(gone)} keys are gone"
-    if errors:
-        pytest.xfail(f"a vote keeps a store's server out, although it answers again: {errors[0]}")
+    assert not errors
 
 
 def test_a_server_that_was_lost_while_keys_moved_has_no_old_values(world, plane):
@@ -247,10 +246,10 @@ def test_a_server_that_was_lost_while_keys_moved_has_no_old_values(world, plane)
         wait_for(lambda: transition().get("paused"), 10, "the pause")
         assert "prepare" in transition()["slices"]
         servers[0].pause()
-        wait_for(lambda: transition().get("lost") == ["s0"], 15, "s0 to be lost")
+        wait_for(lambda: "s0" in plane.ejected(), 15, "s0 to be ejected")
         servers[0].resume()
-        wait_for(lambda: not plane.read("pools/p/verdict")["ejected"], 15, "s0 to be well again")
-        write(b"before")  # also at s0: not all slices have begun to move
+        wait_for(lambda: not plane.names("pools/p/votes/s0"), 15, "s0 to be well again")
+        write(b"before")
         wish("resume")
         wait_for(lambda: set(transition().get("slices", [transition().get("phase")])) <= {"dual", "drain"},
                  20, "all slices to move")

@@ -147,8 +147,14 @@ def test_a_retry_cancels_a_flush_that_the_pool_has_cancelled(world):
 def test_a_restarted_memcached_gets_the_flush_again(world, way):
     old, new = world.memcached(2)
     p = memcached_in_dual(world, old, new)
-    restart(p, new if way == "forward" else old)
-    p.ctl("transition", *(("resume", "p") if way == "forward" else ("abort", "p", "--yes")))
+    if way == "back":  # else the move from an empty server would end at once
+        p.ctl("transition", "pause", "p")
+        p.wait(lambda: p.transition().get("paused"), "the pause")
+    server = new if way == "forward" else old
+    server.kill()
+    server.restart()
+    if way == "back":
+        p.abort()
     p.wait(lambda: min(seconds_to_flush(old), seconds_to_flush(new)) > 0, "the flush", 20)
     assert abs(seconds_to_flush(new) - seconds_to_flush(old)) <= scaled(4)
 
