@@ -656,8 +656,12 @@ static void tell_host(const json_t *agent, struct fleet *f)
 				 moment(ms, at));
 		f->silent++;
 		say_host(f,
-			 "host %s is silent: start its agent. If the host is gone for good: %s%s",
-			 name, ADVISE(DEREGISTER, .host = name), by_itself);
+			 "host %s is silent: start its agent. %sIf the host is gone for good: %s%s",
+			 name,
+			 json_object_get(agent, "stopped")
+			     ? "It was stopped in good order, so no cache waits for it. "
+			     : "",
+			 ADVISE(DEREGISTER, .host = name), by_itself);
 	} else if (*problem != '\0') say_host(f, "host %s: %s", name, problem);
 	tell_proxies(agent, f);
 	tell_dead_proxies(agent, f);

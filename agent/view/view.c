@@ -288,6 +288,7 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 	json_array_foreach (json_object_get(from, "proxies"), i, p)
 		json_array_append_new(proxies, proxy_of(p, wanted));
 	json_object_set_new(out, "proxies", proxies);
+	if (!live && json_is_true(json_object_get(from, "stopped"))) take(out, from, "stopped");
 	/* What a silent host has said last may be long over. */
 	if (live && json_is_object(json_object_get(from, "faults"))) take(out, from, "faults");
 	if (live && json_is_object(json_object_get(from, "dns_warnings")))
