@@ -438,6 +438,11 @@ uint32_t ejector_spare(const struct managed_pool *mp, bool *cap_reached_out)
 	return mp->ejector->spare;
 }
 
+const json_t *ejector_regained(const struct managed_pool *mp)
+{
+	return mp->ejector->verdict ? verdict_regained(mp->ejector->verdict) : NULL;
+}
+
 bool ejector_finds_bad(const struct managed_pool *mp, const char *server)
 {
 	return mp->ejector->verdict && verdict_is_out(mp->ejector->verdict, server);

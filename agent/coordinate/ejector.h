@@ -27,6 +27,8 @@ void ejector_judge(struct managed_pool *mp, const struct mirror_node *state,
 /* How many more servers may be ejected? *cap_reached_out: one that fails is in the ring, because
  * too many others are out. */
 uint32_t ejector_spare(const struct managed_pool *mp, bool *cap_reached_out);
+/* See verdict_regained(); NULL: the verdict is not read yet. */
+const json_t *ejector_regained(const struct managed_pool *mp);
 /* By vote or by hand. While the keys of a store move, such a server stays in the ring. */
 bool ejector_finds_bad(const struct managed_pool *mp, const char *server);
 

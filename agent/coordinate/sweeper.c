@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/eject/emptying.h"
+#include "agent/coordinate/ejector.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/transition/transition.h"
 #include "agent/move/mover.h"
@@ -92,6 +93,18 @@ static struct topology *copy_ring(const struct managed_pool *mp, bool is_next)
 	return tree_ring_copy(&mp->state, ring, is_next ? mp->next_body->pools : ring, is_next);
 }
 
+/* After returns only the keys of those servers need to go, which spares most keys of others who use
+ * the same servers. NULL: all that a server does not own. */
+static const json_t *owners_to_sweep(const struct managed_pool *mp)
+{
+	const struct pool_state *s = &mp->state;
+	const bool has_one_ring =
+	    !transition_is_under_way(s->transition) || pool_state_is_returning(s);
+	const json_t *regained = ejector_regained(mp);
+	return s->unswept_by_returns && has_one_ring && json_object_size(regained) > 0 ? regained
+										       : NULL;
+}
+
 /* A server whose keys are held still owns them: the copies at other servers are old. */
 static void sweep_begin(struct sweep *s, const struct member *m)
 {
@@ -109,6 +122,7 @@ static void sweep_begin(struct sweep *s, const struct member *m)
 					 .from = from->pools,
 					 .to = to->pools,
 					 .unswept = names,
+					 .owners = owners_to_sweep(mp),
 					 .keeps_both = reads == READS_BOTH,
 					 .primaries = mp->primary_watch,
 					 .limits = s->sweeper->limits };
@@ -140,9 +154,9 @@ static void sweep_run(struct sweep *s, const struct member *m)
 static void put_about(const struct managed_pool *mp, uint32_t count, struct scratch *out)
 {
 	const struct pool_state *s = &mp->state;
-	scratch_printf(out, "%llu %llu %d %u", (unsigned long long)s->epoch,
+	scratch_printf(out, "%llu %llu %d %u %d", (unsigned long long)s->epoch,
 		       (unsigned long long)primary_watch_changes(mp->primary_watch),
-		       (int)rings_read(s->transition), count);
+		       (int)rings_read(s->transition), count, s->unswept_by_returns);
 	for (uint32_t i = 0; i < s->ejected_count; i++)
 		scratch_printf(out, " %d%d%s", s->ejected[i].held, s->ejected[i].returning,
 			       s->ejected[i].server);
@@ -224,6 +238,7 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 		sweeper_free(slot);
 		return;
 	}
+	if (!ejector_regained(mp)) return; /* a pass follows when the verdict is read */
 	struct members all = managed_pool_members(mp);
 	struct sweeper *w = sweeper_follow(slot, mp, all.count);
 	sweeper_set_limits(w);

@@ -55,6 +55,8 @@ struct walker {
 	/* HOLD is not tried again before, by clock_boot_us(). */
 	uint64_t hold_retry_ms;
 	unsigned hold_failures;
+	/* All agents have had the phases in force, in this epoch; 0: not yet. */
+	uint64_t acked_epoch;
 	bool has_first_replica;			    /* see walker_note_first_replica() */
 	uint64_t primary_changes;		    /* as of the last pass */
 	char watched_rings[2 * RING_HEX_CHARS + 2]; /* the bodies that mp->primary_watch has */
@@ -141,10 +143,10 @@ void walker_stop_for_held_keys(struct managed_pool *mp)
 	for (uint32_t i = 0; i < mp->state.ejected_count; i++) {
 		char why[VERDICT_WHY_MAX];
 		const char *server = mp->state.ejected[i].server;
-		const unsigned long long left = jobs_keys_left_at(jobs, server);
+		const unsigned long long left = jobs_keys_only_at(jobs, server);
 		if (left == 0) continue;
 		snprintf(why, sizeof(why),
-			 "about %llu of its keys were not moved and become misses", left);
+			 "about %llu moving keys were only there, and become misses", left);
 		managed_pool_announce_server(mp, "keys given up", server, why);
 	}
 	jobs_forget(jobs);
@@ -416,7 +418,8 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.lost = t->rules.lost_count > 0,
 		.first_replica = k->has_first_replica,
 		.sweeps = mp->state.unswept_by_returns && sweeper_is_busy(k->sweeper),
-		.was_acked = step->acked_ms > 0,
+		.was_acked =
+		    step->acked_ms > 0 || (k->acked_epoch == mp->state.epoch && !t->rules.storage),
 		.restarted = k->restarted[0] != 0,
 		.newly_lost = k->lost.to_lose != NULL,
 		.restored = old_ring_is_wanted(mp),
@@ -566,6 +569,7 @@ static bool any_dual(const enum phase p[TRANSITION_SLICES])
 static void note_choice(struct managed_pool *mp, const struct transition_choice *c)
 {
 	struct walker *k = mp->walker;
+	k->acked_epoch = 0;
 	if (c->hold_failed) {
 		jobs_mark_obstacle(k->jobs, k->hold_obstacle, sizeof(k->hold_obstacle));
 		snprintf(k->hold_silent, sizeof(k->hold_silent), "%s", jobs_mark_silent(k->jobs));
@@ -660,6 +664,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	coordination_confirm_leadership(mp->c);
 	const bool acked = is_acked(mp, b, wish);
 	const struct step_times *step = barrier_note_step(mp, acked);
+	if (acked) mp->walker->acked_epoch = mp->state.epoch;
 	if (b->acked) mp->walker->has_first_replica = false;
 	wishes_note_discard(&mp->walker->wishes, mp, wish);
 	if (wish == WISH_RESUME || wish == WISH_LOSE) mp->walker->hold_retry_ms = 0;
@@ -880,6 +885,7 @@ void walker_forget(struct managed_pool *mp)
 	lost_servers_forget(&k->lost);
 	wishes_forget(&k->wishes);
 	k->restarted[0] = 0;
+	k->acked_epoch = 0;
 	k->hold_failures = 0;
 	k->hold_retry_ms = 0;
 	k->progress = (struct progress){ 0 };

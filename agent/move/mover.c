@@ -261,7 +261,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	io_timer_set(&m->timer, 0);
 	if (!mover_nodes_build(m, plan)) mover_fail(m, NULL, "the rings cannot be built");
 	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && m->kind != MOVER_CHECK_EMPTY &&
-		 !m->strays)
+		 !m->strays && !plan->only_sets_up)
 		mover_fail(m, NULL, "no mark was given");
 	else if (!m->over) job_begin(m, plan);
 	return m;

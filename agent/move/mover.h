@@ -82,6 +82,9 @@ struct mover_plan {
 	 * servers are listed, and every key that they do not own by `to` is deleted. No mark is
 	 * needed. NULL: a job of a transition. */
 	const json_t *unswept;
+	/* With `unswept`, as keys: only keys that these servers own by either ring are deleted.
+	 * NULL: any. */
+	const json_t *owners;
 	bool keeps_both;   /* with `unswept`: what they own by `from` stays, too */
 	bool only_sets_up; /* SCRUB_TARGETS: give the targets what they need, and list no keys */
 	/* As keys: ring names of targets that are dead for good. An operator has given up the keys

@@ -252,6 +252,8 @@ struct mover_node {
 	uint32_t busy_count;
 	bool has_pieces;   /* false: no busy key goes in pieces */
 	uint32_t incoming; /* busy keys of all servers that move here */
+	bool has_strays;   /* other servers may have old copies of its keys: mover_plan.owners */
+	uint64_t received; /* Redis: keys that have moved here, and so are nowhere else */
 	double unseen;	   /* bytes of values that it was asked for and has not sent: a guess */
 	uint64_t total;	   /* keys that it says it has */
 	uint64_t pass_listed, pass_found, pass_failed;

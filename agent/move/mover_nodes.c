@@ -66,6 +66,8 @@ static bool add_pool(struct mover *m, int which, const struct mover_plan *plan)
 		struct mover_node *n = node_of(m, pool, s);
 		if (n->names[which]) fail_by_two_names(m, n->names[which], s->ring_name);
 		n->names[which] = s->ring_name;
+		n->has_strays |=
+		    !plan->owners || json_object_get(plan->owners, s->ring_name) || s->held;
 		if (which == (m->back ? 0 : 1))
 			n->discard_leftovers = names_apply_to(plan->discard, s->ring_name);
 		m->node_of[which][i] = (uint32_t)(n - m->nodes);

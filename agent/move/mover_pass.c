@@ -27,14 +27,20 @@ enum {
 
 /* --- listing ------------------------------------------------------------------------------- */
 
+static bool is_stray(const struct mover_node *n, const struct mover_node *src,
+		     const struct mover_node *dst)
+{
+	if (!src || !dst || dst == n || (n->m->keeps_both && src == n)) return false;
+	return src->has_strays || dst->has_strays;
+}
+
 /* Is this key at `n` one for the job? */
 static bool is_wanted(const struct mover_node *n, struct slice key)
 {
 	const struct mover *m = n->m;
 	struct mover_node *src, *dst;
 	const bool moves = mover_key_moves(m, key, &src, &dst);
-	if (m->strays)
-		return (dst || src) && (dst ? dst : src) != n && !(m->keeps_both && src == n);
+	if (m->strays) return is_stray(n, src ? src : dst, dst ? dst : src);
 	if (m->kind != MOVER_SCRUB_TARGETS) return moves && n == src;
 	/* All that a new server has is left from earlier, also what others have and keep. In a
 	 * cache a server that was out of the ring counts as new, too. */

@@ -133,7 +133,7 @@ static void check_mark(struct mover_node *n)
 
 static void redis_identify(struct mover_node *n)
 {
-	if (n->m->kind == MOVER_SCRUB_TARGETS) forget_moved(n);
+	if (n->m->kind == MOVER_SCRUB_TARGETS && n->m->mark[0]) forget_moved(n);
 	if (n->m->kind == MOVER_MOVE && n->m->storage && mover_node_is_listed(n)) check_mark(n);
 	server_conn_command(n->conn, info_on_answer, n, "INFO", "server");
 }
@@ -340,6 +340,7 @@ static void on_unlinked(void *ctx, const struct server_answer *a)
 	const bool did = redis_import_did(a->bytes);
 	if (m->kind == MOVER_MOVE) {
 		m->tally.moved += did;
+		k->dst->received += did;
 		mover_replicas_await(k, k->src, on_gone);
 	} else {
 		m->tally.deleted += did;

@@ -65,11 +65,11 @@ static void mover_count_left(const struct mover *m, struct mover_progress *out)
 	}
 }
 
-uint64_t mover_left_at(const struct mover *m, const char *source)
+uint64_t mover_keys_only_at(const struct mover *m, const struct server_spec *server)
 {
 	for (uint32_t i = 0; i < m->node_count; i++) {
-		const char *name = m->nodes[i].names[m->back];
-		if (name && strcmp(name, source) == 0) return m->nodes[i].left;
+		const struct mover_node *n = &m->nodes[i];
+		if (endpoint_equal(&n->endpoint, &server->endpoint)) return n->left + n->received;
 	}
 	return 0;
 }

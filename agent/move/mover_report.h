@@ -28,8 +28,8 @@ struct mover_progress {
 };
 
 void mover_progress(const struct mover *m, struct mover_progress *out);
-/* MOVE: about how many keys of this source, by its ring name, are not moved. */
-uint64_t mover_left_at(const struct mover *m, const char *source);
+/* MOVE: about how many of the job's keys no other server has. */
+uint64_t mover_keys_only_at(const struct mover *m, const struct server_spec *server);
 /* SCRUB_SOURCES: set the ring names of the sources that have no old copies any more in the object
  * `swept`. A server that cannot list its keys is not among them. */
 void mover_note_swept(const struct mover *m, json_t *swept);

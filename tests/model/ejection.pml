@@ -160,7 +160,9 @@ inline restore(s) {
 #else
 #define MAY_RETURN (acked && phase != HOLD)
 #endif
-#define KEEPS(s) (s == now.owner || (phase != DRAIN && s == now.source))
+/* With only one ring in use, a sweep after returns spares the keys of other servers. */
+#define IS_SPARED (by_returns && (!MOVES || is_return) && !((BIT(now.source) | BIT(now.owner)) & (regained | held)))
+#define KEEPS(s) (IS_SPARED || s == now.owner || (phase != DRAIN && s == now.source))
 
 #define SERVER(s) \
 	:: d_step { events < EVENTS && IS_MEMBER(s) && (SERVING & BIT(s)) -> eject(s) } \

@@ -178,7 +178,6 @@ static void set_up_start(struct emptying *e, const struct member *m)
 	const struct mover_plan plan = { .kind = MOVER_SCRUB_TARGETS,
 					 .from = from->pools,
 					 .to = to->pools,
-					 .mark = "0",
 					 .only_sets_up = true,
 					 .primaries = mp->primary_watch };
 	e->set_up = mover_new(mp->c->loop, &plan, &events, e);

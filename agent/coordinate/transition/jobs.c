@@ -8,6 +8,7 @@
 #include "agent/coordinate/transition/memcached_check.h"
 #include "agent/coordinate/transition/survey.h"
 #include "agent/coordinate/transition/target_check.h"
+#include "agent/health/members.h"
 #include "agent/move/epoch_mark.h"
 #include "agent/move/mark_keeper.h"
 #include "agent/move/mover.h"
@@ -843,10 +844,17 @@ uint64_t jobs_keys_left(struct jobs *j, bool *unknown_out)
 	return b->left;
 }
 
-uint64_t jobs_keys_left_at(const struct jobs *j, const char *source)
+uint64_t jobs_keys_only_at(const struct jobs *j, const char *server)
 {
 	const struct mover *m = j->job[JOB_MOVE].mover;
-	return m ? mover_left_at(m, source) : 0;
+	uint64_t keys = 0;
+	if (!m) return 0;
+	struct members all = members_of(j->ring->pools, j->next->pools);
+	for (uint32_t i = 0; i < all.count; i++)
+		if (strcmp(all.items[i].name, server) == 0)
+			keys = mover_keys_only_at(m, all.items[i].server);
+	members_fini(&all);
+	return keys;
 }
 
 bool jobs_has_swept(const struct jobs *j, const char *server)

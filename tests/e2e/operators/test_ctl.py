@@ -185,7 +185,7 @@ def test_a_pool_is_added_shown_listed_and_removed(tree):
     shown = tree.json("pool", "show", "alpha")
     assert shown["version"] == 0 and shown["spec"]["timeout_ms"] == 200 and shown["issues"] == []
     effective = json.loads(tree.out("pool", "show", "alpha", "--effective"))
-    assert effective["health"]["fall"] == 3 and len(effective["servers"]) == 3
+    assert effective["health"]["fall"] == 11 and len(effective["servers"]) == 3
     tree("pool", "add", "alpha", "--from", tree.file("a.yml", SPEC), expect=REFUSED)
     tree("pool", "add", "beta", "--from", "-", "protocol=redis", "mode=cache", stdin=SPEC)
     assert [(p["pool"], p["protocol"], p["servers"]) for p in tree.json("pool", "list")] == [
@@ -277,7 +277,7 @@ pins:
     assert "pins" not in text and "timeout_ms" not in text and "# the new box" in text
     spec = tree.json("pool", "show", "alpha")["spec"]
     assert [s["name"] for s in spec["servers"]] == ["s2", "s3", "s4"]
-    assert spec["health"]["fall"] == 3 and spec["pins"] == {}
+    assert spec["health"]["fall"] == 11 and spec["pins"] == {}
 
 
 def test_a_text_that_must_be_written_anew_is_announced(files):
@@ -758,6 +758,10 @@ def test_import_keeps_names_and_meaning(tree):
             assert two.pop("failover") == "error" and one.pop("failover") == "ring"
             assert two.pop("on_rejoin") == "keep" and one.pop("on_rejoin") == "flush"
             assert one.pop("transactions") == "per_server" and "transactions" not in two
+            for group, key, cache, store in (("health", "fall", 11, 3), ("health", "rise", 5, 1),
+                                             ("ejection", "cap_percent", 34, 20),
+                                             ("ejection", "min_interval_ms", 0, 10000)):
+                assert (one[group].pop(key), two[group].pop(key)) == (cache, store)
         assert one == two
 
 

@@ -299,7 +299,7 @@ def test_row_68_no_more_than_the_cap(world, plane):
     wait_for(lambda: len(plane.decided("ejected")) == 2, 5, "the log")
     decided_again(plane, doc, 1)
     assert len(plane.ejected()) == 2 and len(plane.decided("ejected")) == 2
-    assert len(proxy.ring()) == 8
+    wait_for(lambda: len(proxy.ring()) == 8, 5, "the proxy to follow")
     page = agent.http("/metrics")
     for figure in ("degraded", "cap_reached"):
         assert f'twinring_agent_pool_{figure}{{pool="p"}} 1\n' in page

@@ -28,7 +28,7 @@ class Cache:
     def __init__(self, world, plane, protocol, **moving):
         self.plane, self.protocol, self.moving = plane, protocol, moving
         self.servers = world.redis(4) if protocol == "redis" else world.memcached(4)
-        self.count = 3
+        self.count, self.pins = 3, {}
         self.set()
         self.agent = plane.agent(nanny=True, session_timeout_ms=4000)
         self.proxy = plane.proxy(self.agent)
@@ -39,7 +39,7 @@ class Cache:
         self.count = count or self.count
         self.moving.update(moving)
         self.plane.set_spec(spec(self.protocol, self.servers[:self.count], transition="two_ring",
-                                 health=HEALTH, moving=self.moving))
+                                 health=HEALTH, moving=self.moving, pins=self.pins))
 
     def ctl(self, *args, code=0):
         done = subprocess.run([env.ROOT / "build" / env.BUILD / "twinringctl", "--source",
@@ -183,6 +183,7 @@ def test_an_operator_gives_keys_up_and_the_log_says_how_many(world, plane, proto
 @pytest.mark.parametrize("protocol", MOSTLY_REDIS)
 def test_a_move_that_cannot_go_on_ends_and_the_other_keys_stay(world, plane, protocol):
     cache = Cache(world, plane, protocol, dual_max_ms=2500)
+    cache.pins = {"s3": "in"}  # else the move would go on without it
     cache.set(4, keys_per_s=2)
     cache.wait_phase("dual")
     cache.wait_job("move")
@@ -190,6 +191,8 @@ def test_a_move_that_cannot_go_on_ends_and_the_other_keys_stay(world, plane, pro
     told = given_up(cache)
     cache.wait_log("transition done")
     assert any("no progress" in e["why"] for e in plane.decided("step"))
+    cache.pins = {}
+    cache.set()
     wait_for(lambda: cache.proxy.ring() == {"s0", "s1", "s2"} and "s3" in plane.ejected(),
              scaled(40), "the ejection")
     read = cache.read()
@@ -273,7 +276,7 @@ def test_a_proxy_that_is_still_in_dual_brings_no_deleted_key_back(world, plane):
     cache = Cache(world, plane, "redis")
     late_agent = plane.agent(coordinator=False, session_timeout_ms=20000)
     late_proxy = plane.proxy(late_agent)
-    cache.set(4, keys_per_s=1)
+    cache.set(4, keys_per_s=1, scrub_keys_per_s=1)
     cache.wait_phase("dual")
     cache.wait_job("move")
     late_agent.popen.send_signal(signal.SIGSTOP)
@@ -288,6 +291,7 @@ def test_a_proxy_that_is_still_in_dual_brings_no_deleted_key_back(world, plane):
         assert not cache.read(at=late_proxy)["old"]
     finally:
         late_agent.popen.send_signal(signal.SIGCONT)
+    cache.set(scrub_keys_per_s=0)
     cache.wait_log("transition done")
     assert cache.read(at=late_proxy) == {"miss": KEYS}
 

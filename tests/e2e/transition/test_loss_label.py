@@ -373,7 +373,7 @@ def test_a_cache_goes_on_when_a_server_that_gets_keys_was_out(world, plane):
     s.set({name: s.boxes[i] for i, name in enumerate(("s0", "s1"))}, mode="cache", moving={"keys_per_s": 10})
     wait_for(lambda: (s.transition() or {}).get("phase") == "dual", scaled(20), "dual")
     s.boxes[1].kill()
-    wait_for(lambda: s.transition().get("lost") == ["s1"], scaled(30), "it to be lost")
+    wait_for(lambda: "s1" in plane.ejected(), scaled(30), "the ejection")
     s.boxes[1].restart()
     s.wait_end()
     wait_for(s.takes_all, scaled(20), "all servers to be used")
