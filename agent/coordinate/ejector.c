@@ -13,8 +13,9 @@
 #include "common/base/mutation.h"
 
 enum {
-	HOLD_MAX_MS = 5000,	/* held keys wait so long for agents, and for the sweeper */
-	HOLD_REFUSING_MS = 400, /* a late proxy gets no old value from a server that refuses it */
+	HOLD_MAX_MS = 5000,	 /* held keys wait so long for agents, and for the sweeper */
+	HOLD_REFUSING_MS = 400,	 /* a late proxy gets no old value from a server that refuses it */
+	HOLD_RESTART_MS = 18000, /* see is_sweep_late() */
 	HOLD_POLL_MS = 50,
 	/* What the state needs for ... */
 	EJECTION_BYTES = 26, /* ... a held server, besides its name */
@@ -273,6 +274,17 @@ static bool gutter_is_clean(struct managed_pool *mp)
 	return true;
 }
 
+/* After a return all other servers are unswept, so to empty them costs the whole cache. It is
+ * cheaper to wait for a server that only restarts once more. */
+static bool is_sweep_late(const struct judging *j, const char *server,
+			  const struct verdict_status *s)
+{
+	const bool may_be_back_soon = s->refuses || s->returnable;
+	return is_held_for(j, server,
+			   j->next.unswept_by_returns && may_be_back_soon ? HOLD_RESTART_MS
+									  : HOLD_MAX_MS);
+}
+
 /* Let other servers take over the keys of a held one. No time limit ends the wait for old copies.
  */
 static void release(struct judging *j, const char *server, const struct verdict_status *s,
@@ -285,7 +297,7 @@ static void release(struct judging *j, const char *server, const struct verdict_
 	    s->returnable && emptying_is_done(j->mp, server) && !keys_change_hands(j);
 	if (returns || !(is_late || (is_unused && is_gutter_clean))) return;
 	if (!old_copies_are_gone(j->mp, &j->all, verdict_regained(j->mp->ejector->verdict), server,
-				 is_late, &j->next))
+				 is_sweep_late(j, server, s), &j->next))
 		return;
 	next_ejection(j, server)->held = false;
 	j->has_other_holds = true;

@@ -659,7 +659,7 @@ static void report(struct verdict_call *c, struct verdict_output *out)
 		struct verdict_status *s = &v->status[i];
 		s->out = true;
 		s->pinned = r->pinned;
-		s->refuses = c->tallies[i].refuses;
+		s->refuses = r->refused;
 		s->quarantined = r->quarantined;
 		s->since_ms = r->since_ms;
 		s->until_ms = r->until_ms;

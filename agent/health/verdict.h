@@ -110,7 +110,7 @@ struct verdict_status {
 	bool pinned; /* out by an operator's pin */
 	bool quarantined;
 	bool returnable; /* out, and only `hold` keeps it from returning */
-	bool refuses;	 /* a majority of the voters says so */
+	bool refuses;	 /* a majority of the voters has said so since it went out */
 	uint64_t since_ms, until_ms;
 	const char *why; /* while out; until the next call */
 };

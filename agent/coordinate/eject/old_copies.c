@@ -90,5 +90,6 @@ bool old_copies_are_gone(struct managed_pool *mp, const struct members *all, con
 			pool_state_add_unswept(next, m->server);
 		}
 	}
+	if (!next->unswept[0]) next->unswept_by_returns = false;
 	return true;
 }

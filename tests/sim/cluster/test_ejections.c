@@ -139,7 +139,9 @@ START_TEST(a_server_dies_and_returns_twice_in_each_phase)
 	if (server < servers) ck_assert_int_gt(newest_at(server), 0);
 	/* Its stand-ins may still have copies. */
 	cluster_set_health(server, CACHE_DEAD);
-	cluster_pass_ms(6000);
+	cluster_pass_ms(1000);
+	cluster_await(!state_has("held"), 18);
+	cluster_pass_ms(100);
 	renew_keys();
 	revive_server(server);
 	finish(servers);
@@ -176,6 +178,28 @@ START_TEST(a_server_that_keeps_crashing_takes_no_other_keys_along)
 		ck_assert_int_gt(newest_at(0), 0);
 	}
 	finish(3);
+}
+END_TEST
+
+START_TEST(a_second_restart_before_the_sweep_has_ended_empties_no_other_server)
+{
+	start(2, slow);
+	cluster_set_health(2, CACHE_DEAD);
+	cluster_resize_pool(3);
+	kill_server(0);
+	revive_server(0);
+	const int others = newest_at(1);
+	cluster_set_health(0, CACHE_DEAD);
+	cluster_pass_ms(8000);
+	ck_assert(state_has("held"));
+	cluster_set_health(0, CACHE_WELL);
+	cluster_pass_ms(6500);
+	ck_assert_int_eq(renew_keys(), others);
+	/* Now it stays away. */
+	cluster_set_health(0, CACHE_DEAD);
+	cluster_pass_ms(19000);
+	ck_assert_int_eq(renew_keys(), 0);
+	free(cluster_stop());
 }
 END_TEST
 
@@ -292,7 +316,8 @@ START_TEST(a_successor_knows_whose_keys_have_old_copies)
 	cluster_set_health(NEWEST, CACHE_DEAD);
 	cluster_pass_ms(1000);
 	ck_assert(state_has("held"));
-	cluster_pass_ms(5000);
+	cluster_await(!state_has("held"), 18);
+	cluster_pass_ms(100);
 	renew_keys();
 	free(cluster_stop());
 }
@@ -332,6 +357,7 @@ int main(void)
 	tcase_add_loop_test(t, a_server_dies_and_returns_twice_in_each_phase, 0, 2 * CHANGES);
 	tcase_add_loop_test(t, a_rolling_reboot_costs_only_the_keys_of_each_server, 0, 5);
 	tcase_add_test(t, a_server_that_keeps_crashing_takes_no_other_keys_along);
+	tcase_add_test(t, a_second_restart_before_the_sweep_has_ended_empties_no_other_server);
 	tcase_add_test(t, all_but_the_last_server_may_die_at_once);
 	tcase_add_test(t, the_only_stand_in_dies_during_a_return);
 	tcase_add_test(t, a_silent_server_keeps_its_keys_for_ten_seconds);
