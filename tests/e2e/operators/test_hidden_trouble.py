@@ -39,6 +39,7 @@ def test_restarts_and_lost_hits_are_told_once(world):
     assert set(site.pool()["restarted"]) == {server_name(i) for i in range(3)}
     assert re.search(r"pool_servers_restarted\{.*\} 3", site.agent.http("/metrics"))
     assert site.proxy.metric("twinring_pool_hits_collapsed") == 1
+    assert site.proxy.stats()[POOL]["hits_collapsed"] == 1
     assert site.proxy.metric("twinring_pool_batch_misses_total") > 0
     site.fill()
     site.wait_text("collapse ended", read=site.log)
