@@ -233,7 +233,7 @@ static void take_back(struct judging *j, const char *server)
 }
 
 /* The server is well again. */
-static void prepare_return(struct judging *j, const struct member *m)
+static void prepare_return(struct judging *j, const struct pool_member *m)
 {
 	struct managed_pool *mp = j->mp;
 	const bool holds = j->way_back == BACK_BY_HOLD && !is_held_for(j, m->name, 0);
@@ -326,7 +326,7 @@ static void make_next_state(struct judging *j, const struct verdict_output *out)
 	struct managed_pool *mp = j->mp;
 	const bool is_gutter_clean = gutter_is_clean(mp);
 	for (uint32_t i = 0; i < j->all.count; i++) {
-		const struct member *m = &j->all.items[i];
+		const struct pool_member *m = &j->all.items[i];
 		const struct verdict_status *s = &out->status[i];
 		const bool serves = pool_state_serves(&mp->state, m->name);
 		if (s->out && serves) eject(j, m->name, s);

@@ -106,7 +106,7 @@ static const json_t *owners_to_sweep(const struct managed_pool *mp)
 }
 
 /* A server whose keys are held still owns them: the copies at other servers are old. */
-static void sweep_begin(struct sweep *s, const struct member *m)
+static void sweep_begin(struct sweep *s, const struct pool_member *m)
 {
 	static const struct mover_events events = { sweep_may_go_on, sweep_on_progress, NULL,
 						    sweep_on_done, NULL };
@@ -133,7 +133,7 @@ static void sweep_begin(struct sweep *s, const struct member *m)
 	topology_free(&to);
 }
 
-static void sweep_run(struct sweep *s, const struct member *m)
+static void sweep_run(struct sweep *s, const struct pool_member *m)
 {
 	struct coordination *c = s->sweeper->mp->c;
 	const uint64_t now = clock_now_us();
@@ -180,22 +180,24 @@ static struct sweeper *sweeper_follow(struct sweeper **slot, struct managed_pool
 	return w;
 }
 
-/* A changed pace counts at once. */
+/* A changed pace counts at once. While keys are held, clients gain most from full speed. */
 static void sweeper_set_limits(struct sweeper *w)
 {
 	const struct moving_spec *moving = options_moving(w->mp);
+	const uint32_t latency_max_ms =
+	    pool_state_holds_keys(&w->mp->state) ? 0 : moving->latency_max_ms;
 	if (w->limits.keys_per_s == moving->scrub_keys_per_s &&
-	    w->limits.latency_max_ms == moving->latency_max_ms)
+	    w->limits.latency_max_ms == latency_max_ms)
 		return;
 	w->limits.keys_per_s = moving->scrub_keys_per_s;
-	w->limits.latency_max_ms = moving->latency_max_ms;
+	w->limits.latency_max_ms = latency_max_ms;
 	for (uint32_t i = 0; i < w->count; i++)
 		if (w->sweeps[i].mover) mover_throttle(w->sweeps[i].mover, &w->limits);
 }
 
 /* A store never gives keys to another server outside of a transition, so it has no list. An ejected
  * server is emptied before it returns, or else swept afterwards. */
-static bool is_unswept(const struct sweep *s, const struct member *m)
+static bool is_unswept(const struct sweep *s, const struct pool_member *m)
 {
 	const struct managed_pool *mp = s->sweeper->mp;
 	const struct spec *options = options_in_force(mp);
@@ -217,7 +219,7 @@ static void sweeper_publish(struct sweeper *w, const struct members *all,
 			pool_state_add_unswept(&next, all->items[i].server);
 	bool changed = !next.unswept[0];
 	for (uint32_t i = 0; i < w->count; i++) {
-		const struct member *m = &all->items[i];
+		const struct pool_member *m = &all->items[i];
 		if (!w->sweeps[i].is_swept || !pool_state_is_unswept(&mp->state, m->server) ||
 		    pool_state_is_unswept(&next, m->server))
 			continue;
@@ -244,7 +246,7 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	sweeper_set_limits(w);
 	w->is_busy = false;
 	for (uint32_t i = 0; i < w->count; i++) {
-		const struct member *m = &all.items[i];
+		const struct pool_member *m = &all.items[i];
 		struct sweep *s = &w->sweeps[i];
 		/* The ejector takes a server off the list that it has emptied for held keys. */
 		if (!is_unswept(s, m) || !pool_state_serves(&mp->state, m->name) ||

@@ -57,6 +57,9 @@ struct walker {
 	unsigned hold_failures;
 	/* All agents have had the phases in force, in this epoch; 0: not yet. */
 	uint64_t acked_epoch;
+	/* A return to memcached goes on without a host. Its proxies may still read that server, and
+	 * would take the leases of copies for empty values. So no key is copied. */
+	bool passes_hosts;
 	bool has_first_replica;			    /* see walker_note_first_replica() */
 	uint64_t primary_changes;		    /* as of the last pass */
 	char watched_rings[2 * RING_HEX_CHARS + 2]; /* the bodies that mp->primary_watch has */
@@ -472,7 +475,7 @@ static void state_set_step(struct managed_pool *mp, const struct transition_choi
 	const struct walker *k = mp->walker;
 	struct state_transition *t = next->transition;
 	if (t->rules.phases[0] == PHASE_PREPARE && !t->dirty)
-		t->rules.promote = jobs_promote(k->jobs);
+		t->rules.promote = jobs_promote(k->jobs) && !k->passes_hosts;
 	memcpy(t->rules.phases, c->phases, sizeof(c->phases));
 	t->dirty = c->dirty;
 	t->back = c->back;
@@ -664,6 +667,8 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	coordination_confirm_leadership(mp->c);
 	const bool acked = is_acked(mp, b, wish);
 	const struct step_times *step = barrier_note_step(mp, acked);
+	mp->walker->passes_hosts = b->excluded > 0 && pool_state_is_returning(&mp->state) &&
+				   mp->body->pools[0].protocol == PROTOCOL_MEMCACHED;
 	if (acked) mp->walker->acked_epoch = mp->state.epoch;
 	if (b->acked) mp->walker->has_first_replica = false;
 	wishes_note_discard(&mp->walker->wishes, mp, wish);

@@ -11,7 +11,7 @@ struct members members_of(const struct pool_spec *ring, const struct pool_spec *
 				   xcalloc(ring->server_count + others + 1, sizeof(*all.items)) };
 	for (uint32_t i = 0; i < ring->server_count; i++) {
 		const struct server_spec *s = &ring->servers[i];
-		all.items[all.count++] = (struct member){ xstrdup(s->ring_name), s, ring };
+		all.items[all.count++] = (struct pool_member){ xstrdup(s->ring_name), s, ring };
 	}
 	for (size_t i = 0; i < others; i++) {
 		char room[LOST_ENTRY_MAX];
@@ -19,7 +19,7 @@ struct members members_of(const struct pool_spec *ring, const struct pool_spec *
 		const struct server_spec *was = pool_spec_server(ring, s->ring_name);
 		if (was && server_spec_same(was, s)) continue;
 		all.items[all.count++] =
-		    (struct member){ xstrdup(lost_entry(ring, s, room)), s, next };
+		    (struct pool_member){ xstrdup(lost_entry(ring, s, room)), s, next };
 	}
 	return all;
 }

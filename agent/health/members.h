@@ -9,14 +9,14 @@
 
 #include "common/model/pool/topology.h"
 
-struct member {
+struct pool_member {
 	char *name; /* in votes and ejections: see lost_entry() */
 	const struct server_spec *server;
 	const struct pool_spec *pool; /* the ring that `server` is from */
 };
 
 struct members {
-	struct member *items;
+	struct pool_member *items;
 	uint32_t count;
 };
 

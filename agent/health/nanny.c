@@ -354,7 +354,8 @@ static bool server_count_probe(struct probed_server *ps, const struct probe_resu
 	const char *loss = server_loss(ps);
 	bool bad = r->outcome != PROBE_GOOD || loss;
 	if (bad == ps->bad) {
-		ps->run = 0;
+		/* Else one answer in ten seconds would keep a server in the ring. */
+		ps->run = h->has_default_fall && !bad && ps->run > 0 ? ps->run - 1 : 0;
 		return false;
 	}
 	uint32_t limit = bad ? h->fall : h->rise;

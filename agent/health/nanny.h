@@ -5,7 +5,8 @@
  * memcached and Redis keep their connections: probe_line.h.
  *
  * With has_default_fall a server is probed at once when it closes that connection, and soon again
- * if it refuses a new one. Three refusals make it bad. They are no reason to abstain.
+ * if it refuses a new one. Three refusals make it bad. They are no reason to abstain. A good
+ * probe then makes up for only one bad one.
  *
  * A server whose primary is certainly gone turns bad at once, so that the nanny's veto does not
  * hold up a promotion: see nanny_set_losses().

@@ -115,7 +115,7 @@ static struct nanny_pool order_fill(struct pool_order *o, const struct pool_spec
 	o->members = members_of(pool, uses_next ? t->next : NULL);
 	o->servers = xcalloc(o->members.count + 1, sizeof(*o->servers));
 	for (uint32_t i = 0; i < o->members.count; i++) {
-		const struct member *m = &o->members.items[i];
+		const struct pool_member *m = &o->members.items[i];
 		const struct server_spec *s = m->server;
 		o->servers[i] = (struct nanny_server){ m->name, s->endpoint.host, s->endpoint.port,
 						       s->ejected, server_login_of(m->pool, s) };

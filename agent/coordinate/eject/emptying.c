@@ -167,7 +167,7 @@ static void set_up_on_done(void *ctx, bool ok, const char *why)
 	managed_pool_run_in(e->owner, 0);
 }
 
-static void set_up_start(struct emptying *e, const struct member *m)
+static void set_up_start(struct emptying *e, const struct pool_member *m)
 {
 	static const struct mover_events events = { .on_done = set_up_on_done };
 	const struct managed_pool *mp = e->owner;
@@ -186,7 +186,7 @@ static void set_up_start(struct emptying *e, const struct member *m)
 	topology_free(&to);
 }
 
-bool emptying_set_up(struct managed_pool *mp, const struct member *m)
+bool emptying_set_up(struct managed_pool *mp, const struct pool_member *m)
 {
 	struct emptying *e = emptying_find(mp, mp->name, m->name);
 	if (!e || !e->clean) return false;

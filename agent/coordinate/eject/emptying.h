@@ -20,7 +20,7 @@ bool emptying_run(struct managed_pool *mp, struct managed_pool *of, const char *
 bool emptying_is_done(const struct managed_pool *mp, const char *name);
 /* Give a server that is out and emptied what the others have besides keys, such as function
  * libraries. True: that is done, or takes too long. */
-bool emptying_set_up(struct managed_pool *mp, const struct member *m);
+bool emptying_set_up(struct managed_pool *mp, const struct pool_member *m);
 /* They have to be emptied again. `pool` NULL: all servers of all pools; `name` NULL: all servers of
  * `pool`. */
 void emptying_forget(struct managed_pool *mp, const char *pool, const char *name);

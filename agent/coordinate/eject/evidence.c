@@ -111,7 +111,7 @@ void evidence_read(struct evidence *ev, struct managed_pool *mp, const struct me
 	ev->addresses = xcalloc(all->count + 1, sizeof(*ev->addresses));
 	evidence_read_nannies(mp->c, ev);
 	for (uint32_t i = 0; i < all->count; i++) {
-		const struct member *m = &all->items[i];
+		const struct pool_member *m = &all->items[i];
 		struct verdict_server *s = &ev->servers[i];
 		char node[NODE_NAME_MAX];
 		node_name(node, m->name);

@@ -13,7 +13,7 @@ void old_copies_note_return(struct managed_pool *mp, const struct members *all, 
 	    !next->unswept[0] || (next->unswept_by_returns && json_object_size(regained) > 0);
 	json_object_set_new(regained, server, json_true());
 	for (uint32_t i = 0; i < all->count; i++) {
-		const struct member *m = &all->items[i];
+		const struct pool_member *m = &all->items[i];
 		if (!pool_state_serves(&mp->state, m->name)) continue;
 		pool_state_add_unswept(next, m->server);
 		emptying_forget(mp, mp->name, m->name);
@@ -58,7 +58,7 @@ static bool is_partner(const struct managed_pool *mp, const json_t *regained, co
 	return s.is_found;
 }
 
-static bool has_old_copies(const struct pool_state *state, const struct member *m)
+static bool has_old_copies(const struct pool_state *state, const struct pool_member *m)
 {
 	return pool_state_is_unswept(state, m->server) && pool_state_serves(state, m->name);
 }
@@ -72,7 +72,7 @@ bool old_copies_are_gone(struct managed_pool *mp, const struct members *all, con
 	    !json_object_get(regained, server) && !is_partner(mp, regained, server))
 		return true;
 	for (uint32_t i = 0; i < all->count; i++) {
-		const struct member *m = &all->items[i];
+		const struct pool_member *m = &all->items[i];
 		if (has_old_copies(next, m))
 			gone &= empty && emptying_run(mp, mp, m->name, m->server);
 	}
@@ -80,7 +80,7 @@ bool old_copies_are_gone(struct managed_pool *mp, const struct members *all, con
 	const struct pool_state before = *next;
 	next->unswept[0] = 0;
 	for (uint32_t i = 0; i < all->count; i++) {
-		const struct member *m = &all->items[i];
+		const struct pool_member *m = &all->items[i];
 		if (has_old_copies(&before, m)) {
 			managed_pool_decide(mp, "emptied", m->name,
 					    "it takes over keys of an ejected server, and may have "

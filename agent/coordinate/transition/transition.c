@@ -297,7 +297,8 @@ static const char *why_moved(const struct transition_facts *f, const char *done)
 	if (f->storage) return done;
 	if (f->jobs[JOB_MOVE] == JOB_DONE)
 		return f->keys_left ? "the other keys cannot be moved" : done;
-	if (f->cold) return "no key is moved: a server lacks meta commands or cas";
+	if (f->cold)
+		return "no key is moved: a server lacks meta commands or cas, or a host is silent";
 	if (f->wish == WISH_SKIP_MOVE) return "an operator gives up the keys that are not moved";
 	return "the mover has made no progress for dual_max_ms";
 }

@@ -775,7 +775,8 @@ static const struct setting health_items[] = {
 	{ .key = "fall", .type = SETTING_U32, FIELD(health.fall), .min = 1, .max = 1000,
 	  .def = "(3; 11 in a cache without replicas, unless the probe is http or script)",
 	  .help = "bad probes in a row until a nanny votes against the server. If such a cache does "
-		  "not set it, three refused connections within 0.3 s are enough" },
+		  "not set it, a good probe makes up for only one bad one, and three refused "
+		  "connections within 0.3 s are enough" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
 	  .def = "(5; 1 in a storage pool without replicas)",
 	  .help = "good probes in a row until the nanny withdraws its vote" },

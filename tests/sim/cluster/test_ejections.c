@@ -243,6 +243,7 @@ START_TEST(a_silent_server_keeps_its_keys_for_ten_seconds)
 	cluster_set_health(0, CACHE_WELL);
 	cluster_pass_ms(2000);
 	ck_assert_int_eq(renew_keys(), KEYS);
+	cluster_pass_ms(10000);
 	cluster_set_health(0, CACHE_SILENT);
 	cluster_pass_ms(11800);
 	renew_keys();
@@ -250,6 +251,46 @@ START_TEST(a_silent_server_keeps_its_keys_for_ten_seconds)
 	cluster_pass_ms(20000);
 	ck_assert(state_has("\"s0\"") && !state_has("returning"));
 	finish(3);
+}
+END_TEST
+
+START_TEST(a_server_that_answers_only_now_and_then_is_ejected)
+{
+	start(3, "");
+	for (int i = 0; i < 4; i++) {
+		cluster_set_health(0, CACHE_WELL);
+		cluster_pass_ms(1200);
+		cluster_set_health(0, CACHE_SILENT);
+		cluster_pass_ms(6000);
+	}
+	renew_keys();
+	free(cluster_stop());
+}
+END_TEST
+
+START_TEST(proxies_keep_serving_when_the_agents_die_during_a_return)
+{
+	start(3, slow);
+	kill_server(0);
+	revive_server(0);
+	ck_assert(state_has("returning"));
+	cluster_kill_agent("boss");
+	cluster_kill_agent("web");
+	cluster_pass_ms(70000);
+	ck_assert_int_eq(renew_keys(), KEYS);
+	free(cluster_stop());
+}
+END_TEST
+
+START_TEST(a_return_shows_no_lease_to_a_proxy_without_an_agent)
+{
+	start(3, slow);
+	cluster_kill_agent("other");
+	cluster_pass_ms(11000);
+	kill_server(0);
+	revive_server(0);
+	ck_assert(state_has("\"drain\"") && state_has("\"promote\":false"));
+	free(cluster_stop());
 }
 END_TEST
 
@@ -361,6 +402,9 @@ int main(void)
 	tcase_add_test(t, all_but_the_last_server_may_die_at_once);
 	tcase_add_test(t, the_only_stand_in_dies_during_a_return);
 	tcase_add_test(t, a_silent_server_keeps_its_keys_for_ten_seconds);
+	tcase_add_test(t, a_server_that_answers_only_now_and_then_is_ejected);
+	tcase_add_test(t, proxies_keep_serving_when_the_agents_die_during_a_return);
+	tcase_add_test(t, a_return_shows_no_lease_to_a_proxy_without_an_agent);
 	tcase_add_test(t, a_good_server_sits_out_no_back_off_while_a_bad_one_has_to_stay);
 	tcase_add_loop_test(t, limits_that_a_spec_states_count_dead_servers_too, 0, 3);
 	tcase_add_loop_test(t, a_machine_dies_with_its_server_and_its_agent, 0, 2);
