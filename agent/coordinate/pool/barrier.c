@@ -332,6 +332,8 @@ static uint64_t deregister_ms(const struct coordination *c)
 		if (mp->has_spec && (!mp->known || mp->problem.why[0])) return 0;
 		/* Only that agent may know a later state. */
 		if (mp->put_back || mp->behind) return 0;
+		/* Its state is being written, or read again. */
+		if (mp->has_spec && !mp->has_state && (mp->body || mp->write_count > 0)) return 0;
 		if (!mp->has_state) continue;
 		if (!mp->body || !mp->state.lease_ms) return 0;
 		uint32_t lease_ms = c->times.lease_ms;
