@@ -116,7 +116,9 @@ static void stop(void)
 static void setup(void)
 {
 	ck_assert(io_loop_init(&loop));
-	snprintf(dir, sizeof(dir), "/tmp/twinring-plane-XXXXXX");
+	/* Some cases depend on time, and a busy disk needs a second for each write. */
+	snprintf(dir, sizeof(dir), "%s/twinring-plane-XXXXXX",
+		 access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
 	ck_assert_ptr_nonnull(mkdtemp(dir));
 	snprintf(cache, sizeof(cache), "%.63s.cache", dir);
 	start();

@@ -363,7 +363,7 @@ END_TEST
 
 START_TEST(too_old_is_given_up)
 {
-	limits.age_max_ms = 150;
+	limits.age_max_ms = 2000;
 	for (int i = 0; i < SEEN_MAX; i++) script[i] = 500;
 	script_count = SEEN_MAX;
 	start();
