@@ -17,7 +17,7 @@ static bool replaces_dead(const struct pool_view *now, const struct pool_spec *f
 	bool *is_dead = xcalloc(from->server_count + 1, sizeof(*is_dead));
 	key_count(from, NULL, keys);
 	for (uint32_t i = 0; i < from->server_count; i++)
-		is_dead[i] = (keys[i] < 0 && i < KEY_COUNT_SERVERS) ||
+		is_dead[i] = (i < KEY_COUNT_SERVERS && keys[i] < 0) ||
 			     pool_state_ejection(&now->state, from->servers[i].ring_name) != NULL;
 	const bool replaces = neighbour_keys_replaces_dead(from, to, is_dead);
 	free(is_dead);
