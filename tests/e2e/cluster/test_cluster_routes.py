@@ -228,9 +228,10 @@ def test_a_cache_moves_without_a_miss_and_without_an_old_value(world, pools, mov
             assert writer("MSET", *(word for key in written for word in (key, value))) == b"OK"
             assert writer("DEL", deleted) in (0, 1)
             model.update({**dict.fromkeys(written, value), deleted: None})
-            if at_step[writer] == 1:  # nobody waits for its copies, and a read can pass a redirected one
-                wait_for(lambda: writer.direct[new]("MGET", *changed) == [model[key] for key in changed],
-                         10, "the copies")
+            # In the first step nobody waits for the copies, and a read can pass a redirected one.
+            if at_step[writer] == 1:
+                copies = [model[key] for key in changed]
+                wait_for(lambda: writer.direct[new]("MGET", *changed) == copies, 10, "the copies")
             assert reader("MGET", *keys) == [model[key] for key in keys]
             assert reader.many([("GET", key) for key in changed]) == [model[key] for key in changed]
             changed = changed[::-1]

@@ -24,8 +24,9 @@ def settle(pool, *ejected):
     """Waits until only these servers are out, and all proxies know it."""
     def is_settled():
         now, status = state(pool), pool._read("status")
-        return [(e["server"], "held" in e) for e in now["ejected"]] == [(name, False) for name in ejected] \
-            and (status["epoch"], status["step"], status["blocked_on"]) == (now["epoch"], now["step"], [])
+        out = {e["server"]: "held" in e for e in now["ejected"]}
+        is_followed = all(status[k] == now[k] for k in ("epoch", "step"))
+        return out == dict.fromkeys(ejected, False) and is_followed and not status["blocked_on"]
     pool.wait(is_settled, f"the ejections {ejected}")
 
 
@@ -82,7 +83,8 @@ def test_a_return_beside_a_waiting_change_brings_libraries_and_spares_other_keys
     servers = world.redis(3)
     pool = OperatedPool(world, "redis", servers, mode="cache")
     with pool.proxies[0].raw() as c:
-        c.resp("FUNCTION", "LOAD", "#!lua name=app\nredis.register_function('f', function() return 1 end)")
+        c.resp("FUNCTION", "LOAD",
+               "#!lua name=app\nredis.register_function('f', function() return 1 end)")
     write(pool)
     with servers[2].raw() as c:
         foreign = [key for key in KEYS if c.resp("EXISTS", key) == b":1\r\n"]
@@ -117,6 +119,7 @@ def test_the_lease_of_a_copy_from_an_ejected_memcached_is_no_value(world):
             for key in moving:
                 assert c.send(b"mg %s N3600\r\n" % key).line().startswith(b"HD")
     pool.ctl("transition", "lose", "p", "s2", "--yes")
-    pool.wait(lambda: state(pool)["ejected"] and state(pool)["transition"]["phase"] == "dual", "the ejection")
+    pool.wait(lambda: state(pool)["ejected"] and state(pool)["transition"]["phase"] == "dual",
+              "the ejection")
     settle(pool, "s2")
     assert {client.mc_get(key) for key in moving} <= {None, b"v" * 100}
