@@ -28,7 +28,7 @@ struct probed_server {
 	bool bad;
 	bool refuses, is_presumed; /* see struct nanny_vote */
 	uint32_t refusals;	   /* in a row */
-	uint32_t run;		   /* results in a row that contradict `bad`       */
+	uint32_t run;		   /* results against `bad`: server_count_probe()  */
 	uint64_t turned_us;	   /* when our own probes found it bad; 0: they did not */
 	uint64_t since_ms;
 	char why[PROBE_WHY_MAX];

@@ -6,6 +6,8 @@
 
 #include "common/base/memory.h"
 
+#define PINNED_BY_HAND "an operator pinned it out"
+
 /* A server that is out, or was not long ago. */
 struct verdict_record {
 	char *server;
@@ -468,8 +470,7 @@ static void pin_out(struct verdict_call *c, const struct verdict_server *s)
 		r->since_ms = c->now;
 	}
 	r->out = r->pinned = true;
-	snprintf(r->why, sizeof(r->why), "%s",
-		 s->pin_why ? s->pin_why : "an operator pinned it out");
+	snprintf(r->why, sizeof(r->why), "%s", s->pin_why ? s->pin_why : PINNED_BY_HAND);
 	if (!was_out) tell(c->v, VERDICT_EJECTED, s->name, "%s", r->why);
 }
 
@@ -492,7 +493,9 @@ static bool apply_pin(struct verdict_call *c, uint32_t i)
 		eject_by_vote(c, i);
 		return false;
 	}
-	return !bring_back(c, s, r, "an operator removed its pin");
+	const bool is_by_hand = strcmp(r->why, PINNED_BY_HAND) == 0;
+	return !bring_back(c, s, r,
+			   is_by_hand ? "an operator removed its pin" : "nothing keeps it out now");
 }
 
 /* True: as apply_pin(). */
@@ -606,12 +609,17 @@ static uint32_t count_spare(const struct verdict_call *c)
 	return n;
 }
 
-static void set_panic(struct verdict_call *c, const char *server)
+/* `kept`: the bad server that has to stay in; -1: none. */
+static void set_panic(struct verdict_call *c, int64_t kept)
 {
+	const char *server = kept >= 0 ? c->in->servers[kept].name : NULL;
 	if (c->v->panic == (server != NULL)) return;
 	c->v->panic = server != NULL;
 	const struct outage o = outage_now(c);
-	if (server && has_only_one(c, &o))
+	if (server && may_go(c, (uint32_t)kept))
+		tell(c->v, VERDICT_PANIC_BEGUN, NULL,
+		     "%s is bad, too, but the pool's state is full", server);
+	else if (server && has_only_one(c, &o))
 		tell(c->v, VERDICT_PANIC_BEGUN, NULL, "%s is bad, but it is the last server",
 		     server);
 	else if (server)
@@ -626,7 +634,7 @@ static void eject_the_bad(struct verdict_call *c)
 	int64_t i;
 	for (uint32_t n = 0; (i = candidate(c)) >= 0; n++) {
 		if (!may_go(c, (uint32_t)i) || (c->in->follows_state && n == c->in->room)) {
-			set_panic(c, c->in->servers[i].name);
+			set_panic(c, i);
 			return;
 		}
 		uint64_t free_at = c->v->last_ms + c->in->settings.min_interval_ms;
@@ -636,7 +644,7 @@ static void eject_the_bad(struct verdict_call *c)
 		}
 		eject_by_vote(c, (uint32_t)i);
 	}
-	set_panic(c, NULL);
+	set_panic(c, -1);
 }
 
 static void set_blind(struct verdict_call *c)
