@@ -206,8 +206,7 @@ def test_row_75_aborted_in(world, plane, phase):
     ring = plane.state()["ring"]
     stopped = reach(g, phase)
     g.wish("abort")
-    wait_for(lambda: not plane.state().get("transition") or
-             plane.state()["transition"]["back"], 10, "the abort")
+    wait_for(lambda: plane.state().get("transition", {"back": True})["back"], 10, "the abort")
     if plane.names("agents")[-1] == "ghost":
         plane.zk.delete("agents/ghost")
     for p in stopped:
