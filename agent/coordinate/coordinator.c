@@ -74,6 +74,7 @@ json_t *coordinator_unreached(const struct coordinator *c)
 		const char *server;
 		json_object_foreach (reports, server, report)
 			if (is_all_away(report)) json_object_set_new(away, server, json_true());
+		ejector_awaited(mp, away);
 		if (json_object_size(away) > 0) json_object_set(out, mp->name, away);
 		json_decref(away);
 		json_decref(reports);

@@ -30,7 +30,8 @@ void coordinator_session(struct coordinator *c, enum store_session session);
 void coordinator_changed(struct coordinator *c, const char *path);
 /* Set the gauges that only a coordinator knows. Does nothing while another agent is elected. */
 void coordinator_observe(const struct coordinator *c, struct agent_metrics *m);
-/* {POOL: {SERVER: true}} for servers with replicas of which no copy is in use: a new reference. */
+/* {POOL: {SERVER: true}} for servers with replicas of which no copy is in use, and for
+ * ejector_awaited(): a new reference. */
 json_t *coordinator_unreached(const struct coordinator *c);
 void coordinator_free(struct coordinator **c);
 

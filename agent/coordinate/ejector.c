@@ -17,6 +17,7 @@ enum {
 	HOLD_REFUSING_MS = 400,	 /* a late proxy gets no old value from a server that refuses it */
 	HOLD_RESTART_MS = 18000, /* see is_sweep_late() */
 	HOLD_POLL_MS = 50,
+	STUCK_US = 5000000,
 	/* What the state needs for ... */
 	EJECTION_BYTES = 26, /* ... a held server, besides its name */
 	FLAG_BYTES = 20,     /* ... `held` or `returning` */
@@ -31,6 +32,8 @@ struct ejector {
 	uint64_t asked_epoch; /* see ask_agents(); 0: nothing is asked */
 	uint32_t asked_step;
 	json_t *held_since_us; /* {SERVER: when we first saw it held}; may be NULL */
+	json_t *unheard;       /* {SERVER: true}: some host has missed their return; may be NULL */
+	uint64_t stuck_us;     /* see ejector_awaited(); 0: nothing waits */
 	bool gutter_due;       /* the pool that takes over has to be emptied */
 };
 
@@ -216,6 +219,10 @@ static void take_back(struct judging *j, const char *server)
 	struct managed_pool *mp = j->mp;
 	struct pool_state *next = &j->next;
 	emptying_forget(mp, mp->name, server);
+	if (j->way_back != BACK_AT_ONCE && barrier_silent_count(mp->c) > 0) {
+		if (!mp->ejector->unheard) mp->ejector->unheard = json_object();
+		json_object_set_new(mp->ejector->unheard, server, json_true());
+	}
 	j->has_other_servers = true;
 	if (j->way_back == BACK_BY_TRANSITION) {
 		next_ejection(j, server)->returning = true;
@@ -320,6 +327,25 @@ static void stop_vain_return(struct judging *j)
 	j->has_other_servers = true;
 }
 
+/* The proxies of a host that has missed a return have gone on to write to the stand-ins. */
+static void sweep_behind_hosts(struct judging *j)
+{
+	struct ejector *ej = j->mp->ejector;
+	if (!ej->unheard || !j->barrier->acked || j->way_back != BACK_BY_TRANSITION ||
+	    j->has_other_servers)
+		return;
+	for (uint32_t i = 0; i < j->all.count; i++) {
+		const char *server = j->all.items[i].name;
+		if (!json_object_get(ej->unheard, server) || !pool_state_serves(&j->next, server))
+			continue;
+		old_copies_note_return(j->mp, &j->all, verdict_regained(ej->verdict), server,
+				       &j->next);
+		j->has_other_holds = true;
+	}
+	json_decref(ej->unheard);
+	ej->unheard = NULL;
+}
+
 /* In j->next exactly those servers are out that the verdict says. */
 static void make_next_state(struct judging *j, const struct verdict_output *out)
 {
@@ -335,6 +361,7 @@ static void make_next_state(struct judging *j, const struct verdict_output *out)
 		else if (s->out) emptying_forget(mp, mp->name, m->name);
 	}
 	stop_vain_return(j);
+	sweep_behind_hosts(j);
 	for (uint32_t i = 0; i < j->all.count && !j->has_other_servers; i++)
 		if (is_held_for(j, j->all.items[i].name, 0))
 			release(j, j->all.items[i].name, &out->status[i], is_gutter_clean);
@@ -438,6 +465,10 @@ void ejector_judge(struct managed_pool *mp, const struct mirror_node *state,
 	evidence_read(&ev, mp, &j.all);
 	complete_evidence(&j, &ev);
 	if (!ev.pending) decide(&j, &ev, verdict, state);
+	const bool waits = mp->notices || pool_state_holds_keys(&mp->state) ||
+			   (t && pool_state_is_returning(&mp->state) && transition_is_prepared(t));
+	if (!waits || !j.is_cache) mp->ejector->stuck_us = 0;
+	else if (!mp->ejector->stuck_us) mp->ejector->stuck_us = clock_now_us();
 	evidence_fini(&ev);
 	members_fini(&j.all);
 }
@@ -453,6 +484,18 @@ uint32_t ejector_spare(const struct managed_pool *mp, bool *cap_reached_out)
 const json_t *ejector_regained(const struct managed_pool *mp)
 {
 	return mp->ejector->verdict ? verdict_regained(mp->ejector->verdict) : NULL;
+}
+
+void ejector_awaited(const struct managed_pool *mp, json_t *out)
+{
+	const uint64_t since_us = mp->ejector->stuck_us;
+	if (!mp->body || !mp->has_state || !since_us || clock_now_us() - since_us < STUCK_US)
+		return;
+	for (uint32_t i = 0; i < mp->body->pools[0].server_count; i++) {
+		const char *server = mp->body->pools[0].servers[i].ring_name;
+		if (pool_state_serves(&mp->state, server) || emptying_has_failed(mp, server))
+			json_object_set_new(out, server, json_true());
+	}
 }
 
 bool ejector_finds_bad(const struct managed_pool *mp, const char *server)
@@ -492,6 +535,7 @@ void ejector_forget(struct managed_pool *mp)
 	struct ejector *ej = mp->ejector;
 	verdict_free(&ej->verdict);
 	json_decref(ej->held_since_us);
+	json_decref(ej->unheard);
 	*ej = (struct ejector){ 0 };
 	emptying_forget(mp, NULL, NULL);
 	json_decref(mp->notices);

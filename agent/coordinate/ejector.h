@@ -29,6 +29,9 @@ void ejector_judge(struct managed_pool *mp, const struct mirror_node *state,
 uint32_t ejector_spare(const struct managed_pool *mp, bool *cap_reached_out);
 /* See verdict_regained(); NULL: the verdict is not read yet. */
 const json_t *ejector_regained(const struct managed_pool *mp);
+/* If an ejection or a return of a cache has waited for some seconds, add the servers that the
+ * coordinator has to reach for it to `out`, as {SERVER: true}. */
+void ejector_awaited(const struct managed_pool *mp, json_t *out);
 /* By vote or by hand. While the keys of a store move, such a server stays in the ring. */
 bool ejector_finds_bad(const struct managed_pool *mp, const char *server);
 

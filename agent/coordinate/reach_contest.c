@@ -101,7 +101,7 @@ static void judge_as_coordinator(struct reach_contest *c, const struct reach_res
 	    read_best_answer(c) <= r->reached_count ||
 	    (c->yielded_us != 0 && now_us - c->yielded_us < YIELD_AGAIN_US))
 		return;
-	log_warn("this coordinator reaches %u servers with replicas, and another agent %u: giving "
+	log_warn("this coordinator reaches %u servers that it needs, and another agent %u: giving "
 		 "up the office",
 		 r->reached_count, c->rival_count);
 	c->yielded_us = now_us;

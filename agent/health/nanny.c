@@ -196,7 +196,12 @@ static struct probe_counts count_servers(const struct nanny *n, uint64_t now)
 	struct probe_counts s = { .total = n->server_count };
 	const struct probed_server *ps;
 	LIST_FOREACH (ps, &n->troubled, troubled) {
-		if (ps->refuses && ps->owner->pool.health.has_default_fall) continue;
+		/* For a cache, the majority and the cap guard against all but a total loss. */
+		if (ps->owner->pool.health.has_default_fall) {
+			s.bad +=
+			    !ps->refuses && (ps->bad || 2 * ps->run > ps->owner->pool.health.fall);
+			continue;
+		}
 		s.bad += ps->bad;
 		if (ps->bad)
 			s.turned +=
@@ -435,8 +440,13 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	ps->unprobed_told = false;
 	bool changed = server_count_probe(ps, r);
 	const bool knows_more = server_note_cause(ps, r);
-	server_set_troubled(ps, ps->bad || ps->run > 0);
 	bool restarted = server_note_process(ps, r);
+	const struct health_spec *h = &ps->owner->pool.health;
+	if (restarted && !ps->bad && !changed && h->has_default_fall && h->probe == PROBE_REDIS) {
+		server_set_bad(ps, true, "it was restarted, and may have loaded old values");
+		changed = ps->refuses = true;
+	}
+	server_set_troubled(ps, ps->bad || ps->run > 0);
 	/* Review before voting: if this is the reason to abstain, the vote must not count. While
 	 * it abstains a timer reviews, so that thousands of votes do not each count all servers. */
 	if (changed && !n->abstains) nanny_review(n);

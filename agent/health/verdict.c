@@ -523,11 +523,17 @@ static bool is_out(const struct verdict_call *c, uint32_t i)
 	return r && r->out;
 }
 
+/* The default cap guards against wrong votes. After so long out, a bad server is beyond doubt. */
+enum { CERTAIN_MS = 60000, PANIC_POLL_MS = 1000 };
+
 static bool cap_ignores(const struct verdict_call *c, uint32_t i)
 {
 	const struct verdict_record *r = verdict_find(c->v, c->in->servers[i].name);
 	const bool refuses = c->tallies[i].refuses || (r && r->refused);
-	return c->in->servers[i].leaves || (refuses && c->in->settings.has_default_cap);
+	const bool stays_bad =
+	    r && r->out && c->tallies[i].bad && c->now - r->since_ms >= CERTAIN_MS;
+	return c->in->servers[i].leaves ||
+	       ((refuses || stays_bad) && c->in->settings.has_default_cap);
 }
 
 /* The server to eject next: one that the cap ignores; else with the most votes, then the least
@@ -635,6 +641,7 @@ static void eject_the_bad(struct verdict_call *c)
 	for (uint32_t n = 0; (i = candidate(c)) >= 0; n++) {
 		if (!may_go(c, (uint32_t)i) || (c->in->follows_state && n == c->in->room)) {
 			set_panic(c, i);
+			if (c->in->settings.has_default_cap) ask_again(c, c->now + PANIC_POLL_MS);
 			return;
 		}
 		uint64_t free_at = c->v->last_ms + c->in->settings.min_interval_ms;

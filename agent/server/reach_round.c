@@ -66,7 +66,7 @@ static void ask_server(struct reached_server *s)
 	s->open_count = server_copy_count(s->spec);
 	for (uint32_t i = 0; i < s->open_count; i++) {
 		const struct probe_target target = {
-			.kind = PROBE_REDIS,
+			.kind = s->pool->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED,
 			.endpoint = server_copy_at(s->spec, i).endpoint,
 			.login = server_login_of(s->pool, s->spec),
 			.timeout_ms = s->pool->connect_timeout_ms > TIMEOUT_MS
@@ -91,10 +91,12 @@ static void on_next(int fd, short what, void *owner)
 static void list_servers(struct reach_round *round, const struct pool_spec *pool,
 			 const json_t *named)
 {
-	for (uint32_t i = 0; pool_is_coordinated(pool) && i < pool->server_count; i++) {
+	const bool has_replicas = pool_is_coordinated(pool) && pool_is_replicated(pool);
+	for (uint32_t i = 0; (has_replicas || named) && i < pool->server_count; i++) {
 		const struct server_spec *spec = &pool->servers[i];
 		const bool is_named = json_object_get(named, spec->ring_name) != NULL;
-		if (spec->replicas.count == 0 || (!is_named && round->result.scope == REACH_NAMED))
+		if ((has_replicas && spec->replicas.count == 0) ||
+		    (!is_named && round->result.scope == REACH_NAMED))
 			continue;
 		round->servers[round->count++] = (struct reached_server){
 			.round = round, .pool = pool, .spec = spec, .is_named = is_named

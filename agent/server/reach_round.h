@@ -1,7 +1,8 @@
-/* reach_round.h - which servers with replicas does this host reach?
+/* reach_round.h - which servers does this host reach?
  *
  * One round sends PING to every copy of some servers, on new connections. A server is reached if
- * any of its copies answers, also with an error. Only pools whose coordinator promotes count.
+ * any of its copies answers, also with an error. Servers whose coordinator promotes count, and
+ * those of named caches.
  *
  * Threads:   the loop's. `done` never comes from within reach_round_start().
  * Ownership: arguments are copied or shared. The owner frees the round, also from within `done`.

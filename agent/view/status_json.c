@@ -207,15 +207,19 @@ static json_t *ejection_json(const struct pool_view *v, const struct ejection *e
 	const json_t *record = verdict_record(verdict, e->server);
 	json_t *until = json_object_get(record, "until");
 	const struct pool_spec *p = view_pool(v);
+	const char *held = "its keys are held, and fail until they can change their server";
 	bool by_hand = v->spec != NULL && spec_pin(v->spec, e->server) == PIN_OUT;
 	const struct server_spec *s = p != NULL ? pool_spec_server(p, e->server) : NULL;
-	return json_pack(
-	    "{s:s, s:o, s:I, s:s?, s:o, s:b, s:b, s:b, s:s, s:b}", "server", e->server, "address",
-	    s != NULL ? address_json(s) : json_null(), "since", (json_int_t)e->since_ms, "why",
-	    e->why, "until", until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand,
-	    "quarantined", json_is_true(json_object_get(record, "quarantined")), "returning",
-	    e->returning, "meanwhile", p != NULL ? tell_keys_meanwhile(p) : "", "keys_fail",
-	    p != NULL && p->failover == FAILOVER_ERROR);
+	return json_pack("{s:s, s:o, s:I, s:s?, s:o, s:b, s:b, s:b, s:s, s:b}", "server", e->server,
+			 "address", s != NULL ? address_json(s) : json_null(), "since",
+			 (json_int_t)e->since_ms, "why", e->why, "until",
+			 until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand,
+			 "quarantined", json_is_true(json_object_get(record, "quarantined")),
+			 "returning", e->returning, "meanwhile",
+			 e->held     ? held
+			 : p != NULL ? tell_keys_meanwhile(p)
+				     : "",
+			 "keys_fail", e->held || (p != NULL && p->failover == FAILOVER_ERROR));
 }
 
 static json_t *pool_ejected(struct store_client *c, const struct pool_view *v)

@@ -89,6 +89,19 @@ static void worker_offer_scripts(struct snapshot_view *view, const struct snapsh
 			new_scripts_offer(view, view->pools[i]);
 }
 
+/* The keys of an ejected server are held until our requests to it have ended. */
+static void worker_give_up_held(const struct snapshot_view *view)
+{
+	for (uint32_t i = 0; i < view->pool_count; i++) {
+		const struct server_pool *pool = view->pools[i];
+		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
+			struct dest *d = view->dests[pool->dest_base + k];
+			if (pool->servers[k].spec->held && d->state == DEST_TKO)
+				dest_fail_all(d, ERR_TIMEOUT);
+		}
+	}
+}
+
 static void worker_adopt(struct worker *w, struct snapshot *s)
 {
 	worker_set_codecs(w, s);
@@ -117,6 +130,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		guards_adopt(w);
 		slots_waits_adopt(w);
 		view_depose_old_copies(old, s);
+		worker_give_up_held(w->core.view);
 		backlogs_adopt(&w->core);
 		if (w->core.index == 0) worker_offer_scripts(w->core.view, old->snapshot);
 		view_unref(old);

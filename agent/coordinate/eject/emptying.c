@@ -159,6 +159,12 @@ bool emptying_is_done(const struct managed_pool *mp, const char *name)
 	return e && e->clean;
 }
 
+bool emptying_has_failed(const struct managed_pool *mp, const char *name)
+{
+	const struct emptying *e = emptying_find(mp, mp->name, name);
+	return e && !e->clean && e->why[0];
+}
+
 static void set_up_on_done(void *ctx, bool ok, const char *why)
 {
 	struct emptying *e = ctx;

@@ -311,6 +311,51 @@ START_TEST(a_good_server_sits_out_no_back_off_while_a_bad_one_has_to_stay)
 }
 END_TEST
 
+START_TEST(more_than_a_silent_third_goes_when_the_first_stays_silent)
+{
+	start(4, "");
+	cluster_set_health(0, CACHE_SILENT);
+	cluster_set_health(1, CACHE_SILENT);
+	cluster_pass_ms(12000);
+	ck_assert(state_has("\"s0\"") != state_has("\"s1\""));
+	cluster_pass_ms(55000);
+	ck_assert(state_has("\"s0\"") != state_has("\"s1\""));
+	cluster_pass_ms(7000);
+	renew_keys();
+	free(cluster_stop());
+}
+END_TEST
+
+START_TEST(no_server_goes_while_all_are_silent)
+{
+	start(4, "");
+	for (uint32_t server = 0; server < 4; server++) cluster_set_health(server, CACHE_SILENT);
+	cluster_pass_ms(20000);
+	ck_assert(state_has("\"ejected\":[]"));
+	for (uint32_t server = 0; server < 4; server++) cluster_set_health(server, CACHE_WELL);
+	cluster_pass_ms(20000);
+	ck_assert_int_eq(renew_keys(), KEYS);
+	free(cluster_stop());
+}
+END_TEST
+
+START_TEST(what_a_host_writes_to_stand_ins_after_a_return_is_swept)
+{
+	start(3, "");
+	kill_server(0);
+	cluster_kill_agent("web");
+	cluster_pass_ms(11000);
+	revive_server(0);
+	cluster_await(state_has("\"ejected\":[]"), 30);
+	renew_keys();
+	cluster_start_agent("web", false);
+	cluster_pass_ms(5000);
+	renew_keys();
+	kill_server(0);
+	free(cluster_stop());
+}
+END_TEST
+
 START_TEST(limits_that_a_spec_states_count_dead_servers_too)
 {
 	static const char *const limits[] = { "ejection: {cap_percent: 34}\n",
@@ -406,6 +451,9 @@ int main(void)
 	tcase_add_test(t, proxies_keep_serving_when_the_agents_die_during_a_return);
 	tcase_add_test(t, a_return_shows_no_lease_to_a_proxy_without_an_agent);
 	tcase_add_test(t, a_good_server_sits_out_no_back_off_while_a_bad_one_has_to_stay);
+	tcase_add_test(t, more_than_a_silent_third_goes_when_the_first_stays_silent);
+	tcase_add_test(t, no_server_goes_while_all_are_silent);
+	tcase_add_test(t, what_a_host_writes_to_stand_ins_after_a_return_is_swept);
 	tcase_add_loop_test(t, limits_that_a_spec_states_count_dead_servers_too, 0, 3);
 	tcase_add_loop_test(t, a_machine_dies_with_its_server_and_its_agent, 0, 2);
 	tcase_add_test(t, a_successor_knows_whose_keys_have_old_copies);
