@@ -91,6 +91,13 @@ static struct owners dual_owners(const struct route *r, struct slice key, uint64
 	return o;
 }
 
+bool dual_source_is_lost(const struct transition *t, const struct server_pool *pool,
+			 const struct server_spec *source)
+{
+	return transition_is_lost_box(&t->rules, pool->spec, source) ||
+	       (source->ejected && !source->held && !t->rules.storage);
+}
+
 static void dual_fill(struct dual_way *way, const struct snapshot_view *view,
 		      const struct server_pool *pool, const struct owners *o)
 {
@@ -112,9 +119,7 @@ static void dual_fill(struct dual_way *way, const struct snapshot_view *view,
 	 * name. */
 	const struct pool_server *leaving =
 	    forward ? &pool->servers[o->old] : &next->servers[o->new];
-	way->source_lost =
-	    transition_is_lost_box(&way->transition->rules, pool->spec, leaving->spec) ||
-	    (way->source_out && !leaving->spec->held && !way->transition->rules.storage);
+	way->source_lost = dual_source_is_lost(way->transition, pool, leaving->spec);
 	way->source_out |= way->source_lost;
 }
 

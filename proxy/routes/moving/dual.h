@@ -50,4 +50,8 @@ const struct route *dual_locate_owner(const struct route *entry, struct slice ke
 /* Of the pool, on this worker. */
 void dual_count(const struct server_pool *pool, const struct core *core, enum pool_metric m);
 
+/* True if the keys that this source still has are given up. */
+bool dual_source_is_lost(const struct transition *t, const struct server_pool *pool,
+			 const struct server_spec *source);
+
 #endif

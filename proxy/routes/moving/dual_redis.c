@@ -741,7 +741,7 @@ static void keys_append_tag(struct scratch *keys, const struct server_pool *pool
 	for (uint32_t i = 0; i < sources->spec->server_count; i++) {
 		const struct server_spec *s = sources->servers[i].spec;
 		tag.source = req->view->dests[sources->dest_base + i];
-		tag.lost = transition_is_lost_box(&t->rules, pool->spec, s);
+		tag.lost = dual_source_is_lost(t, pool, s);
 		if (!endpoint_equal(&s->endpoint, &owner->server->spec->endpoint))
 			keys_append(keys, &tag);
 	}
