@@ -17,7 +17,7 @@ def ip(*words: object, inside: int = 0) -> None:
 
 def make_bridge() -> None:
     ip("link", "set", "lo", "up")
-    ip("link", "add", BRIDGE, "type", "bridge")
+    ip("link", "add", BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
     ip("link", "set", BRIDGE, "address", "02:00:00:00:00:01", "up")
     ip("address", "add", f"{OTHERS_IP}/16", "dev", BRIDGE)
 

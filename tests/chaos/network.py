@@ -28,7 +28,8 @@ class Network:
     def __init__(self, relay_program, boxes, hosts, ports, log):
         """ports: where each box has a server."""
         run("ip", "link", "set", "lo", "up")
-        run("ip", "link", "add", BRIDGE, "type", "bridge")
+        # Else it takes the address of a port that comes later, and earlier hosts are cut off.
+        run("ip", "link", "add", BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
         run("ip", "link", "set", BRIDGE, "up")
         for ip in (TEST_IP, ZOOKEEPER_IP, *map(box_ip, range(boxes))):
             run("ip", "address", "add", f"{ip}/16", "dev", BRIDGE)
