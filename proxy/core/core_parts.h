@@ -91,10 +91,10 @@ struct core_sites {
 struct core_heal {
 	bool is_wary;		/* some rack may lack a write; a broken connection sets it, too */
 	bool own_store_fills;	/* this node is in the state writes_only */
-	bool has_peers;		/* the servers of racks are other nodes, but for the own store */
 	bool has_journals;	/* the writes under way outlive a crash */
 	uint64_t wait_until_us; /* heal_on_drain(); 0: the worker does not drain */
 	uint32_t route_count;
+	struct heal_board *board;  /* of the process */
 	struct heal_route *routes; /* of the newest view */
 	struct healer *healers;	   /* a list; NULL: no view has had racks */
 	struct io_timer tick;

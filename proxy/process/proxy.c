@@ -447,6 +447,8 @@ void proxy_status(void *ctx, struct stats_process *out)
 	*out = p->process;
 	out->fenced = proxy_is_fenced(p);
 	out->lacks_store = p->worker_count > 0 && own_store_is_away(p->workers[0]);
+	out->store_is_behind =
+	    __atomic_load_n(&p->shared.heal_board.store_is_behind, __ATOMIC_RELAXED);
 	out->draining |= p->config->dialect.refuses_all != NULL;
 	if (p->succeeds && !p->stopping) out->ready = true; /* the old process serves until we do */
 	if (dns_servers_missing(p)) out->ready = false;

@@ -11,6 +11,7 @@
 
 #include "common/base/list.h"
 #include "common/net/mailbox.h"
+#include "proxy/routes/heal/heal_board.h"
 #include "proxy/cache/local_cache.h"
 #include "proxy/server/destination.h"
 #include "proxy/snapshot/snapshot.h"
@@ -51,6 +52,7 @@ struct worker_shared {
 	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
 	struct spool *spool;		  /* deletes for servers that are down; or NULL */
 	char *journal_folder;		  /* routes/heal/heal_journal.h; NULL: none */
+	struct heal_board heal_board;	  /* it has its own lock */
 	char *element_folder;		  /* redis/blocking/element_file.h; NULL: none */
 	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
 	struct snapshot_progress snapshots;

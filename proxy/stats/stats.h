@@ -203,10 +203,11 @@ struct stats_process {
 	uint64_t config_reloads, config_failures;
 	uint64_t topology_version;
 	bool ready, draining;
-	bool fenced;	  /* does not serve all: proxy_is_fenced()      */
-	bool lacks_store; /* its own store is away: dialect.store_pool */
-	bool unsaved;	  /* the topology is not kept for the next start */
-	bool nutcracker;  /* called by that name: the JSON port has twemproxy's keys only */
+	bool fenced;	      /* does not serve all: proxy_is_fenced()      */
+	bool lacks_store;     /* its own store is away: dialect.store_pool */
+	bool store_is_behind; /* healing fills or mends that store */
+	bool unsaved;	      /* the topology is not kept for the next start */
+	bool nutcracker;      /* called by that name: the JSON port has twemproxy's keys only */
 };
 
 #endif

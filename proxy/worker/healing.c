@@ -20,7 +20,7 @@ void healing_adopt(struct worker *w)
 		for (uint32_t k = 0; k < count; k++)
 			found[k].is_quorum_write |=
 			    found[k].route == rack_fan_quorum_of_writes(s->entries[i], core->view);
-	core->heal.has_peers = store != NULL;
+	core->heal.board = &w->shared->heal_board;
 	core->heal.own_store_fills = store != NULL && store->pool->spec->filling;
 	heal_adopt(core, found, count, w->shared->journal_folder);
 }

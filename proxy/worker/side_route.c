@@ -5,7 +5,7 @@
 
 #include "common/model/routes/rack_route.h"
 #include "common/proto/redis/resp_commands.h"
-#include "proxy/routes/heal/heal_crash.h"
+#include "proxy/routes/heal/heal_call.h"
 #include "proxy/server/site_link.h"
 #include "proxy/session/replies.h"
 
@@ -52,6 +52,7 @@ bool side_route_take_question(struct client_conn *c, const struct command *cmd)
 	if (c->worker->core.heal.route_count == 0 || cmd->argc != 1 || !is_peer(c) ||
 	    !resp_is(cmd->argv[0], HEAL_QUESTION))
 		return false;
+	board_alarm(c->worker->core.heal.board);
 	client_say(c, cmd->info, SLICE("+OK\r\n"));
 	return true;
 }

@@ -6,9 +6,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void on_key(void *ctx, const struct journal_entry *e, uint64_t wall_ms, struct slice key)
+static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 {
-	(void)wall_ms;
 	if (e->asked == 0 || key.p == NULL) abort();
 	*(size_t *)ctx += key.n;
 }

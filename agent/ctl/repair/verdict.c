@@ -40,7 +40,7 @@ static void on_field(void *ctx, const struct server_answer *a)
 		return;
 	}
 	*q->first_out = *q->second_out = true;
-	if (q->sure_out != NULL && heal_stamp_of(resp_text(a->bytes)) > HEAL_STAMP_WEAK)
+	if (q->sure_out != NULL && heal_note_kinds(resp_text(a->bytes), SLICE("")) & NOTE_LACKS)
 		*q->sure_out = true;
 }
 

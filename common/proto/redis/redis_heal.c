@@ -2,124 +2,92 @@
 
 #include <string.h>
 
-#include "common/base/scratch.h"
+enum { RUN_CHARS = 8 };
 
-static uint32_t count_equal(const struct heal_evidence *e, uint32_t among, uint32_t with)
+/* parts/heal_kinds.lua does the same in the stores. */
+unsigned heal_note_kinds(struct slice note, struct slice run_id)
 {
-	uint32_t count = 0;
-	RACKS_FOREACH (rack, among) count += e->copies[rack].digest == e->copies[with].digest;
-	return count;
+	static const char letters[] = NOTE_LETTERS;
+	const char *at = note.n > 0 ? memchr(note.p, ':', note.n) : NULL, *letter;
+	unsigned kinds = 0;
+	if (at == NULL) return NOTE_OLD;
+	const char *const end = note.p + note.n;
+	while (++at < end && (letter = memchr(letters, *at, sizeof(letters) - 1)) != NULL)
+		kinds |= 1U << (letter - letters);
+	if (!(kinds & (NOTE_LACKS | NOTE_DOUBT)) || end - at <= RUN_CHARS || *at != '-')
+		return NOTE_OLD;
+	if (run_id.n >= RUN_CHARS && memcmp(at + 1, run_id.p, RUN_CHARS) == 0) return kinds;
+	return (kinds & NOTE_DOUBT) | (kinds & NOTE_LACKS ? NOTE_OLD : 0);
 }
 
-static uint32_t with_key(const struct heal_evidence *e, uint32_t among)
+void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds)
+{
+	if (kinds & (NOTE_MISSED | NOTE_OLD)) e->lacking |= rack_bit(named);
+	if (kinds & NOTE_FAILED) e->failed |= rack_bit(named);
+	if (kinds & NOTE_DOUBT) e->doubted |= rack_bit(named);
+	if (kinds & NOTE_OLD) e->doubted |= rack_bit(holder);
+	if (holder == named) return;
+	if (holder == e->target && kinds & (NOTE_MISSED | NOTE_OLD | NOTE_DOUBT))
+		e->spared |= rack_bit(named);
+	if (kinds & NOTE_DELETED && (holder == e->target || named == e->target))
+		e->deleters |= rack_bit(holder);
+	if (named != e->target || !(kinds & (NOTE_MISSED | NOTE_FAILED))) return;
+	e->witnesses |= rack_bit(holder);
+	if (kinds & NOTE_REPLACED) e->replacers |= rack_bit(holder);
+}
+
+static uint32_t racks_with(const struct heal_evidence *e, uint32_t among, uint64_t digest)
 {
 	RACKS_FOREACH (rack, among)
-		if (e->copies[rack].digest == 0) among &= ~rack_bit(rack);
+		if (e->digests[rack] != digest) among &= ~rack_bit(rack);
 	return among;
 }
 
-/* A restarted store that lacks the key may have lost it, so it has no vote. */
-static uint32_t voters_of(const struct heal_evidence *e, uint32_t among)
+/* `fit`: no note says that they lack a write. */
+static uint32_t source_among(const struct heal_evidence *e, uint32_t fit)
 {
-	return (among & ~e->restarted) | with_key(e, among);
+	const uint32_t absent = racks_with(e, fit, 0);
+	const uint32_t unsure = e->filling | e->restarted | e->doubted;
+	/* A store that may hold a fragment counts after a write of the whole key. One that only
+	 * evicts takes nothing from a target without the key. */
+	uint32_t sure = fit & ~unsure & ~e->evicting;
+	if (!(sure & e->witnesses))
+		sure |= (absent & e->deleters) | (fit & ~absent & e->replacers) |
+			(e->digests[e->target] == 0 ? fit & ~absent & ~unsure : 0);
+	if (!(sure & e->witnesses)) return HEAL_NO_SOURCE;
+	const uint32_t source = (uint32_t)__builtin_ctz(sure & e->witnesses);
+	return racks_with(e, sure, e->digests[source]) == sure ? source : HEAL_NO_SOURCE;
 }
 
-/* The value that most voters have. Of two with equal votes the larger one, as most writes that
- * cannot be repeated add something. */
-static uint32_t best_of(const struct heal_evidence *e, uint32_t candidates, uint32_t voters)
+uint32_t heal_proven_source(const struct heal_evidence *e)
 {
+	const uint32_t target = rack_bit(e->target);
+	const uint32_t fit = e->seen & ~e->barred & ~e->lacking & ~target;
+	if (fit & ~e->failed) return source_among(e, fit & ~e->failed);
+	/* No client counts on a failed write. Of two racks that lack only such writes, the first
+	 * one stays. */
+	return source_among(e, e->lacking & target ? fit : fit & (target - 1));
+}
+
+uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool *is_majority_out)
+{
+	const uint32_t objections[] = { e->filling, e->lacking | e->barred };
 	uint32_t best = HEAL_NO_SOURCE, most = 0;
-	RACKS_FOREACH (rack, candidates) {
-		const uint32_t votes = count_equal(e, voters, rack);
-		if (best != HEAL_NO_SOURCE &&
-		    (votes < most ||
-		     (votes == most && e->copies[rack].bytes <= e->copies[best].bytes)))
-			continue;
+	/* That such a store lacks the key does not say that it was deleted. */
+	voters &= e->seen & ~(racks_with(e, e->filling | e->evicting, 0) & ~e->deleters);
+	for (size_t i = 0; i < sizeof(objections) / sizeof(objections[0]); i++)
+		if (voters & ~objections[i]) voters &= ~objections[i];
+	*is_majority_out = false;
+	RACKS_FOREACH (rack, voters) {
+		const uint32_t alike = racks_with(e, voters, e->digests[rack]);
+		const uint32_t votes = (uint32_t)__builtin_popcount(alike);
+		/* In a tie a store without doubts comes first, and then one with the key. */
+		const bool is_doubted = (e->restarted | e->doubted) & rack_bit(rack);
+		const uint32_t rank = 4 * votes + 2 * !is_doubted + (e->digests[rack] != 0);
+		if (rank <= most) continue;
 		best = rack;
-		most = votes;
+		most = rank;
+		*is_majority_out = 2 * votes > (uint32_t)__builtin_popcount(voters);
 	}
 	return best;
-}
-
-/* Each of these racks lacks a write. Those whose last missed write is the oldest have all later
- * ones. */
-static uint32_t least_behind(const struct heal_evidence *e, uint32_t among)
-{
-	uint64_t oldest = UINT64_MAX;
-	uint32_t found = 0;
-	RACKS_FOREACH (rack, among) {
-		const uint64_t stamp = e->copies[rack].lacks_stamp;
-		if (stamp < oldest) found = 0;
-		if (stamp > oldest) continue;
-		oldest = stamp;
-		found |= rack_bit(rack);
-	}
-	return found;
-}
-
-/* An emptied store has only what was written since. That must not replace the rest of the key. */
-static uint32_t fuller_than(const struct heal_evidence *e, uint32_t source, uint32_t named)
-{
-	const uint32_t best = best_of(e, least_behind(e, named), named);
-	if (best == HEAL_NO_SOURCE) return source;
-	const uint64_t stamp = e->copies[best].lacks_stamp;
-	const bool is_replaced = stamp > HEAL_STAMP_YIELDING && stamp % 2 == 1;
-	return !is_replaced && e->copies[best].bytes > e->copies[source].bytes ? best : source;
-}
-
-/* Leave out the racks whose dumps an older one among them could not read. */
-static uint32_t oldest_version(const struct heal_evidence *e, uint32_t among)
-{
-	uint64_t oldest = UINT64_MAX;
-	RACKS_FOREACH (rack, with_key(e, among))
-		if (e->copies[rack].version < oldest) oldest = e->copies[rack].version;
-	RACKS_FOREACH (rack, with_key(e, among))
-		if (e->copies[rack].version > oldest) among &= ~rack_bit(rack);
-	return among;
-}
-
-struct heal_verdict heal_judge(const struct heal_evidence *e)
-{
-	uint32_t named = 0;
-	RACKS_FOREACH (rack, e->seen)
-		if (e->copies[rack].lacks_stamp != 0) named |= rack_bit(rack);
-	const uint32_t clear = e->seen & ~named & (~e->filling | e->holders);
-	const uint32_t trusted = clear & ~e->restarted & ~e->filling;
-	const uint32_t filled = clear & e->filled & ~e->filling;
-	const uint32_t partial = e->emptied | e->filling, behind = named & ~e->filling;
-	uint32_t candidates = trusted & e->holders;
-	uint32_t voters = voters_of(e, clear);
-	if (candidates == 0) candidates = trusted;
-	if (candidates == 0) candidates = filled & e->holders;
-	if (candidates == 0) candidates = filled;
-	candidates = oldest_version(e, candidates);
-	/* A restarted holder had the write, but it may have lost later ones. */
-	if (candidates == 0) candidates = clear & e->holders;
-	/* A rack that is away may know better. */
-	if (candidates == 0 && e->seen == e->all) {
-		candidates = behind != 0 || clear == 0
-				 ? least_behind(e, behind != 0 ? behind : named)
-				 : clear;
-		voters = voters_of(e, candidates | clear);
-	}
-	/* A store that has kept the key has run the same writes, and on the whole value. */
-	const uint32_t whole = with_key(e, clear & ~partial);
-	if (whole != 0) voters &= ~partial;
-	if (whole != 0 && (candidates & partial & clear) != 0)
-		candidates = (candidates & whole) != 0 ? candidates & whole : whole;
-	uint32_t source = best_of(e, candidates, voters);
-	if (source == HEAL_NO_SOURCE) return (struct heal_verdict){ HEAL_NO_SOURCE, 0 };
-	if (partial & rack_bit(source)) source = fuller_than(e, source, behind);
-	return (struct heal_verdict){ source,
-				      (named | (e->restarted & e->seen)) & ~rack_bit(source) };
-}
-
-uint64_t heal_stamp_of(struct slice note)
-{
-	const char *colon = note.n > 0 ? memchr(note.p, ':', note.n) : NULL;
-	uint64_t stamp = 0;
-	if (colon == NULL ||
-	    !slice_number((struct slice){ note.p, (size_t)(colon - note.p) }, &stamp))
-		return 0;
-	return stamp;
 }

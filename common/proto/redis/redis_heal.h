@@ -1,9 +1,14 @@
 /* redis_heal.h - what the stores of racks know of missed writes, and which copy of a key is right.
  *
- * A note says that a rack lacks a write of a key. It lies in the copies that have the write, in the
- * hash REDIS_NOTES_PREFIX + the rack's pool. Its value is "STAMP:STORED:UNIQUE", and sometimes a
- * digest behind another colon. The stamp is heal_stamp_at(), or a HEAL_STAMP_*. STORED is the
- * store's own time when it got the note. The whole design: deploy/doc/concepts/healing.md.
+ * A note names a key and a rack. It lies in a store that has the write: in the hash
+ * REDIS_NOTES_PREFIX + the rack's pool while healing works on it, and in REDIS_REPORTS_PREFIX +
+ * that pool when healing could not settle it. The whole design: deploy/doc/concepts/healing.md.
+ *
+ * In format 5 a note is "STAMP:KINDS-RUN-UNIQUE". KINDS has a letter of NOTE_LETTERS for each
+ * enum note_kind. RUN is the start of the run id of the store that took the note. Only proxies of
+ * 0.3.0 read STAMP. Their own notes, of format 4, have a number in place of KINDS.
+ *
+ * Healing and `twinringctl copies repair` both decide by the functions of this file.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -15,31 +20,33 @@
 #include "common/proto/redis/codec_resp_types.h"
 
 /* No name has a second colon: agents up to 0.3.0 delete such keys. */
-#define REDIS_NOTES_PREFIX RESP_OWN_PREFIX "lacks/"
-/* Hash: "lease/POOL" names who mends that rack's notes; "restart" marks a store to be compared. */
-#define REDIS_HEAL_KEY	   RESP_OWN_PREFIX "heal"
-/* Hash: who writes each key that is too busy to come to rest. It expires. */
-#define REDIS_WRITERS_KEY  RESP_OWN_PREFIX "writers"
+#define REDIS_NOTES_PREFIX   RESP_OWN_PREFIX "lacks/"
+#define REDIS_REPORTS_PREFIX RESP_OWN_PREFIX "differs/"
+/* A hash with these fields:
+ *   restart     "RUN_ID TIME": the store is to be compared. With HEAL_MARK_EMPTY: to be filled.
+ *   run         the run id of the last restart that was noticed
+ *   lease/      the worker that fills, compares and mends this store, and until when
+ *   lease/POOL  the store has notes or reports for that rack; it changes with them
+ *   flag/POOL   there was no room for a note. The value has the form of a note, and stands for
+ *               every key of this store. Only a repair, or filling that rack's store, ends it. */
+#define REDIS_HEAL_KEY	     RESP_OWN_PREFIX "heal"
+#define HEAL_FLAG_FIELD	     "flag/"
+#define HEAL_MARK_EMPTY	     " empty"
+/* Hash: the workers whose writes still wait for some rack, and since when. It expires. */
+#define REDIS_OPEN_KEY	     RESP_OWN_PREFIX "open"
+/* Only proxies of 0.3.0 write this hash. */
+#define REDIS_WRITERS_KEY    RESP_OWN_PREFIX "writers"
 
-/* With more notes than this, a poll tells only their number. */
-#define HEAL_LISTED_MAX	 4096
+/* Notes and reports take at most this share of a store's memory. */
+#define HEAL_NOTES_PERCENT 2
+/* A poll lists at most so many keys for each rack. */
+#define HEAL_LISTED_MAX	   4096
 /* One script looks at no more keys when it has dumped so much. */
-#define HEAL_DUMP_BYTES	 1048576
-/* A key that takes more memory blocks its store for a noticeable time, and is mended alone. */
-#define HEAL_LARGE_BYTES 8388608
+#define HEAL_DUMP_BYTES	   262144
+/* The dump of a key with more memory would stall its store for too long. Healing reports it. */
+#define HEAL_LARGE_BYTES   134217728
 
-enum {
-	HEAL_RACKS_MAX = 32,	 /* a set of racks is a uint32_t */
-	HEAL_STAMP_WEAK = 1,	 /* no client was promised the write, so it yields to every other */
-	HEAL_STAMP_YIELDING = 2, /* the write may have changed nothing */
-};
-
-/* The stamp of a write at this time, in ms since 1970. It is odd if the write replaces the whole
- * value, as SET does. Later stamps of that note stay odd. */
-static inline uint64_t heal_stamp_at(uint64_t wall_ms, bool replaces)
-{
-	return 2 * wall_ms + replaces;
-}
+enum { HEAL_RACKS_MAX = 32 }; /* a set of racks is a uint32_t */
 
 #define HEAL_NO_SOURCE UINT32_MAX
 
@@ -54,33 +61,51 @@ static inline uint32_t rack_bit(uint32_t rack)
 	return UINT32_C(1) << rack;
 }
 
-/* What one rack has of a key. */
-struct heal_copy {
-	uint64_t digest; /* equal for equal values; 0: there is no such key */
-	uint64_t bytes;
-	uint64_t lacks_stamp; /* of the newest note against this rack; 0: there is none */
-	uint64_t version;     /* of its dump; an older Redis cannot read a newer one */
+/* What a note says of the rack that it names. A note can be of several kinds. */
+enum note_kind {
+	NOTE_MISSED = 1,    /* it has missed an acknowledged write that the holder has */
+	NOTE_FAILED = 2,    /* the same, but the client got an error */
+	NOTE_OLD = 4,	    /* it may lack a write, says 0.3.0 or an earlier run of the holder */
+	NOTE_DOUBT = 8,	    /* it may differ, and nothing says which copy is right */
+	NOTE_REPLACED = 16, /* the holder has since run a write of the whole key, such as SET */
+	NOTE_DELETED = 32,  /* the last such write was a delete */
+
+	NOTE_LACKS = NOTE_MISSED | NOTE_FAILED | NOTE_OLD,
 };
 
+#define NOTE_LETTERS "mfocwd"
+
+/* The kinds of a note or flag in the store with this run id. Never 0. */
+unsigned heal_note_kinds(struct slice note, struct slice run_id);
+
+/* What is known of one key. Begin with zeros. Each set has a bit for each rack. */
 struct heal_evidence {
-	const struct heal_copy *copies; /* for each rack */
-	uint32_t all, seen;		/* the racks, and those that have answered */
-	uint32_t holders;		/* have a note of the key */
-	uint32_t restarted;		/* are not compared yet since their store's restart */
-	uint32_t emptied;		/* of these, the ones that came back without data */
-	uint32_t filling;		/* an operator has said that they lack keys */
-	uint32_t filled; /* of the restarted ones, those that wait only for a rack that is away */
+	uint32_t target;		  /* the rack that may be changed */
+	uint64_t digests[HEAL_RACKS_MAX]; /* equal for equal copies; 0: there is no such key */
+	uint32_t seen;			  /* they have answered */
+	uint32_t filling;		  /* they began empty, and do not have all keys yet */
+	uint32_t restarted;		  /* they began with data, and are not compared yet */
+	uint32_t evicting;		  /* they have evicted keys */
+	uint32_t barred;		  /* no sources, such as flagged racks */
+
+	/* Set by heal_evidence_add(). */
+	uint32_t lacking, failed, doubted;
+	uint32_t witnesses; /* they hold proof that the target has missed a write ... */
+	uint32_t replacers; /* ... of the whole key ... */
+	uint32_t deleters;  /* ... that was a delete */
+	uint32_t spared;    /* the target has a write that they may lack */
 };
 
-struct heal_verdict {
-	uint32_t source;  /* or HEAL_NO_SOURCE */
-	uint32_t targets; /* may be made equal to it; some may be equal already */
-};
+/* The store of the rack `holder` has a note of the key that names the rack `named`. */
+void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds);
 
-/* A rack is a target only if a note names it, or its store has restarted. */
-struct heal_verdict heal_judge(const struct heal_evidence *e);
+/* The rack that is known to have all writes of the key, if the target is known to lack one. Else
+ * HEAL_NO_SOURCE. */
+uint32_t heal_proven_source(const struct heal_evidence *e);
 
-/* 0: it is no note. */
-uint64_t heal_stamp_of(struct slice note);
+/* A source without proof, for an empty store and for a repair: the value that most racks have,
+ * among those with the least against them. Each rack of `voters` may be chosen. HEAL_NO_SOURCE:
+ * none has a vote. `*is_majority_out`: more than half of those with a vote agree. */
+uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool *is_majority_out);
 
 #endif

@@ -8,14 +8,13 @@
 enum { BLANK_BITS = 64 };
 
 enum write_kind {
-	KIND_CHANGES, /* all that the table does not name */
+	KIND_CHANGES, /* all that the table does not name; also SADD of a member that was there */
 	KIND_REPLACES,
+	KIND_DELETES,
 	KIND_SET,
 	KIND_IDLE_IF_BLANK,
-	KIND_UNSURE_IF_BLANK,
-	KIND_UNSURE, /* with any reply */
-	KIND_LIFETIME,
-	KIND_POPS_ONE_OF,
+	KIND_TAKES,	      /* the same, and the client needs the reply */
+	KIND_TELLS,	      /* it may change the key with any reply, which the client needs */
 	KIND_STORES_IN_FIRST, /* the other keys are read */
 	KIND_STORES_IN_SECOND,
 };
@@ -24,42 +23,26 @@ enum write_kind {
 static const uint8_t kinds[RESP_COUNT] = {
 	[RESP_SET] = KIND_SET,
 
-	[RESP_SETEX] = KIND_REPLACES, [RESP_PSETEX] = KIND_REPLACES, [RESP_GETSET] = KIND_REPLACES,
-	[RESP_MSET] = KIND_REPLACES, [RESP_RESTORE] = KIND_REPLACES, [RESP_DEL] = KIND_REPLACES,
-	[RESP_UNLINK] = KIND_REPLACES,
+	[RESP_SETEX] = KIND_REPLACES, [RESP_PSETEX] = KIND_REPLACES, [RESP_MSET] = KIND_REPLACES,
+	[RESP_RESTORE] = KIND_REPLACES,
 
-	[RESP_SETNX] = KIND_IDLE_IF_BLANK, [RESP_MSETNX] = KIND_IDLE_IF_BLANK,
-	[RESP_GETDEL] = KIND_IDLE_IF_BLANK, [RESP_RENAMENX] = KIND_IDLE_IF_BLANK,
-	[RESP_HSETNX] = KIND_IDLE_IF_BLANK, [RESP_HDEL] = KIND_IDLE_IF_BLANK,
-	[RESP_LPOP] = KIND_IDLE_IF_BLANK, [RESP_RPOP] = KIND_IDLE_IF_BLANK,
-	[RESP_LMOVE] = KIND_IDLE_IF_BLANK, [RESP_RPOPLPUSH] = KIND_IDLE_IF_BLANK,
+	[RESP_DEL] = KIND_DELETES, [RESP_UNLINK] = KIND_DELETES,
+
 	[RESP_LPUSHX] = KIND_IDLE_IF_BLANK, [RESP_RPUSHX] = KIND_IDLE_IF_BLANK,
-	[RESP_LINSERT] = KIND_IDLE_IF_BLANK, [RESP_LREM] = KIND_IDLE_IF_BLANK,
-	[RESP_SADD] = KIND_IDLE_IF_BLANK, [RESP_SREM] = KIND_IDLE_IF_BLANK,
-	[RESP_SMOVE] = KIND_IDLE_IF_BLANK, [RESP_ZREM] = KIND_IDLE_IF_BLANK,
-	[RESP_ZPOPMIN] = KIND_IDLE_IF_BLANK, [RESP_ZPOPMAX] = KIND_IDLE_IF_BLANK,
-	[RESP_ZREMRANGEBYLEX] = KIND_IDLE_IF_BLANK, [RESP_ZREMRANGEBYRANK] = KIND_IDLE_IF_BLANK,
-	[RESP_ZREMRANGEBYSCORE] = KIND_IDLE_IF_BLANK, [RESP_PFADD] = KIND_IDLE_IF_BLANK,
-	[RESP_XACK] = KIND_IDLE_IF_BLANK, [RESP_XDEL] = KIND_IDLE_IF_BLANK,
-	[RESP_XTRIM] = KIND_IDLE_IF_BLANK, [RESP_XADD] = KIND_IDLE_IF_BLANK,
+	[RESP_LINSERT] = KIND_IDLE_IF_BLANK, [RESP_XADD] = KIND_IDLE_IF_BLANK,
+	[RESP_EXPIRE] = KIND_IDLE_IF_BLANK, [RESP_PEXPIRE] = KIND_IDLE_IF_BLANK,
+	[RESP_EXPIREAT] = KIND_IDLE_IF_BLANK, [RESP_PEXPIREAT] = KIND_IDLE_IF_BLANK,
+	[RESP_PERSIST] = KIND_IDLE_IF_BLANK, [RESP_GETEX] = KIND_IDLE_IF_BLANK,
 
-	[RESP_ZADD] = KIND_UNSURE_IF_BLANK, [RESP_GEOADD] = KIND_UNSURE_IF_BLANK,
-	[RESP_XGROUP_CREATECONSUMER] = KIND_UNSURE_IF_BLANK,
-	[RESP_XGROUP_DELCONSUMER] = KIND_UNSURE_IF_BLANK,
-	[RESP_XGROUP_DESTROY] = KIND_UNSURE_IF_BLANK, [RESP_HSETEX] = KIND_UNSURE_IF_BLANK,
+	[RESP_SETNX] = KIND_TAKES, [RESP_MSETNX] = KIND_TAKES, [RESP_HSETNX] = KIND_TAKES,
+	[RESP_RENAMENX] = KIND_TAKES, [RESP_GETDEL] = KIND_TAKES, [RESP_SMOVE] = KIND_TAKES,
+	[RESP_LPOP] = KIND_TAKES, [RESP_RPOP] = KIND_TAKES, [RESP_LMPOP] = KIND_TAKES,
+	[RESP_LMOVE] = KIND_TAKES, [RESP_RPOPLPUSH] = KIND_TAKES, [RESP_XREADGROUP] = KIND_TAKES,
+	[RESP_ZPOPMIN] = KIND_TAKES, [RESP_ZPOPMAX] = KIND_TAKES, [RESP_ZMPOP] = KIND_TAKES,
 
-	[RESP_EVAL] = KIND_UNSURE, [RESP_EVALSHA] = KIND_UNSURE, [RESP_FCALL] = KIND_UNSURE,
-	[RESP_LTRIM] = KIND_UNSURE, [RESP_BITFIELD] = KIND_UNSURE, [RESP_XCLAIM] = KIND_UNSURE,
-	[RESP_XAUTOCLAIM] = KIND_UNSURE, [RESP_HGETDEL] = KIND_UNSURE, [RESP_HGETEX] = KIND_UNSURE,
-	[RESP_HEXPIRE] = KIND_UNSURE, [RESP_HPEXPIRE] = KIND_UNSURE, [RESP_HEXPIREAT] = KIND_UNSURE,
-	[RESP_HPEXPIREAT] = KIND_UNSURE, [RESP_HPERSIST] = KIND_UNSURE,
-
-	[RESP_EXPIRE] = KIND_LIFETIME, [RESP_PEXPIRE] = KIND_LIFETIME,
-	[RESP_EXPIREAT] = KIND_LIFETIME, [RESP_PEXPIREAT] = KIND_LIFETIME,
-	[RESP_PERSIST] = KIND_LIFETIME, [RESP_GETEX] = KIND_LIFETIME,
-
-	[RESP_LMPOP] = KIND_POPS_ONE_OF, [RESP_ZMPOP] = KIND_POPS_ONE_OF,
-	[RESP_XREADGROUP] = KIND_POPS_ONE_OF,
+	[RESP_EVAL] = KIND_TELLS, [RESP_EVALSHA] = KIND_TELLS, [RESP_FCALL] = KIND_TELLS,
+	[RESP_GETSET] = KIND_TELLS, [RESP_HGETDEL] = KIND_TELLS, [RESP_XCLAIM] = KIND_TELLS,
+	[RESP_XAUTOCLAIM] = KIND_TELLS,
 
 	[RESP_SINTERSTORE] = KIND_STORES_IN_FIRST, [RESP_SUNIONSTORE] = KIND_STORES_IN_FIRST,
 	[RESP_SDIFFSTORE] = KIND_STORES_IN_FIRST, [RESP_ZINTERSTORE] = KIND_STORES_IN_FIRST,
@@ -72,7 +55,7 @@ static const uint8_t kinds[RESP_COUNT] = {
 };
 /* clang-format on */
 
-/* A key or a value can look like the option. That makes a sure effect an unknown one. */
+/* A key or a value can look like the option. That only makes healing more careful. */
 static bool has_word(struct slice sent, const char *word)
 {
 	const size_t n = strlen(word);
@@ -85,29 +68,32 @@ static bool has_word(struct slice sent, const char *word)
 	return false;
 }
 
+/* Commands that servers have taught the proxy have ids beyond the table. */
+static enum write_kind kind_of(const struct op_info *info)
+{
+	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_TELLS;
+}
+
 /* With GET, the reply does not say whether a condition was met. */
 static enum resp_effect effect_of_set(struct slice sent, bool is_blank)
 {
 	if (!has_word(sent, "get")) return is_blank ? EFFECT_NONE : EFFECT_REPLACES;
-	return is_blank || has_word(sent, "nx") ? EFFECT_UNKNOWN : EFFECT_REPLACES;
+	return EFFECT_CHANGES;
 }
 
 enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, uint32_t key,
 				bool is_blank)
 {
 	if (info->access != OP_WRITE) return EFFECT_NONE;
-	/* Commands that servers have taught the proxy have ids beyond the table. */
-	switch (info->id < RESP_COUNT ? (enum write_kind)kinds[info->id] : KIND_UNSURE) {
+	switch (kind_of(info)) {
 	case KIND_REPLACES: return EFFECT_REPLACES;
+	case KIND_DELETES: return EFFECT_DELETES;
 	case KIND_SET: return effect_of_set(sent, is_blank);
-	case KIND_IDLE_IF_BLANK: return is_blank ? EFFECT_NONE : EFFECT_CHANGES;
-	case KIND_UNSURE_IF_BLANK: return is_blank ? EFFECT_UNKNOWN : EFFECT_CHANGES;
-	case KIND_UNSURE: return EFFECT_UNKNOWN;
-	case KIND_LIFETIME:
-	case KIND_POPS_ONE_OF: return is_blank ? EFFECT_NONE : EFFECT_UNKNOWN;
+	case KIND_IDLE_IF_BLANK:
+	case KIND_TAKES: return is_blank ? EFFECT_NONE : EFFECT_CHANGES;
 	case KIND_STORES_IN_FIRST: return key == 0 ? EFFECT_CHANGES : EFFECT_NONE;
-	case KIND_STORES_IN_SECOND:
-		return key == 0 ? EFFECT_NONE : is_blank ? EFFECT_UNKNOWN : EFFECT_CHANGES;
+	case KIND_STORES_IN_SECOND: return key == 0 ? EFFECT_NONE : EFFECT_CHANGES;
+	case KIND_TELLS:
 	case KIND_CHANGES: break;
 	}
 	return EFFECT_CHANGES;
@@ -119,9 +105,7 @@ uint64_t resp_blank_results(struct slice sent, struct slice reply)
 	uint64_t blanks = 0;
 	if (!resp_enter(resp_exec_result(sent, reply), &rest)) return UINT64_MAX;
 	for (uint32_t i = 0; i < BLANK_BITS && rest.left > 0; i++) {
-		const struct slice result = resp_next(&rest);
-		if (resp_reply_is_blank(result) || resp_is_error(result))
-			blanks |= UINT64_C(1) << i;
+		if (resp_reply_is_blank(resp_next(&rest))) blanks |= UINT64_C(1) << i;
 	}
 	return blanks;
 }
@@ -140,17 +124,18 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 			enum resp_effect effect = resp_effect_of(
 			    cmd.info, text, i, n < BLANK_BITS && ((blanks >> n) & 1));
 			if (n >= BLANK_BITS && effect != resp_effect_of(cmd.info, text, i, true))
-				effect = EFFECT_UNKNOWN;
-			if (effect > most) most = effect;
+				effect = EFFECT_CHANGES;
+			if (effect > most || effect == EFFECT_REPLACES) most = effect;
 		}
 	}
 	return most;
 }
 
-bool resp_only_counts(const struct op_info *info)
+bool resp_needs_reply(const struct op_info *info, struct slice sent)
 {
-	return info->id == RESP_INCR || info->id == RESP_INCRBY || info->id == RESP_DECR ||
-	       info->id == RESP_DECRBY || info->id == RESP_HINCRBY;
+	const enum write_kind kind = kind_of(info);
+	if (kind == KIND_SET) return has_word(sent, "nx") || has_word(sent, "get");
+	return info->access == OP_WRITE && (kind == KIND_TAKES || kind == KIND_TELLS);
 }
 
 bool resp_runs_script(const struct op_info *info)

@@ -1,7 +1,7 @@
 /* resp_effects.h - what a write has done to one of its keys, as far as its words and reply tell.
  *
- * If two copies have each missed a write, the later one stays. A command that has only read the key
- * must not count as that write.
+ * Healing notes the writes that a copy has missed. A command that has only read the key, or whose
+ * client was told that nothing happened, is no such write.
  *
  * Threads:   any.
  * Ownership: arguments are borrowed.
@@ -12,12 +12,11 @@
 
 #include "common/proto/codec.h"
 
-/* Of several commands the largest counts. */
 enum resp_effect {
 	EFFECT_NONE,
-	EFFECT_UNKNOWN,	 /* perhaps nothing, or only the lifetime */
-	EFFECT_CHANGES,	 /* the new value depends on the old one */
+	EFFECT_CHANGES,	 /* the new value may depend on the old one */
 	EFFECT_REPLACES, /* the old value plays no part */
+	EFFECT_DELETES,
 };
 
 /* Nil, 0, -1 or an empty list. */
@@ -31,14 +30,15 @@ static inline bool resp_reply_is_blank(struct slice reply)
 enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, uint32_t key,
 				bool is_blank);
 
-/* A bit for each of the first 64 commands of a transaction whose reply is blank, or an error. */
+/* A bit for each of the first 64 commands of a transaction whose reply is blank. */
 uint64_t resp_blank_results(struct slice sent, struct slice reply);
 /* Of the transaction `sent` on this key. `p` is a parser of the caller's own. */
 enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_limits *limits,
 					 struct slice sent, uint64_t blanks, struct slice key);
 
-/* Such writes give the same value in any order. */
-bool resp_only_counts(const struct op_info *info);
+/* True if the write does harm when it runs and its client does not get the reply: a pop loses its
+ * element, and SET NX blocks its own retry. Scripts count too. */
+bool resp_needs_reply(const struct op_info *info, struct slice sent);
 /* A script may have written before it ends in an error. */
 bool resp_runs_script(const struct op_info *info);
 

@@ -280,6 +280,8 @@ static void page_readyz(void *env, struct http_page *page)
 	else if (!p.ready) http_page_unavailable(page, SLICE("no topology yet\n"));
 	else if (p.fenced) http_page_unavailable(page, SLICE("the topology is out of date\n"));
 	else if (p.lacks_store) http_page_unavailable(page, SLICE("the own store is away\n"));
+	else if (p.store_is_behind)
+		http_page_unavailable(page, SLICE("the own store does not have all keys yet\n"));
 	else scratch_puts(&page->body, SLICE("ready\n"));
 }
 

@@ -2,56 +2,16 @@
 
 #include <stdlib.h>
 
-#include "common/base/list.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_plan.h"
 
 enum {
-	BUSY_KEYS_MAX = 1024,
-	RECORDED_BYTES_MAX = 4 << 20,
-	SHA_CHARS = 40,
-};
-
-enum batch_step { STEP_LOOK, STEP_READ, STEP_PUT, STEP_CHECK, STEP_CLEAR };
-
-struct batch_copy {
-	struct heal_server *server; /* NULL: it is not asked */
-	struct slice state;	    /* in one of the batch's texts */
-};
-
-struct mended_key {
-	struct slice name;
-	struct heal_evidence evidence;
-	struct heal_verdict verdict;
-	uint32_t written;	    /* targets that have taken the value */
-	bool is_open;		    /* nothing has gone wrong with it so far */
-	bool is_answered;	    /* in this step */
-	bool is_cut_off;	    /* a script has stopped before it, behind large keys */
-	bool is_large;		    /* some store has not read it */
-	uint32_t rough;		    /* targets that get a value which is still changing */
-	uint32_t winners, outvoted; /* racks, in a quorum read */
-	struct slice dump, ttl;
-	struct heal_lane lane; /* busy: of its writes */
-};
-
-struct batch_note {
-	struct heal_server *holder;
-	uint32_t key, rack;
-	struct slice value;
-};
-
-/* A write of a busy key. */
-struct batch_write {
-	uint32_t key;
-	const struct op_info *info;
-	struct slice command;
-};
-
-struct batch_text {
-	struct batch_text *next;
-	char bytes[];
+	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
+	RUNNING_MAX = 4,
+	OUR_STATE = '!',   /* we have just written the copy, so its next state is no change */
+	SUSPECTS_MAX = 64, /* of one rack in a second */
 };
 
 /* One request, and the keys that it has. */
@@ -62,640 +22,390 @@ struct batch_call {
 };
 
 struct heal_batch {
-	LIST_ENTRY(heal_batch) entry;
+	TAILQ_ENTRY(heal_batch) entry;
 	struct healer *healer;
-	enum batch_step step;
+	struct batch_order order;
 	uint32_t era, pending;
+	enum key_step step; /* of the pending requests */
+	bool is_due;	    /* it waits for one of the RUNNING_MAX places */
+	uint32_t rests;
+	uint64_t rest_us; /* when the last rest began; 0: there was none */
 	struct io_timer timer;
 	batch_done_fn *done;
 	void *ctx;
-	struct batch_result before; /* of the batches whose rest this is */
-
-	struct mended_key *keys;
+	struct looked_key *keys;
 	uint32_t count;
-	struct batch_copy *copies; /* [count][rack_count] */
-	struct heal_copy *facts;   /* the same */
-	struct scratch notes;	   /* struct batch_note; each is a user of its holder */
-	struct batch_text *texts, *dumps;
-
-	bool is_busy, only_notes, takes_large;
-	struct key_table places; /* busy: 1 + the index of each key */
-	struct scratch writes;	 /* busy: struct batch_write */
-	size_t recorded_bytes;
 };
 
-static void begin_step(struct heal_batch *b, enum batch_step step);
+#define KEYS_FOREACH(k, b) for (struct looked_key *k = (b)->keys; k < (b)->keys + (b)->count; k++)
+
+static void go_on(struct heal_batch *b);
 
 /* --- memory ---------------------------------------------------------------------------------- */
 
-static struct slice keep(struct batch_text **list, struct slice bytes)
+static void start_due_batches(struct healer *h)
 {
-	struct batch_text *text = xmalloc(sizeof(*text) + bytes.n);
-	text->next = *list;
-	*list = text;
-	if (bytes.n > 0) memcpy(text->bytes, bytes.p, bytes.n);
-	return (struct slice){ text->bytes, bytes.n };
+	for (struct heal_batch *b = TAILQ_FIRST(&h->batches);
+	     b != NULL && h->running < RUNNING_MAX;) {
+		if (!b->is_due) {
+			b = TAILQ_NEXT(b, entry);
+			continue;
+		}
+		b->is_due = false;
+		h->running++;
+		go_on(b);
+		b = TAILQ_FIRST(&h->batches); /* batches may have ended */
+	}
 }
 
-static void free_texts(struct batch_text **list)
+static void begin_look(const struct heal_batch *b, struct looked_key *k)
 {
-	for (struct batch_text *text; (text = *list) != NULL; free(text)) *list = text->next;
+	const struct batch_order *order = &b->order;
+	k->step = STEP_LOOK;
+	k->due = b->healer->all;
+	k->changed = 0;
+	/* Filling has just read the source. */
+	if (k->looks == 0 && k->waits == 0 && k->is_written) k->due &= ~rack_bit(order->source);
 }
 
-static struct batch_note *notes_of(const struct heal_batch *b, size_t *count_out)
-{
-	*count_out = b->notes.n / sizeof(struct batch_note);
-	return (struct batch_note *)b->notes.p;
-}
-
-static struct batch_copy *copy_of(const struct heal_batch *b, uint32_t key, uint32_t rack)
-{
-	return &b->copies[(size_t)key * b->healer->rack_count + rack];
-}
-
-static struct heal_copy *facts_of(const struct heal_batch *b, uint32_t key)
-{
-	return &b->facts[(size_t)key * b->healer->rack_count];
-}
-
-static void on_timer(int fd, short what, void *owner)
+static void on_rested(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct heal_batch *b = owner;
-	begin_step(b, b->is_busy ? STEP_CLEAR : b->step + 1);
+	KEYS_FOREACH(k, b)
+	if (k->step == STEP_REST) begin_look(b, k);
+	b->is_due = true;
+	start_due_batches(b->healer);
 }
 
-struct heal_batch *heal_batch_new(struct healer *h)
+struct heal_batch *heal_batch_new(struct healer *h, struct batch_order order)
 {
 	struct heal_batch *b = xcalloc(1, sizeof(*b));
 	b->healer = h;
-	io_timer_init(&b->timer, &h->core->loop, on_timer, b);
-	LIST_INSERT_HEAD(&h->batches, b, entry);
+	b->order = order;
+	b->era = h->era;
+	io_timer_init(&b->timer, &h->core->loop, on_rested, b);
+	TAILQ_INSERT_TAIL(&h->batches, b, entry);
 	return b;
 }
 
 static void batch_free(struct heal_batch *b)
 {
-	size_t count;
-	const struct batch_note *notes = notes_of(b, &count);
-	for (size_t i = 0; i < count; i++) notes[i].holder->users--;
-	if (b->healer->busy == b) b->healer->busy = NULL;
-	LIST_REMOVE(b, entry);
+	TAILQ_REMOVE(&b->healer->batches, b, entry);
 	io_timer_stop(&b->timer);
-	free_texts(&b->texts);
-	free_texts(&b->dumps);
-	scratch_fini(&b->notes);
-	scratch_fini(&b->writes);
-	key_table_fini(&b->places);
+	KEYS_FOREACH(k, b)
+	{
+		RACKS_FOREACH (rack, b->healer->all) scratch_fini(&k->copies[rack].notes);
+		scratch_fini(&k->name);
+		scratch_fini(&k->dump);
+		free(k->copies);
+	}
 	free(b->keys);
-	free(b->copies);
-	free(b->facts);
 	free(b);
 }
 
 void batches_free(struct healer *h)
 {
 	struct heal_batch *b, *next;
-	LIST_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
+	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
+}
+
+static void begin_key(const struct heal_batch *b, struct looked_key *k)
+{
+	k->source = b->order.source;
+	if (k->source == HEAL_NO_SOURCE) begin_look(b, k);
+	else k->step = STEP_READ;
 }
 
 void heal_batch_add(struct heal_batch *b, struct slice key)
 {
+	const struct healer *h = b->healer;
 	if (b->count % 64 == 0) b->keys = xreallocarray(b->keys, b->count + 64, sizeof(*b->keys));
-	b->keys[b->count++] = (struct mended_key){ .name = keep(&b->texts, key),
-						   .verdict.source = HEAL_NO_SOURCE,
-						   .is_open = true };
-}
-
-void heal_batch_add_large(struct heal_batch *b, struct slice key)
-{
-	heal_batch_add(b, key);
-	b->takes_large = true;
-}
-
-static void add_note(struct heal_batch *b, struct batch_note note)
-{
-	note.holder->users++;
-	scratch_put(&b->notes, &note, sizeof(note));
-}
-
-void heal_batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
-			       struct slice note)
-{
-	add_note(b, (struct batch_note){ holder, b->count - 1, rack, keep(&b->texts, note) });
+	struct looked_key *k = &b->keys[b->count++];
+	*k = (struct looked_key){ .copies = xcalloc(h->rack_count, sizeof(*k->copies)) };
+	scratch_puts(&k->name, key);
+	RACKS_FOREACH (rack, h->all) k->copies[rack].server = heal_owner(h, rack, key);
+	begin_key(b, k);
+	if (b->order.known == HEAL_NO_SOURCE) return;
+	k->step = STEP_FILTER;
+	k->due = rack_bit(b->order.known) | rack_bit(b->order.target);
 }
 
 /* --- what the servers answer ----------------------------------------------------------------- */
 
-/* From "SHA1 BYTES DEADLINE vVERSION". Equal copies may expire a moment apart. */
-static void read_state(struct slice state, struct heal_copy *facts_out)
+static void end_copy(struct looked_key *k)
 {
-	if (state.n <= SHA_CHARS) return;
-	facts_out->digest = key_table_digest((struct slice){ state.p, SHA_CHARS }) | 1;
-	slice_number_after(state, " ", &facts_out->bytes);
-	slice_number_after(state, " v", &facts_out->version);
+	k->step = STEP_REST;
+	scratch_fini(&k->dump);
 }
 
-static void take_look(struct heal_batch *b, const struct batch_call *call, struct heal_server *s,
-		      struct slice reply)
+/* `answer`: the elements of heal_look.lua for this key. `store`: what holds for all its keys. */
+static void take_copy(struct looked_key *k, uint32_t rack, const struct key_copy *store,
+		      struct slice answer, enum key_step step)
 {
-	/* A store that has restarted since its last poll has no mark yet. */
-	if (!slice_eq(heal_next_text(&reply), slice_of(s->run_id))) return;
-	const struct slice mark = heal_next_text(&reply);
-	const bool has_restarted = mark.n > 0 || s->wants_mark;
-	const bool is_filled = !s->wants_mark && heal_mark_ends(mark, SLICE(HEAL_MARK_FILLED));
-	struct slice states = heal_next_elements(&reply), notes = heal_next_elements(&reply);
+	struct key_copy *c = &k->copies[rack];
+	const struct slice state = heal_next_text(&answer), extra = heal_next_text(&answer);
+	const struct slice ttl = heal_next_text(&answer);
+	const bool is_same = k->seen & rack_bit(rack) &&
+			     (c->state[0] == OUR_STATE || slice_eq(state, slice_of(c->state)));
+	if (step == STEP_READ) {
+		scratch_puts(&k->dump, extra);
+		heal_keep_text(k->ttl, sizeof(k->ttl), ttl);
+		k->step = STEP_PUT;
+		const bool is_first = k->looks == 0;
+		if (slice_eq(state, SLICE("L")) ||
+		    (is_first ? state.n == 0 : !is_same && !k->is_busy))
+			end_copy(k);
+		if (!is_first) return;
+	}
+	struct scratch notes = c->notes;
+	*c = *store;
+	heal_keep_text(c->state, sizeof(c->state), state);
+	if (step == STEP_LOOK && extra.n > 0) c->contents = key_table_digest(extra);
+	c->is_rough = step == STEP_LOOK && slice_begins(extra, SLICE("~"));
+	scratch_clear(&notes);
+	scratch_puts(&notes, answer);
+	c->notes = notes;
+	k->seen |= rack_bit(rack);
+	if (!is_same) k->changed |= rack_bit(rack);
+}
+
+static void take_failure(const struct heal_batch *b, struct looked_key *k, uint32_t rack)
+{
+	k->due &= ~rack_bit(rack);
+	if (b->step == STEP_LOOK) k->seen &= ~rack_bit(rack);
+	else if (b->step == STEP_FILTER) k->changed = rack_bit(rack);
+	else end_copy(k);
+}
+
+/* False: the store has restarted since its last poll, and has no mark yet. */
+static bool take_store(struct heal_server *s, struct slice *reply, struct key_copy *out)
+{
+	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
+		board_alarm(s->healer->core->heal.board);
+		return false;
+	}
+	const struct slice mark = heal_next_text(reply);
+	*out = (struct key_copy){ .server = s };
+	out->is_filling = heal_mark_is_of_empty(mark) || heal_server_is_filling(s);
+	out->has_restarted = mark.n > 0 || s->wish != WISH_NONE;
+	out->evicts = (uint8_t)heal_next_number(reply);
+	out->flagged = (uint32_t)heal_next_number(reply);
+	out->awaited = (uint32_t)heal_next_number(reply);
+	return true;
+}
+
+/* The keys behind the last answer are asked again. */
+static void take_look(const struct batch_call *call, struct heal_server *s, struct slice reply)
+{
+	const struct heal_batch *b = call->batch;
+	struct key_copy store;
+	const bool is_good = reply.n > 0 && take_store(s, &reply, &store) && reply.n > 0;
+	for (uint32_t i = 0; i < call->count && (reply.n > 0 || !is_good); i++) {
+		struct looked_key *k = &b->keys[call->keys[i]];
+		struct slice answer = heal_next_elements(&reply);
+		k->due &= ~rack_bit(s->rack);
+		if (is_good && b->step != STEP_FILTER)
+			take_copy(k, s->rack, &store, answer, b->step);
+		else if (!is_good || heal_next_text(&answer).n == 0) take_failure(b, k, s->rack);
+	}
+}
+
+static void take_put(const struct batch_call *call, const struct heal_server *s, struct slice reply)
+{
 	for (uint32_t i = 0; i < call->count; i++) {
-		struct mended_key *k = &b->keys[call->keys[i]];
-		const struct slice state = heal_next_text(&states);
-		k->is_cut_off |= state.p == NULL;
-		if (state.p == NULL) continue;
-		copy_of(b, call->keys[i], s->rack)->state = state;
-		read_state(state, &facts_of(b, call->keys[i])[s->rack]);
-		k->evidence.seen |= rack_bit(s->rack);
-		k->is_large |= slice_begins(state, SLICE("L"));
-		if (has_restarted) k->evidence.restarted |= rack_bit(s->rack);
-		if (s->dest != NULL && heal_server_is_filling(s))
-			k->evidence.filling |= rack_bit(s->rack);
-		if (is_filled) k->evidence.filled |= rack_bit(s->rack);
-		if (heal_mark_is_of_empty(mark)) k->evidence.emptied |= rack_bit(s->rack);
+		struct looked_key *k = &call->batch->keys[call->keys[i]];
+		const struct slice result = reply.n > 0 ? resp_next_value(&reply) : SLICE(":0\r\n");
+		if (resp_text(result).p != NULL)
+			heal_warn(s, "does not take a key", resp_text(result));
+		k->is_written = slice_eq(result, SLICE(":1\r\n"));
+		if (k->is_written) strcpy(k->copies[s->rack].state, (char[]){ OUR_STATE, '\0' });
+		heal_count(s->healer, s->rack, POOL_healed_keys, k->is_written);
+		end_copy(k);
 	}
-	while (notes.n > 0) {
-		const uint64_t i = heal_next_number(&notes), rack = heal_next_number(&notes);
-		const struct slice value = heal_next_text(&notes);
-		if (i >= call->count || rack >= b->healer->rack_count) continue;
-		add_note(b, (struct batch_note){ s, call->keys[i], (uint32_t)rack, value });
-		/* An emptied store can get a weak note without having had any write. */
-		if (!has_restarted || is_filled || heal_stamp_of(value) > HEAL_STAMP_WEAK)
-			b->keys[call->keys[i]].evidence.holders |= rack_bit(s->rack);
-	}
-}
-
-/* A store that has lost a key gets it even if it never rests, and keeps a note. Its copy then lacks
- * only some writes. */
-static uint32_t rough_targets(const struct heal_batch *b, uint32_t key)
-{
-	const struct mended_key *k = &b->keys[key];
-	const struct heal_copy *facts = facts_of(b, key);
-	uint32_t racks = k->evidence.restarted & ~k->evidence.filled;
-	if (b->step != STEP_READ || b->is_busy || b->only_notes) return 0;
-	RACKS_FOREACH (rack, b->takes_large ? k->verdict.targets : 0)
-		if (2 * facts[rack].bytes < facts[k->verdict.source].bytes) racks |= rack_bit(rack);
-	return racks & k->verdict.targets & ~k->evidence.holders;
-}
-
-static void take_read(struct heal_batch *b, const struct batch_call *call, struct slice reply)
-{
-	for (uint32_t i = 0; i < call->count; i++) {
-		struct mended_key *k = &b->keys[call->keys[i]];
-		const struct slice state = heal_next_text(&reply);
-		k->dump = heal_next_text(&reply);
-		k->ttl = heal_next_text(&reply);
-		k->is_cut_off |= state.p == NULL;
-		if (state.p == NULL || k->dump.p == NULL || k->ttl.p == NULL) continue;
-		k->is_answered =
-		    b->is_busy
-			? !slice_eq(state, SLICE("?"))
-			: slice_eq(state, copy_of(b, call->keys[i], k->verdict.source)->state);
-		if (!k->is_answered) k->rough = rough_targets(b, call->keys[i]);
-		k->is_answered |= k->rough != 0;
-	}
-}
-
-static void take_put(struct heal_batch *b, const struct batch_call *call,
-		     const struct heal_server *s, struct slice reply)
-{
-	for (uint32_t i = 0; i < call->count && reply.n > 0; i++) {
-		const struct slice result = resp_next_value(&reply), error = resp_text(result);
-		if (error.p != NULL) heal_warn(s, "does not take a key", error);
-		if (!slice_eq(result, SLICE(":1\r\n"))) continue;
-		b->keys[call->keys[i]].written |= rack_bit(s->rack);
-		heal_count(b->healer, s->rack, POOL_healed_keys, 1);
-	}
-}
-
-/* --- between the steps ----------------------------------------------------------------------- */
-
-/* The targets that need the value. A look at a busy key proves nothing. */
-static uint32_t targets_to_write(const struct heal_batch *b, uint32_t key)
-{
-	const struct mended_key *k = &b->keys[key];
-	uint32_t racks = k->is_open ? k->verdict.targets : 0;
-	if (k->rough != 0) return racks & k->rough;
-	RACKS_FOREACH (rack, b->is_busy ? 0 : racks)
-		if (slice_eq(copy_of(b, key, rack)->state,
-			     copy_of(b, key, k->verdict.source)->state))
-			racks &= ~rack_bit(rack);
-	return racks;
-}
-
-static bool has_notes(const struct heal_batch *b, uint32_t key)
-{
-	RACKS_FOREACH (rack, b->healer->all)
-		if (facts_of(b, key)[rack].lacks_stamp != 0) return true;
-	return false;
-}
-
-/* Notes and restarts say more than a majority, and have their own batches. */
-static struct heal_verdict judge_outvoted(const struct heal_batch *b, uint32_t key)
-{
-	const struct mended_key *k = &b->keys[key];
-	struct heal_verdict v = { (uint32_t)__builtin_ctz(k->winners), 0 };
-	if (has_notes(b, key) || k->evidence.restarted != 0 || (k->winners & ~k->evidence.seen))
-		return (struct heal_verdict){ HEAL_NO_SOURCE, 0 };
-	RACKS_FOREACH (rack, k->outvoted & k->evidence.seen) {
-		bool is_alone = true;
-		RACKS_FOREACH (winner, k->winners)
-			is_alone &=
-			    facts_of(b, key)[rack].digest != facts_of(b, key)[winner].digest;
-		if (is_alone) v.targets |= rack_bit(rack);
-	}
-	return v;
-}
-
-/* To heal_large.c. By lot, so that a key that cannot be mended does not hold up the others. */
-static void offer_large(struct healer *h, struct slice key)
-{
-	struct heal_large *l = &h->large;
-	if (l->is_running || core_random(h->core) % ++l->offers != 0) return;
-	scratch_clear(&l->key);
-	scratch_puts(&l->key, key);
-}
-
-static void judge_keys(struct heal_batch *b)
-{
-	size_t count;
-	const struct batch_note *notes = notes_of(b, &count);
-	for (size_t i = 0; i < count; i++) {
-		uint64_t *newest = &facts_of(b, notes[i].key)[notes[i].rack].lacks_stamp;
-		const uint64_t stamp = heal_stamp_of(notes[i].value);
-		if (stamp > *newest) *newest = stamp;
-	}
-	for (uint32_t i = 0; i < b->count; i++) {
-		struct mended_key *k = &b->keys[i];
-		k->evidence.all = b->healer->all;
-		k->evidence.copies = facts_of(b, i);
-		/* A rack that has not answered in full may hold the note that decides. */
-		RACKS_FOREACH (rack, b->healer->all & ~k->evidence.seen)
-			k->is_open &= copy_of(b, i, rack)->server == NULL;
-		if (k->is_open)
-			k->verdict =
-			    b->only_notes ? judge_outvoted(b, i) : heal_judge(&k->evidence);
-		k->is_open = k->verdict.source != HEAL_NO_SOURCE;
-		if (k->is_large) {
-			if (k->is_open && has_notes(b, i) && !b->is_busy)
-				offer_large(b->healer, k->name);
-			k->is_open = false;
-			continue;
-		}
-		if (has_notes(b, i) || (!b->is_busy && targets_to_write(b, i) != 0)) continue;
-		k->is_open = false;
-		k->verdict.targets = 0;
-	}
-}
-
-static uint32_t whole_racks(const struct heal_batch *b, uint32_t key)
-{
-	const struct mended_key *k = &b->keys[key];
-	if (!k->is_open) return 0;
-	return rack_bit(k->verdict.source) | (k->verdict.targets & ~targets_to_write(b, key)) |
-	       k->written;
-}
-
-/* A target knows what its source knows, as it may be the only one left to tell. A restarted store
- * that could not be mended gets a note, so that its comparison can end. */
-static void pass_notes_on(struct heal_batch *b, uint32_t key, struct batch_result *result)
-{
-	const struct mended_key *k = &b->keys[key];
-	const uint32_t whole = whole_racks(b, key), source = k->verdict.source;
-	const uint32_t behind = k->verdict.targets & k->evidence.restarted & ~whole;
-	result->done += k->is_open && k->verdict.targets != 0 && !(k->verdict.targets & ~whole);
-	result->settled += source != HEAL_NO_SOURCE && k->verdict.targets == 0;
-	result->left += source == HEAL_NO_SOURCE;
-	result->unseen |= b->healer->all & ~k->evidence.seen;
-	const uint32_t heirs = (k->written | k->evidence.restarted) & whole & k->verdict.targets;
-	RACKS_FOREACH (rack, heirs != 0 ? b->healer->all & ~whole : 0)
-		if (facts_of(b, key)[rack].lacks_stamp != 0)
-			notes_add(b->healer, heirs, rack_bit(rack),
-				  facts_of(b, key)[rack].lacks_stamp | NOTE_PASSED_ON, k->name);
-	if (behind != 0 && source != HEAL_NO_SOURCE && !b->is_busy)
-		notes_add(b->healer, rack_bit(source), behind, HEAL_STAMP_WEAK, k->name);
-}
-
-/* A ring change leaves notes at a key's old server. The mend of a busy key does not look there. */
-static void move_stray_notes(const struct heal_batch *b)
-{
-	size_t count;
-	const struct batch_note *notes = notes_of(b, &count);
-	for (size_t i = 0; i < count; i++) {
-		const struct batch_note *n = &notes[i];
-		struct heal_server *owner = copy_of(b, n->key, n->holder->rack)->server;
-		if (owner != n->holder && heal_server_is_ready(owner) &&
-		    !(whole_racks(b, n->key) & rack_bit(n->rack)))
-			notes_move(n->holder, owner, n->rack, b->keys[n->key].name, n->value);
-	}
-}
-
-/* Keys behind large ones get a batch of their own. The first key is never among them. */
-static struct heal_batch *batch_of_rest(const struct heal_batch *b)
-{
-	struct heal_batch *rest = NULL;
-	for (uint32_t i = 1; i < b->count && b->done != NULL; i++) {
-		if (!b->keys[i].is_cut_off || b->keys[i].verdict.source != HEAL_NO_SOURCE) continue;
-		if (rest == NULL) rest = heal_batch_new(b->healer);
-		heal_batch_add(rest, b->keys[i].name);
-	}
-	return rest;
-}
-
-static void finish(struct heal_batch *b)
-{
-	struct batch_result result = b->before;
-	result.era = b->era;
-	batch_done_fn *done = b->done;
-	void *ctx = b->ctx;
-	const bool is_current = b->era == b->healer->era;
-	for (uint32_t i = 0; is_current && i < b->count; i++) pass_notes_on(b, i, &result);
-	if (is_current) move_stray_notes(b);
-	struct heal_batch *rest = is_current ? batch_of_rest(b) : NULL;
-	if (rest != NULL) {
-		rest->before = result;
-		rest->before.left -= rest->count;
-	}
-	batch_free(b);
-	if (rest != NULL) heal_batch_start(rest, done, ctx);
-	else if (done != NULL) done(ctx, &result);
-}
-
-static bool has_open_keys(const struct heal_batch *b)
-{
-	for (uint32_t i = 0; i < b->count; i++)
-		if (b->keys[i].is_open) return true;
-	return false;
-}
-
-static void end_step(struct heal_batch *b)
-{
-	if (b->step == STEP_LOOK) judge_keys(b);
-	for (uint32_t i = 0; i < b->count; i++) {
-		struct mended_key *k = &b->keys[i];
-		if (b->step == STEP_READ || (b->step == STEP_CHECK && k->written != 0))
-			k->is_open &= k->is_answered;
-		if (b->step == STEP_PUT && k->rough != 0) k->is_open = false;
-		k->is_answered = false;
-	}
-	if (b->step != STEP_READ) free_texts(&b->dumps);
-	for (uint32_t i = 0; b->only_notes && b->step == STEP_READ && i < b->count; i++) {
-		struct mended_key *k = &b->keys[i];
-		if (k->is_open)
-			notes_add(b->healer, k->winners, k->verdict.targets, HEAL_STAMP_WEAK,
-				  k->name);
-		k->is_open = false;
-	}
-	if (b->step == STEP_CLEAR || !has_open_keys(b)) finish(b);
-	else if (b->is_busy && b->step != STEP_PUT) begin_step(b, b->step + 1);
-	else if (b->step == STEP_LOOK || b->step == STEP_PUT)
-		io_timer_set(&b->timer, HEAL_SETTLE_US);
-	else begin_step(b, b->step + 1);
 }
 
 static void on_reply(void *ctx, const struct heal_reply *reply)
 {
 	struct batch_call *call = ctx;
 	struct heal_batch *b = call->batch;
+	struct healer *h = b->healer;
 	const struct slice elements = reply->is_good ? resp_elements(reply->bytes) : SLICE("");
-	if (elements.n > 0 && b->step == STEP_LOOK)
-		take_look(b, call, reply->server, keep(&b->texts, elements));
-	else if (b->step == STEP_PUT) take_put(b, call, reply->server, elements);
-	else if (elements.n > 0) take_read(b, call, keep(&b->dumps, elements));
+	if (b->era == h->era && b->step == STEP_PUT) take_put(call, reply->server, elements);
+	else if (b->era == h->era && b->step != STEP_DONE) take_look(call, reply->server, elements);
 	free(call);
-	if (--b->pending == 0) end_step(b);
-}
-
-static void on_repeated(void *ctx, const struct heal_reply *reply)
-{
-	struct batch_call *call = ctx;
-	struct heal_batch *b = call->batch;
-	b->keys[call->keys[0]].is_open &= reply->is_good;
-	free(call);
-	if (--b->pending == 0) end_step(b);
+	if (--b->pending > 0) return;
+	go_on(b);
+	start_due_batches(h);
 }
 
 /* --- what the servers are asked -------------------------------------------------------------- */
 
-static struct batch_call *call_new(struct heal_batch *b, uint32_t room)
+static bool is_asked(const struct heal_batch *b, const struct looked_key *k, uint32_t rack)
 {
-	struct batch_call *call = xcalloc(1, sizeof(*call) + room * sizeof(call->keys[0]));
-	call->batch = b;
-	return call;
-}
-
-static bool is_asked(const struct heal_batch *b, uint32_t key, const struct heal_server *s)
-{
-	const struct mended_key *k = &b->keys[key];
-	if (!k->is_open || copy_of(b, key, s->rack)->server != s) return false;
-	switch (b->step) {
-	case STEP_LOOK: return true;
-	case STEP_READ: return k->verdict.source == s->rack;
-	case STEP_PUT: return targets_to_write(b, key) & rack_bit(s->rack);
-	case STEP_CHECK: return k->verdict.source == s->rack && k->written != 0;
-	case STEP_CLEAR: break;
-	}
-	return false;
+	if (k->step != b->step) return false;
+	if (b->step == STEP_PUT) return rack == b->order.target;
+	if (b->step == STEP_READ) return rack == k->source;
+	return b->step == STEP_DONE ? ((k->settled | k->reported) & rack_bit(rack)) != 0
+				    : (k->due & rack_bit(rack)) != 0;
 }
 
 /* Returns the script of this step. */
-static const char *put_first_args(const struct heal_batch *b, struct heal_args *args)
+static const char *put_first_args(const struct heal_batch *b, const struct heal_server *s,
+				  struct heal_args *args)
 {
 	const struct healer *h = b->healer;
-	char count[12];
-	if (b->step == STEP_PUT) return lua_heal_put;
-	if (b->step != STEP_LOOK) {
-		heal_arg(args, slice_of(b->is_busy	       ? "busy"
-					: b->step == STEP_READ ? "dump"
-							       : "state"));
-		heal_arg(args, slice_of(h->worker));
-		return lua_heal_read;
+	if (b->step == STEP_DONE) return lua_heal_clear;
+	if (b->step == STEP_PUT) {
+		heal_arg(args, slice_of(s->facts.run_id));
+		heal_arg(args, slice_of(b->rest_us == 0 ? "1" : ""));
+		return lua_heal_put;
 	}
-	snprintf(count, sizeof(count), "%u", h->rack_count);
-	heal_arg(args, slice_of(b->takes_large ? "large" : ""));
-	heal_arg(args, slice_of(count));
+	heal_arg(args, slice_of(b->step == STEP_FILTER				 ? "exists"
+				: b->step == STEP_READ				 ? "dump"
+				: b->rests > (b->order.source != HEAL_NO_SOURCE) ? "deep"
+										 : "state"));
+	heal_arg_number(args,
+			b->rest_us != 0 ? (core_now(h->core) - b->rest_us) / 1000 : UINT32_MAX);
+	heal_arg_number(args, h->rack_count);
 	RACKS_FOREACH (rack, h->all) heal_arg(args, slice_of(h->racks[rack].name));
 	return lua_heal_look;
 }
 
-/* Of two busy keys: do their writes take the same connection to this server? */
-static bool share_lane(const struct heal_lane *a, const struct heal_lane *b, const struct dest *d)
+static void put_key(const struct heal_batch *b, const struct looked_key *k, uint32_t rack,
+		    struct heal_args *args)
 {
-	const uint32_t lanes = d->pool->spec->server_connections;
-	return a->dialect == b->dialect && a->lane % lanes == b->lane % lanes;
-}
-
-/* Ask about the keys from `first` on that share its lane. Returns the first key of another lane. */
-static uint32_t ask_server(struct heal_batch *b, struct heal_server *s, uint32_t first, bool *taken)
-{
-	struct batch_call *call = call_new(b, b->count - first);
-	struct heal_args args = { 0 };
-	const char *script = put_first_args(b, &args);
-	const struct heal_lane *lane = b->is_busy ? &b->keys[first].lane : NULL;
-	uint32_t next = b->count;
-	for (uint32_t i = first; i < b->count; i++) {
-		const struct mended_key *k = &b->keys[i];
-		if (taken[i] || !k->is_open || !is_asked(b, i, s)) continue;
-		if (lane != NULL && !share_lane(lane, &k->lane, s->dest)) {
-			if (next == b->count) next = i;
-			continue;
-		}
-		taken[i] = true;
-		call->keys[call->count++] = i;
-		heal_arg(&args, k->name);
-		if (b->step != STEP_PUT) continue;
-		heal_arg(&args,
-			 b->is_busy || k->rough != 0 ? SLICE("*") : copy_of(b, i, s->rack)->state);
-		heal_arg(&args, k->dump);
-		heal_arg(&args, k->ttl);
-	}
-	b->pending++;
-	heal_call(s, script, &args, lane, on_reply, call);
-	return next;
-}
-
-static void ask_about_keys(struct heal_batch *b, struct heal_server *s)
-{
-	uint32_t first = 0;
-	while (first < b->count && !is_asked(b, first, s)) first++;
-	if (first == b->count) return;
-	bool *taken = xcalloc(b->count, sizeof(*taken));
-	while (first < b->count) first = ask_server(b, s, first, taken);
-	free(taken);
-}
-
-static void clear_notes(struct heal_batch *b, struct heal_server *s)
-{
-	size_t count;
-	const struct batch_note *notes = notes_of(b, &count);
-	struct heal_args args = { 0 };
-	for (size_t i = 0; i < count; i++) {
-		const struct batch_note *note = &notes[i];
-		if (note->holder != s || !(whole_racks(b, note->key) & rack_bit(note->rack)))
-			continue;
-		heal_arg(&args, slice_of(b->healer->racks[note->rack].name));
-		heal_arg(&args, b->keys[note->key].name);
-		heal_arg(&args, note->value);
-	}
-	if (args.count == 0) return;
-	b->pending++;
-	heal_call(s, lua_heal_clear, &args, NULL, on_reply, call_new(b, 0));
-}
-
-static void repeat_writes(struct heal_batch *b)
-{
-	const struct batch_write *writes = (const struct batch_write *)b->writes.p;
-	for (size_t i = 0; i < b->writes.n / sizeof(*writes); i++) {
-		const struct batch_write *w = &writes[i];
-		RACKS_FOREACH (rack, targets_to_write(b, w->key)) {
-			struct batch_call *call = call_new(b, 1);
-			call->keys[0] = w->key;
-			b->pending++;
-			heal_command(copy_of(b, w->key, rack)->server, w->info, w->command,
-				     &b->keys[w->key].lane, on_repeated, call);
-		}
-	}
-}
-
-static void begin_step(struct heal_batch *b, enum batch_step step)
-{
-	b->step = step;
-	if (b->era != b->healer->era) {
-		finish(b);
+	const struct key_copy *c = &k->copies[rack];
+	if (b->step == STEP_DONE) {
+		struct slice notes = scratch_slice(&c->notes), note;
+		for (uint32_t named; key_next_note(b->healer, &notes, &named, &note);)
+			if (named == b->order.target)
+				heal_arg_clear(args, b->healer,
+					       k->settled & rack_bit(rack) ? "note" : "report",
+					       named, scratch_slice(&k->name), note);
 		return;
 	}
-	for (struct heal_server *s = b->healer->servers; s != NULL; s = s->next) {
-		if (s->dest == NULL) continue;
-		if (step == STEP_CLEAR) clear_notes(b, s);
-		else ask_about_keys(b, s);
+	heal_arg(args, scratch_slice(&k->name));
+	heal_arg(args, b->step == STEP_PUT && k->is_busy ? SLICE("*") : slice_of(c->state));
+	if (b->step != STEP_PUT) return;
+	heal_arg(args, slice_of(b->healer->racks[k->source].name));
+	heal_arg(args, scratch_slice(&k->dump));
+	heal_arg(args, slice_of(k->ttl));
+}
+
+static void ask_server(struct heal_batch *b, struct heal_server *s)
+{
+	struct batch_call *call = NULL;
+	struct heal_args args = { 0 };
+	const char *script = NULL;
+	KEYS_FOREACH(k, b)
+	{
+		if (k->copies[s->rack].server != s || !is_asked(b, k, s->rack)) continue;
+		if (call == NULL) {
+			call = xcalloc(1, sizeof(*call) + b->count * sizeof(call->keys[0]));
+			call->batch = b;
+			script = put_first_args(b, s, &args);
+		}
+		call->keys[call->count++] = (uint32_t)(k - b->keys);
+		put_key(b, k, s->rack, &args);
 	}
-	if (step == STEP_PUT) repeat_writes(b);
-	if (b->pending == 0) end_step(b);
+	if (call == NULL) return;
+	b->pending++;
+	heal_call(s, script, &args, on_reply, call);
+}
+
+static void ask_servers(struct heal_batch *b, enum key_step step)
+{
+	b->step = step;
+	KEYS_FOREACH(k, b)
+	{
+		RACKS_FOREACH (rack, step != STEP_DONE ? b->healer->all : 0)
+			if (is_asked(b, k, rack) && !heal_server_is_ready(k->copies[rack].server))
+				take_failure(b, k, rack);
+	}
+	for (struct heal_server *s = b->healer->servers; s != NULL; s = s->next)
+		if (s->dest != NULL) ask_server(b, s);
+}
+
+/* --- the steps ------------------------------------------------------------------------------- */
+
+static void finish(struct heal_batch *b)
+{
+	struct batch_result result = { .has_gap = b->era != b->healer->era };
+	batch_done_fn *done = b->done;
+	void *ctx = b->ctx;
+	KEYS_FOREACH(k, b)
+	{
+		result.has_settled |= k->settled != 0 || k->reported != 0;
+		result.has_gap |= k->is_gap;
+	}
+	b->healer->running--;
+	batch_free(b);
+	if (done != NULL) done(ctx, result);
+}
+
+static enum key_step next_step(struct heal_batch *b)
+{
+	enum key_step first = STEP_DONE;
+	KEYS_FOREACH(k, b)
+	{
+		if (k->step == STEP_FILTER && k->due == 0) {
+			k->step = STEP_DONE;
+			if (k->changed != 0) begin_key(b, k);
+		} else if (k->step == STEP_LOOK && k->due == 0) {
+			if (k->is_written && k->changed & rack_bit(k->source))
+				k->is_written = false;
+			plan_key(b->healer, &b->order, k);
+		}
+		if (k->step < first) first = k->step;
+	}
+	return first;
+}
+
+static void go_on(struct heal_batch *b)
+{
+	while (b->pending == 0) {
+		if (b->step == STEP_DONE || b->era != b->healer->era) {
+			finish(b);
+			return;
+		}
+		const enum key_step step = next_step(b);
+		if (step == STEP_REST) {
+			b->healer->running--;
+			b->rests++;
+			b->rest_us = core_now(b->healer->core);
+			io_timer_set(&b->timer, REST_US);
+			return;
+		}
+		ask_servers(b, step);
+	}
 }
 
 void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx)
 {
-	const struct healer *h = b->healer;
 	b->done = fn;
 	b->ctx = ctx;
-	b->era = h->era;
-	b->copies = xcalloc((size_t)b->count * h->rack_count + 1, sizeof(*b->copies));
-	b->facts = xcalloc((size_t)b->count * h->rack_count + 1, sizeof(*b->facts));
-	for (uint32_t i = 0; i < b->count; i++) {
-		RACKS_FOREACH (rack, h->all) {
-			struct heal_server *s = heal_owner(h, rack, b->keys[i].name);
-			if (heal_server_is_ready(s)) copy_of(b, i, rack)->server = s;
-		}
-	}
-	begin_step(b, STEP_LOOK);
+	b->is_due = true;
+	start_due_batches(b->healer);
 }
 
-/* --- busy keys ------------------------------------------------------------------------------- */
+/* --- keys that a quorum has outvoted --------------------------------------------------------- */
 
-/* A write that cannot be repeated by itself, or that may overtake our requests, ends the attempt.
- */
-static void record(struct heal_batch *b, uint32_t key, const struct request *req)
+void batches_suspect(struct healer *h, uint32_t rack, struct slice key)
 {
-	struct mended_key *k = &b->keys[key];
-	const struct heal_lane lane = { req->lane, req->via.dialect, true };
-	RACKS_FOREACH (rack, b->healer->all) {
-		const struct heal_server *s = copy_of(b, key, rack)->server;
-		if (s != NULL && !share_lane(&k->lane, &lane, s->dest)) k->is_open = false;
-	}
-	if (b->step != STEP_READ) return;
-	b->recorded_bytes += req->head.n;
-	if (req->key_count > 1 || req->body.n > 0 || b->recorded_bytes > RECORDED_BYTES_MAX)
-		k->is_open = false;
-	if (!k->is_open) return;
-	const struct batch_write w = { key, req->info, keep(&b->texts, req->head) };
-	scratch_put(&b->writes, &w, sizeof(w));
-}
-
-void batches_on_write(struct healer *h, struct slice key, const struct request *req,
-		      bool is_lacking)
-{
-	if (h->busy == NULL && !is_lacking) return;
-	const uint64_t digest = key_table_digest(key);
-	const uint32_t place =
-	    h->busy != NULL && h->busy->era == h->era ? key_table_get(&h->busy->places, digest) : 0;
-	if (place != 0 && slice_eq(h->busy->keys[place - 1].name, key))
-		record(h->busy, place - 1, req);
-	if (!is_lacking) return;
-	if (h->wanted == NULL) h->wanted = heal_batch_new(h);
-	struct heal_batch *b = h->wanted;
-	if (b->count == BUSY_KEYS_MAX || key_table_get(&b->places, digest) != 0) return;
-	heal_batch_add(b, key);
-	b->keys[b->count - 1].lane = (struct heal_lane){ req->lane, req->via.dialect, true };
-	key_table_put(&b->places, digest, b->count);
-}
-
-void batches_on_outvoted(struct healer *h, struct slice key, uint32_t winners, uint32_t outvoted)
-{
-	const uint64_t digest = key_table_digest(key);
-	if (h->outvoted == NULL) h->outvoted = heal_batch_new(h);
-	struct heal_batch *b = h->outvoted;
-	if (b->count == HEAL_BATCH_KEYS || key_table_get(&b->places, digest) != 0) return;
-	heal_batch_add(b, key);
-	b->keys[b->count - 1].winners = winners;
-	b->keys[b->count - 1].outvoted = outvoted;
-	key_table_put(&b->places, digest, b->count);
-	b->only_notes = true;
+	const struct batch_order order = { JOB_SUSPECTS, rack, HEAL_NO_SOURCE, HEAL_NO_SOURCE };
+	if (h->suspects[rack] == NULL) h->suspects[rack] = heal_batch_new(h, order);
+	struct heal_batch *b = h->suspects[rack];
+	KEYS_FOREACH(k, b)
+	if (slice_eq(scratch_slice(&k->name), key)) return;
+	if (b->count < SUSPECTS_MAX) heal_batch_add(b, key);
 }
 
 void batches_on_tick(struct healer *h)
 {
-	struct heal_batch *outvoted = h->outvoted;
-	h->outvoted = NULL;
-	if (outvoted != NULL) heal_batch_start(outvoted, NULL, NULL);
-	if (h->wanted == NULL || (h->busy != NULL && h->busy->era == h->era)) return;
-	h->busy = h->wanted;
-	h->wanted = NULL;
-	h->busy->is_busy = true;
-	heal_batch_start(h->busy, NULL, NULL);
+	RACKS_FOREACH (rack, h->ticks % HEAL_TICKS_PER_S == 0 ? h->all : 0) {
+		struct heal_batch *b = h->suspects[rack];
+		h->suspects[rack] = NULL;
+		if (b != NULL) heal_batch_start(b, NULL, NULL);
+	}
 }

@@ -1,21 +1,20 @@
-/* heal_batch.h - mend many keys together.
+/* heal_batch.h - look at many keys in all racks, and copy some of them to one rack.
  *
- * The steps for keys at rest:
- *   1. Look at the keys and their notes in all racks. heal_judge() names a source and targets.
- *   2. Wait HEAL_SETTLE_US, and read the source. A key that has changed is left for later.
- *   3. Write each target, if it is still as it was in step 1.
- *   4. Wait again, and look at the source once more: a DEL leaves no trace in a target without the
- *      key, and step 3 may have undone it.
- *   5. Delete the notes, unless they have changed.
+ * Each key goes through steps, and heal_plan.h chooses the next one after each look:
+ *   - A look reads the key's state and notes in all racks. A second later the next one follows. If
+ *     nothing has changed, the key is at rest: each write has reached all racks, or has left a
+ * note, or its worker has said that it is still open (heal_open.h).
+ *   - A copy reads the source, and writes the target if both are still as they were.
+ *   - Another look must follow, as a delete leaves no trace in a target without the key.
+ *   - At the end the batch deletes or reports the notes.
+ * A store that is being filled first gets each key that it does not have, without a look.
  *
- * A busy key never comes to rest. The only worker that writes it mends it without waiting. It reads
- * the source behind its earlier writes, and records its later ones. It sends them to the target
- * again, behind the value. Before it deletes the notes it waits: another worker that has written
- * the key meanwhile changes them.
+ * Only a few batches talk to the servers at a time, and each request is small. So healing does not
+ * fill a slow link.
  *
  * Threads:   the worker's own.
  * Ownership: a batch copies its keys, and frees itself at its end.
- * Errors:    a key that is not mended keeps its notes.
+ * Errors:    a key that is not settled keeps its notes.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_BATCH_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_BATCH_H
@@ -24,33 +23,28 @@
 
 struct heal_batch;
 
-struct batch_result {
-	uint32_t era;
-	uint32_t done;
-	uint32_t settled; /* keys that needed no mend */
-	uint32_t left;	  /* keys without a source */
-	uint32_t unseen;  /* racks that have not answered for some key */
+struct batch_order {
+	enum heal_job job;
+	uint32_t target; /* a rack */
+	uint32_t source; /* JOB_FILL: the rack that has listed the keys; or HEAL_NO_SOURCE */
+	/* Leave out the keys that this rack and the target both have; or HEAL_NO_SOURCE. */
+	uint32_t known;
 };
 
-typedef void batch_done_fn(void *ctx, const struct batch_result *result);
+struct batch_result {
+	bool has_settled; /* some note is gone */
+	bool has_gap;	  /* some key could not be looked at */
+};
 
-struct heal_batch *heal_batch_new(struct healer *h);
+typedef void batch_done_fn(void *ctx, struct batch_result result);
+
+struct heal_batch *heal_batch_new(struct healer *h, struct batch_order order);
 void heal_batch_add(struct heal_batch *b, struct slice key);
-/* The only key of the batch; it is read whatever its size. */
-void heal_batch_add_large(struct heal_batch *b, struct slice key);
-/* The last key has this note at a server that does not own it any more. */
-void heal_batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
-			       struct slice note);
-/* `fn` may come at once. */
+/* `fn` may come at once, and may be NULL. */
 void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx);
 
-/* This worker sends `req`, which writes the key. `is_lacking`: a rack that answers may lack it. */
-void batches_on_write(struct healer *h, struct slice key, const struct request *req,
-		      bool is_lacking);
-/* A quorum read has found a minority. A write may have been under way, so the racks `outvoted` get
- * a note only if the key still differs after steps 1 and 2. */
-void batches_on_outvoted(struct healer *h, struct slice key, uint32_t winners, uint32_t outvoted);
-/* Begin the batches of both kinds of keys. */
+/* A quorum has outvoted this rack, perhaps only because a write was under way. */
+void batches_suspect(struct healer *h, uint32_t rack, struct slice key);
 void batches_on_tick(struct healer *h);
 /* After the last reply. */
 void batches_free(struct healer *h);

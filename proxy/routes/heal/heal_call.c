@@ -1,12 +1,13 @@
 #include "proxy/routes/heal/heal_call.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/resp_commands.h"
-#include "proxy/server/site_link.h"
 
 enum { WARN_US = 10000000, WARN_CHARS = 200 };
 
@@ -14,7 +15,9 @@ struct heal_call {
 	struct heal_server *server;
 	heal_reply_fn *fn;
 	void *ctx;
-	bool is_script;
+	const char *script; /* NULL: the command is HEAL_QUESTION */
+	struct heal_args args;
+	bool is_by_digest;
 };
 
 void heal_arg(struct heal_args *args, struct slice word)
@@ -23,18 +26,54 @@ void heal_arg(struct heal_args *args, struct slice word)
 	args->count++;
 }
 
-void heal_warn(const struct heal_server *s, const char *what, struct slice error)
+void heal_arg_number(struct heal_args *args, uint64_t number)
+{
+	char digits[24];
+	snprintf(digits, sizeof(digits), "%" PRIu64, number);
+	heal_arg(args, slice_of(digits));
+}
+
+void heal_arg_unique(struct heal_args *args, struct healer *h)
+{
+	char unique[32];
+	snprintf(unique, sizeof(unique), "%.8s%" PRIx64, h->worker, ++h->calls);
+	heal_arg(args, slice_of(unique));
+}
+
+void heal_arg_clear(struct heal_args *args, struct healer *h, const char *what, uint32_t rack,
+		    struct slice key, struct slice value)
+{
+	if (args->count == 0) heal_arg_unique(args, h);
+	heal_arg(args, slice_of(what));
+	heal_arg(args, slice_of(rack < HEAL_RACKS_MAX ? h->racks[rack].name : ""));
+	heal_arg(args, key);
+	heal_arg(args, value);
+}
+
+void heal_warn(const struct heal_server *s, const char *what, struct slice said)
 {
 	struct healer *h = s->healer;
 	struct scratch text = { 0 };
 	if (core_now(h->core) < h->log_after_us) return;
 	h->log_after_us = core_now(h->core) + WARN_US;
-	while (error.n > 0 && (error.p[error.n - 1] == '\n' || error.p[error.n - 1] == '\r'))
-		error.n--;
-	scratch_put_printable(&text, error, WARN_CHARS);
+	while (said.n > 0 && (said.p[said.n - 1] == '\n' || said.p[said.n - 1] == '\r')) said.n--;
+	scratch_put_printable(&text, said, WARN_CHARS);
 	log_warn("healing: pool %s, server %s %s: %.*s", h->racks[s->rack].name, s->name, what,
 		 (int)text.n, text.n > 0 ? text.p : "");
 	scratch_fini(&text);
+}
+
+static void send_script(struct heal_call *call);
+
+/* True: nothing has run, and the text is on its way. */
+static bool sends_text(struct heal_call *call, struct slice error)
+{
+	const enum redis_digest_answer answer = redis_digest_read(error);
+	if (!call->is_by_digest || answer == DIGEST_RAN || call->server->dest == NULL) return false;
+	call->server->refuses_digests = answer == DIGEST_REFUSED;
+	call->is_by_digest = false;
+	send_script(call);
+	return true;
 }
 
 static void on_answer(struct frame *f, struct request *req, const struct answer *a)
@@ -42,60 +81,74 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 	struct heal_call *call = f->owner;
 	struct heal_server *s = call->server;
 	struct heal_reply reply = { .server = s, .bytes = a->bytes };
-	const bool is_error = a->err || resp_is_error(a->bytes);
-	const bool has_failed = a->err || (is_error && resp_is_servers_fault(a->bytes));
-	reply.is_good = call->is_script ? !is_error : !has_failed;
-	reply.is_refused = !reply.is_good && !has_failed;
-	if (reply.is_refused) heal_warn(s, "refuses a script", a->bytes);
-	call->fn(call->ctx, &reply);
-	s->users--;
-	free(call);
+	reply.is_good = !a->err && !resp_is_error(a->bytes);
+	reply.is_refused = !reply.is_good && !a->err && !resp_is_servers_fault(a->bytes);
+	if (a->err || !sends_text(call, a->bytes)) {
+		if (reply.is_refused && call->script != NULL)
+			heal_warn(s, "refuses a script", a->bytes);
+		if (call->fn != NULL) call->fn(call->ctx, &reply);
+		s->users--;
+		scratch_fini(&call->args.text);
+		free(call);
+	}
 	request_drop(s->healer->core, req);
 }
 
-/* A request that keeps its view holds up a ring change until it is answered. */
-static void send_call(struct heal_call what, const struct op_info *info, struct slice command,
-		      const struct heal_lane *lane, bool keeps_view)
+/* A request that writes keys keeps its view, and so holds up a ring change until it is answered. */
+static void send_command(struct heal_call *call, unsigned id, struct slice command)
+{
+	struct dest *d = call->server->dest;
+	const struct frame bottom = { .reply = on_answer, .owner = call };
+	struct request *req = request_new_own(d->core, &resp_command_at(id)->op, bottom, command);
+	req->patience = PATIENCE_NONE;
+	if (call->script != lua_heal_put) {
+		dest_send_direct(d, req);
+		return;
+	}
+	request_enter_view(req, d->pool, d->core->view);
+	dest_send(d, req);
+}
+
+static void send_script(struct heal_call *call)
+{
+	struct scratch text = { 0 }, by_digest = { 0 };
+	resp_put_head(&text, '*', 4 + (uint64_t)call->args.count);
+	resp_put_bulk(&text, SLICE("EVAL"));
+	resp_put_bulk(&text, slice_of(call->script));
+	if (call->is_by_digest)
+		redis_digest_put(&by_digest, &call->server->healer->digests, scratch_slice(&text));
+	struct scratch *command = call->is_by_digest ? &by_digest : &text;
+	/* A node's proxy wants a key, and refuses ours. No script uses this one. */
+	resp_put_bulk(command, SLICE("1"));
+	resp_put_bulk(command, SLICE("twinring"));
+	scratch_puts(command, scratch_slice(&call->args.text));
+	send_command(call, RESP_IMPORT_PIECE, scratch_slice(command));
+	scratch_fini(&text);
+	scratch_fini(&by_digest);
+}
+
+static struct heal_call *call_new(struct heal_server *s, heal_reply_fn *fn, void *ctx)
 {
 	struct heal_call *call = xmalloc(sizeof(*call));
-	struct dest *d = what.server->dest;
-	const struct frame bottom = { .reply = on_answer, .owner = call };
-	struct request *req = request_new_own(d->core, info, bottom, command);
-	*call = what;
-	call->server->users++;
-	req->patience = PATIENCE_NONE;
-	if (keeps_view) request_enter_view(req, d->pool, d->core->view);
-	if (lane != NULL) {
-		req->lane = lane->lane;
-		req->via = lane_shared(lane->dialect);
-		if (lane->is_straight && d->pool->spec->site_digest != 0) site_mark_straight(req);
-	}
-	if (keeps_view) dest_send(d, req);
-	else dest_send_direct(d, req);
+	*call = (struct heal_call){ .server = s, .fn = fn, .ctx = ctx };
+	s->users++;
+	return call;
 }
 
-void heal_call(struct heal_server *s, const char *script, struct heal_args *args,
-	       const struct heal_lane *lane, heal_reply_fn *fn, void *ctx)
+void heal_call(struct heal_server *s, const char *script, struct heal_args *args, heal_reply_fn *fn,
+	       void *ctx)
 {
-	struct scratch text = { 0 };
-	resp_put_head(&text, '*', 4 + (uint64_t)args->count);
-	resp_put_bulk(&text, SLICE("EVAL"));
-	resp_put_bulk(&text, slice_of(script));
-	/* A node's proxy wants a key, and refuses ours. No script uses this one. */
-	resp_put_bulk(&text, SLICE("1"));
-	resp_put_bulk(&text, SLICE("twinring"));
-	scratch_puts(&text, scratch_slice(&args->text));
-	scratch_fini(&args->text);
-	args->count = 0;
-	send_call((struct heal_call){ s, fn, ctx, true }, &resp_command_at(RESP_IMPORT_PIECE)->op,
-		  scratch_slice(&text), lane, lane != NULL || script == lua_heal_put);
-	scratch_fini(&text);
+	struct heal_call *call = call_new(s, fn, ctx);
+	call->script = script;
+	call->args = *args;
+	call->is_by_digest = !s->refuses_digests;
+	*args = (struct heal_args){ 0 };
+	send_script(call);
 }
 
-void heal_command(struct heal_server *s, const struct op_info *info, struct slice command,
-		  const struct heal_lane *lane, heal_reply_fn *fn, void *ctx)
+void heal_ask_node(struct heal_server *s, heal_reply_fn *fn, void *ctx)
 {
-	send_call((struct heal_call){ s, fn, ctx, false }, info, command, lane, lane != NULL);
+	send_command(call_new(s, fn, ctx), RESP_SELECT, SLICE(HEAL_QUESTION "\r\n"));
 }
 
 /* --- replies --------------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ _Static_assert(sizeof(struct journal_entry) == JOURNAL_SLOT_BYTES, "an entry fil
 struct journal_header {
 	char magic[24];
 	char boot[40];
-	uint64_t wall_ahead_us; /* of clock_now_us() */
+	uint64_t wall_ahead_us; /* of clock_now_us(); only 0.3.0 reads it */
 };
 
 struct heal_journal {
@@ -165,10 +165,7 @@ void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
 {
 	const size_t count = file.n / JOURNAL_SLOT_BYTES;
 	size_t steps = count; /* a slot belongs to one entry, unless the file is damaged */
-	struct journal_header header;
 	struct scratch key = { 0 };
-	if (count == 0) return;
-	memcpy(&header, file.p, sizeof(header));
 	for (size_t first = 1; first < count; first++) {
 		struct journal_entry e, slot;
 		memcpy(&e, file.p + first * JOURNAL_SLOT_BYTES, sizeof(e));
@@ -179,8 +176,7 @@ void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
 			if (slot.key_bytes > sizeof(slot.key)) break;
 			scratch_put(&key, slot.key, slot.key_bytes);
 			if (!slot.ends_key) continue;
-			fn(ctx, &e, (e.start_us + header.wall_ahead_us) / 1000,
-			   key.n > 0 ? scratch_slice(&key) : SLICE(""));
+			fn(ctx, &e, key.n > 0 ? scratch_slice(&key) : SLICE(""));
 			scratch_clear(&key);
 		}
 	}
@@ -204,8 +200,7 @@ static int open_orphan(const struct heal_journal *j, int folder, const char *nam
 	return -1;
 }
 
-bool journal_read_orphans(const struct heal_journal *j, enum journal_after after,
-			  journal_key_fn *fn, void *ctx)
+bool journal_read_orphans(const struct heal_journal *j, journal_key_fn *fn, void *ctx)
 {
 	DIR *folder = opendir(j->folder);
 	struct journal_header header;
@@ -218,10 +213,10 @@ bool journal_read_orphans(const struct heal_journal *j, enum journal_after after
 		if (fd < 0) continue;
 		has_any = true;
 		read_boot(boot);
-		if (memcmp(boot, header.boot, sizeof(boot)) == 0 &&
+		if (fn != NULL && memcmp(boot, header.boot, sizeof(boot)) == 0 &&
 		    disk_read_fd(fd, FILE_BYTES + 1, &file))
 			journal_read(scratch_slice(&file), fn, ctx);
-		if (after == JOURNAL_DELETE) unlinkat(dirfd(folder), e->d_name, 0);
+		if (fn != NULL) unlinkat(dirfd(folder), e->d_name, 0);
 		scratch_fini(&file);
 		close(fd);
 	}

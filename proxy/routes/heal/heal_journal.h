@@ -43,16 +43,12 @@ void journal_remove(struct heal_journal *j, struct journal_entry *e);
 void journal_retire(struct heal_journal *j, struct journal_entry *e);
 void journal_sweep(struct heal_journal *j);
 
-/* `wall_ms`: when the write began. */
-typedef void journal_key_fn(void *ctx, const struct journal_entry *e, uint64_t wall_ms,
-			    struct slice key);
+typedef void journal_key_fn(void *ctx, const struct journal_entry *e, struct slice key);
 
 /* Call `fn` for each key in the bytes of a journal. They may be damaged. */
 void journal_read(struct slice file, journal_key_fn *fn, void *ctx);
-enum journal_after { JOURNAL_KEEP, JOURNAL_DELETE };
-
-/* The same for all journals that dead proxies have left beside `j`. False: there is none. */
-bool journal_read_orphans(const struct heal_journal *j, enum journal_after after,
-			  journal_key_fn *fn, void *ctx);
+/* The same for all journals that dead proxies have left beside `j`, and delete them. With `fn` NULL
+ * they stay. False: there is none. */
+bool journal_read_orphans(const struct heal_journal *j, journal_key_fn *fn, void *ctx);
 
 #endif

@@ -1,6 +1,6 @@
 /* heal_lacks.h - which racks lack a write of a key, as far as this worker knows.
  *
- * It learns that from its own writes and from polls. What no poll repeats is forgotten after 2 s.
+ * It learns that from the polls. Its own notes count for some seconds, until the polls have them.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the healer.
@@ -11,24 +11,25 @@
 
 #include "proxy/routes/heal/healer.h"
 
-void lacks_add(struct healer *h, uint32_t rack, struct slice key);
-/* The rack lacks keys, and it is not known which. */
-void lacks_add_any(struct healer *h, uint32_t rack);
+/* `bits`: heal_bits() */
+void lacks_add(struct healer *h, struct slice key, uint64_t bits);
 
+/* Sets of racks. */
 struct key_lacks {
-	uint32_t noted;	   /* a note names the key */
-	uint32_t behind;   /* they lack many keys, or their store has restarted */
-	uint32_t emptied;  /* of those, the ones that have lost all their data */
-	uint32_t doubtful; /* they were away, and no poll has told yet what they lack */
+	uint32_t lacking, doubted; /* a note names them */
+	uint32_t filling;
+	uint32_t restarted; /* with data, and they are not compared yet */
+	uint32_t unknown;   /* they were away, and no poll has told yet what they lack */
+	uint32_t down;
 };
 
 /* Add what is known of this key. */
 void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *sum);
-/* The racks that must not answer. Never all: weak evidence counts only while it leaves a rack. */
-uint32_t lacks_to_avoid(const struct healer *h, const struct key_lacks *lacks);
+/* The racks that may answer in place of one that lacks the key. */
+uint32_t lacks_givers(const struct healer *h, const struct key_lacks *lacks);
 
 void lacks_on_tick(struct healer *h);
-/* Set core.heal.is_wary. It is false only if lacks_of_key() finds nothing for any key. */
+/* Set core.heal.is_wary. It is false only if lacks_of_key() finds no rack to avoid. */
 void lacks_update_wary(struct core *core);
 
 #endif

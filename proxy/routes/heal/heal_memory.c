@@ -14,7 +14,7 @@ enum { FILE_BYTES_MAX = 16 << 20 };
 struct store_record {
 	uint64_t server;
 	char run_id[HEAL_TEXT_MAX];
-	uint64_t clean_ms[HEAL_RACKS_MAX];
+	uint64_t unused[HEAL_RACKS_MAX];
 };
 
 static uint64_t number_of(const struct heal_server *s)
@@ -29,8 +29,7 @@ static void take_record(struct healer *h, const char *bytes)
 	r.run_id[sizeof(r.run_id) - 1] = '\0';
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
 		if (s->has_answered || number_of(s) != r.server) continue;
-		memcpy(s->run_id, r.run_id, sizeof(r.run_id));
-		memcpy(s->clean_ms, r.clean_ms, sizeof(r.clean_ms));
+		memcpy(s->facts.run_id, r.run_id, sizeof(r.run_id));
 	}
 }
 
@@ -61,12 +60,11 @@ static void replace_file(const struct healer *h, struct slice body)
 void memory_save(struct healer *h)
 {
 	struct scratch body = { 0 };
-	if (!h->has_news || h->memory_path == NULL || h->core->index != 0) return;
+	if (!h->has_news || h->memory_path == NULL) return;
 	h->has_news = false;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
 		struct store_record r = { .server = number_of(s) };
-		memcpy(r.run_id, s->run_id, sizeof(r.run_id));
-		memcpy(r.clean_ms, s->clean_ms, sizeof(r.clean_ms));
+		memcpy(r.run_id, s->facts.run_id, sizeof(r.run_id));
 		scratch_put(&body, &r, sizeof(r));
 	}
 	replace_file(h, scratch_slice(&body));

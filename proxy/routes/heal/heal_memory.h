@@ -1,8 +1,8 @@
-/* heal_memory.h - what the polls have told of each store, in a file that outlives the proxy.
+/* heal_memory.h - the run id of each store, in a file that outlives the proxy.
  *
  * With it, a proxy that starts notices that a store has restarted meanwhile.
  *
- * Threads:   each worker reads the file at its start; the first worker writes it.
+ * Threads:   the first worker's own.
  * Ownership: healer.memory_path.
  * Errors:    none; without the file nothing is known.
  */

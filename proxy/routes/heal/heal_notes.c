@@ -1,29 +1,32 @@
 #include "proxy/routes/heal/heal_notes.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_lacks.h"
 
 enum {
 	GATHER_US = 1000,
-	CALL_NOTES = 8192,
+	CALL_NOTES = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
+	TELL_AGAIN_US = 3000000, /* a store forgets open writes after 10 s */
 };
 
-/* The place behind the notes of the next request. */
-static size_t end_of_call(const struct heal_server *s, uint32_t *words_out)
-{
-	struct slice rest = { s->notes.p + s->notes_sent, s->notes.n - s->notes_sent };
-	for (*words_out = 0; rest.n > 0 && *words_out < 3 * CALL_NOTES; ++*words_out)
-		resp_next_value(&rest);
-	return s->notes.n - rest.n;
-}
+/* In heal_server.notes. Its key follows it. */
+struct queued_note {
+	uint64_t start_us;
+	uint32_t key_bytes;
+	uint8_t rack, kinds, place;
+};
+
+/* One request. */
+struct note_call {
+	size_t bytes; /* of the queue */
+	uint32_t awaited, dropped, spared;
+	uint64_t oldest_us;
+};
 
 void notes_drop(struct heal_server *s)
 {
@@ -32,53 +35,122 @@ void notes_drop(struct heal_server *s)
 	scratch_fini(&s->notes);
 }
 
-/* `ctx`: how many bytes of notes the request had. */
-static void on_stored(void *ctx, const struct heal_reply *reply)
+static void take_from_queue(struct heal_server *s, size_t bytes)
 {
-	struct heal_server *s = reply->server;
-	const size_t bytes = (uintptr_t)ctx;
-	s->is_noting = false;
-	s->refuses_notes = !reply->is_good || !slice_eq(reply->bytes, SLICE(":1\r\n"));
-	if (s->refuses_notes || bytes > s->notes.n - s->notes_sent) return;
 	s->notes_sent += bytes;
 	s->healer->note_bytes -= bytes;
-	if (s->notes_sent >= s->notes.n / 2) {
+	if (s->notes_sent > 0 && s->notes_sent >= s->notes.n / 2) {
 		s->notes.n -= s->notes_sent;
 		memmove(s->notes.p, s->notes.p + s->notes_sent, s->notes.n);
 		s->notes_sent = 0;
 	}
 	if (s->notes.n == 0) scratch_trim(&s->notes, KEPT_BYTES);
+}
+
+static void on_stored(void *ctx, const struct heal_reply *reply)
+{
+	const struct note_call call = *(struct note_call *)ctx;
+	struct heal_server *s = reply->server;
+	struct slice bytes = reply->is_good ? reply->bytes : SLICE("");
+	const uint64_t result = heal_next_number(&bytes);
+	free(ctx);
+	s->is_noting = false;
+	s->refuses_notes = result == 0;
+	if (reply->is_good && call.bytes > 0) board_alarm(s->healer->core->heal.board);
+	if (s->refuses_notes) {
+		s->dropped |= call.dropped;
+		return;
+	}
+	for (struct heal_server *o = s->healer->servers; result == 2 && o != NULL; o = o->next)
+		if (call.spared & rack_bit(o->rack) && heal_servers_overlap(s, o))
+			__atomic_store_n(&o->entry->wants_compare, true, __ATOMIC_RELAXED);
+	s->told_awaited = call.awaited;
+	s->told_oldest_us = call.oldest_us;
+	s->told_us = core_now(s->healer->core);
+	take_from_queue(s, call.bytes);
 	notes_send(s);
 }
 
-static void put_first_args(struct healer *h, uint64_t lost_stamp, struct heal_args *args)
+static void put_note(struct heal_args *args, const struct heal_rack *rack, const char *place,
+		     unsigned kinds, struct slice key)
 {
-	char unique[48], lost[24];
-	snprintf(lost, sizeof(lost), "%" PRIu64, lost_stamp);
-	snprintf(unique, sizeof(unique), "%.8s%" PRIx64, h->worker, ++h->note_calls);
-	heal_arg(args, slice_of(h->worker));
-	heal_arg(args, slice_of(unique));
-	heal_arg(args, slice_of(lost));
+	char letters[sizeof(NOTE_LETTERS)];
+	size_t count = 0;
+	for (size_t i = 0; i + 1 < sizeof(letters); i++)
+		if (kinds & 1U << i) letters[count++] = NOTE_LETTERS[i];
+	heal_arg(args, slice_of(rack->name));
+	heal_arg(args, slice_of(place));
+	heal_arg(args, (struct slice){ letters, count });
+	heal_arg(args, key);
+}
+
+static void put_queued_notes(const struct heal_server *s, struct heal_args *args,
+			     struct note_call *call)
+{
+	static const char *const places[] = { "note", "report", "spare" };
+	const size_t all_bytes = s->notes.n - s->notes_sent;
+	for (uint32_t i = 0; i < CALL_NOTES && call->bytes < all_bytes; i++) {
+		const char *at = s->notes.p + s->notes_sent + call->bytes;
+		struct queued_note q;
+		memcpy(&q, at, sizeof(q));
+		const bool may_be_lost = q.start_us != 0 && q.start_us < s->facts.run_us;
+		put_note(args, &s->healer->racks[q.rack], places[q.place],
+			 may_be_lost ? NOTE_DOUBT | (q.kinds & NOTE_DELETED) : q.kinds,
+			 (struct slice){ at + sizeof(q), q.key_bytes });
+		if (q.place == PLACE_SPARE) call->spared |= rack_bit(q.rack);
+		call->bytes += sizeof(q) + q.key_bytes;
+	}
+}
+
+/* A rack stays awaited until the notes of its failed writes are stored. */
+static void put_awaited(const struct heal_server *s, struct heal_args *args, struct note_call *call)
+{
+	const struct healer *h = s->healer;
+	const bool is_last = call->bytes == s->notes.n - s->notes_sent;
+	const uint32_t racks = s->awaited | (is_last ? s->told_awaited : 0);
+	call->awaited = s->awaited | (is_last ? 0 : s->told_awaited);
+	call->oldest_us = h->oldest_late_us;
+	heal_arg_number(args, (uint64_t)__builtin_popcount(racks));
+	RACKS_FOREACH (rack, racks) {
+		heal_arg(args, slice_of(h->racks[rack].name));
+		if (!(s->awaited & rack_bit(rack))) heal_arg(args, SLICE(""));
+		else heal_arg_number(args, (core_now(h->core) - h->oldest_late_us) / 1000);
+	}
+}
+
+static bool has_news(const struct heal_server *s)
+{
+	if (s->notes.n > s->notes_sent || s->dropped != 0 || s->awaited != s->told_awaited)
+		return true;
+	return s->awaited != 0 && (s->told_oldest_us != s->healer->oldest_late_us ||
+				   core_now(s->healer->core) - s->told_us >= TELL_AGAIN_US);
 }
 
 /* Notes wait until a poll has told whether the store has restarted. */
 static bool must_wait(const struct heal_server *s)
 {
-	return s->dest != NULL && (!s->was_polled || s->is_away || s->breaks != s->dest->breaks);
+	return s->facts.polled_us == 0 || s->facts.is_away;
 }
 
 void notes_send(struct heal_server *s)
 {
-	struct heal_args args = { 0 };
-	uint32_t words;
-	if (s->is_noting || s->dest == NULL || s->notes.n == s->notes_sent || must_wait(s)) return;
-	const size_t bytes = end_of_call(s, &words) - s->notes_sent;
-	put_first_args(s->healer, s->lost_stamp, &args);
-	heal_arg(&args, slice_of(s->has_answered ? s->run_id : ""));
-	scratch_put(&args.text, s->notes.p + s->notes_sent, bytes);
-	args.count += words;
+	struct heal_args args = { 0 }, notes = { 0 };
+	if (!has_news(s) || s->is_noting || s->dest == NULL || must_wait(s)) return;
+	struct note_call *call = xcalloc(1, sizeof(*call));
+	put_queued_notes(s, &notes, call);
+	call->dropped = s->dropped;
+	s->dropped = 0;
+	RACKS_FOREACH (rack, call->dropped)
+		put_note(&notes, &s->healer->racks[rack], "flag", NOTE_MISSED, SLICE(""));
+	heal_arg(&args, slice_of(s->healer->worker));
+	heal_arg_unique(&args, s->healer);
+	heal_arg(&args, slice_of(s->facts.run_id));
+	put_awaited(s, &args, call);
+	scratch_puts(&args.text, scratch_slice(&notes.text));
+	args.count += notes.count;
+	scratch_fini(&notes.text);
 	s->is_noting = true;
-	heal_call(s, lua_heal_note, &args, NULL, on_stored, (void *)(uintptr_t)bytes);
+	heal_call(s, lua_heal_note, &args, on_stored, call);
 }
 
 void notes_flush(struct healer *h)
@@ -97,108 +169,49 @@ void notes_init(struct healer *h)
 	io_timer_init(&h->note_timer, &h->core->loop, on_timer, h);
 }
 
-/* False: there is no room. One server may take half of it, as it may be dead. */
-static bool queue_note(struct heal_server *s, uint32_t rack, struct slice stamp, struct slice key)
+/* One server may take half of the room, as it may be dead. */
+static void queue_note(struct heal_server *s, struct queued_note q, struct slice key)
 {
 	struct healer *h = s->healer;
-	const size_t before = s->notes.n;
-	if (h->note_bytes > WAITING_BYTES_MAX || before - s->notes_sent > WAITING_BYTES_MAX / 2)
-		return false;
-	resp_put_bulk(&s->notes, slice_of(h->racks[rack].name));
-	resp_put_bulk(&s->notes, stamp);
-	resp_put_bulk(&s->notes, key);
-	h->note_bytes += s->notes.n - before;
-	if (!s->is_away && !io_timer_armed(&h->note_timer)) io_timer_set(&h->note_timer, GATHER_US);
-	return true;
-}
-
-void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t stamp,
-	       struct slice key)
-{
-	char digits[24];
-	snprintf(digits, sizeof(digits), "%s%" PRIu64,
-		 stamp & NOTE_UNSURE	  ? "?"
-		 : stamp & NOTE_PASSED_ON ? "="
-					  : "",
-		 stamp & ~(NOTE_UNSURE | NOTE_PASSED_ON));
-	const struct slice text = slice_of(digits);
-	RACKS_FOREACH (rack, lacking) {
-		bool is_queued = (holders & ~rack_bit(rack)) == 0;
-		RACKS_FOREACH (holder, holders & ~rack_bit(rack)) {
-			struct heal_server *s = heal_owner(h, holder, key);
-			is_queued |= s != NULL && queue_note(s, rack, text, key);
-		}
-		lacks_add(h, rack, key);
-		struct heal_server *behind = is_queued ? NULL : heal_owner(h, rack, key);
-		if (behind != NULL) behind->wants_mark = h->is_whole;
+	if (h->note_bytes > WAITING_BYTES_MAX ||
+	    s->notes.n - s->notes_sent > WAITING_BYTES_MAX / 2) {
+		s->dropped |= rack_bit(q.rack);
+		return;
 	}
+	scratch_put(&s->notes, &q, sizeof(q));
+	scratch_puts(&s->notes, key);
+	h->note_bytes += sizeof(q) + key.n;
+	if (!must_wait(s) && !io_timer_armed(&h->note_timer))
+		io_timer_set(&h->note_timer, GATHER_US);
 }
 
-void notes_add_if(struct healer *h, uint32_t holders, uint32_t lacking, const char *condition,
-		  struct slice key)
+void notes_add(struct healer *h, struct slice key, struct heal_note note)
 {
-	RACKS_FOREACH (rack, lacking) {
-		RACKS_FOREACH (holder, holders & ~lacking) {
-			struct heal_server *s = heal_owner(h, holder, key);
-			if (s != NULL) queue_note(s, rack, slice_of(condition), key);
-		}
+	if (note.holders == 0 || note.named == 0) return;
+	lacks_add(h, key, heal_bits(note.named, note.kinds));
+	RACKS_FOREACH (holder, note.holders) {
+		struct heal_server *s = heal_owner(h, holder, key);
+		RACKS_FOREACH (rack, s != NULL ? note.named : 0)
+			queue_note(s,
+				   (struct queued_note){ note.start_us, (uint32_t)key.n,
+							 (uint8_t)rack, (uint8_t)note.kinds,
+							 (uint8_t)note.place },
+				   key);
 	}
 }
 
 bool notes_are_refused(const struct healer *h)
 {
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if ((s->refuses_notes || must_wait(s)) && s->notes.n > 0 && !s->is_away)
+	for (const struct heal_server *s = h->servers; h->note_bytes > 0 && s != NULL; s = s->next)
+		if ((s->refuses_notes || must_wait(s)) && s->notes.n > 0 && !s->facts.is_away)
 			return true;
 	return false;
-}
-
-/* A note that is on its way to its key's new server. It is a user of `holder`. */
-struct moved_note {
-	struct heal_server *holder;
-	struct heal_args clear;
-};
-
-static void on_cleared(void *ctx, const struct heal_reply *reply)
-{
-	(void)ctx, (void)reply;
-}
-
-static void on_moved(void *ctx, const struct heal_reply *reply)
-{
-	struct moved_note *m = ctx;
-	if (reply->is_good && m->holder->dest != NULL)
-		heal_call(m->holder, lua_heal_clear, &m->clear, NULL, on_cleared, NULL);
-	else scratch_fini(&m->clear.text);
-	m->holder->users--;
-	free(m);
-}
-
-void notes_move(struct heal_server *holder, struct heal_server *owner, uint32_t rack,
-		struct slice key, struct slice note)
-{
-	const struct slice name = slice_of(holder->healer->racks[rack].name);
-	struct moved_note *m = xcalloc(1, sizeof(*m));
-	struct heal_args args = { 0 };
-	char stamp[24];
-	m->holder = holder;
-	holder->users++;
-	heal_arg(&m->clear, name);
-	heal_arg(&m->clear, key);
-	heal_arg(&m->clear, note);
-	snprintf(stamp, sizeof(stamp), "%" PRIu64, heal_stamp_of(note));
-	put_first_args(holder->healer, 0, &args);
-	heal_arg(&args, SLICE(""));
-	heal_arg(&args, name);
-	heal_arg(&args, slice_of(stamp));
-	heal_arg(&args, key);
-	heal_call(owner, lua_heal_note, &args, NULL, on_moved, m);
 }
 
 bool notes_are_under_way(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->notes.n > 0 && !s->is_away &&
+		if (s->notes.n > 0 && !s->facts.is_away &&
 		    (s->is_noting || must_wait(s) || io_timer_armed(&h->note_timer)))
 			return true;
 	return false;

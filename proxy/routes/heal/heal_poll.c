@@ -1,248 +1,359 @@
 #include "proxy/routes/heal/heal_poll.h"
 
-#include <inttypes.h>
-#include <stdio.h>
+#include <stdlib.h>
 
-#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_lacks.h"
 #include "proxy/routes/heal/heal_notes.h"
-#include "proxy/routes/heal/heal_request.h"
 
 enum {
-	SILENT_TICKS = 4,
-	LARGE_SILENT_TICKS = 60, /* while a large key is mended */
-	FIRST_TICKS = 3,
-	EMPTY_CHECK_TICKS = 4,
-	MENDS_FOR_US = 4 * HEAL_TICK_US,
-	/* A restart that only our file tells of counts for so long. Later it is most likely that
-	 * we were away, and that others have compared the store. */
-	REMEMBERED_S = 3600,
+	SILENT_TICKS = 2 * HEAL_TICKS_PER_S,
+	FIRST_TICKS = 3 * HEAL_TICKS_PER_S / 2,
+	BUSY_TICKS = HEAL_TICKS_PER_S / 2, /* between two polls while there is work */
+	CALM_TICKS = HEAL_TICKS_PER_S,
+	TELL_TICKS = 10 * HEAL_TICKS_PER_S,
+	CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S,
 };
 
-static void send_poll(struct heal_server *s);
-
-static void set_silent(struct heal_server *s)
+static void publish(struct heal_server *s)
 {
-	s->is_away = true;
+	s->facts.is_filling =
+	    s->wish == WISH_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
+	board_write(s->entry, &s->facts);
+}
+
+void polls_wish(struct heal_server *s, enum heal_wish wish)
+{
+	if (s->healer->core->index != 0 || !s->healer->is_whole || wish <= s->wish) return;
+	s->wish = wish;
 	s->healer->core->heal.is_wary = true;
+	publish(s);
 }
 
-static void set_away(struct heal_server *s)
+static bool names_racks(const struct heal_server *s)
 {
-	if (s->good_polls > 0) s->healer->era++;
-	s->good_polls = 0;
-	set_silent(s);
+	return (s->facts.noted | s->facts.reported | s->facts.flagged) != 0;
 }
 
-/* Nobody may have seen the restart of a store, if all proxies have restarted too. `only` NULL:
- * any store. */
-static void mark_empty_stores(struct healer *h, const struct heal_server *only)
+/* --- what a store answers -------------------------------------------------------------------- */
+
+static void forget_list(struct heal_server *s)
 {
-	uint32_t with_keys = 0;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->had_keys) with_keys |= rack_bit(s->rack);
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		if (only != NULL && s != only) continue;
-		if (h->is_whole && s->was_empty && (with_keys & ~rack_bit(s->rack))) {
-			s->wants_empty_mark = s->mark[0] == '\0';
-			s->wants_mark |= s->wants_empty_mark;
-			s->was_empty = false;
+	heal_facts_set_list(&s->facts, NULL);
+	s->facts.of_all_keys = 0;
+	s->version[0] = '\0';
+}
+
+/* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
+static uint64_t take_list(struct heal_server *s, uint32_t rack, uint64_t count, struct slice pairs)
+{
+	uint64_t listed = 0, lacking = 0;
+	for (; pairs.n > 0; listed++) {
+		const struct slice key = heal_next_text(&pairs);
+		const unsigned kinds =
+		    heal_note_kinds(heal_next_text(&pairs), slice_of(s->facts.run_id));
+		if (s->facts.list == NULL) {
+			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
+			s->facts.list->refs = 1;
 		}
-		if (s->wants_mark && s->dest != NULL && s->poll_ticks == 0) send_poll(s);
+		key_table_add(&s->facts.list->keys, key_table_digest(key),
+			      heal_bits(rack_bit(rack), kinds));
+		lacking += (kinds & NOTE_LACKS) != 0;
+	}
+	return listed < count && 2 * lacking >= listed ? rack_bit(rack) : 0;
+}
+
+static void take_racks(struct heal_server *s, struct slice reply)
+{
+	struct heal_facts *facts = &s->facts;
+	const bool evicts = heal_next_number(&reply) != 0;
+	const struct slice version = heal_next_text(&reply);
+	const bool is_new = version.n == 0 || !slice_eq(version, slice_of(s->version));
+	if (is_new) forget_list(s);
+	heal_keep_text(s->version, sizeof(s->version), version);
+	facts->noted = facts->reported = facts->flagged = 0;
+	RACKS_FOREACH (rack, s->healer->all) {
+		const struct slice flag = heal_next_text(&reply);
+		const uint64_t notes = s->note_counts[rack] = heal_next_number(&reply);
+		const struct slice note_pairs = heal_next_elements(&reply);
+		const uint64_t reports = s->report_counts[rack] = heal_next_number(&reply);
+		const struct slice report_pairs = heal_next_elements(&reply);
+		free(s->flags[rack]);
+		s->flags[rack] = flag.n > 0 ? xasprintf("%.*s", (int)flag.n, flag.p) : NULL;
+		if (notes > 0) facts->noted |= rack_bit(rack);
+		if (reports > 0) facts->reported |= rack_bit(rack);
+		if (flag.n > 0) facts->flagged |= rack_bit(rack);
+		if (!is_new) continue;
+		facts->of_all_keys |= take_list(s, rack, notes, note_pairs);
+		uint64_t lasting = take_list(s, rack, reports, report_pairs);
+		if (flag.n > 0 && heal_note_kinds(flag, slice_of(facts->run_id)) & NOTE_LACKS)
+			lasting |= rack_bit(rack);
+		/* A store that evicts lacks the keys that only the other rack's clients read. */
+		if (!evicts) facts->of_all_keys |= lasting;
 	}
 }
 
-static void end_first_polls(struct healer *h)
+/* Nobody has seen the restart of a store if all proxies have restarted too. A store that was found
+ * empty before the others answered is filled only if it still is: they may have got their first
+ * keys since. */
+static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 {
-	h->is_informed = true;
-	mark_empty_stores(h, NULL);
-	lacks_update_wary(h->core);
-	for (struct heal_write *w; (w = LIST_FIRST(&h->early_writes)) != NULL;) {
-		struct fan *f = w->early_fan;
-		LIST_REMOVE(w, early);
-		w->early_fan = NULL;
-		w->judge_again(f);
+	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
+	     o = o->next) {
+		if (!o->had_keys || !heal_servers_overlap(s, o)) continue;
+		s->was_empty = false;
+		if (s->facts.mark[0] == '\0') polls_wish(s, wish);
 	}
 }
 
-static void take_notes(struct heal_server *s, uint32_t rack, uint64_t time_ms, struct slice *reply)
+static void log_mark(const struct heal_server *s, struct slice mark)
 {
-	struct healer *h = s->healer;
-	const bool had_notes = s->note_counts[rack] > 0;
-	s->note_counts[rack] = heal_next_number(reply);
-	if (s->note_counts[rack] == 0) s->clean_ms[rack] = time_ms;
-	h->has_news |= had_notes && s->note_counts[rack] == 0;
-	if (heal_next_number(reply) != 0) s->leads |= rack_bit(rack);
-	struct slice keys = heal_next_elements(reply);
-	if (s->note_counts[rack] == 0) return;
-	h->racks[rack].mended_us = core_now(h->core) + MENDS_FOR_US;
-	if (keys.n == 0) lacks_add_any(h, rack);
-	while (keys.n > 0) lacks_add(h, rack, heal_next_text(&keys));
-}
-
-/* What began after the last broken connection has reached the new process. Behind another node no
- * connection breaks, and the last failed poll tells the time. */
-static uint64_t stamp_of_restart(const struct heal_server *s)
-{
-	const bool has_broken = s->has_broken || s->breaks != s->dest->breaks;
-	const uint64_t down_us = has_broken ? s->dest->broken_us : s->failed_us;
-	const uint64_t ago_us = down_us != 0 ? core_now(s->healer->core) - down_us : 0;
-	return heal_stamp_at((clock_wall_us() - ago_us) / 1000, false);
+	const struct slice was = slice_of(s->facts.mark);
+	if ((mark.n > 0) == (was.n > 0) &&
+	    heal_mark_is_of_empty(mark) == heal_mark_is_of_empty(was))
+		return;
+	log_notice("healing: pool %s, server %s %s", s->healer->racks[s->rack].name, s->name,
+		   heal_mark_is_of_empty(mark)
+		       ? "has no keys: other racks answer until it is filled"
+		   : heal_mark_is_of_empty(was) ? "is filled, and answers again"
+		   : mark.n > 0			? "may have lost writes, and is compared"
+						: "is compared");
 }
 
 static void take_reply(struct heal_server *s, struct slice reply)
 {
 	struct healer *h = s->healer;
-	const bool was_marked = s->mark[0] != '\0';
+	struct heal_facts *facts = &s->facts;
+	const bool had_news = facts->noted != 0 || facts->mark[0] != '\0';
 	const struct slice run_id = heal_next_text(&reply);
-	const bool has_all = heal_next_number(&reply) != 0;
-	if (s->run_id[0] != '\0' && !slice_eq(run_id, slice_of(s->run_id)))
-		s->lost_stamp = has_all ? 0 : stamp_of_restart(s);
-	h->has_news |= !s->has_answered || !slice_eq(run_id, slice_of(s->run_id));
-	heal_keep_text(s->run_id, sizeof(s->run_id), run_id);
-	const uint64_t keys = heal_next_number(&reply), time_ms = heal_next_number(&reply);
-	heal_keep_text(s->mark, sizeof(s->mark), heal_next_text(&reply));
-	s->leads_fill = heal_next_number(&reply) != 0;
-	/* A server that joins a ring later does not count: it is empty until keys move there. */
-	const bool is_first = !s->has_answered && (!h->is_informed || s->is_of_start);
-	if (is_first) s->had_keys = keys > 0;
-	s->was_empty = keys == 0 && (is_first || s->was_empty);
-	s->has_answered = true;
-	if (s->mark[0] != '\0') {
-		if (s->has_asked_for_mark) s->wants_mark = s->wants_empty_mark = false;
-		h->racks[s->rack].mended_us = core_now(h->core) + MENDS_FOR_US;
-		h->core->heal.is_wary = true;
+	const uint64_t keys = heal_next_number(&reply);
+	const struct slice mark = heal_next_text(&reply);
+	if (!slice_eq(run_id, slice_of(facts->run_id))) {
+		/* What began after the last broken connection has reached the new process. Behind
+		 * another node no connection breaks. */
+		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
+		if (facts->run_id[0] != '\0')
+			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
+		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
+		h->has_news = true;
 	}
-	if (was_marked != (s->mark[0] != '\0') && h->core->index == 0)
-		log_notice("healing: pool %s, server %s %s", h->racks[s->rack].name, s->name,
-			   was_marked
-			       ? "is compared, and answers again"
-			       : "may have lost keys: other racks answer until it is compared");
-	s->leads = 0;
-	RACKS_FOREACH (rack, h->all) take_notes(s, rack, time_ms, &reply);
-	s->good_polls += s->good_polls < UINT32_MAX;
-	if (!is_first || !h->is_informed) return;
-	mark_empty_stores(h, s);
-	/* Its keys may be newer than our last look at the other stores. */
-	h->empty_check_ticks = EMPTY_CHECK_TICKS;
+	log_mark(s, mark);
+	if (!slice_eq(mark, slice_of(facts->mark))) s->rests[JOB_FILL].until = 0;
+	heal_keep_text(facts->mark, sizeof(facts->mark), mark);
+	s->leads = heal_next_number(&reply) != 0;
+	take_racks(s, reply);
+	if (s->wish == s->sent_wish) s->wish = s->sent_wish = WISH_NONE;
+	for (struct heal_server *o = h->servers; o != NULL && s == h->own_store; o = o->next)
+		o->is_told &= had_news || (facts->noted == 0 && mark.n == 0);
+	/* A server that joins a ring later does not count: it is empty until keys move there. */
+	const bool is_first = !s->has_answered && s->is_of_start;
+	s->has_answered = true;
+	s->answered_us = core_now(h->core);
+	s->was_empty = keys == 0 && (is_first || s->was_empty);
+	s->had_keys |= is_first && keys > 0;
+	for (struct heal_server *o = h->servers; is_first && h->is_informed && o != NULL;
+	     o = o->next)
+		fill_if_empty(o, o == s ? WISH_FILL : WISH_EMPTY);
+}
+
+static void set_away(struct heal_server *s, bool is_away)
+{
+	struct healer *h = s->healer;
+	if (is_away == s->facts.is_away) return;
+	s->facts.is_away = is_away;
+	if (is_away) forget_list(s);
+	s->is_told = false;
+	s->is_back = !is_away;
+	if (!is_away) board_alarm(h->core->heal.board);
+	if (s == h->own_store) h->catch_up_until = h->ticks + CATCH_UP_TICKS;
+}
+
+static void end_first_polls(struct healer *h)
+{
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		if (s->dest != NULL && s->facts.polled_us == 0 && h->ticks < FIRST_TICKS) return;
+	h->is_informed = true;
+	h->catch_up_until = h->ticks + CATCH_UP_TICKS;
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
+		fill_if_empty(s, WISH_FILL);
+	lacks_update_wary(h->core);
 }
 
 static void on_poll(void *ctx, const struct heal_reply *reply)
 {
 	struct heal_server *s = reply->server;
 	struct healer *h = ctx;
-	s->poll_ticks = 0;
+	s->facts.polled_us = s->sent_us;
+	s->sent_us = 0;
 	if (s->dest == NULL) return;
-	s->is_away = false;
+	s->facts.refuses_polls = reply->is_refused;
+	set_away(s, !reply->is_good && !reply->is_refused);
 	if (reply->is_good) take_reply(s, resp_elements(reply->bytes));
-	else if (reply->is_refused) s->good_polls = 0;
-	else set_away(s);
-	s->has_broken = !reply->is_good && (s->has_broken || s->breaks != s->dest->breaks);
-	s->failed_us = reply->is_good ? 0 : core_now(h->core);
-	s->breaks = s->dest->breaks;
-	s->was_polled = true;
+	else s->leads = false;
+	publish(s);
+	if (!h->is_informed) end_first_polls(h);
+	lacks_update_wary(h->core);
 	notes_send(s);
-	if (h->is_informed) return;
-	for (s = h->servers; s != NULL; s = s->next)
-		if (s->dest != NULL && !s->was_polled) return;
-	end_first_polls(h);
 }
 
-/* A worker whose writes still wait for a rack keeps its lease, so that no mend overtakes them. */
-static const char *ability_for(const struct healer *h, uint32_t rack)
+/* --- what it is asked ------------------------------------------------------------------------ */
+
+/* The racks with a server that shares keys with `s`, and answers. */
+static uint32_t racks_to_list(const struct heal_server *s)
 {
-	const char *ability = "0";
-	for (uint32_t i = 0; i < h->racks[rack].root->pool->spec->server_count; i++) {
-		const struct heal_server *s = h->racks[rack].servers[i];
-		if (!s->is_away) return "2";
-		if (s->poll_ticks > 1) ability = "1";
-	}
-	return ability;
+	uint32_t racks = 0;
+	if (!names_racks(s)) return s->healer->all;
+	for (const struct heal_server *o = s->healer->servers; o != NULL; o = o->next)
+		if (!o->facts.is_away && heal_servers_overlap(s, o)) racks |= rack_bit(o->rack);
+	return racks;
 }
 
-static void put_number(struct heal_args *args, uint64_t number)
-{
-	char digits[24];
-	snprintf(digits, sizeof(digits), "%" PRIu64, number);
-	heal_arg(args, slice_of(digits));
-}
-
-/* What counts as a restart: `known` and `young_s` of heal_poll.lua. */
-static void put_known_run(const struct heal_server *s, struct heal_args *args)
+/* A node works only for its own store. */
+static const char *lease_wish(const struct heal_server *s)
 {
 	const struct healer *h = s->healer;
-	const uint64_t our_s = (uint64_t)h->ticks * HEAL_TICK_US / 1000000;
-	if (s->wants_mark) {
-		heal_arg(args, slice_of(s->wants_empty_mark ? "empty" : "other"));
-		heal_arg(args, SLICE(""));
-	} else if (!h->is_whole || s->has_answered) {
-		heal_arg(args, slice_of(h->is_whole ? s->run_id : ""));
-		heal_arg(args, SLICE(""));
-	} else if (s->run_id[0] != '\0') {
-		heal_arg(args, slice_of(s->run_id));
-		put_number(args, our_s + REMEMBERED_S);
-	} else {
-		/* It was away at our start, so it has restarted if it is younger than we are. */
-		heal_arg(args, slice_of(s->is_of_start && our_s > 1 ? "unseen" : ""));
-		put_number(args, our_s > 1 ? our_s - 1 : 0);
-	}
+	if (h->own_store != NULL && s != h->own_store) return "0";
+	for (const struct heal_server *o = h->servers; o != NULL; o = o->next)
+		if ((o->facts.noted | o->facts.reported) & rack_bit(s->rack) &&
+		    heal_servers_overlap(s, o))
+			return "2";
+	return "1";
 }
 
 static void send_poll(struct heal_server *s)
 {
+	static const char *const wishes[] = { "", "empty", "compare", "fill" };
 	struct healer *h = s->healer;
 	struct heal_args args = { 0 };
-	s->has_asked_for_mark = s->wants_mark;
+	const uint32_t listed = racks_to_list(s);
 	s->is_of_start |= !h->is_informed;
+	s->is_due = false;
+	s->sent_wish = s->wish;
+	s->sent_us = core_now(h->core);
+	s->sent_tick = h->ticks;
 	heal_arg(&args, slice_of(h->worker));
-	put_known_run(s, &args);
+	heal_arg(&args, slice_of(lease_wish(s)));
+	heal_arg(&args, slice_of(h->is_whole ? s->facts.run_id : ""));
+	heal_arg(&args, slice_of(wishes[s->wish]));
+	heal_arg(&args, slice_of(s->version));
 	RACKS_FOREACH (rack, h->all) {
 		heal_arg(&args, slice_of(h->racks[rack].name));
-		heal_arg(&args, slice_of(ability_for(h, rack)));
-		put_number(&args, s->clean_ms[rack]);
+		heal_arg(&args, slice_of(listed & rack_bit(rack) ? "1" : "0"));
 	}
-	s->poll_ticks = 1;
-	heal_call(s, lua_heal_poll, &args, NULL, on_poll, h);
+	heal_call(s, lua_heal_poll, &args, on_poll, h);
 }
+
+static bool is_to_poll(const struct heal_server *s, bool has_work)
+{
+	const struct healer *h = s->healer;
+	const uint32_t ticks = h->ticks - s->sent_tick;
+	if (s->facts.polled_us == 0 || heal_server_has_broken(s)) return true;
+	if (s->wish > s->sent_wish) return true;
+	if (has_work || s->is_due) return ticks >= BUSY_TICKS;
+	return ticks >= CALM_TICKS && (h->own_store == NULL || s == h->own_store ||
+				       names_racks(s) || s->facts.is_away || s->wish != WISH_NONE);
+}
+
+static void tell_other_nodes(struct healer *h)
+{
+	const struct heal_server *own = h->own_store;
+	if (own == NULL || (!names_racks(own) && own->facts.mark[0] == '\0')) return;
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s == own || !heal_server_is_up(s) || (s->is_told && h->ticks % TELL_TICKS != 0))
+			continue;
+		s->is_told = true;
+		heal_ask_node(s, NULL, NULL);
+	}
+}
+
+/* --- what the operator sees ------------------------------------------------------------------ */
 
 /* Several racks hold the same note, so the rack with the most counts. */
-static void set_gauges(const struct healer *h)
+static void set_gauges(const struct healer *h, uint32_t rack)
 {
-	RACKS_FOREACH (rack, h->all) {
-		uint64_t held[HEAL_RACKS_MAX] = { 0 }, most = 0, marked = 0;
-		for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
-			if (s->dest == NULL) continue;
-			held[s->rack] += s->note_counts[rack];
-			if (held[s->rack] > most) most = held[s->rack];
-			marked += s->rack == rack && (s->mark[0] != '\0' || s->wants_mark);
-		}
-		uint64_t *m = h->racks[rack].root->pool->stats->slots[0].m;
-		metric_set(&m[POOL_lacking_keys], most);
-		metric_set(&m[POOL_uncompared_servers], marked);
+	uint64_t notes[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
+	uint64_t lacking = 0, differing = 0, marked = 0, flagged = 0;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s->dest == NULL) continue;
+		notes[s->rack] += s->note_counts[rack];
+		reports[s->rack] += s->report_counts[rack];
+		if (notes[s->rack] > lacking) lacking = notes[s->rack];
+		if (reports[s->rack] > differing) differing = reports[s->rack];
+		marked += s->rack == rack && (s->facts.mark[0] != '\0' || s->wish > WISH_EMPTY);
+		flagged += s->flags[rack] != NULL;
+	}
+	uint64_t *m = h->racks[rack].root->pool->stats->slots[0].m;
+	metric_set(&m[POOL_lacking_keys], lacking);
+	metric_set(&m[POOL_differing_keys], differing);
+	metric_set(&m[POOL_uncompared_servers], marked);
+	metric_set(&m[POOL_flagged_servers], flagged);
+}
+
+/* A rolling restart waits for this. If the next node stopped sooner, two copies would lack
+ * writes. */
+static bool own_store_is_behind(struct healer *h)
+{
+	const struct heal_server *own = h->own_store;
+	bool has_source = false, is_named = false;
+	if (!h->is_informed) return true;
+	if (own->facts.refuses_polls) return false;
+	if (own->facts.is_away || heal_server_has_broken(own)) return true;
+	if (!own->facts.is_filling && h->ticks >= h->catch_up_until) return false;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s == own || !heal_server_is_ready(s) || !heal_servers_overlap(own, s)) continue;
+		has_source |= !heal_server_is_filling(s);
+		is_named |= (s->facts.noted & rack_bit(own->rack)) != 0;
+	}
+	if (own->facts.is_filling) return has_source && own->rests[JOB_FILL].until != UINT32_MAX;
+	if (!is_named || own->rests[JOB_NOTES].ticks > 0) h->catch_up_until = 0;
+	return h->ticks < h->catch_up_until;
+}
+
+/* --- the clock ------------------------------------------------------------------------------- */
+
+static void follow_board(struct healer *h)
+{
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		board_read(s->entry, &s->serial, &s->facts);
+		if (s->dest != NULL && heal_server_has_broken(s)) board_alarm(h->core->heal.board);
 	}
 }
 
-static bool are_polls_answered(const struct healer *h)
+static void poll_stores(struct healer *h)
 {
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->poll_ticks > 0 && !s->is_away) return false;
-	return true;
+	struct heal_board *board = h->core->heal.board;
+	const uint32_t alarms = __atomic_load_n(&board->alarms, __ATOMIC_RELAXED);
+	bool has_work = false, has_polled = false;
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s->dest == NULL) continue;
+		s->is_due |= alarms != h->alarms;
+		if (__atomic_load_n(&s->entry->wants_compare, __ATOMIC_RELAXED) &&
+		    __atomic_exchange_n(&s->entry->wants_compare, false, __ATOMIC_RELAXED))
+			polls_wish(s, WISH_COMPARE);
+		if (s->sent_us != 0 && h->ticks - s->sent_tick >= SILENT_TICKS &&
+		    !s->facts.is_away) {
+			set_away(s, true);
+			publish(s);
+		}
+		has_work |= s->facts.noted != 0 || s->facts.mark[0] != '\0';
+	}
+	h->alarms = alarms;
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		has_polled |= s != h->own_store && h->ticks - s->sent_tick <= SILENT_TICKS;
+		if (s->dest != NULL && s->sent_us == 0 && is_to_poll(s, has_work)) send_poll(s);
+	}
+	tell_other_nodes(h);
+	RACKS_FOREACH (rack, has_polled || h->ticks % CALM_TICKS == 1 ? h->all : 0)
+		set_gauges(h, rack);
+	if (h->own_store != NULL)
+		__atomic_store_n(&board->store_is_behind, own_store_is_behind(h), __ATOMIC_RELAXED);
 }
 
 void polls_on_tick(struct healer *h)
 {
-	if (!h->is_informed && h->ticks >= FIRST_TICKS) end_first_polls(h);
-	if (h->empty_check_ticks > 0 && are_polls_answered(h) && --h->empty_check_ticks == 0)
-		mark_empty_stores(h, NULL);
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		const uint32_t ticks = s->poll_ticks > 0 ? s->poll_ticks++ : 0;
-		if (ticks >= (h->large.is_running ? LARGE_SILENT_TICKS : SILENT_TICKS)) set_away(s);
-		else if (ticks >= SILENT_TICKS) set_silent(s);
-	}
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->dest != NULL && s->poll_ticks == 0) send_poll(s);
-	if (h->core->index == 0) set_gauges(h);
+	if (h->core->index != 0) follow_board(h);
+	if (!h->is_informed) end_first_polls(h);
+	if (h->core->index == 0) poll_stores(h);
 }

@@ -18,48 +18,47 @@
 
 /* --- while core.heal.is_wary ------------------------------------------------------------------ */
 
-/* A quorum outvotes a doubtful copy by itself. */
-enum heal_caution { HEAL_KNOWN_LACKS, HEAL_DOUBTS_TOO };
-
-/* The copies that may lack a write of one of the request's keys, and so must not answer. */
-uint32_t heal_lacking_copies(const struct heal_copies *copies, const struct fan *f,
-			     enum heal_caution caution);
-/* The pool of a rack outside these copies that has the request's keys, and is up; or NULL. */
-const struct route *heal_other_rack(const struct heal_copies *copies, const struct fan *f);
+/* The copies that are being filled. They have no vote in a quorum. */
+uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f);
+/* Without a quorum: the copies that lack a key of the request, if the copy `*giver_out` has all
+ * keys and can answer in their place. Else 0. */
+uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
+			      uint32_t *giver_out);
 /* Should a read pass this child of its route by, as a later one is up and has what it lacks? */
 bool heal_passes_child(const struct fan *f, uint32_t child);
 
 /* A quorum read has found that these copies have something else for its key number `key`. */
 void heal_outvoted(const struct heal_copies *copies, const struct fan *f, uint32_t key,
-		   uint32_t winners, uint32_t outvoted);
+		   uint32_t outvoted);
 
 /* --- a write ---------------------------------------------------------------------------------- */
 
 struct heal_write {
 	const struct heal_copies *copies; /* NULL: the write is not healed */
-	struct journal_entry *entry;	  /* or NULL */
-	uint64_t start_us;
-	uint32_t lacking;		       /* racks that were not to answer */
-	uint32_t good, refused, failed, doubt; /* racks, by their answers so far */
-	uint32_t holders, missed;	       /* racks, as far as notes are made */
+	struct fan *fan;
+	struct journal_entry *entry;  /* or NULL */
+	TAILQ_ENTRY(heal_write) link; /* in the healer's young_writes, or ... */
+	bool is_late;		      /* ... in its late_writes */
 	bool is_acknowledged;
-	uint32_t first_good; /* `good` when the client got its reply */
-	uint64_t blanks;     /* of that reply: resp_effects.h */
-	/* Set by the route. It gets the fan of a write that has begun before the first polls were
-	 * over, when they are: the own rack's answer may do after all. */
-	void (*judge_again)(struct fan *f);
-	struct fan *early_fan; /* NULL: it is not in healer.early_writes */
-	LIST_ENTRY(heal_write) early;
+	uint64_t start_us;
+	uint32_t good, refused, failed, doubt;	/* racks, by their answers so far */
+	uint32_t holders, missed;		/* racks, as far as notes are made */
+	uint32_t on_time;			/* `good` after COPY_LATE_US */
+	uint64_t blanks;			/* of the client's reply: resp_effects.h */
+	uint32_t giver;				/* a rack */
+	void (*on_silent_giver)(struct fan *f); /* NULL: no giver is awaited */
 };
 
-/* Before any copy is asked. `lacking`: from heal_lacking_copies(), or 0. */
-void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f,
-		      uint32_t lacking);
+/* Before any copy is asked. */
+void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f);
+/* The client waits for this copy in place of its own. `fn` comes if the copy falls silent. */
+void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f));
 
 /* The copy has run the write. */
 static inline void heal_write_confirm(struct heal_write *w, uint32_t copy)
 {
 	w->good |= rack_bit(w->copies->racks[copy]);
+	if (core_now(w->fan->core) - w->start_us <= COPY_LATE_US) w->on_time = w->good;
 	if (w->entry != NULL) w->entry->confirmed = w->good;
 }
 
@@ -71,26 +70,21 @@ enum heal_miss {
 
 void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how);
 
-/* Before the client gets a reply that is no failure. A write that has changed nothing promises
- * nothing. */
-static inline void heal_write_acknowledge(struct heal_write *w, const struct fan *f,
-					  struct slice reply)
+/* Before the client gets a copy's reply. */
+static inline void heal_write_acknowledge(struct heal_write *w, struct slice reply)
 {
-	w->first_good = w->good;
-	if (f->info->id == RESP_TRANSACTION) {
-		w->blanks = resp_blank_results(f->head, reply);
-	} else if (resp_reply_is_blank(reply)) {
-		w->blanks = 1;
-		if (f->key_count == 1 && resp_effect_of(f->info, f->head, 0, true) == EFFECT_NONE)
-			return;
-	}
+	const struct fan *f = w->fan;
+	w->blanks = f->info->id == RESP_TRANSACTION ? resp_blank_results(f->head, reply)
+						    : resp_reply_is_blank(reply);
 	w->is_acknowledged = true;
-	if (w->entry != NULL) w->entry->is_acknowledged = true;
+	if (w->entry == NULL) return;
+	w->entry->is_acknowledged = w->blanks == 0 || f->key_count > 1 ||
+				    resp_effect_of(f->info, f->head, 0, true) != EFFECT_NONE;
 }
 
 /* The client has its answer, and some copy has failed: make the notes that are known so far. */
-void heal_write_note(struct heal_write *w, const struct fan *f);
+void heal_write_note(struct heal_write *w);
 /* All copies have answered. */
-void heal_write_end(struct heal_write *w, const struct fan *f);
+void heal_write_end(struct heal_write *w);
 
 #endif

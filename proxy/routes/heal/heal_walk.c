@@ -1,20 +1,20 @@
 #include "proxy/routes/heal/heal_walk.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_batch.h"
 #include "proxy/routes/heal/heal_call.h"
+#include "proxy/routes/heal/heal_notes.h"
 
-/* A batch waits for a second in all, so these settle the pace: up to 16,000 keys a second. */
-enum { BATCHES_MAX = 32 };
-/* After a walk that has mended nothing, rest one tick for so many scans. */
-enum { SCANS_PER_REST = 20, REST_TICKS_MAX = 20 };
-
-struct walk_scan {
-	struct heal_walk *walk;
-	uint32_t era;
+enum {
+	/* A batch rests for one or two seconds, so these settle the pace: 16,000 keys a second. */
+	BATCHES_MAX = 64,
+	SCAN_FAILURES_MAX = 10 * HEAL_TICKS_PER_S,
+	/* A walk that settles nothing rests twice as long each time, and longer for many keys. */
+	REST_TICKS_MAX = 20 * HEAL_TICKS_PER_S,
+	REST_TICKS_PER_SCAN = 2,
+	PART_KEYS = 0, /* then, for each rack, its notes and its reports */
 };
 
 static void go_on(struct heal_walk *w);
@@ -26,221 +26,296 @@ static void point_at(struct heal_server **place, struct heal_server *s)
 	if (s != NULL) s->users++;
 }
 
-static void stop(struct heal_walk *w)
-{
-	point_at(&w->at, NULL);
-	point_at(&w->filled, NULL);
-	*w = (struct heal_walk){ .healer = w->healer, .era = w->era };
-}
-
 /* --- where to scan --------------------------------------------------------------------------- */
 
-/* In a comparison a server's own rack stands for its keys. Its notes are scanned too: they name
- * deleted keys, and the restarted store must know them. */
-static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t rack)
+static uint32_t rack_of_part(uint32_t part)
 {
-	if (!heal_server_is_ready(s)) return false;
-	if (w->filled == NULL) return w->with & s->leads & rack_bit(rack);
-	if (s->rack == w->filled->rack) return s == w->filled && rack == s->rack;
-	return rack == s->rack || (s->note_counts[rack] > 0 && !(w->whole & rack_bit(rack)));
+	return (part - 1) / 2;
 }
 
-static bool scans_notes(const struct heal_walk *w)
+static bool has_reports(uint32_t part)
 {
-	return w->filled == NULL || w->rack != w->at->rack;
+	return part % 2 == 0;
 }
 
-/* Go to the first place to scan, from this server and rack on. */
-static void seek(struct heal_walk *w, struct heal_server *s, uint32_t rack)
+/* A store that is filled must also get the notes of deleted keys. */
+static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t part)
 {
-	while (s != NULL && (rack == w->healer->rack_count || !is_to_scan(w, s, rack))) {
-		if (rack++ < w->healer->rack_count) continue;
-		s = s->next;
-		rack = 0;
+	if (!heal_server_is_ready(s) || !heal_servers_overlap(s, w->target)) return false;
+	if (part == PART_KEYS)
+		return w->job == JOB_COMPARE || (w->job == JOB_FILL && s != w->target);
+	const uint32_t rack = rack_of_part(part);
+	if (!((has_reports(part) ? s->facts.reported : s->facts.noted) & rack_bit(rack)))
+		return false;
+	if (w->job == JOB_FILL) return rack != w->target->rack && s != w->target;
+	return rack == w->target->rack && w->job == (has_reports(part) ? JOB_REPORTS : JOB_NOTES);
+}
+
+/* The servers of the first rack come before all others. */
+static struct heal_server *next_server(const struct heal_walk *w, const struct heal_server *after)
+{
+	const bool is_in_first = after == NULL || after->rack == w->first;
+	struct heal_server *s = after != NULL ? after->next : w->target->healer->servers;
+	while (s != NULL && (s->rack == w->first) != is_in_first) s = s->next;
+	if (s != NULL || !is_in_first) return s;
+	for (s = w->target->healer->servers; s != NULL && s->rack == w->first;) s = s->next;
+	return s;
+}
+
+/* Go to the first place to scan, from this server and part on. Another rack lists the same keys, so
+ * it waits for the batches of this one. */
+static void seek(struct heal_walk *w, struct heal_server *s, uint32_t part)
+{
+	const uint32_t parts = 1 + 2 * w->target->healer->rack_count;
+	while (s != NULL && (part == parts || !is_to_scan(w, s, part))) {
+		w->has_gap |= w->job >= JOB_FILL && w->whole & rack_bit(s->rack) &&
+			      !heal_server_is_ready(s) && heal_servers_overlap(s, w->target);
+		if (part++ < parts) continue;
+		s = next_server(w, s);
+		part = PART_KEYS;
 	}
+	w->must_drain = s != NULL && w->at != NULL && s->rack != w->at->rack;
 	point_at(&w->at, s);
-	w->rack = rack;
+	w->part = part;
 	strcpy(w->cursor, "0");
-}
-
-/* The racks in which every server is ready. In its own rack only the restarted server counts. */
-static uint32_t racks_to_compare(const struct heal_server *filled)
-{
-	uint32_t racks = filled->healer->all;
-	for (const struct heal_server *s = filled->healer->servers; s != NULL; s = s->next)
-		if (s->dest != NULL && s->rack != filled->rack && !heal_server_is_ready(s))
-			racks &= ~rack_bit(s->rack);
-	return racks;
 }
 
 /* --- one scan -------------------------------------------------------------------------------- */
 
-static void on_batch(void *ctx, const struct batch_result *result)
+static void on_batch(void *ctx, struct batch_result result)
 {
 	struct heal_walk *w = ctx;
-	if (!w->is_running || result->era != w->era) return;
 	w->batches--;
-	w->has_gaps |= result->left > 0 || (result->unseen & w->whole) != 0;
-	w->has_mended |= result->done > 0;
+	w->has_gap |= result.has_gap;
+	w->has_settled |= result.has_settled;
 	go_on(w);
+}
+
+/* A ring change leaves notes at a key's old server, where no look finds them. */
+static void move_note(const struct heal_walk *w, struct slice key, struct slice note,
+		      struct heal_args *clears)
+{
+	struct healer *h = w->at->healer;
+	if (!heal_server_is_ready(heal_owner(h, w->at->rack, key))) return;
+	const unsigned kinds = heal_note_kinds(note, slice_of(w->at->facts.run_id));
+	notes_add(h, key,
+		  (struct heal_note){ rack_bit(w->at->rack), rack_bit(rack_of_part(w->part)), kinds,
+				      has_reports(w->part) ? PLACE_REPORT : PLACE_NOTE, 0 });
+	heal_arg_clear(clears, h, "note", rack_of_part(w->part), key, note);
 }
 
 static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found)
 {
-	struct healer *h = w->healer;
+	struct healer *h = w->at->healer;
+	const bool has_keys = w->part == PART_KEYS;
+	const struct batch_order order = {
+		.job = w->job,
+		.target = w->target->rack,
+		.source = has_keys && w->job == JOB_FILL ? w->at->rack : HEAL_NO_SOURCE,
+		.known = has_keys && w->at->rack != w->first ? w->first : HEAL_NO_SOURCE,
+	};
 	struct heal_batch *b = NULL;
+	struct heal_args clears = { 0 };
 	while (found.n > 0) {
 		const struct slice key = heal_next_text(&found);
-		const struct slice note = scans_notes(w) ? heal_next_text(&found) : SLICE("");
+		const struct slice note = has_keys ? SLICE("") : heal_next_text(&found);
 		if (key.p == NULL || resp_key_is_ours(key)) continue;
-		if (w->filled != NULL ? heal_owner(h, w->filled->rack, key) != w->filled
-				      : !heal_server_is_ready(heal_owner(h, w->rack, key)))
-			continue;
-		if (b == NULL) b = heal_batch_new(h);
-		heal_batch_add(b, key);
-		if (w->filled == NULL && heal_owner(h, w->at->rack, key) != w->at)
-			heal_batch_add_stray_note(b, w->at, w->rack, note);
+		if (heal_owner(h, w->at->rack, key) != w->at) {
+			if (!has_keys) move_note(w, key, note, &clears);
+		} else if (heal_owner(h, order.target, key) == w->target) {
+			if (b == NULL) b = heal_batch_new(h, order);
+			heal_batch_add(b, key);
+		}
 	}
+	if (clears.count > 0) heal_call(w->at, lua_heal_clear, &clears, NULL, NULL);
 	return b;
 }
 
 static void on_scan(void *ctx, const struct heal_reply *reply)
 {
-	const struct walk_scan scan = *(struct walk_scan *)ctx;
-	struct heal_walk *w = scan.walk;
-	free(ctx);
-	if (scan.era != w->healer->era) return;
+	struct heal_walk *w = ctx;
 	struct slice elements = reply->is_good ? resp_elements(reply->bytes) : SLICE("");
 	const struct slice cursor = heal_next_text(&elements);
+	w->is_scanning = false;
+	/* A cursor means nothing to a store that has restarted. */
+	w->has_gap |= w->era != w->target->healer->era || w->at->facts.run_us > w->began_us;
+	if (w->has_gap || cursor.n == 0) return; /* the next tick tries again */
 	struct heal_batch *b = batch_of(w, heal_next_elements(&elements));
-	w->has_gaps |= cursor.n == 0;
+	w->failures = 0;
 	heal_keep_text(w->cursor, sizeof(w->cursor), cursor);
-	if (cursor.n == 0 || slice_eq(cursor, SLICE("0"))) seek(w, w->at, w->rack + 1);
+	if (slice_eq(cursor, SLICE("0"))) seek(w, w->at, w->part + 1);
 	if (b != NULL) {
 		w->batches++;
 		heal_batch_start(b, on_batch, w);
 	}
-	w->is_scanning = false;
 	go_on(w);
-}
-
-static void send_scan(struct heal_walk *w)
-{
-	struct walk_scan *scan = xmalloc(sizeof(*scan));
-	struct heal_args args = { 0 };
-	char count[12];
-	*scan = (struct walk_scan){ w, w->era };
-	snprintf(count, sizeof(count), "%d", HEAL_BATCH_KEYS);
-	heal_arg(&args, slice_of(scans_notes(w) ? w->healer->racks[w->rack].name : ""));
-	heal_arg(&args, slice_of(w->cursor));
-	heal_arg(&args, slice_of(count));
-	w->is_scanning = true;
-	w->scans++;
-	heal_call(w->at, lua_heal_scan, &args, NULL, on_scan, scan);
 }
 
 static void go_on(struct heal_walk *w)
 {
-	if (w->era == w->healer->era && w->at != NULL && !w->is_scanning &&
-	    w->batches < BATCHES_MAX)
-		send_scan(w);
+	struct heal_args args = { 0 };
+	struct scratch hash = { 0 };
+	w->has_gap |= w->era != w->target->healer->era || w->failures > SCAN_FAILURES_MAX;
+	if (w->has_gap || w->at == NULL || w->is_scanning ||
+	    w->batches >= (w->must_drain ? 1 : BATCHES_MAX))
+		return;
+	if (w->part != PART_KEYS)
+		scratch_printf(&hash, "%s%s",
+			       has_reports(w->part) ? REDIS_REPORTS_PREFIX : REDIS_NOTES_PREFIX,
+			       w->at->healer->racks[rack_of_part(w->part)].name);
+	heal_arg(&args, scratch_slice(&hash));
+	heal_arg(&args, slice_of(w->cursor));
+	heal_arg_number(&args, HEAL_BATCH_KEYS);
+	scratch_fini(&hash);
+	w->must_drain = false;
+	w->is_scanning = true;
+	w->failures++;
+	w->scans++;
+	heal_call(w->at, lua_heal_scan, &args, on_scan, w);
+}
+
+/* --- the end of a mark ----------------------------------------------------------------------- */
+
+/* The racks in which each server that shares keys with the target is ready. `*full_out`: those of
+ * them that are not being filled. */
+static uint32_t whole_racks(const struct heal_server *target, uint32_t *full_out)
+{
+	uint32_t whole = target->healer->all, filling = 0;
+	for (const struct heal_server *s = target->healer->servers; s != NULL; s = s->next) {
+		if (!heal_servers_overlap(s, target)) continue;
+		if (!heal_server_is_ready(s)) whole &= ~rack_bit(s->rack);
+		if (heal_server_is_filling(s)) filling |= rack_bit(s->rack);
+	}
+	*full_out = whole & ~filling & ~rack_bit(target->rack);
+	return whole;
+}
+
+static bool flag_names_only(const struct heal_server *holder, const struct heal_server *target)
+{
+	for (const struct heal_server *s = holder->healer->servers; s != NULL; s = s->next)
+		if (s->rack == target->rack && heal_servers_overlap(s, holder) != (s == target))
+			return false;
+	return true;
+}
+
+/* The filled store needs no repair, and learns which other racks do. */
+static void settle_flags(struct heal_server *target)
+{
+	struct healer *h = target->healer;
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		struct heal_args args = { 0 };
+		if (!heal_server_is_ready(s) || !heal_servers_overlap(s, target)) continue;
+		target->dropped |= s->facts.flagged & ~rack_bit(target->rack) & ~rack_bit(s->rack);
+		if (s->flag_before_fill == NULL || !flag_names_only(s, target)) continue;
+		char *field = xasprintf(HEAL_FLAG_FIELD "%s", h->racks[target->rack].name);
+		heal_arg_clear(&args, h, "field", HEAL_RACKS_MAX, slice_of(field),
+			       slice_of(s->flag_before_fill));
+		heal_call(s, lua_heal_clear, &args, NULL, NULL);
+		free(field);
+	}
+}
+
+/* A store that one full rack has filled answers again. It is compared when all racks are there. */
+static void end_mark(const struct heal_walk *w)
+{
+	struct heal_args args = { 0 };
+	struct slice next = SLICE("");
+	const bool has_all = w->whole == w->target->healer->all;
+	if (!has_all && (w->job != JOB_FILL || !(w->whole & w->full))) return;
+	if (!has_all) next = (struct slice){ w->mark, strlen(w->mark) - strlen(HEAL_MARK_EMPTY) };
+	if (w->job == JOB_FILL) settle_flags(w->target);
+	heal_arg_clear(&args, w->target->healer, "mark", HEAL_RACKS_MAX, next, slice_of(w->mark));
+	heal_call(w->target, lua_heal_clear, &args, NULL, NULL);
+	w->target->is_due = true;
 }
 
 /* --- beginning and end ----------------------------------------------------------------------- */
 
-static void on_unmarked(void *ctx, const struct heal_reply *reply)
+static void end(struct heal_walk *w, enum heal_job kind)
 {
-	(void)ctx;
-	if (!reply->is_good) reply->server->compared_with = 0;
-}
-
-/* Has a rack taken part that has all keys? */
-static bool had_whole_source(const struct heal_walk *w)
-{
-	uint32_t racks = w->whole & ~rack_bit(w->filled->rack);
-	for (const struct heal_server *s = w->healer->servers; s != NULL; s = s->next)
-		if (s->dest != NULL && (!heal_server_is_whole(s) || heal_server_is_filling(s)))
-			racks &= ~rack_bit(s->rack);
-	return racks != 0;
-}
-
-/* Without one of the racks the store is filled, and serves. But it keeps a mark: that rack may be
- * the only one that has some write. */
-static void end_comparison(const struct heal_walk *w)
-{
-	struct heal_server *s = w->filled;
-	struct heal_args args = { 0 };
-	const bool ends = w->whole == w->healer->all, is_filled = !ends && had_whole_source(w);
-	if (w->whole != racks_to_compare(s) || (w->has_gaps && (ends || is_filled))) return;
-	strcpy(s->compared_mark, w->mark);
-	s->compared_with = w->whole;
-	s->compared_servers = w->servers;
-	if (!ends && !is_filled) return;
-	if (is_filled) {
-		const char *time = w->mark + strcspn(w->mark, " ");
-		const size_t n = (size_t)(time - w->mark) + strspn(time, " 0123456789");
-		snprintf(s->compared_mark, sizeof(s->compared_mark), "%.*s" HEAL_MARK_FILLED,
-			 (int)(n > 0 && w->mark[n - 1] == ' ' ? n - 1 : n), w->mark);
+	struct heal_server *s = w->target;
+	struct healer *h = s->healer;
+	uint32_t *ticks = &s->rests[kind].ticks;
+	if (w->has_settled) *ticks = 0;
+	else *ticks = *ticks < REST_TICKS_MAX / 2 ? 2 * *ticks + HEAL_TICKS_PER_S : REST_TICKS_MAX;
+	s->rests[kind].until =
+	    h->ticks + *ticks + (w->has_settled ? 0 : REST_TICKS_PER_SCAN * w->scans);
+	if (kind == JOB_FILL && !w->has_gap) {
+		end_mark(w);
+		/* Until another server is back, the same walk would find nothing new. */
+		const bool is_stuck =
+		    w->job == JOB_FILL && w->whole != h->all && !(w->whole & w->full);
+		s->rests[kind].until = is_stuck ? UINT32_MAX : h->ticks + 2 * HEAL_TICKS_PER_S;
+	} else if (kind == JOB_FILL) {
+		s->rests[kind].until = h->ticks + HEAL_TICKS_PER_S;
 	}
-	heal_arg(&args, SLICE(""));
-	heal_arg(&args, slice_of(is_filled ? s->compared_mark : ""));
-	heal_arg(&args, slice_of(w->mark));
-	heal_call(s, lua_heal_clear, &args, NULL, on_unmarked, NULL);
+	point_at(&w->at, NULL);
+	point_at(&w->target, NULL);
 }
 
-static uint32_t count_ready(const struct healer *h)
+/* Fill from the own site, if it has all keys. */
+static uint32_t first_rack(const struct heal_walk *w)
 {
-	uint32_t count = 0;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		count += heal_server_is_ready(s);
-	return count;
+	const struct heal_server *s = w->target;
+	const uint32_t near = w->full & s->healer->racks[s->rack].site;
+	if (w->job != JOB_FILL) return s->rack;
+	if (w->full == 0) return HEAL_NO_SOURCE;
+	return (uint32_t)__builtin_ctz(near != 0 ? near : w->full);
 }
 
-static bool needs_comparison(const struct heal_server *s)
+static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *target)
 {
-	const struct healer *h = s->healer;
-	if (s->mark[0] == '\0' || !s->leads_fill || !heal_server_is_ready(s)) return false;
-	return heal_ready_racks(h) != rack_bit(s->rack) &&
-	       (strcmp(s->mark, s->compared_mark) != 0 || count_ready(h) > s->compared_servers ||
-		(racks_to_compare(s) & ~s->compared_with) != 0);
-}
-
-static void begin(struct heal_walk *w)
-{
-	struct healer *h = w->healer;
-	struct heal_server *s = h->servers;
-	w->with = heal_ready_racks(h);
-	if (w == &h->filling) {
-		while (s != NULL && !needs_comparison(s)) s = s->next;
-		if (s == NULL) return;
-		point_at(&w->filled, s);
-		strcpy(w->mark, s->mark);
-		w->whole = racks_to_compare(s);
-		w->servers = count_ready(h);
+	struct healer *h = target->healer;
+	*w = (struct heal_walk){ .job = kind, .era = h->era, .began_us = core_now(h->core) };
+	w->whole = whole_racks(target, &w->full);
+	if (kind == JOB_FILL && !heal_mark_is_of_empty(slice_of(target->facts.mark))) {
+		if (target->facts.mark[0] == '\0' || w->whole != h->all) return;
+		w->job = JOB_COMPARE;
 	}
-	w->era = h->era;
-	seek(w, h->servers, 0);
-	w->is_running = w->at != NULL;
+	for (struct heal_server *s = h->servers; w->job == JOB_FILL && s != NULL; s = s->next) {
+		free(s->flag_before_fill);
+		s->flag_before_fill =
+		    s->flags[target->rack] != NULL ? xstrdup(s->flags[target->rack]) : NULL;
+	}
+	strcpy(w->mark, target->facts.mark);
+	point_at(&w->target, target);
+	w->first = first_rack(w);
+	seek(w, next_server(w, NULL), PART_KEYS);
+	if (w->at == NULL && kind != JOB_FILL) point_at(&w->target, NULL);
+}
+
+static void walk_on_tick(struct healer *h, enum heal_job kind)
+{
+	struct heal_walk *w = &h->walks[kind];
+	/* The notes of a crashed proxy come first: they may speak against a source. */
+	for (struct heal_server *s = h->servers; s != NULL && w->target == NULL; s = s->next)
+		if (s->leads && s->rests[kind].until <= h->ticks && heal_server_is_ready(s) &&
+		    h->is_informed && h->peers_asked == 0)
+			begin(w, kind, s);
+	if (w->target == NULL) return;
+	const struct heal_server *target = w->target;
+	w->has_gap |= target->dest == NULL || (!target->facts.is_away && !target->leads) ||
+		      (kind == JOB_FILL && strcmp(w->mark, target->facts.mark) != 0);
 	go_on(w);
-}
-
-static void walk_on_tick(struct heal_walk *w)
-{
-	if (w->is_running && w->era != w->healer->era) stop(w);
-	if (w->is_running) {
-		if (w->at != NULL || w->is_scanning || w->batches > 0) return;
-		if (w->filled != NULL) end_comparison(w);
-		const uint32_t rest_ticks = w->has_mended ? 0 : w->scans / SCANS_PER_REST;
-		stop(w);
-		w->rest_ticks = rest_ticks < REST_TICKS_MAX ? rest_ticks : REST_TICKS_MAX;
-	}
-	if (w->rest_ticks > 0) w->rest_ticks--;
-	else begin(w);
+	if (w->batches > 0 || w->is_scanning) return;
+	/* The stores must have the notes of the walk before the mark goes. */
+	if (w->has_gap || (w->at == NULL && (kind != JOB_FILL || !notes_are_under_way(h))))
+		end(w, kind);
 }
 
 void walks_on_tick(struct healer *h)
 {
-	h->mending.healer = h->filling.healer = h;
-	walk_on_tick(&h->mending);
-	walk_on_tick(&h->filling);
+	bool has_work = false, is_back = false;
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		has_work |= s->leads;
+		is_back |= s->is_back && heal_server_is_ready(s);
+		s->is_back &= !heal_server_is_ready(s);
+	}
+	for (enum heal_job kind = JOB_NOTES; kind <= JOB_FILL; kind++) {
+		for (struct heal_server *s = h->servers; (is_back || h->had_work) && s != NULL;
+		     s = s->next)
+			if (is_back || !s->leads) s->rests[kind].until = s->rests[kind].ticks = 0;
+		if (has_work || h->walks[kind].target != NULL) walk_on_tick(h, kind);
+	}
+	h->had_work = has_work;
 }

@@ -1,11 +1,11 @@
-/* heal_walk.h - find the keys to mend, and give them to batches.
+/* heal_walk.h - find the keys for a job, and give them to batches.
  *
- * One walk goes through the notes whose lease this worker has. The other compares a store that has
- * restarted: it goes through the keys of all racks, takes those that the store owns, and then
- * deletes the store's mark.
+ * The worker that has a store's lease does all its jobs. One walk goes through the notes that name
+ * the store, and one through the reports. The third fills or compares it: it goes through the keys
+ * of all racks, takes those that the store owns, and then deletes the store's mark.
  *
- * Threads:   the worker's own.
- * Ownership: both walks are part of the healer.
+ * Threads:   the first worker's own.
+ * Ownership: the walks are part of the healer.
  * Errors:    a walk that has left something out is repeated.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_WALK_H

@@ -2,95 +2,107 @@
  *
  * Threads:   the worker's own.
  * Ownership: healers.c makes and frees all of it. A healer lives until its worker ends. A server
- * lives while its pool has it, or `users` is not 0. Errors:    none; this header has only types and
- * questions.
+ *            lives while its pool has it, or `users` is not 0.
+ * Errors:    none; this header has only types and questions.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEALER_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEALER_H
 
 #include "common/base/list.h"
+#include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_heal.h"
-#include "proxy/routes/heal/key_table.h"
+#include "proxy/routes/heal/heal_board.h"
 #include "proxy/routes/pool.h"
 #include "proxy/server/destination.h"
 
 enum {
-	HEAL_TICK_US = 500000,
-	/* A key is at rest when it has not changed for so long ... */
-	HEAL_SETTLE_US = 500000,
-	/* ... so a write that takes longer than this may have passed a mend. */
-	HEAL_LATE_US = 400000,
+	HEAL_TICK_US = 250000,
+	HEAL_TICKS_PER_S = 1000000 / HEAL_TICK_US,
 	HEAL_BATCH_KEYS = 512,
-	HEAL_TEXT_MAX = 72,
 };
+
+/* What is done for one store. */
+enum heal_job {
+	JOB_NOTES,    /* settle the notes that name it */
+	JOB_REPORTS,  /* try its reported keys again */
+	JOB_FILL,     /* the walk of this job also does JOB_COMPARE */
+	JOB_COMPARE,  /* report the keys that differ after a restart */
+	JOB_SUSPECTS, /* report the keys that a quorum has outvoted, if they still differ */
+};
+
+enum { WALK_COUNT = JOB_FILL + 1 };
 
 struct heal_server {
 	struct heal_server *next;
 	struct healer *healer;
 	char *name;
-	uint32_t rack;
+	uint32_t rack, index; /* in its pool */
 	uint32_t users;
 	struct dest *dest; /* borrowed from the newest view; NULL: it has left its pool */
+	struct heal_facts facts;
+	struct heal_entry *entry;
+	uint32_t serial; /* of `entry` */
+	bool refuses_digests;
 
-	/* heal_poll.c */
-	char run_id[HEAL_TEXT_MAX], mark[HEAL_TEXT_MAX]; /* mark: of a restart, or "" */
-	uint32_t poll_ticks;				 /* 1 + the age of the open poll; or 0 */
-	uint32_t good_polls;				 /* in a row */
-	uint32_t breaks;				 /* dest.breaks at the last answer */
-	uint64_t failed_us;				 /* when the last poll failed; or 0 */
-	bool has_broken; /* a connection, since the last good poll */
-	bool was_polled, is_away, leads_fill;
-	bool is_of_start;	  /* it was among the first polls */
-	bool has_answered;	  /* else `run_id` is from heal_memory.c, or "" */
-	bool was_empty, had_keys; /* at its first answer to this worker */
-	bool wants_mark, wants_empty_mark, has_asked_for_mark;
-	uint64_t lost_stamp; /* its last restart may have lost the writes before this one */
-	uint32_t leads;	     /* the racks whose notes here this worker mends */
-	uint64_t note_counts[HEAL_RACKS_MAX];
-	uint64_t clean_ms[HEAL_RACKS_MAX]; /* the store's last time without notes for each rack */
+	/* heal_poll.c, in the first worker */
+	char version[HEAL_TEXT_MAX]; /* of facts.list */
+	uint64_t sent_us;	     /* the open poll; 0: there is none */
+	uint32_t sent_tick;
+	uint64_t answered_us;
+	enum heal_wish wish, sent_wish;
+	bool is_due;  /* after an alarm */
+	bool is_told; /* its node knows that our store has notes or a mark */
+	bool is_back; /* for heal_walk.c: it was away */
+	bool leads;   /* this worker has its lease */
+	bool is_of_start, has_answered;
+	bool was_empty, had_keys; /* at its first answer */
+	uint64_t note_counts[HEAL_RACKS_MAX], report_counts[HEAL_RACKS_MAX];
+	char *flags[HEAL_RACKS_MAX]; /* or NULL */
 
-	/* heal_notes.c: arguments for heal_note.lua */
+	/* heal_notes.c */
 	struct scratch notes;
 	size_t notes_sent; /* the bytes before this place are stored */
+	uint32_t dropped;  /* the racks whose notes found no room in this proxy */
 	bool is_noting, refuses_notes;
 
-	/* heal_walk.c: the last complete comparison had this mark, and only these racks */
-	char compared_mark[HEAL_TEXT_MAX];
-	uint32_t compared_with, compared_servers;
+	/* heal_open.c. Its store is to know that writes wait for the racks `awaited`. */
+	uint64_t late_us[HEAL_RACKS_MAX]; /* when the newest such write began */
+	uint32_t awaited, told_awaited;
+	uint64_t told_oldest_us, told_us;
+
+	/* heal_walk.c */
+	struct {
+		uint32_t until, ticks;
+	} rests[WALK_COUNT];
+	char *flag_before_fill;
 };
 
 struct heal_rack {
 	char *name;
 	const struct route *root;     /* of its pool, in the newest view */
 	struct heal_server **servers; /* as the servers of the pool */
-	uint32_t behind_until;	      /* any key may lack a write until this `clock` */
+	uint32_t site;		      /* the racks of its site */
 	uint64_t ring;		      /* a digest of where its keys belong; 0: none yet */
 	bool was_moving;	      /* in the view before */
-	uint64_t mended_us;	      /* until then some worker may have mended its keys */
 };
 
 /* heal_walk.c */
 struct heal_walk {
-	struct healer *healer;
-	struct heal_server *at; /* it is being scanned; one of its `users` */
-	struct heal_server
-	    *filled;   /* it has restarted; one of its `users`. NULL: a walk of notes */
-	uint32_t rack; /* whose notes */
+	struct heal_server *target; /* one of its `users`; NULL: the walk does not run */
+	struct heal_server *at;	    /* it is being scanned; one of its `users` */
+	enum heal_job job;
+	uint32_t part;	/* of that server: its keys, or one of its hashes */
+	uint32_t first; /* the rack that is scanned before the others */
+	uint32_t whole; /* the racks that take part with all servers that matter */
+	uint32_t full;	/* those of them that have all keys */
 	char cursor[24], mark[HEAL_TEXT_MAX];
-	uint32_t era, batches, scans, rest_ticks;
-	uint32_t with;	  /* the racks that take part */
-	uint32_t whole;	  /* in a comparison: those that do with all their servers */
-	uint32_t servers; /* how many were ready */
-	bool is_running, is_scanning, has_gaps, has_mended;
+	uint32_t era, batches, scans;
+	uint32_t failures; /* of scans in a row */
+	uint64_t began_us;
+	bool is_scanning, must_drain, has_gap, has_settled;
 };
 
-/* heal_large.c */
-struct heal_large {
-	struct scratch key; /* the next one, drawn from `offers` */
-	uint32_t offers;
-	uint32_t began, rest_ticks, failures;
-	bool is_running;
-};
+TAILQ_HEAD(heal_writes, heal_write);
 
 struct healer {
 	struct healer *next;
@@ -104,31 +116,40 @@ struct healer {
 	bool has_quorum_writes;
 	bool is_informed; /* the first polls are over */
 	struct heal_server *servers;
+	struct heal_server *own_store; /* of a node; else NULL */
 	struct heal_copies *plans;
-	char worker[20];		      /* its name in leases */
-	uint32_t ticks;			      /* since it has come into use */
-	LIST_HEAD(, heal_write) early_writes; /* they began before it was informed */
-	uint32_t
-	    era; /* work of an earlier one is given up: the view has changed, or a server left */
+	char worker[20]; /* its name in the stores */
+	uint64_t calls;	 /* for unique texts */
+	struct redis_digests digests;
+	uint32_t ticks; /* since it has come into use */
+	uint32_t era;	/* work of an earlier one is given up, as keys may have other owners */
+	uint64_t log_after_us;
 
-	uint32_t empty_check_ticks; /* heal_poll.c: until empty stores are marked; or 0 */
+	/* heal_poll.c */
+	uint32_t alarms;	 /* of the board, as far as they are followed */
+	uint32_t catch_up_until; /* the own store counts as behind while it is mended, till then */
 
-	/* heal_lacks.c */
-	struct key_table lacks; /* of key and rack: until which `clock` */
-	uint32_t clock;		/* ticks in which no poll was late */
+	struct key_table noted[2]; /* heal_lacks.c: this worker's own notes; the newer ones first */
 
 	/* heal_notes.c */
 	struct io_timer note_timer;
-	uint64_t note_calls;
 	size_t note_bytes; /* of all servers, not stored yet */
 
-	struct heal_walk mending, filling;
-	LIST_HEAD(, heal_batch) batches;
-	struct heal_batch *wanted, *busy; /* heal_batch.c: keys that this worker writes */
-	struct heal_batch *outvoted;  /* heal_batch.c: keys of quorum reads since the last tick */
-	struct heal_journal *journal; /* or NULL */
+	/* heal_open.c; each in the order of their starts */
+	struct heal_writes young_writes, late_writes;
+	uint64_t oldest_late_us; /* at the last tick; 0: no write was late */
+	uint32_t given_writes;	 /* they wait for a giver */
 
-	struct heal_large large;
+	/* heal_walk.c */
+	struct heal_walk walks[WALK_COUNT];
+	bool had_work; /* at the last tick */
+
+	/* heal_batch.c */
+	TAILQ_HEAD(, heal_batch) batches;
+	uint32_t running;			     /* batches that wait for a server */
+	struct heal_batch *suspects[HEAL_RACKS_MAX]; /* they start at the next second */
+
+	struct heal_journal *journal; /* or NULL */
 
 	/* heal_memory.c */
 	char *memory_path; /* or NULL */
@@ -137,8 +158,6 @@ struct healer {
 	/* heal_crash.c */
 	uint32_t peers_asked;
 	bool has_older_peer;
-
-	uint64_t log_after_us;
 };
 
 /* The copies of one route, as racks of a healer. */
@@ -149,6 +168,12 @@ struct heal_copies {
 	uint8_t racks[HEAL_RACKS_MAX];
 };
 
+/* The racks that lack a write of a key are in the lower half, the doubted ones in the upper. */
+static inline uint64_t heal_bits(uint32_t racks, unsigned kinds)
+{
+	return (kinds & NOTE_LACKS ? racks : 0) | (kinds & NOTE_DOUBT ? (uint64_t)racks << 32 : 0);
+}
+
 /* NULL: the rack has no server for the key. */
 static inline struct heal_server *heal_owner(const struct healer *h, uint32_t rack,
 					     struct slice key)
@@ -158,50 +183,50 @@ static inline struct heal_server *heal_owner(const struct healer *h, uint32_t ra
 	return i == RING_NONE ? NULL : h->racks[rack].servers[i];
 }
 
+/* May a key belong to both servers? Ranges of tokens overlap if one has the other's end. */
+static inline bool heal_servers_overlap(const struct heal_server *a, const struct heal_server *b)
+{
+	if (a->dest == NULL || b->dest == NULL) return false;
+	if (a->rack == b->rack) return a == b;
+	const struct server_pool *x = a->healer->racks[a->rack].root->pool;
+	const struct server_pool *y = a->healer->racks[b->rack].root->pool;
+	return x->spec->distribution != RING_DYNOMITE || y->spec->distribution != RING_DYNOMITE ||
+	       !ring_shares_points(x->ring, y->ring) ||
+	       ring_owner(y->ring, x->spec->servers[a->index].token.value) == b->index ||
+	       ring_owner(x->ring, y->spec->servers[b->index].token.value) == a->index;
+}
+
+static inline bool heal_server_is_up(const struct heal_server *s)
+{
+	return s != NULL && s->dest != NULL && !s->facts.is_away && s->dest->state == DEST_READY &&
+	       !s->dest->server->spec->ejected;
+}
+
 /* May keys be read and written there? Not while its ring changes, and not until old connections
  * have delivered what they still had. */
 static inline bool heal_server_is_ready(const struct heal_server *s)
 {
-	return s != NULL && s->dest != NULL && s->good_polls >= 2 && s->dest->state == DEST_READY &&
-	       LIST_EMPTY(&s->dest->quarantine) && !s->dest->server->spec->ejected &&
-	       route_is_hash(s->healer->racks[s->rack].root);
-}
-
-/* How a mark can end. */
-#define HEAL_MARK_EMPTY	 " empty"  /* the store has lost all its data */
-#define HEAL_MARK_FILLED " filled" /* it is compared with a whole rack, but not with all */
-
-static inline bool heal_mark_ends(struct slice mark, struct slice end)
-{
-	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
+	return heal_server_is_up(s) && s->facts.polled_us != 0 && !s->facts.refuses_polls &&
+	       LIST_EMPTY(&s->dest->quarantine) && route_is_hash(s->healer->racks[s->rack].root);
 }
 
 static inline bool heal_mark_is_of_empty(struct slice mark)
 {
-	return heal_mark_ends(mark, SLICE(HEAL_MARK_EMPTY));
+	const struct slice end = SLICE(HEAL_MARK_EMPTY);
+	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
 }
 
-/* False: it has restarted, and other racks must answer for it. */
-static inline bool heal_server_is_whole(const struct heal_server *s)
-{
-	return !s->wants_mark &&
-	       (s->mark[0] == '\0' || heal_mark_ends(slice_of(s->mark), SLICE(HEAL_MARK_FILLED)));
-}
-
-/* By an operator's word. */
+/* By its mark, or by an operator's word. */
 static inline bool heal_server_is_filling(const struct heal_server *s)
 {
-	return s->dest->pool->spec->filling ||
-	       (s->healer->core->heal.own_store_fills && s->dest->server->spec->is_own_store);
+	return s->facts.is_filling || s->dest->pool->spec->filling ||
+	       (s->healer->core->heal.own_store_fills && s == s->healer->own_store);
 }
 
-/* The racks in which any server is ready. */
-static inline uint32_t heal_ready_racks(const struct healer *h)
+/* A connection has broken since the last poll, so the store may have restarted. */
+static inline bool heal_server_has_broken(const struct heal_server *s)
 {
-	uint32_t racks = 0;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (heal_server_is_ready(s)) racks |= rack_bit(s->rack);
-	return racks;
+	return s->dest->broken_us > s->facts.polled_us;
 }
 
 static inline void heal_count(const struct healer *h, uint32_t rack, enum pool_metric m, uint64_t n)

@@ -7,13 +7,13 @@
 #include "proxy/routes/heal/heal_crash.h"
 #include "proxy/routes/heal/heal_journal.h"
 #include "proxy/routes/heal/heal_lacks.h"
-#include "proxy/routes/heal/heal_large.h"
+#include "proxy/routes/heal/heal_open.h"
 #include "proxy/routes/heal/heal_memory.h"
 #include "proxy/routes/heal/heal_notes.h"
 #include "proxy/routes/heal/heal_poll.h"
 #include "proxy/routes/heal/heal_walk.h"
 
-enum { CRASH_LOOK_TICKS = 10 };
+enum { CRASH_LOOK_TICKS = 5 * HEAL_TICKS_PER_S };
 
 /* --- the clock ------------------------------------------------------------------------------- */
 
@@ -26,6 +26,10 @@ static void free_left_servers(struct healer *h)
 		}
 		*at = s->next;
 		notes_drop(s);
+		board_leave(h->core->heal.board, s->entry);
+		heal_facts_set_list(&s->facts, NULL);
+		RACKS_FOREACH (rack, h->all) free(s->flags[rack]);
+		free(s->flag_before_fill);
 		free(s->name);
 		free(s);
 	}
@@ -35,13 +39,16 @@ static void healer_on_tick(struct healer *h)
 {
 	lacks_on_tick(h);
 	polls_on_tick(h);
+	open_writes_on_tick(h);
 	notes_flush(h);
-	walks_on_tick(h);
 	batches_on_tick(h);
-	large_on_tick(h);
-	memory_save(h);
-	if (h->journal != NULL && !notes_are_refused(h)) journal_sweep(h->journal);
-	if (h->core->index == 0 && h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
+	if (h->journal != NULL && h->ticks % 2 == 0 && !notes_are_refused(h))
+		journal_sweep(h->journal);
+	if (h->core->index == 0) {
+		if (h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
+		walks_on_tick(h);
+		memory_save(h);
+	}
 	h->ticks++;
 }
 
@@ -49,7 +56,7 @@ static void healer_on_tick(struct healer *h)
 static void stop_waiting(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->dest != NULL && s->is_away) dest_fail_all(s->dest, ERR_TIMEOUT);
+		if (s->dest != NULL && s->facts.is_away) dest_fail_all(s->dest, ERR_TIMEOUT);
 }
 
 static void on_tick(int fd, short what, void *owner)
@@ -128,8 +135,20 @@ static struct healer *healer_of(struct core *core, const struct heal_route *r)
 	qsort(h->racks, h->rack_count, sizeof(h->racks[0]), compare_racks);
 	random_bytes(&id, sizeof(id));
 	snprintf(h->worker, sizeof(h->worker), "%016" PRIx64, id);
+	TAILQ_INIT(&h->young_writes);
+	TAILQ_INIT(&h->late_writes);
+	TAILQ_INIT(&h->batches);
 	notes_init(h);
 	return h;
+}
+
+/* The facts have a bit for each rack, so healers of other racks do not share them. */
+static uint64_t board_id(const struct healer *h, uint32_t rack, const char *name)
+{
+	uint64_t id = key_table_digest(slice_of(name)) + rack;
+	RACKS_FOREACH (other, h->all)
+		id = 31 * id + key_table_digest(slice_of(h->racks[other].name));
+	return id;
 }
 
 /* A server keeps its state under its name, so another store in its place counts as a restart. */
@@ -144,10 +163,12 @@ static struct heal_server *server_of(struct healer *h, uint32_t rack, struct des
 					   .healer = h,
 					   .name = xstrdup(name),
 					   .rack = rack,
-					   .breaks = d->breaks };
+					   .entry = board_enter(h->core->heal.board,
+								board_id(h, rack, name)) };
 		h->servers = s;
 	}
 	s->dest = d;
+	if (d->server->spec->is_own_store) h->own_store = s;
 	return s;
 }
 
@@ -156,12 +177,12 @@ static uint64_t ring_of(const struct pool_spec *spec)
 	uint64_t sum = 1 + spec->distribution;
 	for (uint32_t i = 0; i < spec->server_count; i++)
 		sum += key_table_digest(slice_of(spec->servers[i].ring_name)) *
-		       spec->servers[i].weight;
+		       (spec->servers[i].weight + spec->servers[i].token.value);
 	return sum;
 }
 
 /* No keys move if a reload changes a ring, or if a dead server is given up. So the servers of that
- * rack are compared like restarted ones. */
+ * rack are filled, like empty ones. */
 static void notice_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];
@@ -172,11 +193,23 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 	bool is_unmoved = !is_moving && !rack->was_moving;
 	rack->ring = ring;
 	rack->was_moving = is_moving;
-	if (!has_changed || !h->is_whole) return;
+	h->era += has_changed || is_moving;
+	if (!has_changed) return;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		is_unmoved |= s->rack == index && s->dest == NULL && s->is_away;
+		is_unmoved |= s->rack == index && s->dest == NULL && s->facts.is_away;
 	for (uint32_t i = 0; is_unmoved && i < spec->server_count; i++)
-		rack->servers[i]->wants_mark = true;
+		polls_wish(rack->servers[i], WISH_FILL);
+}
+
+/* Only nodes forward writes, so for another proxy all racks are one site. */
+static uint32_t racks_of_site(const struct healer *h, uint32_t rack)
+{
+	const char *site = h->racks[rack].root->pool->spec->site;
+	uint32_t racks = h->all;
+	RACKS_FOREACH (other, h->own_store != NULL ? h->all : 0)
+		if (strcmp(h->racks[other].root->pool->spec->site, site) != 0)
+			racks &= ~rack_bit(other);
+	return racks;
 }
 
 static void take_racks(struct healer *h, const struct heal_route *r)
@@ -190,14 +223,19 @@ static void take_racks(struct healer *h, const struct heal_route *r)
 		rack->root = r->pools[i];
 		rack->servers = xreallocarray(rack->servers, pool->spec->server_count + 1,
 					      sizeof(struct heal_server *));
-		for (uint32_t k = 0; k < pool->spec->server_count; k++)
+		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
 			rack->servers[k] =
 			    server_of(h, index, h->core->view->dests[pool->dest_base + k],
 				      pool->servers[k].spec->ring_name);
+			rack->servers[k]->index = k;
+		}
 		h->is_whole &=
 		    pool->spec->rack != NULL || pool->spec->distribution == RING_DYNOMITE;
 	}
-	RACKS_FOREACH (rack, h->all) notice_new_ring(h, rack);
+	RACKS_FOREACH (rack, h->all) {
+		h->racks[rack].site = racks_of_site(h, rack);
+		notice_new_ring(h, rack);
+	}
 }
 
 static uint32_t racks_of_last_view(const struct healer *h)
@@ -214,8 +252,8 @@ static uint32_t racks_of_last_view(const struct healer *h)
 static void notice_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
-	for (struct heal_server *s = h->servers; old != 0 && h->is_whole && s != NULL; s = s->next)
-		s->wants_mark |= !(old & rack_bit(s->rack));
+	for (struct heal_server *s = h->servers; old != 0 && s != NULL; s = s->next)
+		if (!(old & rack_bit(s->rack))) polls_wish(s, WISH_COMPARE);
 }
 
 /* Clusters may share a folder, and the names of their racks. */
@@ -257,7 +295,7 @@ static void leave_view(struct core *core)
 	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
 		h->was_in_use = h->is_in_use;
 		h->is_in_use = h->has_quorum_writes = false;
-		h->era++;
+		h->own_store = NULL;
 		for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->dest = NULL;
 	}
 }
@@ -273,7 +311,9 @@ static void reset_gauges(const struct core *core)
 			h = h->next;
 		if (h != NULL) continue;
 		metric_set(&pool->stats->slots[0].m[POOL_lacking_keys], 0);
+		metric_set(&pool->stats->slots[0].m[POOL_differing_keys], 0);
 		metric_set(&pool->stats->slots[0].m[POOL_uncompared_servers], 0);
+		metric_set(&pool->stats->slots[0].m[POOL_flagged_servers], 0);
 	}
 }
 
@@ -297,12 +337,16 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 		if (h->was_in_use) continue;
 		notice_new_racks(h);
 		h->ticks = 0;
+		for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->sent_tick = 0;
 		h->is_informed = false;
 		if (folder != NULL && h->journal == NULL)
 			h->journal = journal_open(folder, identity_of(h), h->worker);
-		if (folder != NULL) memory_load(h, folder, identity_of(h));
+		if (folder != NULL && core->index == 0) memory_load(h, folder, identity_of(h));
 		healer_on_tick(h);
 	}
+	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) h->era += !h->is_in_use;
+	if (count == 0 && core->index == 0)
+		__atomic_store_n(&core->heal.board->store_is_behind, false, __ATOMIC_RELAXED);
 	if (core->heal.healers == NULL) return;
 	reset_gauges(core);
 	lacks_update_wary(core);
@@ -330,6 +374,7 @@ void heal_stop(struct core *core)
 	if (core->heal.healers != NULL) io_timer_stop(&core->heal.tick);
 	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
 		memory_save(h);
+		h->era++;
 		/* The next process need not repeat notes that are stored. */
 		for (int i = 0; i < 2 && h->journal != NULL && h->note_bytes == 0; i++)
 			journal_sweep(h->journal);
@@ -342,8 +387,8 @@ static void healer_free(struct healer *h)
 	io_timer_stop(&h->note_timer);
 	batches_free(h);
 	journal_close(h->journal);
-	key_table_fini(&h->lacks);
-	scratch_fini(&h->large.key);
+	key_table_fini(&h->noted[0]);
+	key_table_fini(&h->noted[1]);
 	free(h->memory_path);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->users = 0;
 	free_left_servers(h);

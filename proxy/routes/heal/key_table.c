@@ -7,7 +7,7 @@
 
 struct key_table_slot {
 	uint64_t digest;
-	uint32_t number; /* 0: the slot is free */
+	uint64_t bits; /* 0: the slot is free */
 };
 
 uint64_t key_table_digest(struct slice key)
@@ -18,40 +18,33 @@ uint64_t key_table_digest(struct slice key)
 static struct key_table_slot *slot_of(const struct key_table *t, uint64_t digest)
 {
 	uint32_t i = (uint32_t)digest & (t->capacity - 1);
-	while (t->slots[i].number != 0 && t->slots[i].digest != digest)
+	while (t->slots[i].bits != 0 && t->slots[i].digest != digest)
 		i = (i + 1) & (t->capacity - 1);
 	return &t->slots[i];
 }
 
-uint32_t key_table_get(const struct key_table *t, uint64_t digest)
+uint64_t key_table_get(const struct key_table *t, uint64_t digest)
 {
-	return t->count > 0 ? slot_of(t, digest)->number : 0;
+	return t->count > 0 ? slot_of(t, digest)->bits : 0;
 }
 
-static void rebuild(struct key_table *t, uint32_t capacity, uint32_t above)
+static void grow(struct key_table *t)
 {
-	struct key_table kept = { xcalloc(capacity, sizeof(*kept.slots)), 0, capacity };
-	for (uint32_t i = 0; i < t->capacity; i++) {
-		if (t->slots[i].number <= above) continue;
-		*slot_of(&kept, t->slots[i].digest) = t->slots[i];
-		kept.count++;
-	}
+	const uint32_t capacity = t->capacity > 0 ? 2 * t->capacity : 64;
+	const struct key_table larger = { xcalloc(capacity, sizeof(*t->slots)), t->count,
+					  capacity };
+	for (uint32_t i = 0; i < t->capacity; i++)
+		if (t->slots[i].bits != 0) *slot_of(&larger, t->slots[i].digest) = t->slots[i];
 	free(t->slots);
-	*t = kept;
+	*t = larger;
 }
 
-void key_table_put(struct key_table *t, uint64_t digest, uint32_t number)
+void key_table_add(struct key_table *t, uint64_t digest, uint64_t bits)
 {
-	if (2 * t->count >= t->capacity) rebuild(t, t->capacity > 0 ? 2 * t->capacity : 64, 0);
+	if (2 * t->count >= t->capacity) grow(t);
 	struct key_table_slot *slot = slot_of(t, digest);
-	t->count += slot->number == 0;
-	*slot = (struct key_table_slot){ digest, number };
-}
-
-void key_table_drop_up_to(struct key_table *t, uint32_t number)
-{
-	if (t->count > 0) rebuild(t, t->capacity, number);
-	if (t->count == 0) key_table_fini(t);
+	t->count += slot->bits == 0;
+	*slot = (struct key_table_slot){ digest, slot->bits | bits };
 }
 
 void key_table_fini(struct key_table *t)

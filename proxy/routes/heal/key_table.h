@@ -1,6 +1,6 @@
-/* key_table.h - a number for each of many keys, which are known by their digests alone.
+/* key_table.h - a set of bits for each of many keys, which are known by their digests alone.
  *
- * Threads:   one owner.
+ * Threads:   one writer, or any number of readers.
  * Ownership: a zeroed table is empty; key_table_fini() frees its memory.
  * Errors:    none.
  */
@@ -16,11 +16,9 @@ struct key_table {
 
 uint64_t key_table_digest(struct slice key);
 /* 0: the table has no such key. */
-uint32_t key_table_get(const struct key_table *t, uint64_t digest);
-/* `number` is not 0. */
-void key_table_put(struct key_table *t, uint64_t digest, uint32_t number);
-/* Forget the keys whose number is at most `number`. */
-void key_table_drop_up_to(struct key_table *t, uint32_t number);
+uint64_t key_table_get(const struct key_table *t, uint64_t digest);
+/* `bits` is not 0. */
+void key_table_add(struct key_table *t, uint64_t digest, uint64_t bits);
 void key_table_fini(struct key_table *t);
 
 #endif

@@ -37,15 +37,17 @@ struct rack_fan_request {
 	/* One reference; it keeps the handle and its plan. A copy's request does not, because it
 	 * goes on in a newer view if it has waited for a key that moves. */
 	struct snapshot_view *view;
-	uint32_t *winners;		/* [votes.key_count]: the copy whose answer counts ... */
-	uint32_t judged;		/* ... for so many keys so far */
-	uint32_t open;			/* copies that were asked, and have not answered */
-	uint32_t lacking;		/* a bit for each copy that may lack a write of the keys */
-	uint32_t adders;		/* a bit for each copy that has stored an `add` */
-	const struct route *other_rack; /* it is read in place of the copies; or NULL */
+	uint32_t *winners;   /* [votes.key_count]: the copy whose answer counts ... */
+	uint32_t judged;     /* ... for so many keys so far */
+	uint32_t open;	     /* copies that were asked, and have not answered */
+	uint32_t yielding;   /* a bit for each copy that lacks a write of the keys ... */
+	uint32_t giver;	     /* ... and the copy that answers for them */
+	uint32_t abstaining; /* see rack_ballot */
+	uint32_t adders;     /* a bit for each copy that has stored an `add` */
 	struct heal_write heal;
 	uint16_t write_number; /* for site_mark_write() */
 	bool keeps_order;      /* see rack_ballot */
+	bool awaits_giver;     /* the client would have waited for a copy that yields */
 	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
 };
 
@@ -139,7 +141,8 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 {
 	struct rack_fan_request *r = request_of(f);
 	const struct rack_plan_place *copy = &r->votes.plan->copies[i];
-	const bool is_awaited = copy->is_needed || r->seeks_token_copy;
+	const bool is_awaited =
+	    copy->is_needed || r->seeks_token_copy || (r->awaits_giver && i == r->giver);
 	struct request *req =
 	    fan_request(f, is_awaited ? FAN_AWAITED : FAN_IGNORED, info, head, f->body, f->in);
 	struct frame *frame = &r->votes.answers[i].frame;
@@ -157,35 +160,29 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	if (below && below->type->keeps &&
 	    (info->access == OP_WRITE || mc_reads_and_writes(info, head)))
 		fan_begin(below, req);
-	else fan_route(r->other_rack ? r->other_rack : copy->route, req);
+	else fan_route(copy->route, req);
 }
 
 static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a);
 
-static uint32_t lacking_copies(struct fan *f, const struct heal_copies *copies)
-{
-	const bool compares = request_of(f)->votes.plan->compares;
-	return heal_lacking_copies(copies, f, compares ? HEAL_KNOWN_LACKS : HEAL_DOUBTS_TOO);
-}
-
-static void judge_again(struct fan *f)
+static void on_silent_giver(struct fan *f)
 {
 	struct rack_fan_request *r = request_of(f);
-	if (!f->parent) return;
-	r->lacking = lacking_copies(f, r->heal.copies);
-	answer_if_enough(f, r->votes.copy_count, &(struct answer){ 0 });
+	r->yielding = 0;
+	if (f->parent) answer_if_enough(f, r->votes.copy_count, &(struct answer){ 0 });
 }
 
 static void begin_healing(struct fan *f, const struct heal_copies *copies)
 {
 	struct rack_fan_request *r = request_of(f);
-	if (f->core->heal.is_wary) {
-		r->lacking = lacking_copies(f, copies);
-		r->heal.judge_again = judge_again;
-	}
-	if (f->info->access == OP_WRITE) heal_write_begin(&r->heal, copies, f, r->lacking);
-	else if ((uint32_t)__builtin_popcount(r->lacking) == copies->count)
-		r->other_rack = heal_other_rack(copies, f);
+	const struct rack_plan *plan = r->votes.plan;
+	if (f->info->access == OP_WRITE) heal_write_begin(&r->heal, copies, f);
+	if (!f->core->heal.is_wary) return;
+	if (plan->compares) r->abstaining = heal_filling_copies(copies, f);
+	else r->yielding = heal_yielding_copies(copies, f, &r->giver);
+	RACKS_FOREACH (i, r->yielding) r->awaits_giver |= plan->copies[i].is_needed;
+	if (r->awaits_giver && r->heal.copies)
+		heal_write_await(&r->heal, r->giver, on_silent_giver);
 }
 
 static void rack_fan_send(const struct tree_route *t, struct request *req)
@@ -309,27 +306,21 @@ static void answer_client(struct fan *f, uint32_t latest, const struct answer *a
 	else answer_as_copy(f, r->winners[0], false);
 }
 
-/* A copy that lacks a write of the key counts, but with the answer of one that has it. While none
- * of those can answer, it has its own. */
-static __attribute__((noinline)) struct rack_verdict judge_lacking(const struct rack_fan_request *r,
-								   struct rack_ballot ballot)
+/* A copy that lacks a write of the key counts, but with the giver's answer. If the giver fails, it
+ * has its own. */
+static __attribute__((noinline)) struct rack_verdict
+judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 {
-	struct rack_vote votes[HEAL_RACKS_MAX], given = { .state = VOTE_FAILED };
-	uint32_t giver = 0;
-	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
-		votes[i] = ballot.votes[i];
-		if ((r->lacking & rack_bit(i)) || votes[i].state == VOTE_FAILED) continue;
-		if (given.state != VOTE_FAILED && given.state != VOTE_OPEN) continue;
-		given = votes[i];
-		giver = i;
-	}
+	struct rack_vote votes[HEAL_RACKS_MAX];
+	const struct rack_vote given = ballot.votes[r->giver];
 	if (given.state == VOTE_FAILED) return rack_plan_judge(r->votes.plan, &ballot);
-	RACKS_FOREACH (i, r->lacking)
+	memcpy(votes, ballot.votes, r->votes.copy_count * sizeof(*votes));
+	RACKS_FOREACH (i, r->yielding)
 		if (votes[i].state == VOTE_GOOD || votes[i].state == VOTE_ERROR) votes[i] = given;
 	ballot.votes = votes;
 	struct rack_verdict verdict = rack_plan_judge(r->votes.plan, &ballot);
-	if (verdict.outcome == RACK_ANSWERS && (r->lacking & rack_bit(verdict.copy)))
-		verdict.copy = giver;
+	if (verdict.outcome == RACK_ANSWERS && (r->yielding & rack_bit(verdict.copy)))
+		verdict.copy = r->giver;
 	return verdict;
 }
 
@@ -341,9 +332,10 @@ static enum rack_outcome judge_keys(struct fan *f)
 		const struct rack_ballot ballot = { .votes =
 							rack_votes_of_key(&r->votes, r->judged),
 						    .is_read = f->info->access == OP_READ,
+						    .abstaining = r->abstaining,
 						    .keeps_order = r->keeps_order };
-		const struct rack_verdict verdict = r->lacking != 0
-							? judge_lacking(r, ballot)
+		const struct rack_verdict verdict = r->yielding != 0
+							? judge_yielding(r, ballot)
 							: rack_plan_judge(r->votes.plan, &ballot);
 		if (verdict.outcome != RACK_ANSWERS) return verdict.outcome;
 		r->winners[r->judged] = verdict.copy;
@@ -356,9 +348,9 @@ static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer
 	struct rack_fan_request *r = request_of(f);
 	const enum rack_outcome outcome = judge_keys(f);
 	if (outcome == RACK_ANSWERS && r->heal.copies)
-		heal_write_acknowledge(
-		    &r->heal, f,
-		    r->winners[0] == latest ? a->bytes : r->votes.answers[r->winners[0]].bytes);
+		heal_write_acknowledge(&r->heal, r->winners[0] == latest
+						     ? a->bytes
+						     : r->votes.answers[r->winners[0]].bytes);
 	if (outcome == RACK_ANSWERS) answer_client(f, latest, a);
 	/* The error of a write counts the copies that have it, so it waits for all of them. */
 	else if (outcome != RACK_OPEN && (f->info->access == OP_READ || r->open == 0))
@@ -421,7 +413,7 @@ static __attribute__((noinline)) void tell_outvoted(struct fan *f)
 {
 	const struct rack_fan_request *r = request_of(f);
 	const struct heal_copies *copies = heal_copies_of(f->core, f->by);
-	if (!copies || f->info->access != OP_READ || r->lacking != 0) return;
+	if (!copies || f->info->access != OP_READ) return;
 	/* Keys that are judged together do not tell which of them differs. */
 	if (r->votes.key_count != f->key_count) return;
 	for (uint32_t key = 0; key < r->judged; key++) {
@@ -435,7 +427,7 @@ static __attribute__((noinline)) void tell_outvoted(struct fan *f)
 		}
 		if (outvoted == 0 || 2 * (uint32_t)__builtin_popcount(winners) <= copies->count)
 			continue;
-		heal_outvoted(copies, f, key, winners, outvoted);
+		heal_outvoted(copies, f, key, outvoted);
 		return;
 	}
 }
@@ -510,8 +502,8 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 		if (r->open == 0 && a->err != ERR_SHUTDOWN) undo_other_adds(f, req);
 	}
 	if (r->open == 0) count_outcome(f, req);
-	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal, f);
-	else if (r->heal.failed != 0 && !f->parent) heal_write_note(&r->heal, f);
+	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal);
+	else if (r->heal.failed != 0 && !f->parent) heal_write_note(&r->heal);
 	request_reply(req, &whole); /* the fan drops the request, and goes with the last one */
 	if (joined) buf_unref(joined);
 }

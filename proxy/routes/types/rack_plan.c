@@ -141,6 +141,12 @@ static struct rack_verdict judge_each(const struct plan_rule *rule, const struct
 	return is_open ? verdict_of(RACK_OPEN) : worst;
 }
 
+static bool abstains(const struct plan_rule *child, const struct rack_ballot *b)
+{
+	return b->abstaining != 0 && child->kind == RULE_OF_COPY &&
+	       (b->abstaining >> child->copy & 1);
+}
+
 static uint32_t count_agreeing(const struct plan_rule *rule, const struct rack_ballot *b,
 			       const struct rack_vote *with, int64_t slack_ms)
 {
@@ -148,22 +154,24 @@ static uint32_t count_agreeing(const struct plan_rule *rule, const struct rack_b
 	RULE_FOREACH_CHILD(child, rule)
 	{
 		const struct rack_verdict v = judge(child, b);
-		count += v.outcome == RACK_ANSWERS && b->votes[v.copy].digest == with->digest &&
+		count += v.outcome == RACK_ANSWERS && !abstains(child, b) &&
+			 b->votes[v.copy].digest == with->digest &&
 			 llabs(b->votes[v.copy].ms - with->ms) <= slack_ms;
 	}
 	return count;
 }
 
-/* The first child with which more than half of all agree; RACK_OPEN: there is none yet. */
+/* The first child with which `needed` children agree; RACK_OPEN: there is none yet. */
 static struct rack_verdict find_majority(const struct plan_rule *rule, const struct rack_ballot *b,
-					 int64_t slack_ms)
+					 uint32_t needed, int64_t slack_ms)
 {
 	RULE_FOREACH_CHILD(child, rule)
 	{
 		const struct rack_verdict v = judge(child, b);
+		if (abstains(child, b)) continue;
 		if (v.outcome == RACK_OPEN && b->keeps_order) break;
 		if (v.outcome == RACK_ANSWERS &&
-		    count_agreeing(rule, b, &b->votes[v.copy], slack_ms) > rule->child_count / 2)
+		    count_agreeing(rule, b, &b->votes[v.copy], slack_ms) >= needed)
 			return v;
 	}
 	return verdict_of(RACK_OPEN);
@@ -171,22 +179,34 @@ static struct rack_verdict find_majority(const struct plan_rule *rule, const str
 
 static struct rack_verdict judge_majority(const struct plan_rule *rule, const struct rack_ballot *b)
 {
-	const uint32_t needed = rule->child_count / 2 + 1;
 	struct rack_verdict first_good = verdict_of(RACK_MISMATCH);
-	uint32_t open = 0, answered = 0, good = 0;
+	uint32_t open = 0, answered = 0, good = 0, members = rule->child_count, abstainers = 0;
 	RULE_FOREACH_CHILD(child, rule)
 	{
 		const struct rack_verdict v = judge(child, b);
 		open += v.outcome == RACK_OPEN;
+		if (abstains(child, b)) {
+			/* One that does not answer may be whole by now, and form another majority.
+			 */
+			members -= v.outcome == RACK_ANSWERS;
+			abstainers++;
+			continue;
+		}
 		answered += v.outcome == RACK_ANSWERS;
 		if (v.outcome == RACK_ANSWERS && b->votes[v.copy].state == VOTE_GOOD && good++ == 0)
 			first_good = v;
 	}
+	if (abstainers == rule->child_count) {
+		struct rack_ballot of_all = *b;
+		of_all.abstaining = 0;
+		return judge_majority(rule, &of_all);
+	}
+	const uint32_t needed = members / 2 + 1;
 	if (answered < needed)
 		return verdict_of(answered + open < needed ? RACK_TOO_FEW : RACK_OPEN);
-	struct rack_verdict v = find_majority(rule, b, LIFETIME_SLACK_MS);
+	struct rack_verdict v = find_majority(rule, b, needed, LIFETIME_SLACK_MS);
 	if (v.outcome == RACK_ANSWERS || open > 0) return v;
-	v = find_majority(rule, b, INT64_MAX);
+	v = find_majority(rule, b, needed, INT64_MAX);
 	if (v.outcome == RACK_ANSWERS) return v;
 	/* A write that most copies have refused must not be acknowledged. */
 	return rule->on_mismatch == MISMATCH_FIRST && good >= needed ? first_good

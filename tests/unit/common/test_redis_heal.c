@@ -1,4 +1,4 @@
-/* Which copy of a key is right, by the notes and the marks of restarts. */
+/* Which copy of a key is right: common/proto/redis/redis_heal.h. Rack 0 is the target. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -6,81 +6,108 @@
 
 #define NONE HEAL_NO_SOURCE
 
-/* Three racks; sets have a bit for each. */
-static const struct {
-	struct heal_copy copies[3];
-	uint32_t seen, holders, restarted, source, targets, emptied;
-} cases[] = {
-	/* No note: nothing is written, whatever differs. */
-	{ { { 1, 1, 0, 0 }, { 2, 1, 0, 0 }, { 2, 1, 0, 0 } }, 7, 0, 0, 1, 0, 0 },
-	/* A note beats a majority, also for a key that is deleted. */
-	{ { { 0, 0, 0, 0 }, { 2, 1, 9, 0 }, { 2, 1, 9, 0 } }, 7, 1, 0, 0, 6, 0 },
-	/* The holder is the source, and a rack that no note names is left alone. */
-	{ { { 1, 9, 0, 0 }, { 2, 1, 0, 0 }, { 3, 1, 9, 0 } }, 7, 2, 0, 1, 4, 0 },
-	/* All lack a write: the latest write stays, but only when all racks answer. */
-	{ { { 1, 1, 8, 0 }, { 2, 1, 5, 0 }, { 3, 1, 9, 0 } }, 7, 7, 0, 1, 5, 0 },
-	{ { { 1, 1, 8, 0 }, { 2, 1, 5, 0 }, { 0, 0, 0, 0 } }, 3, 3, 0, NONE, 0, 0 },
-	/* Emptied stores have no vote, and are no source for a rack that is behind. */
-	{ { { 0, 0, 0, 0 }, { 0, 0, 0, 0 }, { 3, 1, 0, 0 } }, 7, 0, 3, 2, 3, 0 },
-	{ { { 0, 0, 0, 0 }, { 0, 0, 0, 0 }, { 3, 1, 0, 0 } }, 7, 0, 7, 2, 3, 0 },
-	{ { { 0, 0, 0, 0 }, { 2, 1, 5, 0 }, { 0, 0, 0, 0 } }, 3, 0, 1, NONE, 0, 0 },
-	/* A restarted store that still has its note has its data, too. */
-	{ { { 1, 1, 0, 0 }, { 2, 9, 5, 0 }, { 2, 9, 5, 0 } }, 7, 1, 1, 0, 6, 0 },
-	/* A restarted store with an old snapshot does not bring a deleted key back. */
-	{ { { 1, 1, 0, 0 }, { 0, 0, 0, 0 }, { 0, 0, 0, 0 } }, 7, 0, 1, 1, 1, 0 },
-	/* Nor does a note in that snapshot, while a rack is neither named nor restarted. */
-	{ { { 1, 1, 0, 0 }, { 2, 1, 0, 0 }, { 2, 1, 9, 0 } }, 7, 1, 1, 1, 5, 0 },
-	/* What an emptied store has added does not replace a whole key; but a new key stays ... */
-	{ { { 1, 1, 0, 0 }, { 2, 9, 8, 0 }, { 2, 9, 8, 0 } }, 7, 1, 1, 1, 5, 1 },
-	{ { { 1, 1, 0, 0 }, { 0, 0, 2, 0 }, { 0, 0, 2, 0 } }, 7, 1, 1, 0, 6, 1 },
-	/* ... and so does a new value, or a change in a store that has loaded its data. */
-	{ { { 1, 1, 0, 0 }, { 2, 9, 9, 0 }, { 2, 9, 9, 0 } }, 7, 1, 1, 0, 6, 1 },
-	{ { { 1, 1, 0, 0 }, { 2, 9, 2, 0 }, { 2, 9, 2, 0 } }, 7, 1, 1, 0, 6, 0 },
-	/* Emptied stores that have run a write do not outvote the one that has kept the key. */
-	{ { { 1, 1, 0, 0 }, { 1, 1, 0, 0 }, { 3, 9, 0, 0 } }, 7, 0, 7, 2, 3, 3 },
+enum {
+	MISSED = NOTE_MISSED,
+	SET = NOTE_MISSED | NOTE_REPLACED,
+	DEL = SET | NOTE_DELETED,
+	SECOND = 2, /* sets of racks */
+	THIRD = 4,
+	BOTH = 6,
 };
 
-START_TEST(the_source_is_the_copy_that_lacks_nothing)
+static const struct rule_case {
+	const char *name;
+	struct heal_evidence e;
+	struct {
+		uint32_t holder, named;
+		unsigned kinds;
+	} notes[4];
+	uint32_t proven, likely;
+} cases[] = {
+	/* clang-format off */
+	{ "no note", { .digests = { 1, 2, 2 } }, { { 0 } }, NONE, 1 },
+	{ "a missed write", { .digests = { 1, 2, 2 } }, { { 1, 0, MISSED }, { 2, 0, MISSED } }, 1, 1 },
+	{ "a missed delete", { .digests = { 1, 0, 0 } }, { { 1, 0, DEL } }, 1, 1 },
+	{ "two racks have missed it", { .digests = { 1, 1, 2 } },
+	  { { 2, 0, MISSED }, { 2, 1, MISSED } }, 2, 2 },
+	{ "each has missed one", { .digests = { 1, 2, 2 } },
+	  { { 1, 0, SET }, { 0, 1, SET }, { 0, 2, SET } }, NONE, 1 },
+	{ "whole racks disagree", { .digests = { 1, 2, 3 } },
+	  { { 1, 0, MISSED }, { 2, 0, MISSED } }, NONE, 1 },
+	{ "an old note", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_OLD } }, NONE, 2 },
+	{ "a doubt", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_DOUBT } }, NONE, 1 },
+	{ "a flagged holder", { .digests = { 1, 2, 3 }, .barred = SECOND }, { { 1, 0, SET } }, NONE, 2 },
+	{ "a failed write yields", { .digests = { 1, 2, 2 } },
+	  { { 1, 0, MISSED }, { 0, 1, NOTE_FAILED }, { 0, 2, NOTE_FAILED } }, 1, 1 },
+	{ "only failed writes", { .digests = { 1, 2, 2 } },
+	  { { 1, 0, NOTE_FAILED }, { 0, 1, NOTE_FAILED }, { 0, 2, NOTE_FAILED } }, NONE, 1 },
+	{ "a failed pop", { .digests = { 1, 2, 2 } },
+	  { { 1, 0, MISSED }, { 1, 1, NOTE_DOUBT }, { 2, 2, NOTE_DOUBT } }, NONE, 1 },
+	{ "restarted: a part", { .digests = { 1, 2, 2 }, .restarted = BOTH }, { { 1, 0, MISSED } },
+	  NONE, 1 },
+	{ "restarted: all", { .digests = { 1, 2, 2 }, .restarted = BOTH }, { { 1, 0, SET } }, 1, 1 },
+	{ "restarted beside whole", { .digests = { 1, 2, 3 }, .restarted = SECOND },
+	  { { 1, 0, MISSED }, { 2, 0, MISSED } }, 2, 2 },
+	{ "evicting: a part", { .digests = { 1, 2, 2 }, .evicting = BOTH }, { { 1, 0, MISSED } },
+	  NONE, 1 },
+	{ "evicting: a new key", { .digests = { 0, 2, 2 }, .evicting = BOTH }, { { 1, 0, MISSED } },
+	  1, 1 },
+	{ "evicted", { .digests = { 1, 0, 0 }, .evicting = BOTH }, { { 1, 0, SET } }, NONE, NONE },
+	{ "evicted in one", { .digests = { 1, 0, 2 }, .evicting = BOTH },
+	  { { 1, 0, SET }, { 2, 0, SET } }, 2, 2 },
+	{ "evicting: deleted", { .digests = { 1, 0, 0 }, .evicting = BOTH }, { { 1, 0, DEL } }, 1, 1 },
+	{ "a tie goes to the key", { .digests = { 0, 0, 2 } }, { { 0 } }, NONE, 2 },
+	{ "but not to a doubted one", { .digests = { 0, 0, 2 } }, { { 2, 2, NOTE_DOUBT } }, NONE, 1 },
+	{ "emptied racks have no vote", { .digests = { 0, 1, 2 }, .filling = SECOND }, { { 0 } },
+	  NONE, 2 },
+	/* clang-format on */
+};
+
+START_TEST(the_source_has_all_writes)
 {
-	const struct heal_evidence e = { cases[_i].copies,
-					 7,
-					 cases[_i].seen,
-					 cases[_i].holders,
-					 cases[_i].restarted,
-					 cases[_i].emptied,
-					 0,
-					 0 };
-	const struct heal_verdict v = heal_judge(&e);
-	ck_assert_uint_eq(v.source, cases[_i].source);
-	ck_assert_uint_eq(v.targets, cases[_i].targets);
+	const struct rule_case *c = &cases[_i];
+	struct heal_evidence e = c->e;
+	bool is_majority;
+	e.seen = 7;
+	for (size_t i = 0; i < 4 && c->notes[i].kinds != 0; i++)
+		heal_evidence_add(&e, c->notes[i].holder, c->notes[i].named, c->notes[i].kinds);
+	ck_assert_msg(heal_proven_source(&e) == c->proven, "proof: %s", c->name);
+	ck_assert_msg(heal_likely_source(&e, BOTH, &is_majority) == c->likely, "vote: %s", c->name);
 }
 END_TEST
 
-START_TEST(the_source_has_a_dump_that_all_can_read)
+START_TEST(a_doubt_does_not_stop_a_majority)
 {
-	const struct heal_copy copies[] = { { 1, 9, 0, 12 }, { 2, 8, 0, 10 }, { 0, 0, 0, 0 } };
-	const struct heal_evidence e = { .copies = copies, .all = 7, .seen = 7, .restarted = 4 };
-	ck_assert_uint_eq(heal_judge(&e).source, 1);
+	struct heal_evidence e = { .digests = { 1, 2, 2 }, .seen = 7 };
+	bool is_majority;
+	heal_evidence_add(&e, 1, 1, NOTE_DOUBT);
+	ck_assert_uint_eq(heal_likely_source(&e, 7, &is_majority), 2);
+	ck_assert(is_majority);
+	heal_likely_source(&e, 1 | THIRD, &is_majority);
+	ck_assert(!is_majority);
 }
 END_TEST
 
-START_TEST(a_note_begins_with_its_stamp)
+START_TEST(only_a_note_of_this_run_is_proof)
 {
-	ck_assert_uint_eq(heal_stamp_of(SLICE("1700000000000:ab")), 1700000000000);
-	ck_assert_uint_eq(heal_stamp_of(SLICE("x:1")), 0);
-	ck_assert_uint_eq(heal_stamp_of(SLICE("17")), 0);
-	ck_assert_uint_eq(heal_stamp_of((struct slice){ 0 }), 0);
+	const struct slice run = SLICE("0123abcd9999");
+	ck_assert_uint_eq(heal_note_kinds(SLICE("34:mwd-0123abcd-x1"), run), DEL);
+	ck_assert_uint_eq(heal_note_kinds(SLICE("34:mwd-0123abce-x1"), run), NOTE_OLD);
+	ck_assert_uint_eq(heal_note_kinds(SLICE("34:c-0123abce-x1"), run), NOTE_DOUBT);
+	ck_assert_uint_eq(heal_note_kinds(SLICE("3400000000001:1700000000000:ab1"), run), NOTE_OLD);
+	ck_assert_uint_eq(heal_note_kinds(SLICE("34:m-0123"), run), NOTE_OLD);
+	ck_assert_uint_eq(heal_note_kinds(SLICE("34:"), run), NOTE_OLD);
+	ck_assert_uint_eq(heal_note_kinds((struct slice){ 0 }, run), NOTE_OLD);
 }
 END_TEST
 
 int main(void)
 {
 	Suite *s = suite_create("redis_heal");
-	TCase *c = tcase_create("judge");
-	tcase_add_loop_test(c, the_source_is_the_copy_that_lacks_nothing, 0,
-			    sizeof(cases) / sizeof(cases[0]));
-	tcase_add_test(c, the_source_has_a_dump_that_all_can_read);
-	tcase_add_test(c, a_note_begins_with_its_stamp);
+	TCase *c = tcase_create("rule");
+	tcase_add_loop_test(c, the_source_has_all_writes, 0, sizeof(cases) / sizeof(cases[0]));
+	tcase_add_test(c, a_doubt_does_not_stop_a_majority);
+	tcase_add_test(c, only_a_note_of_this_run_is_proof);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

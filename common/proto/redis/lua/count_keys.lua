@@ -40,11 +40,12 @@ local function leave_out_change(id, steps)
 end
 
 leave_out(label_key, epoch_key, REDIS_CONFLICTS_KEY, REDIS_COPIES_KEY, REDIS_PROGRESS_KEY)
-leave_out(REDIS_HEAL_KEY, REDIS_WRITERS_KEY)
+leave_out(REDIS_HEAL_KEY, REDIS_OPEN_KEY, REDIS_WRITERS_KEY)
 -- Each hash of notes has a lease.
 for _, field in ipairs(redis.call('HKEYS', REDIS_HEAL_KEY)) do
-	if field:match('^lease/.') then
-		leave_out(REDIS_NOTES_PREFIX .. field:sub(#'lease/' + 1))
+	local rack = field:match('^lease/(.+)')
+	if rack then
+		leave_out(REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack)
 	end
 end
 

@@ -1,27 +1,40 @@
--- Delete notes that have not changed. ARGV for each: rack, key, value. With the rack '' it is the
--- mark of a restart, and a key that is not '' takes its place. A store without notes and marks
--- keeps none of our keys.
+-- Delete notes that have not changed. ARGV[1]: a unique text. Then for each: what, the
+-- rack's pool, the key, the value that it must have. `what` is one of:
+--   note    delete the note or report
+--   report  make the note a report, whatever its value is
+--   field   delete the field `key` of the store's own hash, such as a flag; the pool is ''
+--   mark    replace the mark of a restart by `key`, or delete it if that is ''
+--include parts/heal_index.lua
+--include parts/write_even_if_full.lua
 local function clear(hash, field, value)
 	return redis.call('HGET', hash, field) == value and redis.call('HDEL', hash, field)
 end
 
-for i = 1, #ARGV, 3 do
-	local rack = ARGV[i]
-	local left
-	if rack == '' then
-		if clear(REDIS_HEAL_KEY, 'restart', ARGV[i + 2]) and ARGV[i + 1] ~= '' then
-			redis.call('HSET', REDIS_HEAL_KEY, 'restart', ARGV[i + 1])
+write_even_if_full()
+local changed = {}
+for i = 2, #ARGV, 4 do
+	local what, rack, key, value = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
+	if what == 'field' then
+		clear(REDIS_HEAL_KEY, key, value)
+	elseif what == 'mark' then
+		if clear(REDIS_HEAL_KEY, 'restart', value) and key ~= '' then
+			redis.call('HSET', REDIS_HEAL_KEY, 'restart', key)
 		end
-		left = redis.call('HEXISTS', REDIS_HEAL_KEY, 'restart')
+	elseif what == 'report' then
+		value = redis.call('HGET', REDIS_NOTES_PREFIX .. rack, key)
+		if value and clear(REDIS_NOTES_PREFIX .. rack, key, value) then
+			redis.call('HSET', REDIS_REPORTS_PREFIX .. rack, key, value)
+			changed[rack] = true
+		end
 	else
-		clear(REDIS_NOTES_PREFIX .. rack, ARGV[i + 1], ARGV[i + 2])
-		left = redis.call('EXISTS', REDIS_NOTES_PREFIX .. rack)
-	end
-	if left == 0 then
-		redis.call('HDEL', REDIS_HEAL_KEY, 'lease/' .. rack)
+		for _, hash in ipairs({REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack}) do
+			changed[rack] = clear(hash, key, value) or changed[rack]
+		end
 	end
 end
-if redis.call('EXISTS', REDIS_HEAL_KEY) == 0 then
-	redis.call('UNLINK', REDIS_WRITERS_KEY)
+for rack, has_changed in pairs(changed) do
+	if has_changed then
+		index_notes(rack, ARGV[1])
+	end
 end
 return 1

@@ -1,37 +1,64 @@
--- Look at keys. ARGV: 'large' or '', the number of racks, the racks, the keys. Returns {run id,
--- mark, states, notes}. Many bytes leave fewer states than keys. Each note is: key, rack (both from
--- 0), value. Without 'large', a large key is not read: its digest is all 'L'.
---include parts/heal_state.lua
+-- Look at keys. ARGV: how, `rested_ms`, the number of racks, the racks; then for each key its name,
+-- and its state at the last look. Returns {run id, mark, evicts(), flagged racks, awaited racks},
+-- and for each key {state, extra, lifetime} with the rack and value of each of its notes. Racks
+-- count from 0, and a set of them is a number. Much work leaves fewer answers than keys.
+--   how      state                      extra
+--   exists   '' or '1'
+--   state    state_of(); 'L' if large
+--   deep     the same                   contents_of(), if the key is small or has not changed
+--   dump     the same                   its dump
+-- A rack is awaited if a write for it was open `rested_ms` ago, and still is.
+--include parts/heal_contents.lua
+--include parts/heal_evicts.lua
+--include parts/heal_note_of.lua
+--include parts/heal_open.lua
 --include parts/heal_run_id.lua
-local racks = tonumber(ARGV[2])
-local first = racks + 3
+--include parts/heal_state.lua
+local SMALL_BYTES, ELEMENT_BYTES = 16384, 64
+local how, rack_count = ARGV[1], tonumber(ARGV[3])
 
-local function look(key)
-	local size = ARGV[1] == '' and redis.pcall('MEMORY', 'USAGE', key)
-	if type(size) == 'number' and size > HEAL_LARGE_BYTES then
-		return string.format('%s %.0f', string.rep('L', 40), size), ''
+-- Also returns the work that it took, in bytes.
+local function look(key, before)
+	if how == 'exists' then
+		return {redis.call('EXISTS', key) == 1 and '1' or ''}, 0
 	end
-	return state_of(key)
+	local size = redis.pcall('MEMORY', 'USAGE', key)
+	if type(size) == 'number' and size > HEAL_LARGE_BYTES then
+		return {'L', '', ''}, 0
+	elseif not size then
+		return {'', '', '0'}, 0
+	end
+	local state, dump, ttl = state_of(key)
+	local extra, count = how == 'dump' and dump or '', 0
+	if how == 'deep' and state ~= '' and (state == before or #dump <= SMALL_BYTES) then
+		extra, count = contents_of(key, dump)
+	end
+	return {state, extra, string.format('%.0f', ttl)}, #dump + ELEMENT_BYTES * count
 end
 
-local states, notes, bytes = {}, {}, 0
-for i = first, #ARGV do
-	local state, dump = look(ARGV[i])
-	states[#states + 1] = state
-	bytes = bytes + #dump
+local awaited, noted, bytes = awaited_racks(tonumber(ARGV[2])), {}, 0
+local reply = {run_id(), redis.call('HGET', REDIS_HEAL_KEY, 'restart') or '', evicts(), 0, 0}
+for rack = 0, rack_count - 1 do
+	local name = ARGV[rack + 4]
+	reply[4] = reply[4] + redis.call('HEXISTS', REDIS_HEAL_KEY, 'flag/' .. name) * 2 ^ rack
+	reply[5] = reply[5] + (awaited[name] and 2 ^ rack or 0)
+	if redis.call('EXISTS', REDIS_NOTES_PREFIX .. name, REDIS_REPORTS_PREFIX .. name) > 0 then
+		noted[#noted + 1] = rack
+	end
+end
+for i = rack_count + 4, #ARGV, 2 do
+	local answer, work = look(ARGV[i], ARGV[i + 1])
+	for _, rack in ipairs(how == 'exists' and {} or noted) do
+		local note = note_of(ARGV[rack + 4], ARGV[i])
+		if note then
+			answer[#answer + 1] = rack
+			answer[#answer + 1] = note
+		end
+	end
+	reply[#reply + 1] = answer
+	bytes = bytes + work
 	if bytes > HEAL_DUMP_BYTES then
 		break
 	end
 end
-for rack = 0, racks - 1 do
-	local name = REDIS_NOTES_PREFIX .. ARGV[rack + 3]
-	for key = 0, redis.call('EXISTS', name) == 1 and #states - 1 or -1 do
-		local note = redis.call('HGET', name, ARGV[first + key])
-		if note then
-			notes[#notes + 1] = key
-			notes[#notes + 1] = rack
-			notes[#notes + 1] = note
-		end
-	end
-end
-return {run_id(), redis.call('HGET', REDIS_HEAL_KEY, 'restart') or '', states, notes}
+return reply

@@ -1,70 +1,81 @@
--- Store notes. Returns 1, or 0 if the store has another run id than the worker knows.
--- ARGV: the worker, a unique text, `lost`, that run id or '', and for each note: rack, stamp, key.
--- The store may have lost the writes before the stamp `lost`, so their notes are weak.
--- The stamp has one of these forms:
---   NUMBER    a plain stamp
---   =NUMBER   a mend has brought the write here, so `lost` does not apply
---   ?NUMBER   the write may have changed nothing; it counts if the key differs since the last '?'
---   expiring  a weak note, but only if the key has a lifetime or is gone
---   shared    a weak note, but only if another worker mends the key as a busy one
--- The worker takes the lease: only its connection keeps a mend behind its own queued writes.
---include parts/heal_lease.lua
+-- Store notes, and say for which racks the worker has open writes. Returns 1; or 2 if it has
+-- dropped a note; or 0 if the store has another run id than the worker knows.
+-- ARGV: the worker, a unique text, that run id or '', and a number of racks. For each of these: its
+-- name, and the age of the oldest open write or ''. Then for each note: rack, place, kinds, key.
+--   place    where the note goes
+--   note     to the notes; without room, to the flag
+--   report   to the reports; without room, to the flag
+--   spare    to the notes; without room it is dropped
+--   flag     to the flag
+-- A key that is reported stays so.
+--include parts/heal_index.lua
+--include parts/heal_info.lua
+--include parts/heal_kinds.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
-local WEAK, YIELDING, DUMPED_BYTES = 1, 2, 16384
-local worker, unique, lost = ARGV[1], ARGV[2], tonumber(ARGV[3])
+local OPEN_MS, NOTE_BYTES = 10000, 120
+local worker, unique, run, now = ARGV[1], ARGV[2], run_id(), now_ms()
+local first = 5 + 2 * ARGV[4]
 
-local function digest_of(key)
-	local size = redis.pcall('MEMORY', 'USAGE', key)
-	if type(size) == 'number' and size > DUMPED_BYTES then
-		return string.format('%x', size)
+local function free_bytes()
+	local info = redis.call('INFO', 'memory')
+	local all = number_in(info, 'maxmemory') or 0
+	all = all > 0 and all or number_in(info, 'total_system_memory') or 2 ^ 30
+	local free = all * HEAL_NOTES_PERCENT / 100
+	for _, field in ipairs(redis.call('HKEYS', REDIS_HEAL_KEY)) do
+		local rack = string.match(field, '^lease/(.+)')
+		for _, prefix in ipairs(rack and {REDIS_NOTES_PREFIX, REDIS_REPORTS_PREFIX} or {}) do
+			local size = redis.pcall('MEMORY', 'USAGE', prefix .. rack)
+			free = free - (tonumber(size) or 2 * NOTE_BYTES * redis.call('HLEN', prefix .. rack))
+		end
 	end
-	return string.sub(redis.sha1hex(redis.call('DUMP', key) or ''), 1, 8)
+	return free
 end
 
--- Returns the stamp, or nil for no note; and what follows the unique text.
-local function judge(how, key, before)
-	if how == 'expiring' then
-		return redis.call('PTTL', key) ~= -1 and WEAK or nil, ''
-	elseif how == 'shared' then
-		local writer = string.match(redis.call('HGET', REDIS_WRITERS_KEY, key) or '', '^%S+')
-		return writer and writer ~= worker and WEAK or nil, ''
-	elseif string.sub(how, 1, 1) == '=' then
-		return tonumber(string.sub(how, 2)), ''
-	elseif tonumber(string.match(how, '%d+')) < lost then
-		return WEAK, ''
-	elseif string.sub(how, 1, 1) ~= '?' then
-		return tonumber(how), ''
+local function add(hash, field, before, new)
+	local kinds = before and kinds_of(before, run) or ''
+	if string.find(new, 'w') then
+		kinds = string.gsub(kinds, 'd', '')
 	end
-	local digest, was = digest_of(key), string.match(before, '^%d+:%d+:%w+:(%x+)$')
-	return was and was ~= digest and tonumber(string.sub(how, 2)) or YIELDING, ':' .. digest
+	kinds = string.gsub(kinds, '[' .. new .. ']', '') .. new
+	redis.call('HSET', hash, field,
+		string.format('%.0f:%s-%s-%s', 2 * now, kinds, string.sub(run, 1, 8), unique))
 end
 
-local function is_odd(stamp)
-	return stamp > YIELDING and stamp % 2 == 1
-end
-
-if ARGV[4] ~= '' and ARGV[4] ~= run_id() then
+if ARGV[3] ~= '' and ARGV[3] ~= run then
 	return 0
 end
 write_even_if_full()
-local racks, stored = {}, now_ms()
-for i = 5, #ARGV, 3 do
-	local notes, key = REDIS_NOTES_PREFIX .. ARGV[i], ARGV[i + 2]
-	local before = redis.call('HGET', notes, key) or ''
-	local new, digest = judge(ARGV[i + 1], key, before)
-	if new then
-		local old = tonumber(string.match(before, '^%d+')) or 0
-		local stamp = math.max(old, new)
-		if (is_odd(old) or is_odd(new)) and not is_odd(stamp) then
-			stamp = stamp + 1
-		end
-		redis.call('HSET', notes, key,
-			string.format('%.0f:%.0f:%s%s', stamp, stored, unique, digest))
-		if not racks[ARGV[i]] then
-			racks[ARGV[i]] = true
-			take_lease(ARGV[i], worker)
-		end
+for i = 5, first - 1, 2 do
+	local field = worker .. ' ' .. ARGV[i]
+	if ARGV[i + 1] == '' then
+		redis.call('HDEL', REDIS_OPEN_KEY, field)
+	else
+		redis.call('HSET', REDIS_OPEN_KEY, field,
+			string.format('%.0f %.0f', now - ARGV[i + 1], now + OPEN_MS))
+		redis.call('PEXPIRE', REDIS_OPEN_KEY, OPEN_MS)
 	end
 end
-return 1
+local free, changed, result = first <= #ARGV and free_bytes(), {}, 1
+for i = first, #ARGV, 4 do
+	local rack, place, kinds, key = unpack(ARGV, i, i + 3)
+	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
+	local note = redis.call('HGET', notes, key)
+	local before = note or redis.call('HGET', reports, key)
+	free = free - (before and 0 or NOTE_BYTES + #key)
+	if place ~= 'flag' and (before or free >= 0) then
+		local is_report = not note and (before or place == 'report')
+		add(is_report and reports or notes, key, before, kinds)
+		changed[rack] = true
+	elseif place == 'spare' then
+		result = 2
+	else
+		local field = 'flag/' .. rack
+		add(REDIS_HEAL_KEY, field, redis.call('HGET', REDIS_HEAL_KEY, field),
+			(string.gsub(kinds, '[wd]', '')))
+	end
+end
+for rack in pairs(changed) do
+	index_notes(rack, unique)
+end
+return result

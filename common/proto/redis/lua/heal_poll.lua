@@ -1,89 +1,109 @@
--- Tell what this store knows, and mark it if it has restarted. Returns {run id, 1 if a new run
--- has all earlier writes, keys, time, mark, lease of the comparison}, and for each rack: the number
--- of its notes, its lease, the noted keys.
--- `known`: the run id that the worker saw last, '' for none; 'other' or 'empty' forces a mark.
--- `young_s`: only a store with a shorter uptime counts as restarted; '': each.
--- Then for each rack: its name, what the worker can do for it (0 nothing, 1 wait, 2 mend), and the
--- last time at which this store had no notes for it.
---include parts/heal_lease.lua
+-- Tell what this store knows, and mark it if it has restarted.
+-- ARGV: the worker; `lease`; the run id that it knows or ''; `wanted`; the version of the lists
+-- that it has; and for each rack: its name, and '1' if it wants that rack's lists.
+--   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
+--   wanted   '', 'compare', 'fill', or 'empty' to fill the store if it has no keys
+-- Returns {run id, keys} if there is nothing to tell. Else these follow: mark, 1 if the worker has
+-- the lease, evicts(), version, and for each rack: flag, number of notes, their list, number of
+-- reports, their list. The lists are empty for a known version, and samples if they are too long.
+--include parts/heal_evicts.lua
+--include parts/heal_index.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
+local LEASE_MS, SAMPLE = 5000, 64
+local worker, lease, known, wanted = unpack(ARGV, 1, 4)
+local run, keys = run_id(), redis.call('DBSIZE')
 
-local function renew_lease(rack, worker)
-	local lease = redis.call('HGET', REDIS_HEAL_KEY, 'lease/' .. rack) or ''
-	local owner, ends = string.match(lease, '^(%S+) (%d+)$')
+local function field(name)
+	return redis.call('HGET', REDIS_HEAL_KEY, name) or ''
+end
+
+-- Clients may have written since the start. Before Redis 7 only their changes tell.
+local function has_loaded_nothing()
+	local info = redis.call('INFO', 'persistence')
+	if number_in(info, 'aof_enabled') == 1 then
+		return number_in(info, 'aof_base_size') == 0
+	end
+	local loaded = number_in(info, 'rdb_last_load_keys_loaded')
+	return loaded == 0 or
+		(not loaded and (number_in(info, 'rdb_changes_since_last_save') or 0) >= keys)
+end
+
+local function set_mark(is_empty)
+	is_empty = is_empty or keys == 0 or string.sub(field('restart'), -6) == ' empty'
+	write_even_if_full()
+	redis.call('HSET', REDIS_HEAL_KEY, 'restart',
+		string.format('%s %.0f%s', run, now_ms(), is_empty and ' empty' or ''))
+end
+
+local function has_lease(has_work)
+	local owner, ends = string.match(field('lease/'), '^(%S+) (%d+)$')
 	if owner and owner ~= worker and tonumber(ends) > now_ms() then
 		return 0
+	elseif has_work then
+		write_even_if_full()
+		redis.call('HSET', REDIS_HEAL_KEY, 'lease/',
+			string.format('%s %.0f', worker, now_ms() + LEASE_MS))
+	elseif owner then
+		redis.call('HDEL', REDIS_HEAL_KEY, 'lease/')
 	end
-	take_lease(rack, worker)
-	return 1
+	return has_work and 1 or 0
 end
 
--- A snapshot brings back notes that were settled since. They would undo later writes.
-local function drop_notes_before(notes, time)
-	local cursor = '0'
-	repeat
-		local page, dropped = redis.call('HSCAN', notes, cursor, 'COUNT', 1000), 0
-		for i = 1, #page[2], 2 do
-			if (tonumber(string.match(page[2][i + 1], ':(%d+):')) or time) < time then
-				dropped = dropped + redis.call('HDEL', notes, page[2][i])
-			end
-		end
-		cursor = page[1]
-	until cursor == '0' or dropped == 0
-end
-
--- A weak note in a restarted store does not say that it knows better. The list is never empty.
-local function noted_keys(notes, mark)
-	if mark == '' or string.sub(mark, -7) == ' filled' then
-		return redis.call('HKEYS', notes)
-	end
-	local all, keys = redis.call('HGETALL', notes), {REDIS_HEAL_KEY}
-	for i = 1, #all, 2 do
-		if string.sub(all[i + 1], 1, 2) ~= '1:' then
-			keys[#keys + 1] = all[i]
+-- Returns the version of the rack's notes.
+local function renew_index(rack, count)
+	local version, ends = string.match(field('lease/' .. rack), '^(%S+) (%d+)$')
+	if (count > 0) ~= (version ~= nil) or (ends and tonumber(ends) < now_ms() + LEASE_MS) then
+		write_even_if_full()
+		index_notes(rack, version or worker)
+		if count == 0 and evicts() == 2 then -- the notes were evicted
+			redis.call('HSET', REDIS_HEAL_KEY, 'flag/' .. rack, string.format('%.0f:', now_ms()))
 		end
 	end
-	return keys
+	return version or ''
 end
 
-local function info_number(section, name)
-	return tonumber(string.match(redis.call('INFO', section), '\n' .. name .. ':(%d+)'))
+local function list(hash, count)
+	return count > HEAL_LISTED_MAX and redis.call('HSCAN', hash, 0, 'COUNT', SAMPLE)[2] or
+		redis.call('HGETALL', hash)
 end
 
-local function has_loaded_nothing()
-	return info_number('persistence', 'rdb_last_load_keys_loaded') == 0 and
-		info_number('persistence', 'aof_enabled') == 0
+-- The first worker that notices a restart marks it for all.
+if known ~= '' and known ~= run and field('run') ~= run then
+	set_mark(has_loaded_nothing() or wanted == 'fill')
+	redis.call('HSET', REDIS_HEAL_KEY, 'run', run)
+elseif wanted ~= '' and (wanted ~= 'empty' or keys == 0) then
+	set_mark(wanted == 'fill')
+end
+local ours = {REDIS_HEAL_KEY}
+for i = 6, #ARGV, 2 do
+	ours[#ours + 1] = REDIS_NOTES_PREFIX .. ARGV[i]
+	ours[#ours + 1] = REDIS_REPORTS_PREFIX .. ARGV[i]
+end
+local found = redis.call('EXISTS', unpack(ours))
+if lease ~= '2' and (found == 0 or (found == 1 and
+	table.concat(redis.call('HKEYS', REDIS_HEAL_KEY)) == 'run')) then
+	return {run, keys}
 end
 
-local worker, known, young_s = ARGV[1], ARGV[2], tonumber(ARGV[3])
-local id, keys = run_id(), redis.call('DBSIZE')
-local mark = redis.call('HGET', REDIS_HEAL_KEY, 'restart') or ''
-local is_new = known ~= '' and known ~= id
-local is_forced = known == 'other' or known == 'empty'
-if is_new and (is_forced or string.sub(mark, 1, #id) ~= id) and
-	(not young_s or (info_number('server', 'uptime_in_seconds') or 0) < young_s) then
-	local is_empty = keys == 0 or known == 'empty' or string.sub(mark, -6) == ' empty' or
-		(not is_forced and has_loaded_nothing())
-	mark = string.format('%s %d%s', id, now_ms(), is_empty and ' empty' or '')
-	write_even_if_full()
-	redis.call('HSET', REDIS_HEAL_KEY, 'restart', mark)
-end
-local has_all = is_new and keys > 0 and info_number('persistence', 'aof_enabled') == 1
-local leads = mark ~= '' and renew_lease('', worker) or 0
-local reply = {id, has_all and 1 or 0, keys, now_ms(), mark, leads}
-for i = 4, #ARGV, 3 do
-	local notes = REDIS_NOTES_PREFIX .. ARGV[i]
-	if is_new then
-		drop_notes_before(notes, tonumber(ARGV[i + 2]))
+local mark, evicting = field('restart'), evicts()
+local has_work, version = lease == '2' or (lease == '1' and mark ~= ''), run .. evicting
+local reply = {run, keys, mark, has_lease(has_work), evicting, ''}
+for i = 6, #ARGV, 2 do
+	local notes = redis.call('HLEN', REDIS_NOTES_PREFIX .. ARGV[i])
+	local reports = redis.call('HLEN', REDIS_REPORTS_PREFIX .. ARGV[i])
+	local index, flag = renew_index(ARGV[i], notes + reports), field('flag/' .. ARGV[i])
+	version = table.concat({version, index, flag, notes, ARGV[i + 1]}, ' ')
+	for _, value in ipairs({flag, notes, {}, reports, {}}) do
+		reply[#reply + 1] = value
 	end
-	if is_new and redis.call('EXISTS', notes) == 0 then
-		redis.call('HDEL', REDIS_HEAL_KEY, 'lease/' .. ARGV[i])
+end
+reply[6] = redis.sha1hex(version)
+for rack = 0, reply[6] ~= ARGV[5] and (#ARGV - 7) / 2 or -1 do
+	local name, at = ARGV[6 + 2 * rack], 8 + 5 * rack
+	if ARGV[7 + 2 * rack] == '1' then
+		reply[at + 1] = list(REDIS_NOTES_PREFIX .. name, reply[at])
+		reply[at + 3] = list(REDIS_REPORTS_PREFIX .. name, reply[at + 2])
 	end
-	local count = redis.call('HLEN', notes)
-	local lists = count > 0 and count <= HEAL_LISTED_MAX and ARGV[i + 1] == '2'
-	reply[#reply + 1] = count
-	reply[#reply + 1] = count > 0 and ARGV[i + 1] ~= '0' and renew_lease(ARGV[i], worker) or 0
-	reply[#reply + 1] = lists and noted_keys(notes, mark) or {}
 end
 return reply

@@ -1,11 +1,28 @@
--- Make keys what they are at their source. ARGV for each: key, the state that it must have or '*',
--- dump or '' to delete it, lifetime. Returns for each key 1, 0 if it has changed, or an error text.
+-- Make keys what they are at their source. ARGV: the run id that this store must have, or ''; and
+-- '1' to leave the keys alone while some write waits for their source, or ''. Then for each key:
+-- its name, the state that it must have or '*', the source's rack or '', a dump or '' to delete it,
+-- and its lifetime. Returns for each key 1, 0 if it was left alone, or an error text.
+--include parts/heal_kinds.lua
+--include parts/heal_note_of.lua
+--include parts/heal_open.lua
+--include parts/heal_run_id.lua
 --include parts/heal_state.lua
+local run, awaited = run_id(), ARGV[2] ~= '' and awaited_racks(0) or {}
+
+-- Does this store have a write of the key that the source may lack?
+local function knows_better(key, source, exists)
+	local note = source ~= '' and note_of(source, key)
+	local kinds = note and kinds_of(note, run) or ''
+	return awaited[source] or string.find(kinds, 'm') or
+		(string.find(kinds, '[oc]') and (exists or string.find(kinds, 'd')))
+end
+
 local reply = {}
-for i = 1, #ARGV, 4 do
-	local key, state, dump, ttl = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
-	local result = 1
-	if state ~= '*' and state_of(key) ~= state then
+for i = 3, #ARGV, 5 do
+	local key, state, source, dump, ttl = unpack(ARGV, i, i + 4)
+	local exists, result = redis.call('EXISTS', key) == 1, 1
+	if (ARGV[1] ~= '' and ARGV[1] ~= run) or knows_better(key, source, exists) or
+		(state ~= '*' and (exists ~= (state ~= '') or (exists and state_of(key) ~= state))) then
 		result = 0
 	elseif dump == '' then
 		redis.call('UNLINK', key)

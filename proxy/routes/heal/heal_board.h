@@ -1,0 +1,65 @@
+/* heal_board.h - what the first worker's polls have told of each store, for all workers.
+ *
+ * Threads:   any. The first worker writes the facts, and the others copy them at each tick.
+ * Ownership: the process has one board; zeros are an empty one. An entry and a list live while
+ *            somebody has a reference.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_BOARD_H
+#define TWINRING_PROXY_ROUTES_HEAL_HEAL_BOARD_H
+
+#include "proxy/routes/heal/key_table.h"
+
+enum { HEAL_TEXT_MAX = 72 };
+
+/* The keys of a store's notes and reports, with the bits of heal_bits(). It never changes. */
+struct heal_list {
+	uint32_t refs; /* atomic */
+	struct key_table keys;
+};
+
+struct heal_facts {
+	char run_id[HEAL_TEXT_MAX];
+	char mark[HEAL_TEXT_MAX]; /* the field `restart` of redis_heal.h, or "" */
+	uint64_t polled_us;	  /* when the last poll that has ended was sent; 0: none has */
+	uint64_t run_us;	  /* an earlier run may have answered what began before this */
+	bool is_away, refuses_polls;
+	bool is_filling;		   /* it has that mark, or will get it */
+	uint32_t noted, reported, flagged; /* the racks that it names */
+	uint64_t of_all_keys;		   /* heal_bits() that hold for keys beyond the list */
+	struct heal_list *list;		   /* one reference; or NULL */
+};
+
+/* Of two wishes the later one here counts. The names are those of heal_poll.lua. */
+enum heal_wish { WISH_NONE, WISH_EMPTY, WISH_COMPARE, WISH_FILL };
+
+struct heal_entry {
+	struct heal_entry *next;
+	uint64_t id;
+	uint32_t refs;
+	uint32_t serial;    /* atomic; it changes with the facts */
+	bool wants_compare; /* atomic; any worker sets it, and the first one takes it */
+	struct heal_facts facts;
+};
+
+struct heal_board {
+	struct heal_entry *entries;
+	uint32_t alarms;      /* atomic; after each, the first worker polls all stores once */
+	bool store_is_behind; /* atomic; the own store is being filled, or mended after a start */
+};
+
+struct heal_entry *board_enter(struct heal_board *board, uint64_t id);
+void board_leave(struct heal_board *board, struct heal_entry *entry);
+void board_write(struct heal_entry *entry, const struct heal_facts *facts);
+/* Replace `*facts`, unless `*serial` is still that of the entry. */
+void board_read(struct heal_entry *entry, uint32_t *serial, struct heal_facts *facts);
+
+static inline void board_alarm(struct heal_board *board)
+{
+	__atomic_add_fetch(&board->alarms, 1, __ATOMIC_RELAXED);
+}
+
+/* Takes `list`, which may be NULL. */
+void heal_facts_set_list(struct heal_facts *facts, struct heal_list *list);
+
+#endif

@@ -1,0 +1,321 @@
+#include "proxy/routes/heal/heal_plan.h"
+
+#include <stdlib.h>
+
+#include "proxy/routes/heal/heal_call.h"
+#include "proxy/routes/heal/heal_notes.h"
+
+enum {
+	DIGEST_CHARS = 16,
+	LOOKS_MAX = 5,	 /* then a key counts as busy */
+	EQUAL_LOOKS = 3, /* one may be luck: a write under way can hide a missed one */
+	WAITS_MAX = 10,
+	DEADLINE_SLACK_MS = 60000, /* a late copy has a later deadline */
+};
+
+/* One key after a look. */
+struct key_view {
+	struct healer *healer;
+	struct looked_key *key;
+	struct heal_evidence e;
+	uint32_t target;  /* a set */
+	uint32_t holders; /* they have a note that names the target ... */
+	uint32_t blamers; /* ... as lacking a write */
+	uint32_t equal;	  /* they have what the target has */
+	uint32_t exact;	  /* the same, and not only by their sizes */
+	uint32_t alike;	  /* they are equal, or an eviction explains the difference */
+	uint32_t absent;
+	bool has_replaced; /* the target has a note of a write of the whole key */
+	bool is_at_rest;
+};
+
+/* --- what the look has found ----------------------------------------------------------------- */
+
+bool key_next_note(const struct healer *h, struct slice *notes, uint32_t *rack_out,
+		   struct slice *note_out)
+{
+	*rack_out = (uint32_t)heal_next_number(notes);
+	*note_out = heal_next_text(notes);
+	return note_out->p != NULL && *rack_out < h->rack_count;
+}
+
+static bool exists(const struct key_copy *c)
+{
+	return c->state[0] != '\0';
+}
+
+static bool is_large(const struct key_copy *c)
+{
+	return c->state[0] == 'L';
+}
+
+static int64_t deadline_ms(const struct key_copy *c)
+{
+	return strlen(c->state) > DIGEST_CHARS ? strtoll(c->state + DIGEST_CHARS, NULL, 10) : 0;
+}
+
+static bool have_same_dump(const struct key_copy *a, const struct key_copy *b)
+{
+	return strncmp(a->state, b->state, DIGEST_CHARS) == 0;
+}
+
+static bool are_equal(const struct key_copy *a, const struct key_copy *b)
+{
+	const int64_t x = deadline_ms(a), y = deadline_ms(b);
+	if (is_large(a) || is_large(b)) return a == b;
+	return (have_same_dump(a, b) || (a->contents != 0 && a->contents == b->contents)) &&
+	       (x == 0) == (y == 0) && llabs(x - y) <= DEADLINE_SLACK_MS;
+}
+
+/* A restart resets the count of evictions, so either store's count will do. */
+static bool may_be_evicted(const struct key_copy *a, const struct key_copy *b)
+{
+	const uint8_t evicts = a->evicts > b->evicts ? a->evicts : b->evicts;
+	return exists(a) != exists(b) &&
+	       (evicts == 2 || (evicts == 1 && (deadline_ms(a) != 0 || deadline_ms(b) != 0)));
+}
+
+static void add_notes(struct key_view *v, uint32_t holder)
+{
+	const struct key_copy *c = &v->key->copies[holder];
+	struct slice notes = scratch_slice(&c->notes), note;
+	for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);) {
+		const unsigned kinds = heal_note_kinds(note, slice_of(c->server->facts.run_id));
+		heal_evidence_add(&v->e, holder, named, kinds);
+		v->has_replaced |= holder == v->e.target && kinds & NOTE_REPLACED;
+		if (named != v->e.target) continue;
+		v->holders |= rack_bit(holder);
+		if (kinds & NOTE_LACKS) v->blamers |= rack_bit(holder);
+	}
+}
+
+static void add_copy(struct key_view *v, uint32_t rack)
+{
+	const struct key_copy *copies = v->key->copies, *c = &copies[rack];
+	const struct key_copy *target = &copies[v->e.target];
+	const uint32_t bit = rack_bit(rack), site = v->healer->racks[rack].site;
+	uint32_t first = 0;
+	while (!(v->e.seen & rack_bit(first)) || !are_equal(&copies[first], c)) first++;
+	v->e.digests[rack] = exists(c) ? first + 1 : 0;
+	if (!exists(c)) v->absent |= bit;
+	if (c->is_filling) v->e.filling |= bit;
+	if (c->has_restarted) v->e.restarted |= bit;
+	if (c->evicts != 0) v->e.evicting |= bit;
+	/* Only the other racks of its site know what it has missed behind a forwarder. */
+	if (is_large(c) || (!(site & v->target) && (site & ~v->e.seen))) v->e.barred |= bit;
+	if (are_equal(c, target)) v->equal |= bit;
+	if (v->equal & bit && (!c->is_rough || have_same_dump(c, target))) v->exact |= bit;
+	if (v->equal & bit || may_be_evicted(c, target)) v->alike |= bit;
+}
+
+/* A rack for which a write is still open counts as not seen. */
+static void view_init(struct key_view *v, struct healer *h, uint32_t target, struct looked_key *k)
+{
+	*v = (struct key_view){ .healer = h,
+				.key = k,
+				.e = { .target = target, .seen = k->seen },
+				.target = rack_bit(target) };
+	RACKS_FOREACH (rack, k->seen) {
+		v->e.seen &= ~k->copies[rack].awaited;
+		v->e.barred |= k->copies[rack].flagged;
+		add_notes(v, rack);
+	}
+	RACKS_FOREACH (rack, v->e.seen) add_copy(v, rack);
+	v->is_at_rest = k->looks > 1 && (k->changed & v->e.seen) == 0;
+	k->equal_looks = v->exact == v->e.seen ? k->equal_looks + 1 : 0;
+}
+
+/* --- what all jobs do ------------------------------------------------------------------------ */
+
+static struct slice name_of(const struct looked_key *k)
+{
+	return k->name.n > 0 ? scratch_slice(&k->name) : SLICE("");
+}
+
+static void warn_of(const struct key_view *v)
+{
+	heal_warn(v->key->copies[v->e.target].server, "differs from other racks in the key",
+		  name_of(v->key));
+}
+
+static void report(const struct key_view *v, uint32_t named, unsigned kinds)
+{
+	notes_add(v->healer, name_of(v->key),
+		  (struct heal_note){ v->target, named, kinds, PLACE_REPORT, 0 });
+	if (named != 0) warn_of(v);
+}
+
+static bool looks_again(const struct key_view *v)
+{
+	if (v->is_at_rest || v->key->looks >= LOOKS_MAX) return false;
+	v->key->step = STEP_REST;
+	return true;
+}
+
+/* For a rack that has not answered. */
+static void wait_for_racks(struct looked_key *k)
+{
+	k->looks = 0;
+	k->is_gap = ++k->waits > WAITS_MAX;
+	if (!k->is_gap) k->step = STEP_REST;
+}
+
+static void copy_from(const struct key_view *v, uint32_t source)
+{
+	v->key->source = source;
+	v->key->is_busy = !v->is_at_rest;
+	v->key->was_copied = true;
+	v->key->is_written = false;
+	v->key->step = STEP_READ;
+}
+
+/* Has the target taken a value that its source still has? */
+static bool has_taken(const struct key_view *v)
+{
+	const struct looked_key *k = v->key;
+	return k->is_written && v->e.seen & rack_bit(k->source);
+}
+
+/* The target learns what its source knows, as it may be the only one left to tell. */
+static void inherit_notes(const struct key_view *v, uint32_t source)
+{
+	const struct key_copy *c = &v->key->copies[source];
+	struct slice notes = scratch_slice(&c->notes), note;
+	for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);) {
+		const unsigned kinds = heal_note_kinds(note, slice_of(c->server->facts.run_id));
+		const uint32_t racks = rack_bit(named) & ~v->target & ~rack_bit(source);
+		notes_add(v->healer, name_of(v->key),
+			  (struct heal_note){ v->target, racks, kinds, PLACE_NOTE, 0 });
+	}
+}
+
+/* --- JOB_NOTES and JOB_REPORTS --------------------------------------------------------------- */
+
+/* A note ends when the target has what its holder has. A rack's doubt of itself ends when all
+ * racks have the same. */
+static uint32_t settled_by_comparison(const struct key_view *v)
+{
+	const bool is_sure = v->is_at_rest || v->key->equal_looks >= EQUAL_LOOKS;
+	const uint32_t others = (v->alike & ~v->blamers) | (is_sure ? v->exact : 0);
+	const bool all_are_alike = v->alike == v->healer->all && (is_sure || v->blamers == 0);
+	return v->holders & ((others & ~v->target) | (all_are_alike ? v->target : 0));
+}
+
+static void plan_mend(const struct key_view *v, enum heal_job job)
+{
+	struct looked_key *k = v->key;
+	if (v->holders == 0 || !(v->e.seen & v->target)) return;
+	const uint32_t source = heal_proven_source(&v->e);
+	if (source != HEAL_NO_SOURCE && v->is_at_rest) {
+		if (has_taken(v) ||
+		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
+			k->settled = v->holders & v->e.seen;
+			if (k->was_copied) inherit_notes(v, source);
+			return;
+		}
+		if (!k->was_copied) {
+			copy_from(v, source);
+			return;
+		}
+	}
+	k->settled = settled_by_comparison(v);
+	if (k->settled == v->holders) return;
+	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
+	if (!is_hopeless && looks_again(v)) return;
+	/* A rack that has not answered may be the source. A write under way makes no copy wrong. */
+	if ((v->healer->all & ~v->e.seen & ~v->e.lacking) || (k->is_written && v->is_at_rest))
+		return;
+	k->reported = job == JOB_NOTES ? v->holders & ~k->settled : 0;
+	if (k->reported != 0) warn_of(v);
+}
+
+/* --- JOB_COMPARE and JOB_SUSPECTS ------------------------------------------------------------ */
+
+static void plan_comparison(const struct key_view *v, enum heal_job job)
+{
+	const struct heal_evidence *e = &v->e;
+	const uint32_t named = e->lacking | e->failed;
+	const uint32_t peers = e->seen & ~v->target & ~named & ~e->filling & ~e->barred;
+	const bool is_too_large = is_large(&v->key->copies[e->target]);
+	if (e->seen != v->healer->all && job == JOB_COMPARE) {
+		wait_for_racks(v->key);
+	} else if (!(e->seen & v->target) || named & v->target) {
+		return; /* its notes decide */
+	} else if ((peers & ~v->alike) || is_too_large) {
+		if (!looks_again(v) && (job == JOB_COMPARE || (v->is_at_rest && !is_too_large)))
+			report(v, v->target, NOTE_DOUBT);
+	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
+		/* No rack confirms its value. So its notes prove nothing, also when its mark is
+		 * gone. */
+		notes_add(
+		    v->healer, name_of(v->key),
+		    (struct heal_note){ v->target, named & ~v->equal, NOTE_OLD, PLACE_NOTE, 0 });
+	}
+}
+
+/* --- JOB_FILL -------------------------------------------------------------------------------- */
+
+static uint32_t fill_source(const struct key_view *v)
+{
+	const struct heal_evidence *e = &v->e;
+	const bool has_own = e->digests[e->target] != 0 || e->deleters & v->target;
+	const uint32_t proven = heal_proven_source(e);
+	uint32_t voters = e->seen & ~v->target;
+	bool is_majority;
+	if (proven != HEAL_NO_SOURCE) return proven;
+	if (has_own) voters &= ~e->spared & ~e->filling;
+	return heal_likely_source(e, voters, &is_majority);
+}
+
+/* The target has the value of `source`, or with HEAL_NO_SOURCE its own. */
+static void end_fill(const struct key_view *v, uint32_t source)
+{
+	const struct heal_evidence *e = &v->e;
+	const uint32_t behind = e->lacking | e->failed | e->barred;
+	const bool is_whole = source != HEAL_NO_SOURCE
+				  ? !(behind & rack_bit(source))
+				  : !(e->lacking & v->target) && v->has_replaced;
+	if (source != HEAL_NO_SOURCE) inherit_notes(v, source);
+	if (e->seen & ~v->alike & ~(is_whole ? behind : 0) & ~(e->filling & v->absent))
+		report(v, v->target, is_whole ? NOTE_DOUBT : NOTE_OLD);
+}
+
+static void plan_fill(const struct key_view *v, uint32_t lister)
+{
+	struct looked_key *k = v->key;
+	const struct heal_evidence *e = &v->e;
+	const uint32_t others = e->seen & ~v->target;
+	const bool is_plain = (e->lacking | e->failed | e->doubted) == 0;
+	if (!(e->seen & v->target) || others == 0 ||
+	    (lister != HEAL_NO_SOURCE && !(k->seen & rack_bit(lister)))) {
+		wait_for_racks(k);
+		return;
+	}
+	if (is_plain && (k->is_written ? v->alike : v->equal) == e->seen) return;
+	if (!(k->was_copied && k->is_busy) && k->equal_looks < EQUAL_LOOKS && looks_again(v))
+		return;
+	const uint32_t source = fill_source(v);
+	const bool is_sure = v->is_at_rest || k->equal_looks >= EQUAL_LOOKS;
+	if (source == HEAL_NO_SOURCE ||
+	    (is_sure && (v->exact & rack_bit(source) || (k->was_copied && has_taken(v))))) {
+		end_fill(v, source);
+	} else if (!k->was_copied && !is_large(&k->copies[source])) {
+		copy_from(v, source);
+	} else {
+		/* It is busy, or the target does not take it. The notes go on from here. */
+		const uint32_t holders = others & ~e->filling ? others & ~e->filling : others;
+		notes_add(v->healer, name_of(k),
+			  (struct heal_note){ holders, v->target, NOTE_MISSED, PLACE_NOTE, 0 });
+	}
+}
+
+void plan_key(struct healer *h, const struct batch_order *order, struct looked_key *k)
+{
+	struct key_view v;
+	k->looks++;
+	k->step = STEP_DONE;
+	view_init(&v, h, order->target, k);
+	if (order->job == JOB_FILL) plan_fill(&v, order->source);
+	else if (order->job <= JOB_REPORTS) plan_mend(&v, order->job);
+	else plan_comparison(&v, order->job);
+}
