@@ -81,9 +81,11 @@ uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool
 	RACKS_FOREACH (rack, voters) {
 		const uint32_t alike = racks_with(e, voters, e->digests[rack]);
 		const uint32_t votes = (uint32_t)__builtin_popcount(alike);
-		/* In a tie a store without doubts comes first, and then one with the key. */
+		/* In a tie a store without doubts comes first, then one with the key, and then
+		 * one with the target's value. */
 		const bool is_doubted = (e->restarted | e->doubted) & rack_bit(rack);
-		const uint32_t rank = 4 * votes + 2 * !is_doubted + (e->digests[rack] != 0);
+		const uint32_t rank = 8 * votes + 4 * !is_doubted + 2 * (e->digests[rack] != 0) +
+				      (e->digests[rack] == e->digests[e->target]);
 		if (rank <= most) continue;
 		best = rack;
 		most = rank;

@@ -74,11 +74,12 @@ static enum write_kind kind_of(const struct op_info *info)
 	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_TELLS;
 }
 
-/* With GET, the reply does not say whether a condition was met. */
+/* A condition may be met in one copy only. With GET, the reply does not tell. */
 static enum resp_effect effect_of_set(struct slice sent, bool is_blank)
 {
-	if (!has_word(sent, "get")) return is_blank ? EFFECT_NONE : EFFECT_REPLACES;
-	return EFFECT_CHANGES;
+	if (has_word(sent, "get")) return EFFECT_CHANGES;
+	if (is_blank) return EFFECT_NONE;
+	return has_word(sent, "nx") || has_word(sent, "xx") ? EFFECT_CHANGES : EFFECT_REPLACES;
 }
 
 enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, uint32_t key,

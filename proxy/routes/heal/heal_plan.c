@@ -49,9 +49,12 @@ static bool is_large(const struct key_copy *c)
 	return c->state[0] == 'L';
 }
 
+/* A copy cannot have the very last deadlines, so these are all equal. */
 static int64_t deadline_ms(const struct key_copy *c)
 {
-	return strlen(c->state) > DIGEST_CHARS ? strtoll(c->state + DIGEST_CHARS, NULL, 10) : 0;
+	const int64_t ms =
+	    strlen(c->state) > DIGEST_CHARS ? strtoll(c->state + DIGEST_CHARS, NULL, 10) : 0;
+	return ms >= 0 && ms < INT64_MAX / 4 ? ms : INT64_MAX / 4;
 }
 
 static bool have_same_dump(const struct key_copy *a, const struct key_copy *b)
@@ -93,7 +96,7 @@ static void add_copy(struct key_view *v, uint32_t rack)
 {
 	const struct key_copy *copies = v->key->copies, *c = &copies[rack];
 	const struct key_copy *target = &copies[v->e.target];
-	const uint32_t bit = rack_bit(rack), site = v->healer->racks[rack].site;
+	const uint32_t bit = rack_bit(rack);
 	uint32_t first = 0;
 	while (!(v->e.seen & rack_bit(first)) || !are_equal(&copies[first], c)) first++;
 	v->e.digests[rack] = exists(c) ? first + 1 : 0;
@@ -101,8 +104,7 @@ static void add_copy(struct key_view *v, uint32_t rack)
 	if (c->is_filling) v->e.filling |= bit;
 	if (c->has_restarted) v->e.restarted |= bit;
 	if (c->evicts != 0) v->e.evicting |= bit;
-	/* Only the other racks of its site know what it has missed behind a forwarder. */
-	if (is_large(c) || (!(site & v->target) && (site & ~v->e.seen))) v->e.barred |= bit;
+	if (is_large(c)) v->e.barred |= bit;
 	if (are_equal(c, target)) v->equal |= bit;
 	if (v->equal & bit && (!c->is_rough || have_same_dump(c, target))) v->exact |= bit;
 	if (v->equal & bit || may_be_evicted(c, target)) v->alike |= bit;
@@ -205,7 +207,10 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 {
 	struct looked_key *k = v->key;
 	if (v->holders == 0 || !(v->e.seen & v->target)) return;
-	const uint32_t source = heal_proven_source(&v->e);
+	/* A rack that has not answered may know better, unless it has missed writes itself. */
+	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
+	const bool must_wait = v->healer->all & ~v->e.seen & ~behind;
+	const uint32_t source = must_wait ? HEAL_NO_SOURCE : heal_proven_source(&v->e);
 	if (source != HEAL_NO_SOURCE && v->is_at_rest) {
 		if (has_taken(v) ||
 		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
@@ -221,9 +226,7 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	k->settled = settled_by_comparison(v);
 	if (k->settled == v->holders) return;
 	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
-	if (!is_hopeless && looks_again(v)) return;
-	/* A rack that has not answered may be the source. A write under way makes no copy wrong. */
-	if ((v->healer->all & ~v->e.seen & ~v->e.lacking) || (k->is_written && v->is_at_rest))
+	if (must_wait || (!is_hopeless && looks_again(v)) || (k->is_written && v->is_at_rest))
 		return;
 	k->reported = job == JOB_NOTES ? v->holders & ~k->settled : 0;
 	if (k->reported != 0) warn_of(v);

@@ -165,7 +165,6 @@ static void set_away(struct heal_server *s, bool is_away)
 	s->facts.is_away = is_away;
 	if (is_away) forget_list(s);
 	s->is_told = false;
-	s->is_back = !is_away;
 	if (!is_away) board_alarm(h->core->heal.board);
 	if (s == h->own_store) h->catch_up_until = h->ticks + CATCH_UP_TICKS;
 }

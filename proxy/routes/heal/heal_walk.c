@@ -41,12 +41,14 @@ static bool has_reports(uint32_t part)
 /* A store that is filled must also get the notes of deleted keys. */
 static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t part)
 {
-	if (!heal_server_is_ready(s) || !heal_servers_overlap(s, w->target)) return false;
+	if (!heal_server_is_ready(s)) return false;
+	if (w->job != JOB_STRAYS && !heal_servers_overlap(s, w->target)) return false;
 	if (part == PART_KEYS)
 		return w->job == JOB_COMPARE || (w->job == JOB_FILL && s != w->target);
 	const uint32_t rack = rack_of_part(part);
 	if (!((has_reports(part) ? s->facts.reported : s->facts.noted) & rack_bit(rack)))
 		return false;
+	if (w->job == JOB_STRAYS) return true;
 	if (w->job == JOB_FILL) return rack != w->target->rack && s != w->target;
 	return rack == w->target->rack && w->job == (has_reports(part) ? JOB_REPORTS : JOB_NOTES);
 }
@@ -122,7 +124,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 		if (key.p == NULL || resp_key_is_ours(key)) continue;
 		if (heal_owner(h, w->at->rack, key) != w->at) {
 			if (!has_keys) move_note(w, key, note, &clears);
-		} else if (heal_owner(h, order.target, key) == w->target) {
+		} else if (w->job != JOB_STRAYS && heal_owner(h, order.target, key) == w->target) {
 			if (b == NULL) b = heal_batch_new(h, order);
 			heal_batch_add(b, key);
 		}
@@ -215,18 +217,20 @@ static void settle_flags(struct heal_server *target)
 	}
 }
 
-/* A store that one full rack has filled answers again. It is compared when all racks are there. */
-static void end_mark(const struct heal_walk *w)
+/* A store that one full rack has filled answers again. It is compared when all racks are there.
+ * False: too few racks have taken part. */
+static bool end_mark(const struct heal_walk *w)
 {
 	struct heal_args args = { 0 };
 	struct slice next = SLICE("");
 	const bool has_all = w->whole == w->target->healer->all;
-	if (!has_all && (w->job != JOB_FILL || !(w->whole & w->full))) return;
+	if (!has_all && (w->job != JOB_FILL || w->full == 0)) return false;
 	if (!has_all) next = (struct slice){ w->mark, strlen(w->mark) - strlen(HEAL_MARK_EMPTY) };
 	if (w->job == JOB_FILL) settle_flags(w->target);
 	heal_arg_clear(&args, w->target->healer, "mark", HEAL_RACKS_MAX, next, slice_of(w->mark));
 	heal_call(w->target, lua_heal_clear, &args, NULL, NULL);
 	w->target->is_due = true;
+	return true;
 }
 
 /* --- beginning and end ----------------------------------------------------------------------- */
@@ -235,19 +239,20 @@ static void end(struct heal_walk *w, enum heal_job kind)
 {
 	struct heal_server *s = w->target;
 	struct healer *h = s->healer;
-	uint32_t *ticks = &s->rests[kind].ticks;
-	if (w->has_settled) *ticks = 0;
-	else *ticks = *ticks < REST_TICKS_MAX / 2 ? 2 * *ticks + HEAL_TICKS_PER_S : REST_TICKS_MAX;
-	s->rests[kind].until =
-	    h->ticks + *ticks + (w->has_settled ? 0 : REST_TICKS_PER_SCAN * w->scans);
-	if (kind == JOB_FILL && !w->has_gap) {
-		end_mark(w);
-		/* Until another server is back, the same walk would find nothing new. */
-		const bool is_stuck =
-		    w->job == JOB_FILL && w->whole != h->all && !(w->whole & w->full);
-		s->rests[kind].until = is_stuck ? UINT32_MAX : h->ticks + 2 * HEAL_TICKS_PER_S;
+	uint32_t *ticks = &s->rests[kind].ticks, *until = &s->rests[kind].until;
+	if (kind == JOB_STRAYS) {
+		h->tidy_era = w->has_gap || w->is_outdated ? 0 : w->era + 1;
 	} else if (kind == JOB_FILL) {
-		s->rests[kind].until = h->ticks + HEAL_TICKS_PER_S;
+		/* Until another server is back, the same walk would find nothing new. */
+		const bool is_stuck = !w->has_gap && !end_mark(w) && !w->is_outdated;
+		*until = is_stuck ? UINT32_MAX : h->ticks + 2 * HEAL_TICKS_PER_S;
+	} else if (w->has_settled || w->is_outdated) {
+		*ticks = 0;
+		*until = h->ticks + HEAL_TICKS_PER_S / 2;
+	} else {
+		*ticks =
+		    *ticks < REST_TICKS_MAX / 2 ? 2 * *ticks + HEAL_TICKS_PER_S : REST_TICKS_MAX;
+		*until = h->ticks + *ticks + REST_TICKS_PER_SCAN * w->scans;
 	}
 	point_at(&w->at, NULL);
 	point_at(&w->target, NULL);
@@ -256,11 +261,14 @@ static void end(struct heal_walk *w, enum heal_job kind)
 /* Fill from the own site, if it has all keys. */
 static uint32_t first_rack(const struct heal_walk *w)
 {
-	const struct heal_server *s = w->target;
-	const uint32_t near = w->full & s->healer->racks[s->rack].site;
-	if (w->job != JOB_FILL) return s->rack;
-	if (w->full == 0) return HEAL_NO_SOURCE;
-	return (uint32_t)__builtin_ctz(near != 0 ? near : w->full);
+	const struct heal_rack *racks = w->target->healer->racks;
+	const char *site = racks[w->target->rack].root->pool->spec->site;
+	if (w->job != JOB_FILL) return w->target->rack;
+	RACKS_FOREACH (rack, site != NULL ? w->full : 0) {
+		const char *other = racks[rack].root->pool->spec->site;
+		if (other != NULL && strcmp(site, other) == 0) return rack;
+	}
+	return w->full != 0 ? (uint32_t)__builtin_ctz(w->full) : HEAL_NO_SOURCE;
 }
 
 static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *target)
@@ -281,16 +289,19 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 	point_at(&w->target, target);
 	w->first = first_rack(w);
 	seek(w, next_server(w, NULL), PART_KEYS);
-	if (w->at == NULL && kind != JOB_FILL) point_at(&w->target, NULL);
+	if (w->at == NULL && kind < JOB_FILL) point_at(&w->target, NULL);
 }
 
 static void walk_on_tick(struct healer *h, enum heal_job kind)
 {
 	struct heal_walk *w = &h->walks[kind];
-	/* The notes of a crashed proxy come first: they may speak against a source. */
-	for (struct heal_server *s = h->servers; s != NULL && w->target == NULL; s = s->next)
-		if (s->leads && s->rests[kind].until <= h->ticks && heal_server_is_ready(s) &&
-		    h->is_informed && h->peers_asked == 0)
+	/* The notes of a crashed proxy, and those of moved keys, may speak against a source. */
+	const bool is_tidy = h->own_store != NULL || h->tidy_era == h->era + 1;
+	const bool may_begin =
+	    h->is_informed && h->peers_asked == 0 && is_tidy != (kind == JOB_STRAYS);
+	for (struct heal_server *s = h->servers; may_begin && s != NULL && w->target == NULL;
+	     s = s->next)
+		if (s->leads && s->rests[kind].until <= h->ticks && heal_server_is_ready(s))
 			begin(w, kind, s);
 	if (w->target == NULL) return;
 	const struct heal_server *target = w->target;
@@ -299,22 +310,26 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 	go_on(w);
 	if (w->batches > 0 || w->is_scanning) return;
 	/* The stores must have the notes of the walk before the mark goes. */
-	if (w->has_gap || (w->at == NULL && (kind != JOB_FILL || !notes_are_under_way(h))))
+	if (w->has_gap || (w->at == NULL && (kind < JOB_FILL || !notes_are_under_way(h))))
 		end(w, kind);
 }
 
+/* A server that has become ready ends all rests. */
 void walks_on_tick(struct healer *h)
 {
 	bool has_work = false, is_back = false;
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		has_work |= s->leads;
-		is_back |= s->is_back && heal_server_is_ready(s);
-		s->is_back &= !heal_server_is_ready(s);
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) has_work |= s->leads;
+	for (struct heal_server *s = h->servers; (has_work || h->had_work) && s != NULL;
+	     s = s->next) {
+		is_back |= !s->was_ready && heal_server_is_ready(s);
+		s->was_ready = heal_server_is_ready(s);
 	}
-	for (enum heal_job kind = JOB_NOTES; kind <= JOB_FILL; kind++) {
+	if (is_back) h->tidy_era = 0;
+	for (enum heal_job kind = JOB_NOTES; kind <= JOB_STRAYS; kind++) {
 		for (struct heal_server *s = h->servers; (is_back || h->had_work) && s != NULL;
 		     s = s->next)
 			if (is_back || !s->leads) s->rests[kind].until = s->rests[kind].ticks = 0;
+		h->walks[kind].is_outdated |= is_back;
 		if (has_work || h->walks[kind].target != NULL) walk_on_tick(h, kind);
 	}
 	h->had_work = has_work;

@@ -26,11 +26,12 @@ enum heal_job {
 	JOB_NOTES,    /* settle the notes that name it */
 	JOB_REPORTS,  /* try its reported keys again */
 	JOB_FILL,     /* the walk of this job also does JOB_COMPARE */
+	JOB_STRAYS,   /* move the notes of all stores whose keys have moved */
 	JOB_COMPARE,  /* report the keys that differ after a restart */
 	JOB_SUSPECTS, /* report the keys that a quorum has outvoted, if they still differ */
 };
 
-enum { WALK_COUNT = JOB_FILL + 1 };
+enum { WALK_COUNT = JOB_STRAYS + 1 };
 
 struct heal_server {
 	struct heal_server *next;
@@ -52,7 +53,6 @@ struct heal_server {
 	enum heal_wish wish, sent_wish;
 	bool is_due;  /* after an alarm */
 	bool is_told; /* its node knows that our store has notes or a mark */
-	bool is_back; /* for heal_walk.c: it was away */
 	bool leads;   /* this worker has its lease */
 	bool is_of_start, has_answered;
 	bool was_empty, had_keys; /* at its first answer */
@@ -75,13 +75,13 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
+	bool was_ready;
 };
 
 struct heal_rack {
 	char *name;
 	const struct route *root;     /* of its pool, in the newest view */
 	struct heal_server **servers; /* as the servers of the pool */
-	uint32_t site;		      /* the racks of its site */
 	uint64_t ring;		      /* a digest of where its keys belong; 0: none yet */
 	bool was_moving;	      /* in the view before */
 };
@@ -99,6 +99,7 @@ struct heal_walk {
 	uint32_t era, batches, scans;
 	uint32_t failures; /* of scans in a row */
 	uint64_t began_us;
+	bool is_outdated; /* a server has become ready since it began */
 	bool is_scanning, must_drain, has_gap, has_settled;
 };
 
@@ -142,7 +143,8 @@ struct healer {
 
 	/* heal_walk.c */
 	struct heal_walk walks[WALK_COUNT];
-	bool had_work; /* at the last tick */
+	uint32_t tidy_era; /* 1 + the era in which JOB_STRAYS has ended; or 0 */
+	bool had_work;	   /* at the last tick */
 
 	/* heal_batch.c */
 	TAILQ_HEAD(, heal_batch) batches;

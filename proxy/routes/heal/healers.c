@@ -182,34 +182,30 @@ static uint64_t ring_of(const struct pool_spec *spec)
 }
 
 /* No keys move if a reload changes a ring, or if a dead server is given up. So the servers of that
- * rack are filled, like empty ones. */
+ * rack are filled, like empty ones. A proxy that follows an agent may only have missed the move. */
 static void notice_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];
-	const struct pool_spec *spec = rack->root->pool->spec;
-	const bool is_moving = !route_is_hash(rack->root);
-	const uint64_t ring = ring_of(spec);
+	const struct server_pool *pool = rack->root->pool;
+	const bool is_moving = !route_is_hash(rack->root),
+		   has_moved = is_moving || rack->was_moving;
+	const uint64_t ring = ring_of(pool->spec);
 	const bool has_changed = rack->ring != 0 && ring != rack->ring;
-	bool is_unmoved = !is_moving && !rack->was_moving;
+	enum heal_wish wish = has_moved ? WISH_NONE : pool->cluster[0] ? WISH_COMPARE : WISH_FILL;
+	uint32_t lost = 0; /* the racks whose notes leave with a server */
 	rack->ring = ring;
 	rack->was_moving = is_moving;
-	h->era += has_changed || is_moving;
-	if (!has_changed) return;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		is_unmoved |= s->rack == index && s->dest == NULL && s->facts.is_away;
-	for (uint32_t i = 0; is_unmoved && i < spec->server_count; i++)
-		polls_wish(rack->servers[i], WISH_FILL);
-}
-
-/* Only nodes forward writes, so for another proxy all racks are one site. */
-static uint32_t racks_of_site(const struct healer *h, uint32_t rack)
-{
-	const char *site = h->racks[rack].root->pool->spec->site;
-	uint32_t racks = h->all;
-	RACKS_FOREACH (other, h->own_store != NULL ? h->all : 0)
-		if (strcmp(h->racks[other].root->pool->spec->site, site) != 0)
-			racks &= ~rack_bit(other);
-	return racks;
+	h->era += has_changed || has_moved;
+	if (!has_changed || h->core->index != 0) return;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s->rack != index || s->dest != NULL) continue;
+		if (s->facts.is_away) wish = WISH_FILL;
+		else lost |= s->facts.noted | s->facts.reported | s->facts.flagged;
+	}
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		polls_wish(rack->servers[i], wish);
+		rack->servers[i]->dropped |= lost;
+	}
 }
 
 static void take_racks(struct healer *h, const struct heal_route *r)
@@ -232,10 +228,7 @@ static void take_racks(struct healer *h, const struct heal_route *r)
 		h->is_whole &=
 		    pool->spec->rack != NULL || pool->spec->distribution == RING_DYNOMITE;
 	}
-	RACKS_FOREACH (rack, h->all) {
-		h->racks[rack].site = racks_of_site(h, rack);
-		notice_new_ring(h, rack);
-	}
+	RACKS_FOREACH (rack, h->all) notice_new_ring(h, rack);
 }
 
 static uint32_t racks_of_last_view(const struct healer *h)

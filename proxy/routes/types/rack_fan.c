@@ -469,11 +469,13 @@ static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struc
 	scratch_fini(&head);
 }
 
-static void tell_healing(struct rack_fan_request *r, uint32_t copy)
+static void tell_healing(struct rack_fan_request *r, uint32_t copy, struct slice reply)
 {
 	const enum vote_state state = rack_votes_state(&r->votes, copy);
 	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, copy);
-	else if (state == VOTE_ERROR) heal_write_miss(&r->heal, copy, HEAL_REFUSED);
+	/* A missing right says nothing of the copy's value. */
+	else if (state == VOTE_ERROR && !slice_begins(reply, SLICE("-NOPERM ")))
+		heal_write_miss(&r->heal, copy, HEAL_REFUSED);
 	else
 		heal_write_miss(&r->heal, copy,
 				r->votes.answers[copy].is_in_doubt ? HEAL_IN_DOUBT : HEAL_FAILED);
@@ -488,7 +490,7 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	struct buf *joined = a->chain ? answer_join(f->core, &whole) : NULL;
 	r->open--;
 	rack_votes_take(&r->votes, f, copy, req, &whole);
-	if (r->heal.copies) tell_healing(r, copy);
+	if (r->heal.copies) tell_healing(r, copy, whole.bytes);
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
 		if (r->seeks_token_copy) on_token_answer(f, copy, &whole);

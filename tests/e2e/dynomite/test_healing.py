@@ -7,8 +7,9 @@ import pytest
 
 from harness.dynomite import ONE, QUORUM, SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
-from harness.healing import (OK, allow_mends, contents, empty, notes, own_keys, refuse_mends,
-                             wait_equal, wait_whole)
+from harness.healing import (OK, allow_mends, calls, contents, count_keys, each, empty, known_keys,
+                             mark_of, notes, own_keys, pass_time, refuse_mends, wait_equal,
+                             wait_polled, wait_reported, wait_whole)
 from harness.wire import bulk, decode
 
 LONG = ["--write-extra-ms", "600000"]
@@ -30,7 +31,7 @@ def test_a_node_gets_what_it_has_missed(world, level, own_format):
     wait_for(lambda: third.proxy.metric("twinring_pool_lacking_keys", pool=away.pool) > 20, 20,
              "the gauge")
     wait_for(lambda: first.store.call("HGET", "h19", "f") == bulk(b"2"), 20, "the last write")
-    right = {key: value for key, value in contents([first]).items() if b"twinring:" not in key}
+    right = contents([first])
     away.start()
     wait_whole(cluster)
     assert [contents(rack) for rack in cluster.racks()] == [right] * 3
@@ -79,7 +80,7 @@ def test_a_copy_does_not_answer_for_keys_that_it_lacks(world, level):
     c.resp_all([("SET", "lock", "first", "NX"), ("SET", "ids", 500)])
     wait_for(lambda: notes(second, away) == 2, 20, "the notes")
     away.start()
-    wait_for(lambda: away.proxy.metric("twinring_pool_lacking_keys") == 2, 20, "the poll")
+    wait_for(lambda: known_keys(away) == 2, 20, "the poll")
     c = world.add(away.raw())
     assert c.resp("GET", "lock") == bulk(b"first")
     assert decode(c.resp("MGET", "same", "ids", "lock")) == [b"v", b"500", b"first"]
@@ -90,46 +91,49 @@ def test_a_copy_does_not_answer_for_keys_that_it_lacks(world, level):
     assert cluster.stored(b"lock") + cluster.stored(b"ids") == [b"first"] * 3 + [b"501"] * 3
 
 
-def test_racks_that_lack_a_key_form_no_quorum(world):
-    cluster = started(world, {"east": [1, 1, 1], "west": [1, 1, 1]}, level=SAFE, cuttable=True)
-    east, west = (world.add(cluster.nodes[i].raw()) for i in (0, 3))
-    east.resp("SET", "ids", 1)
-    wait_equal(cluster)
-    cluster.cut_sites()
-    for node in cluster.nodes[3:]:
-        refuse_mends(node)
-    east.resp("SET", "ids", 500)
-    west.resp("SET", "other", "w")
-    cluster.join_sites()
-    wait_for(lambda: west.resp("GET", "ids") == bulk(b"500"), 60, "the other site's value")
+def test_a_quorum_counts_the_own_answers_of_copies_with_notes(world):
+    """Only the second rack has the lock. It must not answer for the third."""
+    cluster = started(world, [1, 1, 1], level=SAFE)
+    first, second, away = cluster.nodes
+    c = world.add(first.raw())
+    away.proxy.kill()
+    refuse_mends(away)
+    assert c.resp("SET", "lock", "old") == OK
+    wait_for(lambda: notes(second, away) == 1, 20, "the note")
+    first.store.call("DEL", "lock")
+    away.store.call("SET", "lock", "other")
+    away.start()
     wait_linked(cluster)
-    assert [west.resp("INCR", "ids") for _ in range(2)] == [b":501\r\n", b":502\r\n"]
-    for node in cluster.nodes[3:]:
-        allow_mends(node)
-    wait_whole(cluster)
-    assert cluster.stored(b"ids") + cluster.stored(b"other") == [b"502"] * 6 + [b"w"] * 6
+    wait_for(lambda: known_keys(first) == 1, 20, "the poll")
+    assert c.resp("SET", "lock", "mine", "NX") == b"$-1\r\n"
 
 
-def test_of_two_missed_writes_the_newer_one_stays(world):
+def test_of_two_missed_writes_none_replaces_the_other(world):
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True)
     east, west = cluster.nodes
     with east.raw() as e, west.raw() as w:
-        e.resp("MSET", "a", 0, "b", 0)
+        e.resp_all([("MSET", "a", 0, "b", 0, "same", 0), ("SADD", "set", "x")])
         wait_equal(cluster)
         cluster.cut_sites()
-        e.resp("SET", "a", "older and longer")
-        w.resp("SET", "b", "older")
-        wait_for(lambda: notes(east, west) == notes(west, east) == 1, 20, "the notes")
-        w.resp("SET", "a", "newer")
+        e.resp_all([("MSET", "a", "older and longer", "same", 1), ("SREM", "set", "x")])
+        w.resp("MSET", "b", "older", "same", 1)
+        assert w.resp_all([("SET", "a", "newer"), ("SADD", "set", "x")]) == [OK, b":0\r\n"]
         e.resp("DEL", "b")
-    wait_for(lambda: notes(east, west) == notes(west, east) == 2, 20, "the notes")
-    cluster.join_sites()
+        wait_for(lambda: notes(east, west) == notes(west, east) == 4, 20, "the notes")
+        cluster.join_sites()
+        wait_reported(cluster, ["a", "b", "set"])
+        right = [[b"older and longer", None], [b"newer", b"older"]]
+        assert each(cluster, "MGET", "a", "b") == right
+        assert [decode(c.resp("MGET", "a", "b")) for c in (e, w)] == right
+        assert each(cluster, "SCARD", "set") == [0, 1]
+        assert "differs from other racks in the key" in east.proxy.log()
+        wait_linked(cluster)
+        e.resp("DEL", "a", "b", "set")
     wait_whole(cluster)
-    assert cluster.stored(b"a") + cluster.stored(b"b") == [b"newer"] * 2 + [None] * 2
 
 
 @pytest.mark.parametrize("layout", [[1, 1, 1], {"east": [1], "west": [1, 1]}], ids=["one", "two"])
-def test_a_key_that_never_rests_is_mended_and_counts_once(world, layout):
+def test_a_key_that_never_rests_is_reported_and_mended_in_a_pause(world, layout):
     cluster = started(world, layout)
     first, away = cluster.nodes[0], cluster.nodes[-1]
     c, done, rounds = world.add(first.raw()), threading.Event(), []
@@ -137,7 +141,7 @@ def test_a_key_that_never_rests_is_mended_and_counts_once(world, layout):
     def write():
         while not done.is_set():
             rounds.append(c.resp_all([("INCR", "n"), ("RPUSH", "l", len(rounds) % 10),
-                                      ("LTRIM", "l", -50, -1)] * 3))
+                                      ("SET", "same", len(rounds) // 10**6)] * 3))
             done.wait(0.001)
     c.resp("SET", "n", 0)
     wait_equal(cluster)
@@ -145,30 +149,53 @@ def test_a_key_that_never_rests_is_mended_and_counts_once(world, layout):
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        wait_for(lambda: notes(cluster.nodes[1], away) == 2, 20, "the notes")
+        wait_for(lambda: notes(cluster.nodes[1], away) == 3, 20, "the notes")
         away.start()
-        wait_whole(cluster)
+        wait_reported(cluster, ["n", "l"])
+        acknowledged = 3 * len(rounds)
+        assert int(decode(world.add(away.raw()).resp("GET", "n"))) >= acknowledged - 300
     finally:
         done.set()
         writer.join()
+    wait_whole(cluster)
     wait_equal(cluster)
     assert cluster.stored(b"n") == [b"%d" % (3 * len(rounds))] * 3
 
 
-def test_a_mend_does_not_overtake_a_queued_write(world):
-    cluster = started(world, {"east": [1], "north": [1], "west": [1]}, cuttable=True, argv=LONG)
-    east, north, west = cluster.nodes
-    c = world.add(east.raw())
-    c.resp("SET", "n", 0)
-    wait_equal(cluster)
-    west.relay.up.stall()
-    assert c.resp("INCR", "n") == b":1\r\n"
-    north.store.call("HSET", f"twinring:lacks/{west.pool}", "n", "5:x")
-    wait_for(lambda: east.proxy.metric("twinring_pool_lacking_keys") == 1, 20, "the poll")
-    west.relay.up.flow()
-    wait_whole(cluster)
-    wait_equal(cluster)
-    assert cluster.stored(b"n") == [b"1"] * 3
+@pytest.mark.parametrize("end", ["arrives", "fails"])
+def test_a_mend_does_not_undo_a_write_that_waits_for_its_source(world, end):
+    """The east lacks an element, and has a newer one that is on its way to the west."""
+    cluster = Cluster(world, {"east": [2], "west": [1]}, cuttable=True, argv=LONG, start=False)
+    own = cluster.owners(b"l")[0]
+    other, west = next(n for n in cluster.rack(1) if n is not own), cluster.nodes[2]
+    link = world.relay(("127.0.0.1", west.peer_port))
+    text = other.proxy.config_path.read_text()
+    other.proxy.config_path.write_text(text.replace(f":{west.relay.port}:", f":{link.port}:"))
+    for node in cluster.nodes:
+        node.start()
+    wait_linked(cluster)
+    refuse_mends(own)
+    assert own.store.call("ACL", "SETUSER", "default", "-lpush") == OK
+    assert world.add(west.raw()).resp("LPUSH", "l", "missed") == b":1\r\n"
+    wait_for(lambda: notes(west, own) == 1, 20, "the note")
+    link.up.stall()
+    assert world.add(other.raw()).resp("RPUSH", "l", "waits").startswith(b":")
+    wait_for(lambda: own.store.call("EXISTS", "twinring:open") == b":1\r\n", 20, "the open write")
+    assert own.store.call("ACL", "SETUSER", "default", "+@all") == OK
+    looks = calls(own.store, "dump")
+    wait_for(lambda: calls(own.store, "dump") >= looks + 1, 60, "a look")
+    pass_time(own.store, 3000)
+    assert decode(own.store.call("LRANGE", "l", 0, -1)) == [b"waits"]
+    if end == "fails":
+        link.drop_all("reset")
+    link.up.flow()
+    if end == "fails":
+        wait_for(lambda: notes(own, west) == 1, 20, "the note")
+        wait_reported(cluster, ["l"])
+    else:
+        wait_whole(cluster)
+    right = [[b"waits"], [b"missed"]] if end == "fails" else [[b"missed", b"waits"]] * 2
+    assert [decode(n.store.call("LRANGE", "l", 0, -1)) for n in (own, west)] == right
 
 
 @pytest.mark.parametrize("all_restart", [False, True])
@@ -178,7 +205,7 @@ def test_a_store_that_has_restarted_empty_is_filled(world, all_restart):
     world.add(first.raw()).resp_all([("SET", f"k{i}", i) for i in range(1500)])
     wait_equal(cluster)
     right = contents([first])
-    wait_for(lambda: b"cmdstat_eval" in emptied.store.call("INFO", "commandstats"), 20, "a poll")
+    wait_polled(emptied)
     for node in cluster.nodes if all_restart else []:
         node.proxy.kill()
     empty(emptied)
@@ -231,18 +258,110 @@ def test_a_cluster_that_is_empty_everywhere_serves(world):
     assert c.resp("GET", "k") == bulk(b"v")
 
 
-def test_a_quorum_read_has_an_outvoted_copy_mended(world):
+def test_a_quorum_read_has_an_outvoted_copy_reported(world):
     cluster = started(world, [1, 1, 1], level=SAFE)
     for node, value in zip(cluster.nodes, "xyy"):
         node.store.call("MSET", "k", value, "unread", value)
     cluster.nodes[0].store.call("SET", "deleted", "x")
     c = world.add(cluster.nodes[0].raw())
+    assert (c.resp("GET", "k"), c.resp("GET", "deleted")) == (bulk(b"y"), b"$-1\r\n")
+    wait_reported(cluster, ["k", "deleted"])
+    assert each(cluster, "MGET", "k", "deleted") == [[b"x", b"x"], [b"y", None], [b"y", None]]
 
-    def read():
-        assert (c.resp("GET", "k"), c.resp("GET", "deleted")) == (bulk(b"y"), b"$-1\r\n")
-        return cluster.stored(b"k") + cluster.stored(b"deleted") == [b"y"] * 3 + [None] * 3
-    wait_for(read, 60, "the mend")
-    assert cluster.stored(b"unread") == [b"x", b"y", b"y"]
+
+def test_a_failed_pop_or_lock_does_not_spread(world):
+    cluster = started(world, [1, 1, 1])
+    own = cluster.nodes[0]
+    c = world.add(own.raw())
+    c.resp("RPUSH", "jobs", 1, 2, 3)
+    wait_equal(cluster)
+    assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
+    replies = c.resp_all([("RPUSH", "jobs", 4), ("LPOP", "jobs"), ("SET", "lock", "a", "NX"),
+                          ("SET", "plain", 1)])
+    assert all(reply.startswith(b"-UNCONFIRMED") for reply in replies)
+    assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
+    wait_reported(cluster, ["jobs", "lock"])
+    assert cluster.stored(b"plain") == [b"1"] * 3
+    assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]
+
+
+def test_a_copy_that_yields_always_gives_the_answers_of_the_same_rack(world):
+    cluster = started(world, [1, 1, 1], cuttable="all")
+    away, second, third = cluster.nodes
+    away.proxy.kill()
+    refuse_mends(away)
+    world.add(second.raw()).resp("RPUSH", "jobs", "a", "b")
+    wait_for(lambda: notes(second, away) == notes(third, away) == 1, 20, "the notes")
+    third.store.call("LSET", "jobs", 0, "b")
+    away.start()
+    wait_linked(cluster)
+    wait_for(lambda: known_keys(away) == 1, 20, "the poll")
+    c = world.add(away.raw())
+    second.relay.down.stall_at(b"$1\r\na")
+    c.send(b"LPOP jobs\r\n")
+    wait_for(lambda: each(cluster, "LLEN", "jobs") == [0, 1, 1], 20, "the pop")
+    second.relay.down.flow()
+    assert c.line() + c.line() == bulk(b"a")
+    second.relay.down.stall()
+    assert c.resp("LPOP", "jobs") == b"$-1\r\n", "it does not wait for a silent rack"
+    second.relay.down.flow()
+
+
+def test_notes_are_bounded_and_a_flag_takes_their_place(world):
+    stores = world.redis(3, options=["--maxmemory", "8mb"])
+    cluster = started(world, [1, 1, 1], stores=stores)
+    first, second, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("SET", f"key:{4999:036}", "old")
+    wait_equal(cluster)
+    away.proxy.kill()
+    c.resp_all([("SET", f"key:{i:036}", "new") for i in range(5000)])
+    wait_for(lambda: second.proxy.metric("twinring_pool_flagged_servers") == 2, 60, "the flags")
+    assert decode(first.store.call("MEMORY", "USAGE", f"twinring:lacks/{away.pool}")) < 200_000
+    cluster.restart(ONE)
+    wait_for(lambda: notes(first, away) == 0, 60, "the noted keys")
+    assert 500 < count_keys(away) < 5000
+    assert world.add(away.raw()).resp("GET", f"key:{4999:036}") == bulk(b"new")
+    # It is no source, although it has the only note of this key.
+    for node in (first, second):
+        node.proxy.kill()
+    assert world.add(away.raw()).resp("SET", "its", 1) == OK
+    wait_for(lambda: notes(away, first) == notes(away, second) == 1, 60, "the notes")
+    for node in (first, second):
+        node.start()
+    wait_reported(cluster, ["its"])
+    empty(away)
+    wait_whole(cluster)
+    assert count_keys(away) == 5000
+
+
+def test_filling_reads_each_key_once_in_each_store_and_keeps_the_node_unready(world):
+    cluster = started(world, [1, 1, 1], cuttable="all")
+    first, second, emptied = cluster.nodes
+    world.add(first.raw()).resp_all([("SET", f"k{i}", i) for i in range(2000)])
+    wait_equal(cluster)
+    before = sum(calls(node.store, "dump") for node in (first, second))
+    emptied.proxy.stop()
+    empty(emptied)
+    emptied.start()
+    wait_for(lambda: emptied.proxy.http("/readyz")[0] == 200, 60, "the node to be ready")
+    assert count_keys(emptied) == 2000 and mark_of(emptied) == b""
+    assert sum(calls(node.store, "dump") for node in cluster.nodes) - before <= 3 * 2000 * 1.1
+
+
+def test_a_healthy_node_polls_only_its_own_store_from_one_thread(world):
+    cluster = started(world, [2, 2], argv=["--threads", "4"])
+    node = cluster.nodes[0]
+    world.add(node.raw()).resp_all([("SET", f"k{i}", i) for i in range(20)])
+    wait_equal(cluster)
+
+    def is_quiet():
+        polls, texts = calls(node.store, "evalsha"), calls(node.store, "eval")
+        began = time.monotonic()
+        pass_time(node.store, 2000)
+        assert calls(node.store, "eval") == texts
+        return calls(node.store, "evalsha") - polls <= time.monotonic() - began + 1
+    wait_for(is_quiet, 20, "one poll a second")
 
 
 def crash_with_a_write_under_way(world, cluster):
@@ -277,7 +396,9 @@ def test_a_crash_undoes_no_write_of_a_node_that_does_not_heal(world):
     assert world.add(other.raw()).resp("SET", "l", "newer") == OK
     first.start()
     wait_for(lambda: "another node does not heal" in first.proxy.log(), 20, "the warning")
-    assert own_keys(first) == [] and other.store.call("GET", "l") == bulk(b"newer")
+    wait_for(lambda: notes(first, other) == 1, 20, "the note")
+    pass_time(first.store, 2500)
+    assert other.store.call("GET", "l") == bulk(b"newer")
 
 
 @pytest.mark.slow
@@ -294,7 +415,7 @@ def test_a_rack_that_has_missed_a_million_writes(world):
         most = max(most, first.proxy.rss())
     away.start()
     began = time.monotonic()
-    ours = ("EXISTS", f"twinring:lacks/{away.pool}", "twinring:heal")
+    ours = ("EXISTS", f"twinring:lacks/{away.pool}", "twinring:heal", "twinring:open")
     wait_for(lambda: all(n.store.call(*ours) == b":0\r\n" for n in cluster.nodes), 600,
              "the last note to go")
     print({"seconds": time.monotonic() - began, "rss": most, "rss_after": first.proxy.rss()})

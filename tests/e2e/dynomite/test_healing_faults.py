@@ -8,24 +8,10 @@ import yaml
 
 from harness.dynomite import SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
-from harness.healing import (OK, each, empty, notes, own_keys, saving_stores, wait_equal,
-                             wait_healed, wait_polled, wait_whole)
-from harness.wire import bulk, decode
-
-
-def count_keys(node):
-    return len(decode(node.store.call("KEYS", "k*")))
-
-
-def mark_of(node):
-    return decode(node.store.call("HGET", "twinring:heal", "restart")) or b""
-
-
-def pass_time(node, ms):
-    """By the clock of a store, in a database that no proxy uses."""
-    with node.store.raw() as c:
-        c.resp_all([("SELECT", 9), ("SET", "clock", 1, "PX", ms)])
-        wait_for(lambda: c.resp("EXISTS", "clock") == b":0\r\n", 60, "the time")
+from harness.healing import (OK, awaits_nothing, count_keys, each, empty, mark_of, notes, own_keys,
+                             pass_time, saving_stores, wait_equal, wait_healed, wait_polled,
+                             wait_reported, wait_whole)
+from harness.wire import bulk
 
 
 @pytest.mark.parametrize("other_site_is_away", [False, True])
@@ -56,7 +42,9 @@ def test_a_node_crashes_with_a_write_under_way_and_loads_a_snapshot(world, other
         wait_polled(first)
         wait_for(lambda: world.add(others[0].raw()).resp("GET", "n") == bulk(b"6"), 60, "a read")
         others[2].start()
-    wait_healed(cluster, ("GET", "n"), b"6")
+    wait_reported(cluster, ["n"])
+    assert each(cluster, "GET", "n") == [b"1", b"6", b"6", b"6"]
+    assert world.add(others[0].raw()).resp("GET", "n") == bulk(b"6")
 
 
 def test_a_store_restarts_while_its_write_waits_for_the_other_site(world):
@@ -86,7 +74,7 @@ def test_stores_restart_one_by_one_while_a_rack_is_away(world):
     wait_for(lambda: notes(first, away) == notes(second, away) == 1, 60, "the notes")
     for node in (first, second):
         empty(node)
-        wait_for(lambda n=node: mark_of(n).endswith(b" filled") and notes(n, away) > 0, 60, "keys")
+        wait_for(lambda n=node: mark_of(n)[-1:].isdigit() and notes(n, away) > 0, 60, "keys")
         assert count_keys(node) == 100
     away.start()
     wait_healed(cluster, ("MGET", "k7", "gone"), [b"7", None])
@@ -121,12 +109,13 @@ def test_a_rack_is_filled_before_the_other_nodes_know_it(world):
     c.resp("MSET", "k", "old, and longer", "gone", "old")
     wait_for(lambda: old[1].store.call("EXISTS", "k") == b":1\r\n", 60, "the copy")
     new.start()
-    wait_for(lambda: count_keys(new) == 1 and not own_keys(new), 60, "the new rack")
+    wait_for(lambda: count_keys(new) == 2 and not own_keys(new), 60, "the new rack")
     c.resp_all([("SET", "k", "new"), ("DEL", "gone")])
     for node in old:
         write_seeds(node, None)
         node.proxy.signal(signal.SIGHUP)
-    wait_healed(cluster, ("MGET", "k", "gone"), [b"new", None])
+    wait_reported(cluster, ["k", "gone"])
+    assert each(cluster, "MGET", "k", "gone")[1:] == [[b"new", None], [b"old, and longer", b"old"]]
 
 
 def test_a_key_that_two_nodes_keep_writing_reaches_an_emptied_store(world):
@@ -171,11 +160,17 @@ def test_writes_of_two_nodes_wait_for_a_third_and_swap_places(world, protocol):
         for c, key in zip(clients, (b"k1", b"k2")):
             put(c, key, value)
             wait_for(lambda k=key, v=value: cluster.stored(k)[:2] == [v, v], 60, "two copies")
-    pass_time(clock, 2200)
+    pass_time(clock.store, 2200)
     cluster.nodes[2].proxy.resume()
-    right = [b"new"] if protocol == "redis" else [b"new", None]
-    wait_for(lambda: all(cluster.stored(key)[2] in right for key in (b"k1", b"k2"))
-             and b"new" in (cluster.stored(b"k1")[2], cluster.stored(b"k2")[2]), 60, "the order")
+    if protocol == "memcached":
+        wait_for(lambda: {cluster.stored(key)[2] for key in (b"k1", b"k2")} - {None} == {b"new"},
+                 60, "the order")
+        return
+    wait_for(lambda: all(cluster.stored(key)[2] for key in (b"k1", b"k2")), 60, "the writes")
+    for node in cluster.nodes[:2]:
+        wait_for(lambda n=node: awaits_nothing(n), 60, "the replies")
+    wait_reported(cluster, [k for k in ("k1", "k2") if cluster.stored(k.encode())[2] == b"old"])
+    assert cluster.stored(b"k1")[:2] + cluster.stored(b"k2")[:2] == [b"new"] * 4
 
 
 def test_a_key_with_the_last_possible_deadline_is_filled(world):

@@ -55,8 +55,8 @@ def test_a_server_joins_by_a_reload(world):
     racks.stores["east-b"] = [b, new]
     write_file(proxy.config_path, racks.pools(), racks)
     proxy.signal(signal.SIGHUP)
-    wait_for(lambda: keys_in([new]) and new.call("EXISTS", "twinring:heal") == b":0\r\n",
-             60, "the comparison")
+    wait_for(lambda: keys_in([new]) and "answers again" in proxy.log()
+             and new.call("HEXISTS", "twinring:heal", "restart") == b":0\r\n", 60, "the keys")
     with proxy.raw() as c:
         assert set(c.resp_all([("GET", key) for key in KEYS])) == {b"$1\r\n1\r\n"}
 
@@ -73,7 +73,7 @@ def test_a_rack_that_is_being_filled_is_no_source(world):
     with proxy.raw() as c:
         c.resp("GET", "k1")
     restart_with_data(a)
-    wait_for(lambda: "is compared, and answers again" in proxy.log(), 60, "the comparison")
+    wait_for(lambda: "n0 is compared" in proxy.log(), 60, "the comparison")
     assert decode(a.call("MGET", "k1", "k2", "deleted")) == [b"new", b"new", None]
 
 

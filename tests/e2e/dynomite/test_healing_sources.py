@@ -8,8 +8,10 @@ import pytest
 from harness.ctl import ctl
 from harness.dynomite import ONE, SAFE, started, wait_linked
 from harness.env import wait_for
-from harness.healing import (OK, allow_mends, each, empty, notes, refuse_mends, saving_stores,
-                             wait_equal, wait_healed, wait_polled, wait_whole)
+from harness.healing import (OK, allow_mends, count_keys, each, empty, known_keys, mark_of, notes,
+                             refuse_mends, saving_stores, wait_equal, wait_healed, wait_polled,
+                             wait_reported, wait_whole)
+from harness.wire import bulk, decode
 
 
 def snapshot_with_notes(world, level, away):
@@ -36,7 +38,22 @@ def snapshot_with_notes(world, level, away):
 def test_notes_in_an_old_snapshot_undo_nothing(world, level, away):
     cluster = snapshot_with_notes(world, level, away)
     empty(cluster.nodes[0])
-    wait_healed(cluster, ("MGET", "k", "gone"), [b"new", None])
+    wait_reported(cluster, ["k", "gone"])
+    assert each(cluster, "MGET", "k", "gone") == [[b"old", b"old"], [b"new", None], [b"new", None]]
+    for node in cluster.nodes[1:] if away == 1 else []:  # else all that it names yield to it
+        assert world.add(node.raw()).resp("GET", "k") == bulk(b"new")
+
+
+def test_notes_of_the_last_release_mend_nothing_but_their_rack_yields(world):
+    cluster = started(world, [1, 1])
+    first, second = cluster.nodes
+    first.store.call("MSET", "k", "new", "same", 1)
+    second.store.call("MSET", "k", "old", "same", 1)
+    note = "3400000000001:1700000000000:ab1"
+    first.store.call("HSET", f"twinring:lacks/{second.pool}", "k", note, "same", note)
+    wait_reported(cluster, ["k"])
+    assert cluster.stored(b"k") == [b"new", b"old"]
+    assert world.add(second.raw()).resp("GET", "k") == bulk(b"new")
 
 
 def test_repair_does_not_trust_notes_against_a_quorum(world):
@@ -68,7 +85,8 @@ def test_proxies_restart_while_a_store_is_down(world, remembers):
         node.start()
     wait_polled(first)
     second.store.restart()
-    wait_healed(cluster, ("DBSIZE",), 100)
+    wait_for(lambda: count_keys(second) == 100, 60, "the keys")
+    wait_whole(cluster)
 
 
 def test_all_proxies_restart_and_a_store_loads_an_old_snapshot(world):
@@ -86,7 +104,85 @@ def test_all_proxies_restart_and_a_store_loads_an_old_snapshot(world):
     empty(first)
     for node in cluster.nodes:
         node.start()
-    wait_healed(cluster, ("GET", "k"), b"new")
+    wait_reported(cluster, ["k"])
+    assert cluster.stored(b"k") == [b"old", b"new", b"new"]
+
+
+def test_a_restarted_store_is_mended_by_notes_and_its_losses_are_only_reported(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    first, second = cluster.nodes
+    c = world.add(first.raw())
+    c.resp_all([("MSET", "lost", "old", "noted", "old", "gone", "old"), ("HSET", "h", "a", 1)])
+    wait_equal(cluster)
+    assert second.store.call("SAVE") == OK
+    c.resp_all([("SET", "lost", "new"), ("DEL", "gone"), ("HSET", "h", "b", 1)])
+    wait_equal(cluster)
+    second.store.kill()
+    c.resp("SET", "noted", "new")
+    wait_for(lambda: notes(first, second) == 1, 60, "the note")
+    second.store.restart()
+    wait_reported(cluster, ["lost", "gone", "h"])
+    assert decode(second.store.call("MGET", "lost", "noted", "gone")) == [b"old", b"new", b"old"]
+    # It holds a part of the hash, so a note of one field does not make it a source.
+    first.proxy.kill()
+    world.add(second.raw()).resp_all([("HSET", "h", "c", 1), ("SET", "lost", "newest")])
+    wait_for(lambda: notes(second, first) == 2, 60, "the notes")
+    first.start()
+    wait_reported(cluster, ["gone", "h"])
+    assert cluster.stored(b"lost") == [b"newest"] * 2
+    assert decode(first.store.call("HKEYS", "h")) == [b"a", b"b"]
+
+
+def test_a_store_that_evicts_is_a_source_only_for_whole_keys(world):
+    cluster = started(world, [1, 1])
+    first, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp_all([("MSET", "set", "old", "deleted", "old", "evicted", "old"), ("HSET", "h", "a", 1)])
+    wait_equal(cluster)
+    away.proxy.kill()
+    first.store.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1)
+    wait_for(lambda: count_keys(first) == 0, 60, "the evictions")
+    first.store.call("CONFIG", "SET", "maxmemory", "100mb")
+    c.resp_all([("MSET", "set", "new", "evicted", "new"), ("DEL", "deleted"), ("HSET", "h", "b", 1),
+                ("HSET", "fresh", "a", 1)])
+    wait_for(lambda: notes(first, away) == 5, 60, "the notes")
+    first.store.call("DEL", "evicted")
+    away.start()
+    wait_reported(cluster, ["h", "evicted"])
+    assert decode(away.store.call("MGET", "set", "deleted", "evicted")) == [b"new", None, b"old"]
+    assert [decode(away.store.call("HKEYS", key)) for key in ("h", "fresh")] == [[b"a"]] * 2
+
+
+def test_an_empty_store_gets_the_value_of_the_majority_and_disputes_are_reported(world):
+    cluster = started(world, [1, 1, 1, 1])
+    *sources, emptied = cluster.nodes
+    for node, most, tied in zip(sources, "xyy", "abc"):
+        node.store.call("MSET", "most", most, "tied", tied, "same", 1)
+    sources[0].store.call("SET", "deleted", 1)
+    empty(emptied)
+    wait_reported(cluster, ["most", "tied", "deleted"])
+    most, tied, same, deleted = decode(emptied.store.call("MGET", "most", "tied", "same", "deleted"))
+    assert (most, same, deleted) == (b"y", b"1", None) and tied in (b"a", b"b", b"c")
+    assert each(cluster, "GET", "most")[:3] == [b"x", b"y", b"y"]
+
+
+def test_filling_goes_on_after_a_restart_from_a_snapshot(world):
+    cluster = started(world, [1, 1], cuttable="all", stores=saving_stores(world, 2))
+    first, emptied = cluster.nodes
+    world.add(first.raw()).resp_all([("SET", f"k{i}", i) for i in range(100)])
+    wait_equal(cluster)
+    first.relay.refuse()
+    first.relay.drop_all("reset")
+    empty(emptied)
+    wait_for(lambda: mark_of(emptied).endswith(b" empty"), 60, "the mark")
+    world.add(first.raw()).resp("SET", "k0", "new")
+    wait_for(lambda: emptied.store.call("SAVE") == OK, 60, "the snapshot")
+    emptied.proxy.kill()
+    empty(emptied)
+    first.relay.listen()
+    emptied.start()
+    wait_for(lambda: count_keys(emptied) == 100, 60, "the keys")
+    wait_whole(cluster)
 
 
 def test_a_write_that_changes_nothing_undoes_nothing(world):
@@ -99,11 +195,13 @@ def test_a_write_that_changes_nothing_undoes_nothing(world):
                    ("RPUSH", "jobs", 1, 2)])
     wait_for(lambda: notes(*cluster.nodes) == 4, 60, "the notes")
     release = "if redis.call('GET', KEYS[1]) == 'x' then redis.call('DEL', KEYS[1]) end return 0"
-    west.resp_all([("SET", "k", "x", "NX"), ("SETNX", "gone", "x"), ("EVAL", release, 1, "lock"),
-                   ("LPOP", "jobs")])
-    wait_for(lambda: notes(*reversed(cluster.nodes)) == 4, 60, "the notes")
+    west.resp_all([("SET", "k", "x", "NX"), ("SETNX", "gone", "x"), ("LPOP", "jobs"),
+                   ("EVAL", release, 1, "lock")])
+    wait_for(lambda: notes(*reversed(cluster.nodes)) == 1, 60, "the note of the script")
     cluster.join_sites()
-    wait_healed(cluster, ("MGET", "k", "gone", "lock"), [b"new", None, b"new"])
+    wait_reported(cluster, ["lock"])
+    assert each(cluster, "MGET", "k", "gone") == [[b"new", None]] * 2
+    assert cluster.stored(b"lock") == [b"new", b"old"]
     assert each(cluster, "LLEN", "jobs") == [2, 2]
 
 
@@ -119,16 +217,21 @@ def test_an_emptied_store_that_is_cut_off_replaces_no_whole_key(world):
     wait_for(lambda: c.resp("GET", "k") == b"$-1\r\n", 60, "the store")
     c.resp_all([("EXPIRE", "session", 3600), ("LPOP", "jobs"), ("INCR", "ids"), ("INCR", "fresh"),
                 ("SET", "k", "new")])
-    wait_for(lambda: notes(west, east) == 5, 60, "the notes")
+    wait_for(lambda: notes(west, east) == 3, 60, "the notes")
     cluster.join_sites()
-    wait_healed(cluster, ("MGET", "session", "ids", "fresh", "k"), [b"ann", b"100", b"1", b"new"])
+    wait_reported(cluster, ["ids"])
+    assert each(cluster, "MGET", "session", "fresh", "k") == [[b"ann", b"1", b"new"]] * 2
+    assert cluster.stored(b"ids") == [b"100", b"1"]
     assert each(cluster, "LLEN", "jobs") == [2, 2]
 
 
+NO_SCRIPTS = ("-eval", "-evalsha")
+
+
 def test_a_write_to_a_restarted_store_counts_although_polls_have_failed(world):
-    stores = world.redis(2, options=["--user", "default", "on", "nopass", "~*", "+@all", "-eval"])
+    stores = world.redis(2, options=["--user", "default", "on", "nopass", "~*", "+@all", *NO_SCRIPTS])
     for store in stores:
-        assert store.call("ACL", "SETUSER", "default", "+eval") == OK
+        assert store.call("ACL", "SETUSER", "default", "+@all") == OK
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True, stores=stores)
     east, west = cluster.nodes
     c = world.add(west.raw())
@@ -139,7 +242,7 @@ def test_a_write_to_a_restarted_store_counts_although_polls_have_failed(world):
     empty(west)
     wait_for(lambda: b"NOPERM" in west.store.call("INFO", "errorstats"), 60, "a refused poll")
     assert c.resp("SET", "k", "new") == OK
-    assert west.store.call("ACL", "SETUSER", "default", "+eval") == OK
+    assert west.store.call("ACL", "SETUSER", "default", "+@all") == OK
     wait_for(lambda: notes(west, east) == 1, 60, "the note")
     cluster.join_sites()
     wait_healed(cluster, ("GET", "k"), b"new")
@@ -157,12 +260,25 @@ def test_a_key_that_a_rack_lacks_spoils_no_other(world, level):
     wait_for(lambda: notes(first, away) == 3, 60, "the notes")
     refuse_mends(away)
     away.start()
-    wait_for(lambda: away.proxy.metric("twinring_pool_lacking_keys") == 3, 60, "the gauge")
+    wait_for(lambda: known_keys(away) == 3, 60, "the gauge")
     world.add(away.raw()).resp_all([("RENAME", "a", "a2"), ("RPOPLPUSH", "queue", "working"),
                                     ("MULTI",), ("COPY", "b", "b2"), ("EXEC",)])
     allow_mends(away)
     wait_healed(cluster, ("MGET", "a2", "b2"), [b"new", b"new"])
     assert each(cluster, "LLEN", "working") == [1, 1, 1]
+
+
+def test_a_report_follows_its_value_into_another_key(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    first, second = cluster.nodes
+    for node, value in zip(cluster.nodes, "xy"):
+        node.store.call("SET", "a", value)
+    assert second.store.call("SAVE") == OK
+    empty(second)
+    wait_reported(cluster, ["a"])
+    wait_for(lambda: first.proxy.metric("twinring_pool_differing_keys") == 1, 60, "the gauge")
+    assert world.add(first.raw()).resp("RENAME", "a", "b") == OK
+    wait_reported(cluster, ["b"])
 
 
 def test_a_script_that_writes_and_then_fails_is_healed(world):
@@ -179,7 +295,7 @@ def test_a_script_that_writes_and_then_fails_is_healed(world):
     wait_healed(cluster, ("GET", "n"), b"2")
 
 
-def test_a_large_key_is_mended_alone(world):
+def test_a_large_key_is_mended(world):
     cluster = started(world, [1, 1], timeout_ms=20000)
     first, away = cluster.nodes
     c = world.add(first.raw())
@@ -191,7 +307,7 @@ def test_a_large_key_is_mended_alone(world):
     wait_for(lambda: notes(first, away) == 51, 60, "the notes")
     away.start()
     wait_healed(cluster, ("LLEN", "big"), 11)
-    assert each(cluster, "DBSIZE") == [51, 51]
+    assert [count_keys(node) for node in cluster.nodes] == [51, 51]
     empty(away)
     wait_healed(cluster, ("LLEN", "big"), 11)
 
@@ -243,23 +359,25 @@ def test_emptied_stores_that_have_run_a_write_do_not_outvote_a_whole_one(world):
     assert each(cluster, "RPUSH", "jobs", "x") == [1, 1, 101]
     for node in cluster.nodes:
         node.start()
-    wait_healed(cluster, ("LLEN", "jobs"), 101)
+    wait_for(lambda: each(cluster, "LLEN", "jobs") == [101] * 3, 60, "the elements")
+    wait_whole(cluster)
 
 
-def test_equal_sets_and_hashes_form_a_majority_in_any_order(world):
+def test_equal_sets_and_hashes_are_equal_in_any_order(world):
     cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
     c, names = world.add(cluster.nodes[0].raw()), [f"u{i}" for i in range(600)]
-    c.resp_all([("SADD", "set", *names), ("HSET", "hash", *names, *reversed(names))])
-    wait_healed(cluster, ("HLEN", "hash"), 600)
-    assert cluster.nodes[2].store.call("SAVE") == OK
-    c.resp_all([("SREM", "set", *names[:9]), ("HDEL", "hash", *names[:9])])
-    wait_healed(cluster, ("HLEN", "hash"), 591)
-    assert [node.store.call("SAVE") for node in cluster.nodes[:2]] == [OK, OK]
+    c.resp_all([(verb, key, *words) for verb, key, words in [
+        ("SADD", "set", names), ("HSET", "hash", names + names), ("SADD", "other", names)]])
+    wait_healed(cluster, ("SCARD", "other"), 600)
+    for node, fields in zip(cluster.nodes, ("ab", "ba", "ab")):
+        node.store.call("HSET", "small", fields[0], 1, fields[1], 1)
+    cluster.nodes[2].store.call("SREM", "other", "u1")
+    cluster.nodes[2].store.call("SADD", "other", "x1")
+    assert each(cluster, "SAVE") == [b"OK"] * 3
     restart_all(cluster)
     for node in cluster.nodes:
         node.start()
-    wait_healed(cluster, ("HLEN", "hash"), 591)
-    assert each(cluster, "SCARD", "set") == [591] * 3
+    wait_reported(cluster, ["other"])
 
 
 def test_commands_that_only_read_a_key_undo_nothing(world):
@@ -294,24 +412,13 @@ def test_commands_that_only_read_a_key_undo_nothing(world):
     right = {key: cluster.nodes[0].store.call("DUMP", key) for key in cases}
     for case in cases.values():
         assert not any(west.resp(*words).startswith(b"-") for words in case[2:])
-    wait_for(lambda: notes(*reversed(cluster.nodes)) == len(cases) + 4, 60, "the notes")
+    may_write = "fghijk"
+    wait_for(lambda: notes(*reversed(cluster.nodes)) == len(may_write) + 4, 60, "the notes")
     cluster.join_sites()
-    wait_healed(cluster, ("EXISTS", "views", "copy", "union", "sorted"), 4)
-    assert {key: cluster.nodes[1].store.call("DUMP", key) for key in cases} == right
-
-
-def test_scripts_that_keep_changing_a_key_beat_an_older_write(world):
-    cluster = started(world, {"east": [1], "west": [1]}, cuttable=True)
-    east, west = (world.add(node.raw()) for node in cluster.nodes)
-    cluster.cut_sites()
-    east.resp("SET", "n", 1000)
-    wait_for(lambda: notes(*cluster.nodes) == 1, 60, "the note")
-    for _ in range(2):
-        west.resp("EVAL", "redis.call('INCR', KEYS[1])", 1, "n")
-        wait_for(lambda: notes(*reversed(cluster.nodes)) == 1, 60, "the note")
-    wait_polled(cluster.nodes[1])
-    cluster.join_sites()
-    wait_healed(cluster, ("GET", "n"), b"2")
+    wait_reported(cluster, may_write)
+    assert each(cluster, "EXISTS", "views", "copy", "union", "sorted") == [4, 4]
+    dumps = [{key: node.store.call("DUMP", key) for key in cases} for node in cluster.nodes]
+    assert dumps[0] == right and all(dumps[1][key] == right[key] for key in "abcde")
 
 
 def test_the_journal_of_a_crash_undoes_no_later_write(world):
@@ -330,7 +437,8 @@ def test_the_journal_of_a_crash_undoes_no_later_write(world):
     world.add(second.raw()).resp("EVAL", "redis.call('RPUSH', KEYS[1], 1)", 1, "jobs")
     wait_for(lambda: notes(second, first) == 1, 60, "the note")
     first.start()
-    wait_healed(cluster, ("LLEN", "jobs"), 2)
+    wait_reported(cluster, ["jobs"])
+    assert each(cluster, "LLEN", "jobs") == [1, 2, 2]
 
 
 def test_a_key_expires_in_a_copy_while_its_writes_wait(world):
@@ -349,7 +457,9 @@ def test_a_key_expires_in_a_copy_while_its_writes_wait(world):
     west.store.call("SET", "clock", 1, "PX", 2100)
     wait_for(lambda: west.store.call("EXISTS", "clock") == b":0\r\n", 60, "two seconds")
     west.relay.up.flow()
-    wait_healed(cluster, ("MGET", "session", "kept", "plain"), [b"ann", b"bob", b"2"])
+    wait_reported(cluster, ["session", "kept"])
+    assert each(cluster, "MGET", "session", "kept", "plain") == [[b"ann", b"bob", b"2"],
+                                                                 [None, None, b"2"]]
 
 
 def test_a_full_store_takes_the_note_of_a_delete(world):
@@ -366,26 +476,21 @@ def test_a_full_store_takes_the_note_of_a_delete(world):
     wait_healed(cluster, ("EXISTS", "k"), 0)
 
 
-def test_the_mend_of_a_busy_key_loses_no_write_of_another_node(world):
+def test_a_mend_loses_no_write_that_comes_while_it_is_under_way(world):
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True, timeout_ms=20000)
     east, west = cluster.nodes
     c = world.add(east.raw())
-    c.resp("SET", "n", 0)
-    wait_equal(cluster)
     west.proxy.kill()
-    count = int(c.resp("INCR", "n")[1:])
-    west.relay.up.stall_at(b"RESTORE")
+    c.resp_all([("SET", "n", 41), ("SET", "gone", "its value")])
+    wait_for(lambda: notes(east, west) == 2, 60, "the notes")
+    east.relay.down.stall_at(b"its value")
     west.start()
-
-    def mend_is_under_way():
-        nonlocal count
-        count = int(c.resp("INCR", "n")[1:])
-        return not west.relay.up.flowing.is_set()
-
-    wait_for(mend_is_under_way, 60, "the mend")
-    assert world.add(west.raw()).resp("INCR", "n").startswith(b":")
-    west.relay.up.flow()
-    wait_healed(cluster, ("GET", "n"), b"%d" % (count + 1))
+    wait_for(lambda: not east.relay.down.flowing.is_set(), 60, "the mend")
+    wait_for(lambda: east.proxy.metric("twinring_server_tko_workers") == 0, 60, "the link")
+    assert c.resp_all([("INCR", "n"), ("DEL", "gone")]) == [b":42\r\n", b":1\r\n"]
+    wait_for(lambda: cluster.stored(b"n") == [b"42", b"1"], 60, "the write")
+    east.relay.down.flow()
+    wait_healed(cluster, ("MGET", "n", "gone"), [b"42", None])
 
 
 def test_a_memcached_copy_keeps_no_value_of_a_refused_add(world):

@@ -155,12 +155,12 @@ def test_status_shows_what_a_rack_lacks_until_it_is_healed(world, plane):
     racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1})
     fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "a")])
     behind = racks.stores["east-b"][0]
-    assert behind.call("ACL", "SETUSER", "default", "-set", "-restore") == OK
+    assert behind.call("ACL", "SETUSER", "default", "-set", "-eval", "-evalsha") == OK
     with fleet.proxies[0].raw() as c:
         assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {OK}
     wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use; lacks 100 keys", 60, "the status")
     assert "lacks writes of 100 keys" in fleet.ctl("status").stdout
-    behind.call("ACL", "SETUSER", "default", "+set", "+restore")
+    behind.call("ACL", "SETUSER", "default", "+@all")
     wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use", 60, "the rack to be whole")
     assert all(racks.stored(key) == [key] * 2 for key in KEYS)
 
@@ -171,7 +171,7 @@ def test_a_rack_heals_after_a_ring_has_changed(world, plane, changed):
     racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1})
     fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "a")])
     behind, new = racks.stores["east-b"][0], world.redis()[0]
-    behind.call("ACL", "SETUSER", "default", "-append", "-restore")
+    behind.call("ACL", "SETUSER", "default", "-append", "-eval", "-evalsha")
     with fleet.proxies[0].raw() as c:
         c.resp_all([("APPEND", key, key) for key in KEYS])
     wait_for(lambda: "lacks 100 keys" in fleet.rack_line("east-b"), 60, "the notes")
@@ -183,22 +183,22 @@ def test_a_rack_heals_after_a_ring_has_changed(world, plane, changed):
     assert ctl_json(*fleet.source, "copies", "compare", "--check", *QUICK)["keys"] == len(KEYS)
 
 
-def test_keys_that_never_rest_heal_after_the_rack_with_their_notes_has_grown(world, plane):
+def test_busy_keys_heal_after_the_rack_with_their_notes_has_grown(world, plane):
     racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1})
     fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "a")])
     (holder,), (behind,), keys = racks.stores["east-a"], racks.stores["east-b"], KEYS[:12]
-    behind.call("ACL", "SETUSER", "default", "-append", "-restore")
+    behind.call("ACL", "SETUSER", "default", "-append", "-eval", "-evalsha")
     c, new = world.add(fleet.proxies[0].raw()), world.redis()[0]
     c.resp_all([("APPEND", key, "1") for key in keys])
     wait_for(lambda: "lacks 12 keys" in fleet.rack_line("east-b"), 60, "the notes")
     fleet.ctl("expand", "east-a", new.text, "n1", "--wait")
     assert decode(new.call("KEYS", "k*"))
 
-    def is_whole():
+    def is_reported():
         c.resp_all([("INCR", key) for key in keys])
         return not any(decode(s.call("KEYS", "twinring:lacks/*")) for s in (holder, new, behind))
-    assert not is_whole()
+    assert not is_reported()
     behind.call("ACL", "SETUSER", "default", "+@all")
-    wait_for(is_whole, 30, "the last note to go", every=0.01)
+    wait_for(is_reported, 30, "the last note to go", every=0.01)
     values = c.resp_all([("GET", key) for key in keys])
-    wait_for(lambda: [behind.call("GET", key) for key in keys] == values, 20, "equal copies")
+    wait_for(lambda: [behind.call("GET", key) for key in keys] == values, 60, "equal copies")

@@ -232,23 +232,25 @@ class Cluster:
                 "children": sum(others, own if level == ONE else majorities[:1])}
 
 
-def wait_first_polls(proxies, store_count):
-    """A worker that finds one store empty and another one not has the empty one filled. So a test
-    writes only when each worker has seen all stores. Call this when no server is marked down:
-    the replies until then may be those of probes."""
+def wait_first_polls(peers, store_count):
+    """A node that finds one store empty and another one not has the empty one filled. So a test
+    writes only when each node has seen all stores. Call this when no server is marked down:
+    the replies until then may be those of probes. `peers`: {proxy: its address for other nodes}."""
     def replies(proxy):
         return {name: count for name, count in proxy.metrics().items()
                 if name.startswith("twinring_server_responses_total") and "/" in name}
 
-    def polled(proxy, before):
-        argv = proxy.argv
-        threads = int(argv[argv.index("--threads") + 1]) if "--threads" in argv else 1
-        return sum(n >= before.get(name, 0) + threads for name, n in replies(proxy).items())
+    def has_polled(proxy, before):
+        with Raw(peers[proxy]) as c:
+            c.send(b"twinring_heals\r\n")  # a healthy node polls the other stores only when asked
+            c.line()
+        return sum(n > before.get(name, 0) for name, n in replies(proxy).items()) >= store_count
 
-    healing = [p for p in proxies
+    healing = [p for p in peers
                if "--no-heal" not in p.argv and any("lacking_keys" in name for name in p.metrics())]
-    for proxy, before in [(p, replies(p)) for p in healing]:
-        env.wait_for(lambda: polled(proxy, before) >= store_count, 20, "the first polls", every=0.1)
+    before = {proxy: replies(proxy) for proxy in healing}
+    env.wait_for(lambda: all([has_polled(p, before[p]) for p in healing]), 20, "the first polls",
+                 every=0.1)
 
 
 def wait_linked(cluster):
@@ -256,7 +258,8 @@ def wait_linked(cluster):
     for node in cluster.nodes:
         env.wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
     if cluster.protocol == "redis" and len(cluster.racks()) > 1:
-        wait_first_polls([n.proxy for n in cluster.nodes], len(cluster.nodes))
+        wait_first_polls({n.proxy: ("127.0.0.1", n.peer_port) for n in cluster.nodes},
+                         len(cluster.nodes))
 
 
 def started(world, *args, **options):

@@ -87,5 +87,5 @@ def start_nodes(world, places, protocol="redis", **keys):
     for node in nodes if protocol == "redis" else []:  # healing asks nodes that do not run yet
         env.wait_for(lambda n=node: n.metric("twinring_server_tko_workers") == 0, 20, "the links")
     if protocol == "redis":
-        wait_first_polls(nodes, len(nodes))
+        wait_first_polls({node: node.peer_addr for node in nodes}, len(nodes))
     return nodes

@@ -7,15 +7,53 @@ OK = b"+OK\r\n"
 
 
 def own_keys(node):
-    return decode(node.store.call("KEYS", "twinring:*"))
+    """But for the run id that a store keeps after a restart."""
+    keys = decode(node.store.call("KEYS", "twinring:*"))
+    if decode(node.store.call("HKEYS", "twinring:heal")) in ([], [b"run"]):
+        return [key for key in keys if key != b"twinring:heal"]
+    return keys
 
 
 def notes(holder, node):
-    return decode(holder.store.call("HLEN", f"twinring:lacks/{node.pool}"))
+    """With the reports."""
+    script = "return redis.call('HLEN', ARGV[1]) + redis.call('HLEN', ARGV[2])"
+    return decode(holder.store.call("EVAL", script, 0, f"twinring:lacks/{node.pool}",
+                                    f"twinring:differs/{node.pool}"))
+
+
+def known_keys(node):
+    """The keys that the node counts as lacking, or as reported."""
+    return sum(count for name, count in node.proxy.metrics().items()
+               if name.startswith(("twinring_pool_lacking_keys", "twinring_pool_differing_keys")))
+
+
+def mark_of(node):
+    return decode(node.store.call("HGET", "twinring:heal", "restart")) or b""
 
 
 def wait_whole(cluster):
     wait_for(lambda: not any(map(own_keys, cluster.nodes)), 60, "the last note to go")
+
+
+def wait_reported(cluster, keys):
+    """Healing has nothing more to do, and has reported just these keys."""
+    def is_over():
+        stores = [node.store for node in cluster.nodes]
+        reported = {key.decode() for store in stores
+                    for name in decode(store.call("KEYS", "twinring:differs/*"))
+                    for key in decode(store.call("HKEYS", name))}
+        assert reported == set(keys)
+        return not any(decode(store.call("KEYS", "twinring:lacks/*")) for store in stores)
+    wait_for(lambda: is_over() and not any(map(mark_of, cluster.nodes)), 60, "the reports")
+
+
+def count_keys(node):
+    return sum(not key.startswith(b"twinring:") for key in decode(node.store.call("KEYS", "*")))
+
+
+def calls(store, command):
+    stats = store.call("INFO", "commandstats")
+    return int(stats.partition(b"cmdstat_%s:calls=" % command.encode())[2].partition(b",")[0] or 0)
 
 
 def contents(rack):
@@ -23,7 +61,7 @@ def contents(rack):
     found = {}
     for node in rack:
         with node.store.raw() as c:
-            keys = decode(c.resp("KEYS", "*"))
+            keys = [key for key in decode(c.resp("KEYS", "*")) if not key.startswith(b"twinring:")]
             types = c.resp_all([("TYPE", key) for key in keys])
             values = c.resp_all([("LRANGE", key, 0, -1) if kind == b"+list\r\n" else ("DUMP", key)
                                  for key, kind in zip(keys, types)])
@@ -70,12 +108,16 @@ def saving_stores(world, count):
 
 
 def wait_polled(node):
-    """Each proxy has one poll under way, so some have certainly seen the store as it is now."""
-    def scripts():
-        stats = node.store.call("INFO", "commandstats")
-        return int(stats.partition(b"cmdstat_eval:calls=")[2].partition(b",")[0] or 0)
-    before = scripts()
-    wait_for(lambda: scripts() >= before + 12, 60, "polls")
+    """Each poll asks for DBSIZE, and a proxy has one under way at most."""
+    before = calls(node.store, "dbsize")
+    wait_for(lambda: calls(node.store, "dbsize") >= before + 2, 60, "polls")
+
+
+def pass_time(store, ms):
+    """By the clock of a store, in a database that no proxy uses."""
+    with store.raw() as c:
+        c.resp_all([("SELECT", 9), ("SET", "clock", 1, "PX", ms)])
+        wait_for(lambda: c.resp("EXISTS", "clock") == b":0\r\n", 60, "the time")
 
 
 def wait_healed(cluster, words, right):

@@ -13,7 +13,7 @@
 --include parts/heal_kinds.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
-local OPEN_MS, NOTE_BYTES = 10000, 120
+local OPEN_MS, NOTE_BYTES, LEAST_BYTES = 10000, 120, 16384
 local worker, unique, run, now = ARGV[1], ARGV[2], run_id(), now_ms()
 local first = 5 + 2 * ARGV[4]
 
@@ -21,7 +21,7 @@ local function free_bytes()
 	local info = redis.call('INFO', 'memory')
 	local all = number_in(info, 'maxmemory') or 0
 	all = all > 0 and all or number_in(info, 'total_system_memory') or 2 ^ 30
-	local free = all * HEAL_NOTES_PERCENT / 100
+	local free = math.max(all * HEAL_NOTES_PERCENT / 100, LEAST_BYTES)
 	for _, field in ipairs(redis.call('HKEYS', REDIS_HEAL_KEY)) do
 		local rack = string.match(field, '^lease/(.+)')
 		for _, prefix in ipairs(rack and {REDIS_NOTES_PREFIX, REDIS_REPORTS_PREFIX} or {}) do
