@@ -34,6 +34,7 @@ struct listener_spec {
 	uint32_t client_connections; /* 0: no limit but descriptors                      */
 	struct tls_spec tls;
 	struct networks allow; /* of clients; empty: all */
+	uint32_t break_ms;     /* its clients are nodes whose writes wait so long; else 0 */
 	bool tcpkeepalive;
 	bool reuseport;
 };

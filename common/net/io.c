@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
@@ -314,11 +315,21 @@ ssize_t io_writev(int fd, const struct iovec *iov, int count)
 
 /* --- connecting and closing ---------------------------------------------------------------- */
 
+#ifndef TCP_RTO_MAX_MS
+#define TCP_RTO_MAX_MS 44 /* since Linux 6.15 */
+#endif
+
+enum {
+	SILENCE_MAX_MS = 10000,
+	RESEND_PAUSE_LEAST_MS = 1000, /* the range of TCP_RTO_MAX_MS */
+	RESEND_PAUSE_MOST_MS = 120000,
+};
+
 /* Small packets at once; a peer that vanished without a word is noticed within ten seconds. */
 static void io_tune(int fd, int family, bool keepalive)
 {
 	if (family == AF_UNIX) return;
-	int on = 1, user_timeout_ms = 10000, idle_s = 5, interval_s = 2, count = 3;
+	int on = 1, user_timeout_ms = SILENCE_MAX_MS, idle_s = 5, interval_s = 2, count = 3;
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms, sizeof(user_timeout_ms));
 	if (!keepalive) return;
@@ -326,6 +337,19 @@ static void io_tune(int fd, int family, bool keepalive)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
+}
+
+void io_outlast_break(int fd, uint32_t ms)
+{
+	/* With this option set, unanswered keepalives do not end the connection any earlier. */
+	const int64_t silence_ms = MAX((int64_t)ms + 1000, SILENCE_MAX_MS);
+	const int user_timeout_ms = (int)MIN(silence_ms, INT32_MAX);
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms, sizeof(user_timeout_ms));
+	/* The kernel doubles its pause after each lost packet: it tries after 13, 25 and 51 s. A
+	 * shorter pause than a tenth would use up its 15 probes of a full window too early. */
+	const int pause_ms =
+	    MIN(MAX(user_timeout_ms / 10, RESEND_PAUSE_LEAST_MS), RESEND_PAUSE_MOST_MS);
+	setsockopt(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, &pause_ms, sizeof(pause_ms));
 }
 
 int io_connect(const struct sockaddr *addr, socklen_t len, bool keepalive, bool *pending_out)

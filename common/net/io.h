@@ -104,6 +104,9 @@ ssize_t io_writev(int fd, const struct iovec *iov, int count);
 /* A connected or connecting non-blocking socket, or -1 and errno. *pending_out: not yet connected;
  * wait for IO_WRITE and ask io_connect_result(). */
 int io_connect(const struct sockaddr *addr, socklen_t len, bool keepalive, bool *pending_out);
+/* The connection stays if all its packets are dropped for `ms`, and goes on soon after the break.
+ * Without this call, a socket of io_connect() ends after 10 s. */
+void io_outlast_break(int fd, uint32_t ms);
 /* 0, or the errno that the connection attempt ended in. */
 int io_connect_result(int fd);
 /* Send no more; the peer reads to the end. */

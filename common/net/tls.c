@@ -271,6 +271,7 @@ struct tls_stream {
 	int error;	       /* errno, once it is broken */
 	struct io_timer timer; /* of the handshake; once that is over: there is more to read */
 	char *host;	       /* the server; NULL: it is a client */
+	uint32_t break_ms;     /* more time for the handshake */
 	struct {
 		int ssl_error, error; /* SSL_get_error(), errno */
 		unsigned long reason;
@@ -573,7 +574,7 @@ static void tls_on_watch(struct io_filter *f)
 {
 	struct tls_stream *s = stream_of(f);
 	io_timer_init(&s->timer, f->watch->loop, stream_on_timer, s);
-	io_timer_set(&s->timer, HANDSHAKE_US);
+	io_timer_set(&s->timer, HANDSHAKE_US + s->break_ms * UINT64_C(1000));
 }
 
 static void tls_on_want(struct io_filter *f)
@@ -628,13 +629,14 @@ static void expect_host(struct tls_stream *s)
 }
 
 /* `host`: the server; NULL: a client. */
-static void stream_begin(struct tls_context *c, int fd, const char *host)
+static void stream_begin(struct tls_context *c, int fd, const char *host, uint32_t break_ms)
 {
 	struct tls_stream *s = xcalloc(1, sizeof(*s));
 	s->filter =
 	    (struct io_filter){ .ops = &tls_ops, .fd = fd, .needs = host ? IO_WRITE : IO_READ };
 	s->context = tls_context_ref(c);
 	s->host = xstrdup(host);
+	s->break_ms = break_ms;
 	s->ssl = SSL_new(c->ssl);
 	if (!s->ssl || SSL_set_fd(s->ssl, fd) != 1) abort();
 	SSL_set_app_data(s->ssl, s);
@@ -658,11 +660,11 @@ int tls_connect(struct tls_context *c, const char *host, const struct net_addr *
 	int fd = io_connect((const struct sockaddr *)&to->ss, to->len, keepalive, pending_out);
 	if (fd < 0 || !c) return fd;
 	*pending_out = true;
-	stream_begin(c, fd, host);
+	stream_begin(c, fd, host, 0);
 	return fd;
 }
 
-void tls_accept(struct tls_context *c, int fd)
+void tls_accept(struct tls_context *c, int fd, uint32_t break_ms)
 {
-	stream_begin(c, fd, NULL);
+	stream_begin(c, fd, NULL, break_ms);
 }

@@ -42,8 +42,9 @@ const char *tls_context_fault(const struct tls_context *c);
  * certificate has to have. */
 int tls_connect(struct tls_context *c, const char *host, const struct net_addr *to, bool keepalive,
 		bool *pending_out);
-/* A client that was accepted. Before it is watched, on the thread that accepted it. */
-void tls_accept(struct tls_context *c, int fd);
+/* A client that was accepted. Before it is watched, on the thread that accepted it. Its handshake
+ * may take `break_ms` longer than others. */
+void tls_accept(struct tls_context *c, int fd, uint32_t break_ms);
 /* End the thread that does handshakes for the calling one. All its clients must be closed. */
 void tls_thread_end(void);
 

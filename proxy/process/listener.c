@@ -124,7 +124,8 @@ static void listener_hand_over(struct listener *l, int fd)
 	}
 	net_nodelay(fd);
 	if (l->spec.tcpkeepalive) net_keepalive(fd, KEEPALIVE_IDLE_S);
-	if (l->tls) tls_accept(l->tls, fd);
+	if (l->spec.break_ms > 0) io_outlast_break(fd, l->spec.break_ms);
+	if (l->tls) tls_accept(l->tls, fd, l->spec.break_ms);
 	listener_post(l, &(struct mail){ .kind = WORKER_CLIENT, .fd = fd, .number = l->number });
 }
 

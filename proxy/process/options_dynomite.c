@@ -83,6 +83,20 @@ static void set_write_extra(struct topology *t, uint32_t ms)
 		if (t->pools[i].write_extra_ms > 0) t->pools[i].write_extra_ms = ms;
 }
 
+/* The other nodes have our times. This node must keep their connections while their writes wait. */
+static void outlast_breaks(struct config *c)
+{
+	uint32_t break_ms = 0;
+	for (uint32_t i = 0; i < c->topology->pool_count; i++) {
+		const uint32_t ms = pool_spec_break_ms(&c->topology->pools[i]);
+		if (ms > break_ms) break_ms = ms;
+	}
+	for (uint32_t i = 0; i < c->listener_count; i++)
+		if (c->listeners[i].pool != NULL) c->listeners[i].break_ms = break_ms;
+	if (c->proxy.client_partial_timeout_ms < break_ms)
+		c->proxy.client_partial_timeout_ms = break_ms;
+}
+
 bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
 	struct proxy_spec *spec = &c->proxy;
@@ -90,6 +104,7 @@ bool options_dynomite_override(const struct options *o, struct config *c, struct
 	spec->heal &= !o->no_heal;
 	if (o->is_dynomite && o->write_extra_ms != OPTION_UNSET)
 		set_write_extra(c->topology, o->write_extra_ms);
+	if (c->dynomite != NULL) outlast_breaks(c);
 	if (spec->spool != NULL) choose_folder(o, &spec->spool);
 	if (spec->heal_journal != NULL && c->dynomite != NULL)
 		choose_folder(o, &spec->heal_journal);

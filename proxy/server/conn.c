@@ -42,6 +42,7 @@ enum {
 	UNHEARD_SPARED = 1024 * 1024, /* bytes of them that are kept even when memory is short */
 	UNHEARD_SLOW_FACTOR = 8,      /* so many times `unheard_max` may wait for a slow copy */
 	UNHEARD_LOG_US = 10000000,
+	UNREACHABLE_US = 500000, /* between two tries to reach a host in a short break */
 	HANGUPS_MAX = 6,	 /* two for each request of a greeting that can be left out */
 	TURN_BYTES = 128 * 1024, /* of one server, before it is the turn of the others */
 	SWEEP_US = 10000,	 /* how exact timeouts are                            */
@@ -157,6 +158,18 @@ static void conn_close_socket(struct conn *c)
 	if (c->forgets_unsent && c->count == 0) io_keep_unsent(c->fd);
 	io_close(c->fd);
 	c->fd = -1;
+	c->break_ms = 0;
+}
+
+/* The kernel must not end the connection while writes may wait on it. A reload can change that
+ * time. */
+static void conn_outlast_breaks(struct conn *c)
+{
+	const uint32_t ms =
+	    dest_write_extra_us(c->dest) > 0 ? pool_spec_break_ms(c->dest->pool->spec) : 0;
+	if (ms == c->break_ms || c->fd < 0) return;
+	c->break_ms = ms;
+	io_outlast_break(c->fd, ms);
 }
 
 /* A rack gets the keys of failed writes from its copies. If the kernel delivered such a write
@@ -240,6 +253,7 @@ static enum err conn_dial(struct conn *c)
 		dial_on_failure(&c->dial, net_err(errno));
 		conn_count(c, SERVER_connect_err, 1);
 	}
+	conn_outlast_breaks(c);
 	io_watch_init(&c->watch, &c->core->loop, c->fd, conn_on_event, c);
 	/* A silent address leaves half of the time to the next one. */
 	c->deadline_us = core_now(c->core) +
@@ -264,12 +278,19 @@ static void conn_go_on(struct conn *c)
 	if (e != ERR_NONE) conn_close(c, e);
 }
 
-/* True if the connection has a write that may wait beyond the pool's timeout. */
-static bool conn_holds_patient_write(const struct conn *c)
+/* True if the connection goes on trying to open in a short break. Reads count too: else they would
+ * mark the server down for the writes that follow. conn_is_too_late() ends the tries. */
+static bool conn_is_patient(const struct conn *c)
 {
-	const struct request *req = dest_write_extra_us(c->dest) > 0 ? c->head : NULL;
-	while (req && req->info->access != OP_WRITE) req = req->dest_next;
-	return req != NULL && c->dest->probe != c;
+	return dest_write_extra_us(c->dest) > 0 && c->head != NULL && c->dest->probe != c;
+}
+
+/* The network says at once that the host is out of reach. That counts as a connect timeout, after a
+ * pause. */
+static void conn_await_route(struct conn *c)
+{
+	conn_close_socket(c);
+	c->deadline_us = core_now(c->core) + UNREACHABLE_US;
 }
 
 static void conn_on_connect_error(struct conn *c, enum err e)
@@ -279,7 +300,7 @@ static void conn_on_connect_error(struct conn *c, enum err e)
 	dial_on_failure(&c->dial, e);
 	if (has_more) {
 		conn_retry(c);
-	} else if (e == ERR_CONNECT_TIMEOUT && conn_holds_patient_write(c)) {
+	} else if ((e == ERR_CONNECT_TIMEOUT || e == ERR_TIMEOUT) && conn_is_patient(c)) {
 		conn_restart(c);
 		dest_on_timeouts(c->dest, 1);
 	} else {
@@ -1171,7 +1192,10 @@ static void conn_on_event(int fd, short what, void *owner)
 		if (c->state != CONN_CONNECTING)
 			return; /* an event of a socket that is closed by now */
 		int why = io_connect_result(fd);
-		if (why != 0) conn_on_connect_error(c, net_err(why));
+		const bool is_unreachable = why == EHOSTUNREACH || why == ENETUNREACH;
+		if (is_unreachable && conn_is_patient(c) && !dial_has_more(&c->dial))
+			conn_await_route(c);
+		else if (why != 0) conn_on_connect_error(c, net_err(why));
 		else conn_on_connected(c);
 		return;
 	}
@@ -1230,6 +1254,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (conn_is_too_late(c, now_us) || late_writes_are_overdue(c, now_us))
 		dest_give_up(c->dest, c);
 	if (c->state == CONN_CLOSED) return;
+	conn_outlast_breaks(c);
 	if (c->deadline_us && c->deadline_us <= now_us) {
 		if (c->state == CONN_RESOLVING) conn_go_on(c);
 		else if (c->state == CONN_GREETING && c->awaits_step) conn_ask_label_again(c);

@@ -55,6 +55,7 @@ struct conn {
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */
 	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
 	uint32_t lane;
+	uint32_t break_ms;     /* what io_outlast_break() has got for this socket; else 0 */
 	int fd;		       /* -1: none yet, or between two tries */
 	uint64_t label_due_us; /* conn_redis_reread_label() from then on; 0: never */
 

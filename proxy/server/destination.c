@@ -435,7 +435,8 @@ static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
 	const uint32_t in_row = dest_is_shared(d) ? of_all : d->failures;
 	if ((in_row < limit && !dest_failure_is_hard(d, e)) || !dest_may_go_down(d)) return;
 	dest_post_news(d, e);
-	d->takes_writes = e == ERR_TIMEOUT && dest_write_extra_us(d) > 0;
+	d->takes_writes =
+	    (e == ERR_TIMEOUT || e == ERR_CONNECT_TIMEOUT) && dest_write_extra_us(d) > 0;
 	dest_set_state(d, DEST_TKO, err_text(e));
 }
 

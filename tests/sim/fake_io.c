@@ -578,6 +578,12 @@ int io_connect_result(int fd)
 	return s->connect_error;
 }
 
+void io_outlast_break(int fd, uint32_t ms)
+{
+	(void)ms;
+	assert(!fake_sock(fd)->closed);
+}
+
 void io_forget_unsent(int fd)
 {
 	assert(!fake_sock(fd)->closed);

@@ -163,6 +163,12 @@ json_t *pool_spec_to_json(const struct pool_spec *p);
  * programs go without it, because the first release knows only true and false. */
 void pool_json_add_auto(json_t *pool);
 
+/* How long a write waits for a silent server; 0: the pool has no `write_extra_ms`. */
+static inline uint32_t pool_spec_break_ms(const struct pool_spec *p)
+{
+	return p->write_extra_ms > 0 ? p->timeout_ms + p->write_extra_ms : 0;
+}
+
 /* The server of this name in the ring, or NULL. */
 const struct server_spec *pool_spec_server(const struct pool_spec *p, const char *name);
 

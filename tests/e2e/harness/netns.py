@@ -8,6 +8,7 @@ import fcntl
 import os
 import socket
 import struct
+import subprocess
 import threading
 
 from .relay import ChaosRelay
@@ -15,6 +16,7 @@ from .relay import ChaosRelay
 _libc = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
 SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
+_FIRST_NETWORK = os.readlink("/proc/thread-self/ns/net")
 
 
 def _check(rc):
@@ -96,6 +98,15 @@ def own_network():
             yield
         finally:
             _check(_libc.setns(old.fileno(), CLONE_NEWNET))
+
+
+def drop_packets(ports, target="DROP"):
+    """Within own_network(): all TCP packets to and from these ports get lost, and no others."""
+    assert os.readlink("/proc/thread-self/ns/net") != _FIRST_NETWORK
+    rules = "".join(f"-A INPUT -p tcp --{end} {port} -j {target}\n"
+                    for port in ports for end in ("sport", "dport"))
+    subprocess.run(["iptables-restore", "-w"], input=f"*filter\n{rules}COMMIT\n", text=True,
+                   check=True)
 
 
 def available():
