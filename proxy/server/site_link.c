@@ -478,6 +478,16 @@ bool site_link_take(struct dest *d, struct request *req)
 	return true;
 }
 
+bool site_link_lags(struct core *core, const char *site)
+{
+	const struct site_link *l = core->sites.links;
+	while (l != NULL && strcmp(l->site, site) != 0) l = l->next;
+	if (l == NULL || l->forwarder == NULL) return false;
+	const struct conn *c = dest_own_conn(l->forwarder, link_lane());
+	return l->held_count > 0 ||
+	       (c != NULL && c->head != NULL && core_now(core) - c->head->start_us > LATE_US);
+}
+
 bool site_links_hold_writes(const struct core *core)
 {
 	for (const struct site_link *l = core->sites.links; l != NULL; l = l->next)

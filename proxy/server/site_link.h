@@ -47,6 +47,9 @@ struct slice site_link_words(uint32_t digest, char room[SITE_WORDS_MAX]);
 /* A command that has the same replies as those words. */
 const struct op_info *site_link_op(const struct codec *codec);
 
+/* True if a write for the site has waited for its forwarder for more than a second. A request that
+ * goes straight to a rack would overtake it. */
+bool site_link_lags(struct core *core, const char *site);
 /* True while writes wait for a change of the way. */
 bool site_links_hold_writes(const struct core *core);
 /* After conns_close(): fail those writes, and free the links. */

@@ -23,6 +23,7 @@
 #include "proxy/spool/spool_batch.h"
 
 #define DELETES	      ".deletes"
+#define LATE	      "late+" /* put_encoded() writes no plus */
 #define PENDING	      ".pending"
 #define MCROUTER_NAME "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]T[0-9][0-9]*-[0-9]*"
 
@@ -96,10 +97,11 @@ static void put_encoded(struct scratch *out, struct slice name)
 	}
 }
 
-/* "FOLDER/SERVER@POOL.deletes". The caller frees it. */
-static char *file_path(const struct spool *s, const struct kept_delete *d)
+/* "FOLDER/PREFIXSERVER@POOL.deletes". The caller frees it. */
+static char *file_path(const struct spool *s, const char *prefix, const struct kept_delete *d)
 {
 	struct scratch name = { 0 }, address = { 0 };
+	scratch_puts(&name, slice_of(prefix));
 	pool_text_address(&(struct server_spec){ .endpoint = { (char *)d->host, d->port } },
 			  &address);
 	put_encoded(&name, scratch_slice(&address));
@@ -166,11 +168,11 @@ static bool file_append(int fd, struct slice line)
 	return false;
 }
 
-bool spool_keep(struct spool *s, const struct kept_delete *d)
+static bool keep_in(struct spool *s, const char *prefix, const struct kept_delete *d)
 {
 	if (!s) return false;
 	struct scratch line = { 0 };
-	char *path = file_path(s, d);
+	char *path = file_path(s, prefix, d);
 	spool_line_write(d, s->format, &line);
 	const int fd = file_open(path, O_RDWR | O_APPEND | O_CREAT);
 	const bool kept = fd >= 0 && file_append(fd, scratch_slice(&line));
@@ -181,9 +183,19 @@ bool spool_keep(struct spool *s, const struct kept_delete *d)
 	return kept;
 }
 
+bool spool_keep(struct spool *s, const struct kept_delete *d)
+{
+	return keep_in(s, "", d);
+}
+
+bool spool_keep_late(struct spool *s, const struct kept_delete *d)
+{
+	return keep_in(s, LATE, d);
+}
+
 bool spool_has_deletes(const struct spool *s, const struct kept_delete *d)
 {
-	char *path = file_path(s, d);
+	char *path = file_path(s, "", d);
 	const bool has = access(path, F_OK) == 0 || errno != ENOENT;
 	free(path);
 	return has;
@@ -277,6 +289,7 @@ static struct spool_batch *batch_read(struct spool_file *f, off_t at, bool is_wh
 	const ssize_t n = pread(f->fd, b->text, BATCH_BYTES, at);
 	const char *end = n > 0 ? memrchr(b->text, '\n', (size_t)n) : NULL;
 	b->file = f;
+	b->is_late = slice_begins(slice_of(strrchr(f->path, '/') + 1), SLICE(LATE));
 	if (end) b->bytes = (uint32_t)(end + 1 - b->text);
 	else if (n == BATCH_BYTES || (n > 0 && is_whole)) b->bytes = (uint32_t)n;
 	return b;

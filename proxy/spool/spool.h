@@ -7,14 +7,15 @@
  *
  * The folder has:
  *	SERVER@POOL.deletes  lines (spool_line.h) for one server; removed when all are done
+ *	late+...deletes      the same for writes that the server has not missed, but run late
  *	ID.pending           one for each worker, locked while it lives: requests on their way whose
  *	                     clients may have an answer already. Those of a dead process are kept
  *	DATE-TIME/...        files of a real mcrouter; their lines are copied to ours
  *
  * Several processes can share the folder: each sends what is for servers of its own pools.
  *
- * Threads:   spool_keep() and spool_has_deletes(): any. spool_note() and spool_forget(): the
- *            worker whose core they get. All else: main.
+ * Threads:   spool_keep(), spool_keep_late() and spool_has_deletes(): any. spool_note() and
+ *            spool_forget(): the worker whose core they get. All else: main.
  * Ownership: batches belong to the spool.
  * Errors:    go to the log, once a minute at most.
  */
@@ -39,7 +40,11 @@ const struct server_spec *spool_find_server(const struct server_pool *pool, cons
 /* False: the delete is lost, as the disk is full or broken. `s` may be NULL: nothing is kept. */
 bool spool_keep(struct spool *s, const struct kept_delete *d);
 
-/* Do deletes wait for the server and the pool of `d`? */
+/* As spool_keep(), for a copy that has run a write late, and perhaps behind a newer one. The key is
+ * deleted only if it differs from the other copies. */
+bool spool_keep_late(struct spool *s, const struct kept_delete *d);
+
+/* Do deletes of missed writes wait for the server and the pool of `d`? */
 bool spool_has_deletes(const struct spool *s, const struct kept_delete *d);
 
 /* The delete is to be kept if this process dies before spool_forget(). Returns the number of the

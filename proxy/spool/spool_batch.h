@@ -24,7 +24,7 @@ enum key_state {
 enum spool_verdict {
 	SPOOL_SETTLED,	 /* the server has no old value of the key */
 	SPOOL_DELETE,	 /* nobody knows: the key is to be deleted */
-	SPOOL_NO_ANSWER, /* the server is still away               */
+	SPOOL_NO_ANSWER, /* the server is still away, or the copies to compare it with */
 };
 
 struct batch_key;
@@ -38,6 +38,7 @@ struct seen_item {
 	int64_t ttl;
 	uint32_t next_copy, tries;
 	bool is_confirmed; /* some other copy has the same */
+	bool must_wait;	   /* some other copy has not answered */
 };
 
 struct batch_key {
@@ -54,6 +55,7 @@ struct spool_batch {
 	struct spool_file *file;
 	struct kept_delete first; /* all have its pool and server */
 	bool forwards;		  /* no pool has the server: only to the keys' present servers */
+	bool is_late;		  /* of spool_keep_late() */
 	char text[BATCH_BYTES + 1];
 	uint32_t bytes; /* of `text` that the batch stands for */
 	struct scratch keys_text;

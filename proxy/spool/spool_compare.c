@@ -53,6 +53,11 @@ static uint64_t take_item(struct core *core, struct request *req, const struct a
 	return digest;
 }
 
+static bool is_away(const struct answer *a)
+{
+	return a->err != ERR_NONE && a->err != ERR_NO_META && a->err != ERR_REPLY_TOO_LARGE;
+}
+
 static bool is_plain_value(const struct mc_item *item)
 {
 	return mc_item_is(item, "VA") && !item->stale && !item->won && !item->leased;
@@ -101,9 +106,10 @@ static void read_next_copy(struct batch_key *k)
 	k->seen.witness = NULL;
 	while (!k->seen.witness && k->seen.next_copy < b->copy_count)
 		k->seen.witness = witness_in(k, b->copies[k->seen.next_copy++]);
-	if (k->seen.witness && !b->lacks_witness)
+	if (k->seen.witness && (b->is_late || !b->lacks_witness))
 		ask(k, k->seen.witness, &mc_ops[MC_MG], READ_FLAGS, 0, on_other_item);
 	else if (!k->seen.witness && k->seen.is_confirmed) k->seen.fn(k, SPOOL_SETTLED);
+	else if (b->is_late) k->seen.fn(k, k->seen.must_wait ? SPOOL_NO_ANSWER : SPOOL_SETTLED);
 	else delete_own_item(k);
 }
 
@@ -121,6 +127,7 @@ static void on_other_item(struct frame *frame, struct request *req, const struct
 	struct mc_item item;
 	/* The other keys of the batch need not wait for the same timeout. */
 	k->batch->lacks_witness |= a->err != ERR_NONE;
+	const bool is_silent = is_away(a);
 	const uint64_t digest = take_item(k->batch->core, req, a, &item);
 	const bool outlives =
 	    item.ttl >= 0 && (k->seen.ttl < 0 || k->seen.ttl > item.ttl + LIFE_SLACK_S);
@@ -129,6 +136,9 @@ static void on_other_item(struct frame *frame, struct request *req, const struct
 		ask(k, k->seen.witness, &mc_ops[MC_MD], "I", item.cas, on_given_back);
 	} else if (is_plain_value(&item) && digest == k->seen.digest && !outlives) {
 		k->seen.is_confirmed = true;
+		read_next_copy(k);
+	} else if (is_silent && k->batch->is_late) {
+		k->seen.must_wait = true;
 		read_next_copy(k);
 	} else {
 		delete_own_item(k);
@@ -139,14 +149,13 @@ static void on_own_item(struct frame *frame, struct request *req, const struct a
 {
 	struct batch_key *k = frame->owner;
 	struct mc_item item;
-	const bool is_away =
-	    a->err != ERR_NONE && a->err != ERR_NO_META && a->err != ERR_REPLY_TOO_LARGE;
+	const bool is_silent = is_away(a);
 	k->seen.digest = take_item(k->batch->core, req, a, &item);
 	k->seen.cas = item.cas;
 	k->seen.ttl = item.ttl;
 	k->seen.next_copy = 0;
-	k->seen.is_confirmed = false;
-	if (is_away) k->seen.fn(k, SPOOL_NO_ANSWER);
+	k->seen.is_confirmed = k->seen.must_wait = false;
+	if (is_silent) k->seen.fn(k, SPOOL_NO_ANSWER);
 	else if (mc_item_is(&item, "EN")) k->seen.fn(k, SPOOL_SETTLED);
 	else if (is_plain_value(&item)) read_next_copy(k);
 	else k->seen.fn(k, SPOOL_DELETE);

@@ -4,6 +4,9 @@
  * now, a later write has reached it, and the item stays. Else it is deleted by its cas token, so
  * that a write which comes meanwhile stays too. In any doubt the key is deleted.
  *
+ * A server that has run a write late has missed nothing. Its item is deleted only if it differs
+ * from a copy that has missed nothing either.
+ *
  * Threads:   the worker that sends the batch.
  * Ownership: the batch must live until `fn` is called.
  * Errors:    in the verdict.

@@ -4,7 +4,7 @@
 
 #include "common/base/log.h"
 #include "proxy/core/route.h"
-#include "proxy/server/destination.h"
+#include "proxy/server/site_link.h"
 #include "proxy/spool/spool_compare.h"
 
 enum { AT_ONCE = 64 }; /* requests of a batch that are on their way */
@@ -162,6 +162,21 @@ static void on_pool_answer(struct frame *frame, struct request *req, const struc
 	key_answered(k, req, is_done ? KEY_DONE : KEY_REFUSED);
 }
 
+/* The only rack of a site has no other copies than those behind forwarders. They may have missed
+ * writes that only their forwarder knows of, so they cannot spare a key whose write was missed. But
+ * they show that a late write has replaced a newer one. False: they may still wait for that write.
+ */
+static bool batch_add_remote_copies(struct spool_batch *b)
+{
+	for (uint32_t i = 0; i < b->view->pool_count && b->copy_count < SPOOL_COPIES_MAX; i++) {
+		const struct server_pool *pool = b->view->pools[i];
+		if (pool->spec->site_digest == 0) continue;
+		if (site_link_lags(b->core, pool->spec->site)) return false;
+		b->copies[b->copy_count++] = pool;
+	}
+	return true;
+}
+
 const char *spool_pool_of(const struct spool_batch *b)
 {
 	return b->first.pool;
@@ -181,5 +196,6 @@ void spool_send(struct core *core, struct spool_batch *b, const struct server_po
 	const uint32_t queue = pool ? pool->spec->inflight_max : 0;
 	b->at_once = queue > 0 && queue < 2 * AT_ONCE ? (queue + 1) / 2 : AT_ONCE;
 	b->stops = b->forwards ? b->dest || !b->pool : !b->dest;
+	if (b->dest && b->is_late && b->copy_count == 0) b->stops |= !batch_add_remote_copies(b);
 	batch_go_on(b);
 }

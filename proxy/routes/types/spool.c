@@ -54,12 +54,13 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 	struct spool_request *request = fan_state(f);
 	struct kept_delete d;
 	const bool is_held = a->err == ERR_MOVING || a->err == ERR_FENCED || a->err == ERR_STALE;
+	const bool is_missed = is_held || fan_error_of(f, a) != ROUTE_ERROR_MAX;
 	/* The write may have come behind a newer one of another proxy. */
 	const bool is_late = f->is_copy && core_now(f->core) - request->start_us > COPY_LATE_US;
-	const struct server_pool *pool = is_held || is_late || fan_error_of(f, a) != ROUTE_ERROR_MAX
-					     ? spool_describe(f, a->server, &d)
-					     : NULL;
-	const bool is_kept = pool && spool_keep(f->core->spool, &d);
+	const struct server_pool *pool =
+	    is_missed || is_late ? spool_describe(f, a->server, &d) : NULL;
+	const bool is_kept = pool && (is_missed ? spool_keep(f->core->spool, &d)
+						: spool_keep_late(f->core->spool, &d));
 	spool_forget(f->core, request->note);
 	if (pool)
 		metric_add(&pool->stats->slots[f->core->index]

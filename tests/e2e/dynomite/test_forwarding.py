@@ -1,12 +1,11 @@
 """A write crosses to another site once: "Other sites" in reference/racks.md."""
 
-import contextlib
 import signal
 
 import pytest
 
 from harness.dynomite import ONE, QUORUM, Cluster, started
-from harness.env import OutOfTime, wait_for
+from harness.env import wait_for
 from harness.successor import reaper  # noqa: F401
 from harness.wire import command, decode
 
@@ -20,8 +19,13 @@ def forwarders(cluster):
             for line in lines]
 
 
-class KeyLost(AssertionError):
-    pass
+def wait_compared(cluster):
+    """Until no late write of memcached waits to be compared."""
+    def is_done(node):
+        return not (any(node.proxy.metric(f"twinring_server_{way}_queue") for way in ("in", "out"))
+                    or list(node.spool.glob("*.deletes")))
+    if cluster.protocol == "memcached":
+        wait_for(lambda: all(map(is_done, cluster.nodes)), 60, "the comparisons")
 
 
 class Appender:
@@ -77,12 +81,14 @@ def test_a_write_crosses_once(world, protocol, level):
         return True
 
     before = by_rack()[0]
-    for done in range(500, len(keys) + 1, 500):  # a long queue would make writes late
-        client.c.send(b"".join(requests[done - 500:done]))
-        assert {client.c.line() for _ in range(500)} <= {b"+OK\r\n", b"STORED\r\n"}
-        wait_for(lambda: each_rack_has(before + done), 30, "all keys in each rack")
-    # The nodes ask each other for notes by a script, once a second.
-    ratio = sum(len(data) for data in crossed if b"EVAL" not in data) / sum(map(len, requests))
+    client.c.send(b"".join(requests))
+    assert {client.c.line() for _ in keys} <= {b"+OK\r\n", b"STORED\r\n"}
+    wait_for(lambda: each_rack_has(before + len(keys)), 30, "all keys in each rack")
+    wait_compared(cluster)
+    each_rack_has(before + len(keys))
+    # On other connections the nodes ask for notes by a script, and compare late writes by `mg`.
+    writes = [data for data in crossed if b"EVAL" not in data and b"mg key:" not in data]
+    ratio = sum(map(len, writes)) / sum(map(len, requests))
     print(f"{protocol}: {ratio:.2f} times the bytes of the requests")
     assert 1 <= ratio <= 1.2
 
@@ -203,18 +209,35 @@ def test_a_node_that_knows_other_racks_does_not_forward(world, protocol):
     assert forwarders(cluster) == []
 
 
-@pytest.mark.xfail(strict=True, raises=KeyLost,
-                   reason="the proxy deletes a memcached key in each copy that got its write late")
-def test_a_write_that_is_late_at_all_copies_stays(world):
-    cluster = started(world, [1, 1], "memcached", QUORUM)
-    first = cluster.nodes[0]
-    c = world.add(first.raw())
+@pytest.mark.parametrize("layout, level", [
+    ([1, 1], QUORUM), ([1, 1, 1], ONE), ({"east": [1], "west": [1, 1]}, ONE),
+    ({"east": [1, 1], "west": [1, 1]}, ONE)], ids=["two", "three", "one-and-two", "two-and-two"])
+def test_a_write_that_is_late_at_all_copies_stays(world, layout, level):
+    cluster = started(world, layout, "memcached", level)
+    client = Appender(cluster)
+    if isinstance(layout, dict):
+        client.write_until_forwarders(1)
     for node in cluster.nodes:
         node.store.pause()
-    assert c.send(b"set k 0 0 1\r\nv\r\n").silent(2.5)
+    assert client.c.send(b"set k 0 0 1\r\nv\r\n").silent(2.5)
     for node in cluster.nodes:
         node.store.resume()
-    assert c.line() == b"STORED\r\n"
-    with contextlib.suppress(OutOfTime):
-        wait_for(lambda: cluster.stored(b"k") != [b"v"] * 2, 5, "a copy to lose the key")
-        raise KeyLost
+    assert client.c.line() == b"STORED\r\n"
+    wait_compared(cluster)
+    assert cluster.stored(b"k") == [b"v"] * len(cluster.nodes)
+
+
+def test_a_late_write_stays_while_it_is_on_its_way_to_the_other_site(world):
+    cluster = started(world, {"east": [1], "west": [1, 1]}, "memcached", cuttable=True)
+    own, client = cluster.nodes[0], Appender(cluster)
+    client.write_until_forwarders(1)
+    link = forwarders(cluster)[0].relay.up
+    link.stall()
+    own.store.pause()
+    assert client.c.send(b"set k 0 0 1\r\nv\r\n").silent(2.5)
+    own.store.resume()
+    assert client.c.line() == b"STORED\r\n"
+    assert client.c.silent(2.5)  # the spool is read once a second
+    link.flow()
+    wait_compared(cluster)
+    assert cluster.stored(b"k") == [b"v"] * 3

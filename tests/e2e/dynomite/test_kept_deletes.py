@@ -1,5 +1,8 @@
 """A delete that is kept for a memcached copy removes its old value, but no newer write."""
 
+import contextlib
+import time
+
 import pytest
 
 from harness.dynomite import ONE, SAFE, started
@@ -105,3 +108,39 @@ def test_a_copy_that_has_missed_the_write_too_is_no_witness(world):
         node.start()
     wait_for(lambda: not s.files(), 30, "the deletes to be sent")
     assert [s.cluster.value_in(node.store, b"k") for node in s.cluster.nodes[1:]] == [None] * 2
+
+
+@contextlib.contextmanager
+def write_late(world, cluster, late):
+    """The first node sets `k`. The stores of the nodes `late` run that after 2.5 s."""
+    own = cluster.nodes[0]
+    c = world.add(own.raw())
+    for node in late:
+        node.store.pause()
+    c.send(b"set k 0 0 3\r\nold\r\n")
+    time.sleep(2.5)
+    yield
+    for node in late:
+        node.store.resume()
+    assert c.line() == b"STORED\r\n"
+    wait_for(lambda: own.count("replayed") >= len(late), 30, "the comparisons")
+
+
+@pytest.mark.parametrize("layout", [[1, 1, 1], {"east": [1], "west": [1, 1]}], ids=["one", "two"])
+def test_a_late_write_goes_if_the_other_copies_have_a_newer_one(world, layout):
+    cluster = started(world, layout, "memcached")
+    with write_late(world, cluster, cluster.nodes[:1]):
+        for node in cluster.nodes[1:]:
+            wait_for(lambda: cluster.value_in(node.store, b"k"), 20, "the older write")
+            world.add(node.store.raw()).mc_set(b"k", b"new")
+    assert cluster.stored(b"k") == [None, b"new", b"new"]
+
+
+@pytest.mark.parametrize("racks", [2, 3])
+def test_a_late_write_stays_while_another_rack_is_dead(world, racks):
+    cluster = started(world, [1] * racks, "memcached")
+    *alive, dead = cluster.nodes
+    dead.proxy.kill()
+    with write_late(world, cluster, alive):
+        pass
+    assert [cluster.value_in(node.store, b"k") for node in alive] == [b"old"] * len(alive)
