@@ -207,10 +207,12 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 {
 	struct looked_key *k = v->key;
 	if (v->holders == 0 || !(v->e.seen & v->target)) return;
-	/* A rack that has not answered may know better, unless it has missed writes itself. */
+	/* A rack that has not answered may be the source, unless it has missed writes itself. In
+	 * another site it may also be alone in knowing what a forwarder has not passed on. */
 	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
-	const bool must_wait = v->healer->all & ~v->e.seen & ~behind;
-	const uint32_t source = must_wait ? HEAL_NO_SOURCE : heal_proven_source(&v->e);
+	const uint32_t awaited = v->healer->all & ~v->e.seen & ~behind;
+	const bool may_mend = !(awaited & ~heal_site_of(v->healer, v->e.target));
+	const uint32_t source = may_mend ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
 	if (source != HEAL_NO_SOURCE && v->is_at_rest) {
 		if (has_taken(v) ||
 		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
@@ -226,8 +228,8 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	k->settled = settled_by_comparison(v);
 	if (k->settled == v->holders) return;
 	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
-	if (must_wait || (!is_hopeless && looks_again(v)) || (k->is_written && v->is_at_rest))
-		return;
+	if (!is_hopeless && may_mend && looks_again(v)) return;
+	if (awaited != 0 || (k->is_written && v->is_at_rest)) return;
 	k->reported = job == JOB_NOTES ? v->holders & ~k->settled : 0;
 	if (k->reported != 0) warn_of(v);
 }
@@ -294,6 +296,7 @@ static void plan_fill(const struct key_view *v, uint32_t lister)
 		wait_for_racks(k);
 		return;
 	}
+	if (v->holders & v->target & ~v->absent) return; /* an earlier walk has reported it */
 	if (is_plain && (k->is_written ? v->alike : v->equal) == e->seen) return;
 	if (!(k->was_copied && k->is_busy) && k->equal_looks < EQUAL_LOOKS && looks_again(v))
 		return;

@@ -261,14 +261,9 @@ static void end(struct heal_walk *w, enum heal_job kind)
 /* Fill from the own site, if it has all keys. */
 static uint32_t first_rack(const struct heal_walk *w)
 {
-	const struct heal_rack *racks = w->target->healer->racks;
-	const char *site = racks[w->target->rack].root->pool->spec->site;
+	const uint32_t near = w->full & heal_site_of(w->target->healer, w->target->rack);
 	if (w->job != JOB_FILL) return w->target->rack;
-	RACKS_FOREACH (rack, site != NULL ? w->full : 0) {
-		const char *other = racks[rack].root->pool->spec->site;
-		if (other != NULL && strcmp(site, other) == 0) return rack;
-	}
-	return w->full != 0 ? (uint32_t)__builtin_ctz(w->full) : HEAL_NO_SOURCE;
+	return w->full != 0 ? (uint32_t)__builtin_ctz(near != 0 ? near : w->full) : HEAL_NO_SOURCE;
 }
 
 static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *target)

@@ -185,6 +185,18 @@ static inline struct heal_server *heal_owner(const struct healer *h, uint32_t ra
 	return i == RING_NONE ? NULL : h->racks[rack].servers[i];
 }
 
+/* The racks in the site of this one. */
+static inline uint32_t heal_site_of(const struct healer *h, uint32_t rack)
+{
+	const char *site = h->racks[rack].root->pool->spec->site;
+	uint32_t racks = h->all;
+	RACKS_FOREACH (i, site != NULL ? h->all : 0) {
+		const char *other = h->racks[i].root->pool->spec->site;
+		if (other != NULL && strcmp(site, other) != 0) racks &= ~rack_bit(i);
+	}
+	return racks;
+}
+
 /* May a key belong to both servers? Ranges of tokens overlap if one has the other's end. */
 static inline bool heal_servers_overlap(const struct heal_server *a, const struct heal_server *b)
 {

@@ -150,7 +150,10 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	req->top = frame;
 	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
 	req->patience = PATIENCE_NONE;	   /* the other copies answer for this one */
-	if (copy->is_remote && (is_awaited || copy->is_compared)) site_mark_straight(req);
+	/* A forwarder writes to all racks of its site, so no rack there may get the write apart. */
+	const bool giver_is_remote = r->awaits_giver && r->votes.plan->copies[r->giver].is_remote;
+	if (copy->is_remote && (is_awaited || copy->is_compared || giver_is_remote))
+		site_mark_straight(req);
 	else if (copy->is_remote) site_mark_write(req, r->write_number);
 	r->open++;
 	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);

@@ -7,9 +7,9 @@ import pytest
 
 from harness.dynomite import ONE, QUORUM, SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
-from harness.healing import (OK, allow_mends, calls, contents, count_keys, each, empty, known_keys,
-                             mark_of, notes, own_keys, pass_time, refuse_mends, wait_equal,
-                             wait_polled, wait_reported, wait_whole)
+from harness.healing import (OK, allow_mends, awaits_nothing, calls, contents, count_keys, each,
+                             empty, known_keys, mark_of, notes, own_keys, pass_time, refuse_mends,
+                             wait_equal, wait_polled, wait_reported, wait_whole)
 from harness.wire import bulk, decode
 
 LONG = ["--write-extra-ms", "600000"]
@@ -187,14 +187,11 @@ def test_a_mend_does_not_undo_a_write_that_waits_for_its_source(world, end):
     pass_time(own.store, 3000)
     assert decode(own.store.call("LRANGE", "l", 0, -1)) == [b"waits"]
     if end == "fails":
-        link.drop_all("reset")
+        link.drop_all()
     link.up.flow()
-    if end == "fails":
-        wait_for(lambda: notes(own, west) == 1, 20, "the note")
-        wait_reported(cluster, ["l"])
-    else:
-        wait_whole(cluster)
-    right = [[b"waits"], [b"missed"]] if end == "fails" else [[b"missed", b"waits"]] * 2
+    wait_for(lambda: notes(own, west) == 1, 20, "the note of a missed or late write")
+    wait_reported(cluster, ["l"])
+    right = [[b"waits"], [b"missed"] if end == "fails" else [b"missed", b"waits"]]
     assert [decode(n.store.call("LRANGE", "l", 0, -1)) for n in (own, west)] == right
 
 
@@ -305,6 +302,23 @@ def test_a_copy_that_yields_always_gives_the_answers_of_the_same_rack(world):
     second.relay.down.stall()
     assert c.resp("LPOP", "jobs") == b"$-1\r\n", "it does not wait for a silent rack"
     second.relay.down.flow()
+
+
+def test_a_write_runs_once_where_a_rack_of_another_site_answers_for_it(world):
+    cluster = started(world, {"east": [1], "west": [1, 1]})
+    away, west, _ = cluster.nodes
+    away.proxy.kill()
+    refuse_mends(away)
+    world.add(west.raw()).resp("SET", "n", 100)
+    wait_for(lambda: notes(west, away) == 1, 20, "the note")
+    away.start()
+    wait_linked(cluster)
+    wait_for(lambda: known_keys(away) == 1, 20, "the poll")
+    c = world.add(away.raw())
+    wait_for(lambda: c.resp("SET", "k", 1) and "go by its node" in away.proxy.log(), 20, "a link")
+    assert c.resp_all([("INCR", "n")] * 3) == [b":101\r\n", b":102\r\n", b":103\r\n"]
+    wait_for(lambda: awaits_nothing(away), 20, "all replies")
+    assert cluster.stored(b"n")[1:] == [b"103"] * 2
 
 
 def test_notes_are_bounded_and_a_flag_takes_their_place(world):
