@@ -17,6 +17,8 @@ enum {
 	CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S,
 };
 
+static void set_readiness(struct healer *h);
+
 static void publish(struct heal_server *s)
 {
 	s->facts.is_filling =
@@ -194,6 +196,7 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	publish(s);
 	if (!h->is_informed) end_first_polls(h);
 	lacks_update_wary(h->core);
+	set_readiness(h);
 	notes_send(s);
 }
 
@@ -310,6 +313,13 @@ static bool own_store_is_behind(struct healer *h)
 	return h->ticks < h->catch_up_until;
 }
 
+static void set_readiness(struct healer *h)
+{
+	if (h->own_store != NULL)
+		__atomic_store_n(&h->core->heal.board->store_is_behind, own_store_is_behind(h),
+				 __ATOMIC_RELAXED);
+}
+
 /* --- the clock ------------------------------------------------------------------------------- */
 
 static void follow_board(struct healer *h)
@@ -346,8 +356,7 @@ static void poll_stores(struct healer *h)
 	tell_other_nodes(h);
 	RACKS_FOREACH (rack, has_polled || h->ticks % CALM_TICKS == 1 ? h->all : 0)
 		set_gauges(h, rack);
-	if (h->own_store != NULL)
-		__atomic_store_n(&board->store_is_behind, own_store_is_behind(h), __ATOMIC_RELAXED);
+	set_readiness(h);
 }
 
 void polls_on_tick(struct healer *h)

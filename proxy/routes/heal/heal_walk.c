@@ -304,8 +304,9 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 		      (kind == JOB_FILL && strcmp(w->mark, target->facts.mark) != 0);
 	go_on(w);
 	if (w->batches > 0 || w->is_scanning) return;
-	/* The stores must have the notes of the walk before the mark goes. */
-	if (w->has_gap || (w->at == NULL && (kind < JOB_FILL || !notes_are_under_way(h))))
+	/* The stores get a moment to take the notes of the walk, before the mark goes. */
+	if (w->has_gap || (w->at == NULL && (kind < JOB_FILL || !notes_are_under_way(h) ||
+					     ++w->failures > 2 * HEAL_TICKS_PER_S)))
 		end(w, kind);
 }
 
