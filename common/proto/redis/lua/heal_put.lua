@@ -7,6 +7,7 @@
 --include parts/heal_open.lua
 --include parts/heal_run_id.lua
 --include parts/heal_state.lua
+--include parts/put_dump.lua
 local run, awaited = run_id(), ARGV[2] ~= '' and awaited_racks(0) or {}
 
 -- Does this store have a write of the key that the source may lack?
@@ -27,7 +28,7 @@ for i = 3, #ARGV, 5 do
 	elseif dump == '' then
 		redis.call('UNLINK', key)
 	else
-		result = redis.pcall('RESTORE', key, ttl, dump, 'REPLACE').err or 1
+		result = put_dump(key, ttl, dump).err or 1
 	end
 	reply[#reply + 1] = result
 end

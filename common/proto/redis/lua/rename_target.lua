@@ -6,7 +6,7 @@ local expected = ARGV[2] -- the stamp that the key must have; '*': any
 local lifetime = ARGV[3]
 local value = ARGV[4] -- empty: take back a key that was missing
 
---include parts/date_in.lua
+--include parts/put_dump.lua
 --include parts/stamp.lua
 
 local spare = REDIS_RENAME_SPARE_KEY
@@ -22,13 +22,11 @@ end
 if value == '' then
 	redis.call('RENAME', key, spare)
 else
-	if tonumber(lifetime) < 2 ^ 62 then
-		redis.call('RESTORE', spare, lifetime, value, 'REPLACE')
-	else -- the clock plus this lifetime could overflow, so RESTORE gets a date
-		redis.call('RESTORE', spare, date_in(lifetime), value, 'REPLACE', 'ABSTTL')
+	local reply = put_dump(spare, lifetime, value)
+	if not reply.err then
+		reply = verb == 'COPY' and redis.pcall('COPY', spare, key, 'REPLACE')
+			or redis.pcall('RENAME', spare, key)
 	end
-	local reply = verb == 'COPY' and redis.pcall('COPY', spare, key, 'REPLACE')
-		or redis.pcall('RENAME', spare, key)
 	if type(reply) == 'table' and reply.err then
 		redis.call('UNLINK', spare)
 		return reply

@@ -1,0 +1,10 @@
+--include parts/date_in.lua
+
+-- RESTORE with a lifetime in milliseconds, as text; '0' is for ever. Returns RESTORE's reply, also
+-- an error. The clock plus a very long lifetime could overflow, so that one goes as a date.
+local function put_dump(key, lifetime, dump)
+	if tonumber(lifetime) < 2 ^ 62 then
+		return redis.pcall('RESTORE', key, lifetime, dump, 'REPLACE')
+	end
+	return redis.pcall('RESTORE', key, date_in(lifetime), dump, 'REPLACE', 'ABSTTL')
+end
