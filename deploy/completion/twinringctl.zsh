@@ -194,6 +194,7 @@ _twinringctl_command() {
 	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
 	) ;;
 	('copies repair') kind=file options=(
+	'--reported[only the keys that healing has reported, and flagged nodes]'
 	'--from=[the rack whose keys are right; default: decide key by key]:RACK:'
 	'--lose-keys[yes, also against a majority, or from a nearly empty rack]'
 	'--to=[only these other racks: RACK,RACK]:RACKS:'

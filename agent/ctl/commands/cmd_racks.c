@@ -5,6 +5,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/racks_source.h"
+#include "agent/ctl/repair/notes.h"
 #include "agent/ctl/repair/sample.h"
 #include "agent/ctl/repair/sweep.h"
 #include "agent/ctl/spec/fill_gate.h"
@@ -12,6 +13,7 @@
 #include "agent/view/out.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 
 enum {
 	KEYS_PER_S = 20000,
@@ -25,6 +27,7 @@ enum {
 
 struct racks_job {
 	struct ctl *ctl;
+	const struct args *args;
 	struct racks_source source;
 	struct racks *racks;
 	struct sweep_plan plan;
@@ -33,6 +36,7 @@ struct racks_job {
 	uint64_t repaired; /* in the passes before */
 	uint64_t began_us, told_us;
 	json_t *filled; /* names of nodes */
+	json_t *losses; /* what tell_losses() has said; or NULL */
 };
 
 /* --- progress and results ------------------------------------------------------------------ */
@@ -94,6 +98,7 @@ static void print_json(const struct racks_job *j, bool is_complete)
 	if (j->plan.rule == REPAIR_BY_KEY) json_object_set_new(doc, "from", json_null());
 	if (j->plan.rule != REPAIR_FROM_FIRST)
 		json_object_set_new(doc, "undecided", json_integer((json_int_t)t->undecided));
+	if (j->losses != NULL) json_object_set(doc, "losses", j->losses);
 	if (j->plan.repairs) {
 		json_object_set_new(doc, "repaired", json_integer((json_int_t)j->repaired));
 		json_object_set_new(doc, "passes", json_integer(j->pass));
@@ -119,6 +124,34 @@ static void print_racks(const struct racks_job *j)
 		table_printf(&table, "%llu", (unsigned long long)t->misplaced);
 	}
 	table_print(&table, "no racks");
+}
+
+/* With --json the lines go to stderr, since the document comes only after the writes. */
+static void tell_losses(struct racks_job *j)
+{
+	FILE *to = j->ctl->json ? stderr : stdout;
+	j->losses = json_array();
+	for (uint32_t i = 0; i < j->racks->count; i++) {
+		const struct rack_tally *t = &j->tally.racks[i];
+		const char *rack = j->racks->items[i].name;
+		const json_t *key;
+		size_t k;
+		json_array_append_new(
+		    j->losses, json_pack("{s:s, s:I, s:I, s:I, s:O}", "rack", rack, "replaced",
+					 (json_int_t)t->replaced, "deleted", (json_int_t)t->deleted,
+					 "added", (json_int_t)t->added, "examples", t->lost));
+		char *name = xstrdup(rack);
+		text_make_printable(name);
+		fprintf(to, "rack %s: the repair replaces %llu keys, deletes %llu, and adds %llu",
+			name, (unsigned long long)t->replaced, (unsigned long long)t->deleted,
+			(unsigned long long)t->added);
+		json_array_foreach (t->lost, k, key)
+			fprintf(to, "%s%s", k == 0 ? "; it loses its value of " : ", ",
+				json_string_value(key));
+		fputs(k < t->replaced + t->deleted && k > 0 ? ", ...\n" : "\n", to);
+		free(name);
+	}
+	fflush(to);
 }
 
 static void print_result(const struct racks_job *j, bool is_complete)
@@ -222,6 +255,7 @@ static enum ctl_exit job_begin(struct racks_job *j, struct ctl *c, const struct 
 {
 	uint32_t store_port = 0, bytes_per_s = 0, settle_ms = 0;
 	*j = (struct racks_job){ .ctl = c,
+				 .args = a,
 				 .racks = &j->source.racks,
 				 .plan = { .repairs = repairs,
 					   .keys_per_s = KEYS_PER_S,
@@ -244,7 +278,9 @@ static enum ctl_exit job_begin(struct racks_job *j, struct ctl *c, const struct 
 	    racks_source_open(c, a->count > 0 ? a->operands[0] : NULL, args_option(a, "route"),
 			      (uint16_t)store_port, &j->source);
 	if (e != CTL_OK) return e;
+	const uint32_t all_racks = j->racks->count;
 	if (!choose_racks(j, args_option(a, "from"), args_option(a, "to"))) return CTL_USAGE;
+	j->plan.clears_notes = j->racks->count == all_racks;
 	j->plan.ops = sweep_ops(j->racks);
 	j->plan.settle_ms = longest_timeout_ms(j->racks);
 	if (!repairs && j->plan.settle_ms > SETTLE_COMPARE_MS)
@@ -275,6 +311,7 @@ static void job_fini(struct racks_job *j)
 {
 	sweep_tally_fini(&j->tally);
 	json_decref(j->filled);
+	json_decref(j->losses);
 	racks_source_fini(&j->source);
 }
 
@@ -345,7 +382,7 @@ static bool repair_passes(struct racks_job *j)
 	return true;
 }
 
-/* A pass that writes nothing, and says what a repair from the first rack would destroy. */
+/* A pass that writes nothing, and says what the repair would destroy. */
 static enum ctl_exit count_losses(struct racks_job *j, bool lose_keys)
 {
 	const struct sweep_plan plan = j->plan;
@@ -361,7 +398,8 @@ static enum ctl_exit count_losses(struct racks_job *j, bool lose_keys)
 		print_result(j, false);
 		return job_failed(j);
 	}
-	if (j->tally.undecided == 0) return CTL_OK;
+	tell_losses(j);
+	if (j->tally.undecided == 0 || plan.rule == REPAIR_BY_KEY) return CTL_OK;
 	json_array_foreach (j->tally.examples, i, example)
 		ctl_say("%s: %s", out_string(example, "key"), out_string(example, "why"));
 	ctl_say("a repair from rack %s changes or deletes %llu keys against a majority or a note",
@@ -372,11 +410,32 @@ static enum ctl_exit count_losses(struct racks_job *j, bool lose_keys)
 	return CTL_REFUSED;
 }
 
+/* The advice repeats the words that say where the racks are. */
+static void advise_source(const struct racks_job *j)
+{
+	static const char *const kept[] = { "route", "store-port" };
+	struct scratch words = { 0 };
+	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
+		const char *value = args_option(j->args, kept[i]);
+		if (value == NULL) continue;
+		scratch_printf(&words, " --%s ", kept[i]);
+		advice_put_word(slice_of(value), &words);
+	}
+	if (j->args->count > 0) {
+		scratch_printf(&words, j->args->operands[0][0] == '-' ? " -- " : " ");
+		advice_put_word(slice_of(j->args->operands[0]), &words);
+	}
+	scratch_put(&words, "", 1);
+	ctl_say("%s", ADVISE(CHOOSE_RACK, .options = words.p));
+	scratch_fini(&words);
+}
+
 static void say_why_unequal(const struct racks_job *j)
 {
 	if (j->tally.differ > j->tally.undecided)
 		ctl_say("some keys cannot be repaired. If they do not come to rest, stop their "
 			"writers for a moment, and repair again");
+	else if (j->plan.rule == REPAIR_BY_KEY && j->plan.scope == SWEEP_REPORTED) advise_source(j);
 	else if (j->plan.rule == REPAIR_BY_KEY)
 		ctl_say(
 		    "write the keys that are left again, or name the rack that is right: --from "
@@ -395,27 +454,36 @@ static enum ctl_exit note_unread(const struct racks_job *j, enum ctl_exit e)
 static enum ctl_exit repair(struct racks_job *j, bool lose_keys)
 {
 	const bool has_source = j->plan.rule != REPAIR_BY_KEY;
+	const bool is_whole = j->plan.scope == SWEEP_ALL;
 	if (has_source && !lose_keys && !source_is_fit(j)) return CTL_REFUSED;
 	follow_begin();
 	enum ctl_exit e =
 	    fill_gate_close(j->ctl, &j->source, has_source, FILL_LARGE_SAMPLES, j->filled);
-	if (e == CTL_OK && has_source) e = count_losses(j, lose_keys);
+	if (e == CTL_OK && (has_source || !is_whole)) e = count_losses(j, lose_keys);
 	if (e == CTL_OK && has_source)
 		e = fill_gate_close(j->ctl, &j->source, 1, FILL_SMALL_SAMPLES, j->filled);
 	if (e != CTL_OK) return note_unread(j, e);
-	const bool is_complete = repair_passes(j);
+	const bool is_complete =
+	    repair_passes(j) && (!j->plan.clears_notes || notes_clear_flags(j->racks));
 	const bool is_equal = is_complete && j->tally.differ == 0;
-	if (is_equal) e = fill_gate_open(j->ctl, &j->source, has_source);
+	if (is_equal && is_whole) e = fill_gate_open(j->ctl, &j->source, has_source);
 	print_result(j, is_complete);
 	if (!is_complete) job_failed(j);
 	else if (!is_equal) say_why_unequal(j);
-	return is_equal ? e : note_unread(j, CTL_FAILED);
+	if (!is_equal) return note_unread(j, CTL_FAILED);
+	if (!j->plan.clears_notes && (!is_whole || j->racks->flagged != 0))
+		out_note("note: reports and flags stay until a repair has seen all racks");
+	if (!j->plan.clears_notes || j->racks->flagged == 0) return e;
+	ctl_say("a rack has missed more writes meanwhile, and its flag stays: repair again");
+	return CTL_FAILED;
 }
 
 static bool choose_rule(struct racks_job *j, bool has_source)
 {
 	j->plan.rule = has_source ? REPAIR_SPARE_MAJORITY : REPAIR_BY_KEY;
-	return verdicts_prepare(j->racks) &&
+	j->plan.scope = args_option(j->args, "reported") != NULL ? SWEEP_REPORTED : SWEEP_ALL;
+	/* A sample would look at other keys. Without it, no node counts as emptied. */
+	return j->plan.scope == SWEEP_REPORTED ||
 	       sample_racks(j->racks, j->plan.ops,
 			    has_source ? SAMPLE_WITH_FIRST : SAMPLE_ALL_PAIRS);
 }
@@ -430,10 +498,15 @@ static enum ctl_exit repair_run(struct ctl *c, const struct args *a)
 	}
 	enum ctl_exit e = job_begin(&j, c, a, !c->dry_run);
 	if (e == CTL_OK && !choose_rule(&j, has_source)) e = job_failed(&j);
+	if (e == CTL_OK && j.plan.scope == SWEEP_REPORTED && !racks_have_notes(j.racks)) {
+		ctl_say("only Redis racks have reports: repair memcached without --reported");
+		e = CTL_USAGE;
+	}
 	if (e == CTL_OK && !c->dry_run) {
 		e = repair(&j, lose_keys_given(a));
 	} else if (e == CTL_OK) {
 		const bool is_complete = job_pass(&j);
+		if (is_complete) tell_losses(&j);
 		print_result(&j, is_complete);
 		if (!is_complete) e = job_failed(&j);
 	}
@@ -474,6 +547,7 @@ const struct ctl_command cmd_racks_compare = {
 };
 
 static const struct ctl_option repair_options[] = {
+	{ "reported", 0, NULL, "only the keys that healing has reported, and flagged nodes" },
 	{ "from", 0, "RACK", "the rack whose keys are right; default: decide key by key" },
 	{ "lose-keys", 0, NULL, "yes, also against a majority, or from a nearly empty rack" },
 	COPIES_OPTIONS,
@@ -485,7 +559,7 @@ const struct ctl_command cmd_racks_repair = {
 	.help = "make the copies in the racks equal, or fill an empty node",
 	.more = "It copies and deletes keys until none differs. Clients may go on writing. A node\n"
 		"that lacks most of its keys is not read until it is filled. --dry-run only "
-		"compares.\n",
+		"shows\nwhat would be lost.\n",
 	.most = 1,
 	.first = OPERAND_FILE,
 	.writes = true,

@@ -40,6 +40,7 @@ static void rack_init(struct rack *rack, const struct pool_spec *p, bool names_s
 		const struct server_spec *s = &p->servers[i];
 		struct scratch address = { 0 };
 		pool_text_address(s, &address);
+		rack->nodes[i].rack_pool = p;
 		rack->nodes[i].name =
 		    xasprintf("rack %s, node %.*s", rack->name, (int)address.n, address.p);
 		rack->nodes[i].door = (struct server_peer){ .endpoint = s->endpoint,
@@ -54,6 +55,8 @@ static void rack_fini(struct rack *rack)
 	for (uint32_t i = 0; i < rack->pool->server_count; i++) {
 		free(rack->nodes[i].name);
 		endpoint_fini(&rack->nodes[i].store);
+		scratch_fini(&rack->nodes[i].facts.fields);
+		scratch_fini(&rack->nodes[i].clears);
 	}
 	free(rack->nodes);
 	free(rack->name);

@@ -11,7 +11,18 @@
 
 enum { RACKS_MAX = 256 };
 
+/* What a Redis store has said before a pass: notes.h. */
+struct store_facts {
+	char run_id[48];
+	struct scratch fields; /* its answer to HGETALL of REDIS_HEAL_KEY */
+	uint32_t flagged;      /* the racks that its flags name */
+	bool is_filling, has_restarted, has_evicted;
+	bool evicts_any; /* else only keys with a lifetime */
+	bool differs;	 /* the pass has found a key of its range that differs */
+};
+
 struct rack_node {
+	const struct pool_spec *rack_pool;
 	char *name; /* "rack a, 10.0.0.1:8101", for messages */
 	/* The node's proxy, or the store itself. Borrows from the pool, unless it is replaced. */
 	struct server_peer door;
@@ -20,8 +31,10 @@ struct rack_node {
 	struct store_link *link;
 	bool refuses_dumps;	   /* Redis: it is older than a source */
 	bool lacks_field_ttls;	   /* Redis: it does not know HPTTL */
-	bool has_restarted;	   /* Redis: the proxies have not compared it since */
 	uint64_t sampled, lacking; /* keys that it should have; of those, it has not: sample.h */
+	struct store_facts facts;
+	struct scratch clears; /* words that wait for notes_flush() */
+	uint64_t clear_words;
 };
 
 struct rack {
@@ -34,6 +47,7 @@ struct rack {
 struct racks {
 	struct rack *items; /* the first is the one that the others are held against */
 	uint32_t count;
+	uint32_t flagged; /* the racks that any flag names: notes.h */
 	bool writes_need_quorum;
 	struct links links;
 };

@@ -8,6 +8,8 @@
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
 #include "common/proto/redis/codec_resp_types.h"
+#include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_heal.h"
 #include "common/proto/redis/redis_replies.h"
 
 enum {
@@ -15,6 +17,7 @@ enum {
 	TRANSACTION_BYTES_MAX = 4 << 20,
 	NUMBER_CHARS = 24,
 	STAGED_CHARS = 64,
+	PUT_KEY_WORDS = 5,
 };
 
 /* A request whose answer is kept. */
@@ -38,6 +41,22 @@ static void on_ordered(void *link, const struct server_answer *a)
 	if (link_got(link, a) && resp_is_error(a->bytes)) link_refused(link, "a write", a->bytes);
 }
 
+void redis_ask_script(struct store_link *link, const char *script, const char *const *first,
+		      struct slice rest, uint64_t rest_count)
+{
+	struct scratch request = { 0 };
+	size_t count = 0;
+	while (first[count] != NULL) count++;
+	resp_put_head(&request, '*', 3 + count + rest_count);
+	resp_put_bulk(&request, SLICE("EVAL"));
+	resp_put_bulk(&request, slice_of(script));
+	resp_put_bulk(&request, SLICE("0"));
+	for (size_t i = 0; i < count; i++) resp_put_bulk(&request, slice_of(first[i]));
+	scratch_puts(&request, rest);
+	link_ask(link, SERVER_RESP, scratch_slice(&request), on_ordered, link);
+	scratch_fini(&request);
+}
+
 /* --- listing and looking ------------------------------------------------------------------- */
 
 static bool redis_count(struct rack_node *node, uint64_t *keys_out)
@@ -59,6 +78,7 @@ static bool take_page(struct listing *l, struct slice answer, listed_fn fn, void
 	l->cursor = page.cursor;
 	while (page.elements.left > 0) {
 		const struct slice key = resp_text(resp_next(&page.elements));
+		if (l->reported != NULL && page.elements.left > 0) resp_next(&page.elements);
 		if (key.p != NULL && !resp_key_is_ours(key)) fn(ctx, key);
 	}
 	l->is_over = l->cursor == 0;
@@ -71,9 +91,13 @@ static bool redis_list(struct listing *l, uint32_t wanted, listed_fn fn, void *c
 	char cursor[NUMBER_CHARS], count[NUMBER_CHARS];
 	snprintf(cursor, sizeof(cursor), "%llu", (unsigned long long)l->cursor);
 	snprintf(count, sizeof(count), "%u", wanted);
-	const struct slice words[] = { SLICE("SCAN"), slice_of(cursor), SLICE("COUNT"),
-				       slice_of(count) };
-	link_ask_redis(q.link, words, 4, on_answer, &q);
+	char *hash = xasprintf(REDIS_REPORTS_PREFIX "%s", l->reported != NULL ? l->reported : "");
+	struct slice words[] = { SLICE("HSCAN"), slice_of(hash), slice_of(cursor), SLICE("COUNT"),
+				 slice_of(count) };
+	const size_t skipped = l->reported == NULL;
+	if (skipped > 0) words[1] = SLICE("SCAN");
+	link_ask_redis(q.link, words + skipped, 5 - skipped, on_answer, &q);
+	free(hash);
 	if (links_wait(q.link->set) && !take_page(l, scratch_slice(&q.answer), fn, ctx))
 		link_refused(q.link, "SCAN", scratch_slice(&q.answer));
 	scratch_fini(&q.answer);
@@ -117,9 +141,8 @@ struct key_write {
 	struct rack_state seen;
 	char staged[STAGED_CHARS]; /* empty: it goes as a dump */
 	struct scratch dump;
-	int64_t left_ms;   /* as PTTL says it */
-	unsigned commands; /* in the transaction */
-	bool is_left_out;
+	int64_t left_ms; /* as PTTL says it */
+	bool is_left_out, is_renamed, is_put;
 };
 
 static void parts_watch(struct key_write *parts, size_t count)
@@ -173,12 +196,6 @@ static void part_fetch(struct key_write *p)
 	link_ask_redis(o->source->link, left, 2, on_left, p);
 }
 
-static void part_queue(struct key_write *p, const struct slice *words, size_t count)
-{
-	link_ask_redis(p->target->link, words, count, on_ordered, p->target->link);
-	p->commands++;
-}
-
 /* A value that changed while it was read in pages is torn, and must not take the key's place. */
 static void part_queue_staged(struct key_write *p)
 {
@@ -190,32 +207,31 @@ static void part_queue_staged(struct key_write *p)
 	const struct slice rename[] = { SLICE("RENAME"), slice_of(p->staged), key };
 	const struct slice expire[] = { SLICE("PEXPIRE"), key, slice_of(ttl) };
 	const struct slice persist[] = { SLICE("PERSIST"), key };
-	part_queue(p, rename, 3);
-	if (p->seen.deadline_ms != 0) part_queue(p, expire, 3);
-	else part_queue(p, persist, 2);
+	struct store_link *link = p->target->link;
+	link_ask_redis(link, rename, 3, on_ordered, link);
+	if (p->seen.deadline_ms != 0) link_ask_redis(link, expire, 3, on_ordered, link);
+	else link_ask_redis(link, persist, 2, on_ordered, link);
+	p->is_renamed = true;
 }
 
-static void part_queue_dump(struct key_write *p)
+/* The words of a key for heal_put.lua. WATCH guards the key, so the script need not. */
+static void part_put_dump(struct key_write *p, struct scratch *words)
 {
 	char ttl[NUMBER_CHARS];
-	const struct slice key = p->order->key;
-	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
-	/* To RESTORE, 0 means for ever. The clock plus the lifetime must fit into 63 bits. */
-	const int64_t left_ms = p->left_ms < INT64_MAX / 2 ? p->left_ms : INT64_MAX / 2;
-	snprintf(ttl, sizeof(ttl), "%lld", left_ms < 0 ? 0 : (long long)left_ms + 1);
-	const struct slice restore[] = { SLICE("RESTORE"), key, slice_of(ttl),
-					 scratch_slice(&p->dump), SLICE("REPLACE") };
-	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), key };
 	/* A key that came or went between DUMP and PTTL is left for the next look. */
-	if (p->dump.n > 0 && p->left_ms != -2) part_queue(p, restore, 5);
-	else if (p->dump.n == 0 && p->left_ms == -2) part_queue(p, remove, 2);
+	if ((p->dump.n == 0) != (p->left_ms == -2)) return;
+	snprintf(ttl, sizeof(ttl), "%llu", p->left_ms < 0 ? 0 : (unsigned long long)p->left_ms + 1);
+	const struct slice own[PUT_KEY_WORDS] = { p->order->key, SLICE("*"), SLICE(""),
+						  scratch_slice(&p->dump), slice_of(ttl) };
+	for (size_t i = 0; i < PUT_KEY_WORDS; i++) resp_put_bulk(words, own[i]);
+	p->is_put = true;
 }
 
+/* `error`: the text of RESTORE's error. */
 static void part_take_error(struct key_write *p, struct slice error)
 {
-	p->order->is_done = false;
-	if (!slice_begins(error, SLICE("-ERR DUMP payload")) &&
-	    !slice_begins(error, SLICE("-ERR Bad data format")))
+	if (!slice_begins(error, SLICE("ERR DUMP payload")) &&
+	    !slice_begins(error, SLICE("ERR Bad data format")))
 		link_refused(p->target->link, "a write", error);
 	else if (p->order->at_source->needs_dump)
 		p->order->why_not = "the target's Redis cannot read its dump";
@@ -226,27 +242,40 @@ static void part_take_error(struct key_write *p, struct slice error)
 static bool parts_take_results(struct key_write *parts, size_t count, struct slice results)
 {
 	struct resp_cursor rest;
+	struct slice last = { 0 };
 	if (!resp_enter(results, &rest)) return false;
+	while (rest.left > 0)
+		if (resp_is_error(last = resp_next(&rest)))
+			link_refused(parts->target->link, "a write", last);
+	struct slice of_keys = last.n > 0 ? resp_elements(last) : last;
 	for (struct key_write *p = parts; p < parts + count; p++) {
-		p->order->is_done = p->commands > 0;
-		for (unsigned i = 0; i < p->commands && rest.left > 0; i++) {
-			const struct slice result = resp_next(&rest);
-			if (resp_is_error(result)) part_take_error(p, result);
-		}
+		p->order->is_done = p->is_renamed;
+		if (!p->is_put || of_keys.n == 0) continue;
+		const struct slice result = resp_next_value(&of_keys);
+		p->order->is_done = slice_eq(result, SLICE(":1\r\n"));
+		if (resp_text(result).n > 0) part_take_error(p, resp_text(result));
 	}
 	return true;
 }
 
+/* The script of healing writes all dumps. It is the transaction's last command. */
 static bool parts_commit(struct key_write *parts, size_t count)
 {
 	struct store_link *link = parts->target->link;
 	struct kept_answer exec = { .link = link, .verb = "EXEC" };
+	struct scratch words = { 0 };
+	uint64_t put_count = 0;
 	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (p->is_left_out) continue;
 		if (p->staged[0] != '\0') part_queue_staged(p);
-		else part_queue_dump(p);
+		else part_put_dump(p, &words);
+		put_count += p->is_put;
 	}
+	if (put_count > 0)
+		redis_ask_script(link, lua_heal_put, RESP_STRINGS("", ""), scratch_slice(&words),
+				 put_count * PUT_KEY_WORDS);
+	scratch_fini(&words);
 	link_ask_redis(link, &SLICE("EXEC"), 1, on_answer, &exec);
 	for (const struct key_write *p = parts; p < parts + count; p++) {
 		const struct slice remove[] = { SLICE("DEL"), slice_of(p->staged) };

@@ -13,4 +13,9 @@
 
 extern const struct repair_ops redis_repair_ops;
 
+/* Sends a script without keys; an error fails the links. Its arguments are `first`, which ends in
+ * NULL, and the `rest_count` bulk strings of `rest`. */
+void redis_ask_script(struct store_link *link, const char *script, const char *const *first,
+		      struct slice rest, uint64_t rest_count);
+
 #endif

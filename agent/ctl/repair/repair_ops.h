@@ -15,8 +15,9 @@
 /* A walk over the keys of one node. Begin with the node and zeros; end with listing_fini(). */
 struct listing {
 	struct rack_node *node;
-	uint64_t cursor; /* Redis */
-	FILE *keys;	 /* memcached: the whole list */
+	const char *reported; /* Redis: only the keys of its reports on this pool; NULL: all */
+	uint64_t cursor;      /* Redis */
+	FILE *keys;	      /* memcached: the whole list */
 	bool is_over;
 };
 

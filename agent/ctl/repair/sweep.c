@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "agent/ctl/repair/memcached_racks.h"
+#include "agent/ctl/repair/notes.h"
 #include "agent/ctl/repair/redis_racks.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
@@ -34,13 +35,14 @@ struct swept_key {
 	bool is_counted;  /* in tally.differ */
 	bool was_written, is_hasty;
 	const char *why_not;	   /* it cannot be copied */
+	struct key_note *notes;	   /* to delete when it is equal; or NULL */
 	struct rack_state *before; /* by the look before, for each rack */
 	struct rack_state now[];   /* for each rack; behind them `before`, and the name */
 };
 
 STAILQ_HEAD(key_queue, swept_key);
 
-/* Digests of the names of keys that differ: a store may list a key twice. */
+/* Digests of the names of keys. */
 struct seen_keys {
 	uint64_t *slots;
 	size_t count, capacity;
@@ -51,13 +53,17 @@ struct rack_sweep {
 	const struct sweep_plan *plan;
 	struct sweep_tally *tally;
 	uint32_t rack, node; /* that is being listed */
+	uint32_t named;	     /* the rack whose reports are being listed */
+	bool lists_reports;
 	struct listing listing;
 	uint64_t next_list_us;
+	size_t skipped;		      /* keys of the last page that are out of the plan's scope */
 	struct key_queue soon, later; /* each in the order of due_us */
 	size_t bytes;		      /* of all tracked keys */
 	struct swept_key **batch;
 	size_t batch_count, batch_capacity;
-	struct seen_keys seen;
+	struct seen_keys counted;  /* a store may list a key twice */
+	struct seen_keys reported; /* several stores report a key, and the racks list it later */
 	bool is_stopped;
 };
 
@@ -87,6 +93,7 @@ static struct swept_key *key_new(struct rack_sweep *s, struct slice name)
 static void key_free(struct rack_sweep *s, struct swept_key *k)
 {
 	s->bytes -= key_bytes(s, k->name.n);
+	notes_free(k->notes);
 	free(k);
 }
 
@@ -112,12 +119,30 @@ static void batch_add(struct rack_sweep *s, struct swept_key *k)
 	s->batch[s->batch_count++] = k;
 }
 
-static bool seen_put(struct seen_keys *set, uint64_t digest)
+static uint64_t seen_digest(struct slice name)
+{
+	const uint64_t digest = XXH3_64bits(name.p, name.n);
+	return digest != 0 ? digest : 1;
+}
+
+/* The slot that has the digest, or else a free one for it. */
+static uint64_t *seen_slot(const struct seen_keys *set, uint64_t digest)
 {
 	size_t i = digest & (set->capacity - 1);
-	for (; set->slots[i] != 0; i = (i + 1) & (set->capacity - 1))
-		if (set->slots[i] == digest) return false;
-	set->slots[i] = digest;
+	while (set->slots[i] != 0 && set->slots[i] != digest) i = (i + 1) & (set->capacity - 1);
+	return &set->slots[i];
+}
+
+static bool seen_has(const struct seen_keys *set, struct slice name)
+{
+	return set->count > 0 && *seen_slot(set, seen_digest(name)) != 0;
+}
+
+static bool seen_put(struct seen_keys *set, uint64_t digest)
+{
+	uint64_t *slot = seen_slot(set, digest);
+	if (*slot != 0) return false;
+	*slot = digest;
 	set->count++;
 	return true;
 }
@@ -134,8 +159,7 @@ static bool seen_add(struct seen_keys *set, struct slice name)
 		free(set->slots);
 		*set = larger;
 	}
-	const uint64_t digest = XXH3_64bits(name.p, name.n);
-	return seen_put(set, digest != 0 ? digest : 1);
+	return seen_put(set, seen_digest(name));
 }
 
 /* --- what a look means --------------------------------------------------------------------- */
@@ -163,30 +187,52 @@ static bool key_has_changed(const struct rack_sweep *s, const struct swept_key *
 	return false;
 }
 
-static void key_give_example(const struct rack_sweep *s, const struct swept_key *k, const char *why)
+static json_t *key_json(const struct swept_key *k)
 {
 	struct scratch name = { 0 };
+	scratch_put_printable(&name, k->name, EXAMPLE_CHARS);
+	json_t *out = json_stringn(name.n > 0 ? name.p : "", name.n);
+	scratch_fini(&name);
+	return out;
+}
+
+static void key_give_example(const struct rack_sweep *s, const struct swept_key *k, const char *why)
+{
 	const uint32_t rack = key_odd_rack(s, k);
 	if (json_array_size(s->tally->examples) >= s->plan->examples_max) return;
-	scratch_put_printable(&name, k->name, EXAMPLE_CHARS);
-	scratch_put(&name, "", 1);
 	json_array_append_new(
 	    s->tally->examples,
-	    json_pack("{s:s, s:s, s:s}", "key", name.p, "rack", s->racks->items[rack].name, "why",
-		      why != NULL ? why : difference_name(key_difference(s, k, rack))));
-	scratch_fini(&name);
+	    json_pack("{s:o, s:s, s:s}", "key", key_json(k), "rack", s->racks->items[rack].name,
+		      "why", why != NULL ? why : difference_name(key_difference(s, k, rack))));
+}
+
+static void key_count_losses(const struct rack_sweep *s, const struct swept_key *k)
+{
+	for (uint32_t rack = 0; rack < s->racks->count; rack++) {
+		struct rack_tally *t = &s->tally->racks[rack];
+		const enum rack_difference d =
+		    rack_difference(&k->now[k->source], &k->now[rack], s->plan->tolerance_ms);
+		t->added += d == DIFFERENCE_MISSING;
+		t->deleted += d == DIFFERENCE_EXTRA;
+		t->replaced += d == DIFFERENCE_VALUE || d == DIFFERENCE_TTL;
+		if (d != DIFFERENCE_NONE && d != DIFFERENCE_MISSING &&
+		    json_array_size(t->lost) < s->plan->examples_max)
+			json_array_append_new(t->lost, key_json(k));
+	}
 }
 
 /* False: it was counted before, from another line of a list. */
 static bool key_count(struct rack_sweep *s, struct swept_key *k)
 {
 	if (k->is_counted) return true;
-	if (!s->plan->repairs && !seen_add(&s->seen, k->name)) return false;
+	if (!s->plan->repairs && !seen_add(&s->counted, k->name)) return false;
 	k->is_counted = true;
 	s->tally->differ++;
 	s->tally->changing += k->is_changing;
 	for (uint32_t rack = 1; rack < s->racks->count; rack++)
 		s->tally->racks[rack].differences[key_difference(s, k, rack)]++;
+	for (uint32_t rack = 0; rack < s->racks->count; rack++)
+		rack_owner(&s->racks->items[rack], k->name)->facts.differs = true;
 	return true;
 }
 
@@ -201,6 +247,7 @@ static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_cha
 		return;
 	}
 	s->tally->repaired += k->is_counted;
+	if (k->notes != NULL && !k->was_written) notes_clear(s->racks, k->name, k->notes);
 	key_free(s, k);
 }
 
@@ -328,6 +375,9 @@ static void batch_decide(struct rack_sweep *s)
 			continue;
 		}
 		s->tally->undecided += why_not != NULL;
+		if (is_good && !s->plan->repairs &&
+		    (why_not == NULL || s->plan->rule != REPAIR_BY_KEY))
+			key_count_losses(s, k);
 		if (why_not != NULL || !s->plan->names_only_undecided)
 			key_give_example(s, k, why_not);
 		key_free(s, k);
@@ -344,6 +394,7 @@ static void batch_work(struct rack_sweep *s)
 	for (size_t i = 0; i < s->batch_count; i++)
 		if (key_judge(s, s->batch[i])) s->batch[kept++] = s->batch[i];
 	s->batch_count = kept;
+	if (!notes_flush(s->racks)) return;
 	if (kept > 0) batch_decide(s);
 	if (s->batch_count > 0) batch_copy(s);
 	for (size_t i = 0; i < s->batch_count; i++) key_look_soon(s, s->batch[i]);
@@ -373,8 +424,27 @@ static void on_listed(void *ctx, struct slice key)
 		tally->misplaced++;
 		return;
 	}
+	if (s->plan->scope == SWEEP_REPORTED && notes_flagged(s->racks, key) == 0) {
+		s->skipped++;
+		return;
+	}
 	tally->keys++;
-	batch_add(s, key_new(s, key));
+	if (!seen_has(&s->reported, key)) batch_add(s, key_new(s, key));
+}
+
+/* After a ring has changed, a report may lie in a store that does not own its key. */
+static void on_reported(void *ctx, struct slice key)
+{
+	struct rack_sweep *s = ctx;
+	const bool is_owner = rack_owner(&s->racks->items[s->rack], key) == s->listing.node;
+	if (!is_owner || seen_add(&s->reported, key)) batch_add(s, key_new(s, key));
+}
+
+static void batch_read_notes(struct rack_sweep *s)
+{
+	for (size_t i = 0; s->plan->repairs && s->plan->clears_notes && i < s->batch_count; i++)
+		s->batch[i]->notes = notes_ask(s->racks, s->batch[i]->name, s->listing.node);
+	links_wait(&s->racks->links);
 }
 
 /* A key that an earlier rack has was looked at when that rack was listed. */
@@ -397,22 +467,35 @@ static bool has_more_to_list(const struct rack_sweep *s)
 	return s->rack < s->racks->count && !s->is_stopped;
 }
 
+/* First come the reports of each node on each rack, and then the keys of each node. */
+static void list_next(struct rack_sweep *s)
+{
+	listing_fini(&s->listing);
+	if (s->lists_reports && ++s->named < s->racks->count) return;
+	s->named = 0;
+	if (++s->node < s->racks->items[s->rack].pool->server_count) return;
+	s->node = 0;
+	if (++s->rack < s->racks->count || !s->lists_reports) return;
+	s->lists_reports = false;
+	if (s->plan->scope == SWEEP_ALL || s->racks->flagged != 0) s->rack = 0;
+}
+
 static void take_listed(struct rack_sweep *s, uint64_t now)
 {
 	const uint32_t pace = s->plan->keys_per_s;
 	const uint32_t wanted = pace == 0 || pace / 10 >= BATCH_KEYS ? BATCH_KEYS : pace / 10 + 1;
 	s->listing.node = &s->racks->items[s->rack].nodes[s->node];
-	if (!s->plan->ops->list(&s->listing, wanted, on_listed, s)) return;
-	const size_t listed = s->batch_count;
-	drop_known(s);
+	s->listing.reported = s->lists_reports ? s->racks->items[s->named].pool->name : NULL;
+	s->skipped = 0;
+	if (!s->plan->ops->list(&s->listing, wanted, s->lists_reports ? on_reported : on_listed, s))
+		return;
+	const size_t listed = s->batch_count + s->skipped;
+	if (s->lists_reports) batch_read_notes(s);
+	else drop_known(s);
 	s->tally->keys += s->batch_count;
 	const uint64_t cost = s->batch_count * EXISTS_PER_KEY + (listed - s->batch_count);
 	if (pace > 0) s->next_list_us = now + cost * 1000000 / EXISTS_PER_KEY / pace;
-	if (!s->listing.is_over) return;
-	listing_fini(&s->listing);
-	if (++s->node < s->racks->items[s->rack].pool->server_count) return;
-	s->node = 0;
-	s->rack++;
+	if (s->listing.is_over) list_next(s);
 }
 
 static void sweep_step(struct rack_sweep *s)
@@ -449,7 +532,8 @@ static void sweep_fini(struct rack_sweep *s)
 	}
 	for (size_t i = 0; i < s->batch_count; i++) key_free(s, s->batch[i]);
 	free(s->batch);
-	free(s->seen.slots);
+	free(s->counted.slots);
+	free(s->reported.slots);
 	listing_fini(&s->listing);
 }
 
@@ -457,10 +541,14 @@ bool sweep_run(struct racks *r, const struct sweep_plan *plan, struct sweep_tall
 {
 	struct rack_sweep s = { .racks = r, .plan = plan, .tally = out };
 	*out = (struct sweep_tally){ .racks = xcalloc(r->count, sizeof(*out->racks)),
+				     .rack_count = r->count,
 				     .examples = json_array() };
+	for (uint32_t i = 0; i < r->count; i++) out->racks[i].lost = json_array();
+	if (plan->scope != SWEEP_STORED)
+		s.lists_reports = notes_read_stores(r) && racks_have_notes(r);
 	STAILQ_INIT(&s.soon);
 	STAILQ_INIT(&s.later);
-	count_expected(&s);
+	if (plan->scope != SWEEP_REPORTED) count_expected(&s);
 	while (!links_failed(&r->links) && (has_more_to_list(&s) || out->waiting > 0)) {
 		s.is_stopped |= !plan->goes_on(plan->ctx);
 		sweep_step(&s);
@@ -471,6 +559,7 @@ bool sweep_run(struct racks *r, const struct sweep_plan *plan, struct sweep_tall
 
 void sweep_tally_fini(struct sweep_tally *t)
 {
+	for (uint32_t i = 0; i < t->rack_count; i++) json_decref(t->racks[i].lost);
 	free(t->racks);
 	json_decref(t->examples);
 	*t = (struct sweep_tally){ 0 };

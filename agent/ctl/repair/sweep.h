@@ -12,6 +12,9 @@
  *     it is equal. The caller must wait `settle_ms` after such a pass and then make another one.
  * The racks are equal when a pass finds no key that differs.
  *
+ * A repair's pass begins with the keys that healing has reported. It reads their notes before it
+ * looks at them, and deletes those notes if it finds the key equal without a write of its own.
+ *
  * Threads:   one; sweep_run() blocks.
  * Ownership: the caller frees the tally with sweep_tally_fini().
  * Errors:    in the racks' links.
@@ -24,10 +27,19 @@
 
 enum { SWEEP_TOLERANCE_MS = 2000 }; /* memcached counts in whole seconds */
 
+enum sweep_scope {
+	SWEEP_STORED,	/* the keys that the stores have; no note is read */
+	SWEEP_ALL,	/* those, and the reported keys */
+	SWEEP_REPORTED, /* the reported keys, and the ranges of the stores that hold a flag */
+};
+
 struct rack_tally {
 	uint64_t differences[DIFFERENCE_MAX]; /* from the first rack */
 	uint64_t keys;			      /* that it has and owns */
 	uint64_t misplaced; /* keys on a node that does not own them: no client sees those */
+	/* Only in a pass that decides and does not repair: what a repair would do to this rack. */
+	uint64_t replaced, deleted, added;
+	json_t *lost; /* the names of the first keys that it would replace or delete */
 };
 
 struct sweep_tally {
@@ -40,13 +52,16 @@ struct sweep_tally {
 	uint64_t undecided; /* of those: the plan's rule names no source */
 	uint64_t hasty;	    /* copies that were made in haste */
 	struct rack_tally *racks;
+	uint32_t rack_count;
 	/* The first keys that differ, or with a repair that still do: {"key", "rack", "why"}. */
 	json_t *examples;
 };
 
 struct sweep_plan {
 	const struct repair_ops *ops;
+	enum sweep_scope scope;
 	bool repairs;
+	bool clears_notes; /* only if no rack is left out */
 	enum repair_rule rule;
 	uint32_t keys_per_s; /* 0: no limit */
 	uint32_t settle_ms;

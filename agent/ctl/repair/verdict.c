@@ -3,244 +3,232 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/ctl/repair/notes.h"
 #include "agent/ctl/repair/sample.h"
 #include "common/base/memory.h"
-#include "common/proto/redis/codec_resp.h"
-#include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/redis_heal.h"
 
-/* What the notes say of one copy of a key. */
-struct noted_copy {
-	bool is_named, is_holder;
-	bool is_sure; /* it holds a note that is not weak */
-};
-
+/* Each set has a bit for each rack. */
 struct key_ballot {
 	const struct racks *racks;
 	const struct key_verdict *verdict;
-	const struct noted_copy *notes; /* for each rack */
-	uint32_t tolerance_ms;
-	bool votes[RACKS_MAX];
+	const struct key_note *notes;
+	struct heal_evidence stores; /* without the notes */
+	struct heal_evidence all;    /* with them */
+	uint32_t absent;	     /* they do not have the key */
+	uint32_t missed;	     /* they have certainly missed an acknowledged write */
+	uint32_t old_lacking;	     /* a report without proof says that they lack a write */
+	uint32_t claimants;	     /* they hold a note that healing still works on */
+	uint32_t suspects;	/* no mark, but a sample or an operator says they are filling */
+	uint32_t maybe_emptied; /* they lack all keys of a sample, however small */
+	uint32_t voters;
+	bool is_reported;
 };
 
-/* --- what the stores know -------------------------------------------------------------------- */
+/* --- the evidence ---------------------------------------------------------------------------- */
 
-struct field_question {
-	struct store_link *link;
-	bool *first_out, *second_out; /* are set if the field exists */
-	bool *sure_out;		      /* is set if it is a note, and not weak; or NULL */
-};
-
-static void on_field(void *ctx, const struct server_answer *a)
+static unsigned kinds_of(const struct key_note *n)
 {
-	const struct field_question *q = ctx;
-	if (!link_got(q->link, a) || resp_is_nil(a->bytes)) return;
-	if (resp_is_error(a->bytes)) {
-		link_refused(q->link, "HGET", a->bytes);
-		return;
-	}
-	*q->first_out = *q->second_out = true;
-	if (q->sure_out != NULL && heal_note_kinds(resp_text(a->bytes), SLICE("")) & NOTE_LACKS)
-		*q->sure_out = true;
+	if (n->value.n == 0) return 0;
+	return heal_note_kinds(scratch_slice(&n->value), slice_of(n->node->facts.run_id));
 }
-
-static void ask_field(struct field_question *q, const char *hash, struct slice field)
-{
-	const struct slice words[] = { SLICE("HGET"), slice_of(hash), field };
-	link_ask_redis(q->link, words, 3, on_field, q);
-}
-
-static bool has_notes(const struct racks *r)
-{
-	return r->items[0].pool->protocol == PROTOCOL_REDIS;
-}
-
-bool verdicts_prepare(struct racks *r)
-{
-	for (struct rack *rack = r->items; has_notes(r) && rack < r->items + r->count; rack++) {
-		for (uint32_t i = 0; i < rack->pool->server_count; i++) {
-			struct rack_node *n = &rack->nodes[i];
-			struct field_question q = { n->link, &n->has_restarted, &n->has_restarted,
-						    NULL };
-			ask_field(&q, REDIS_HEAL_KEY, SLICE("restart"));
-			if (!links_wait(&r->links)) return false;
-		}
-	}
-	return true;
-}
-
-/* notes_out: [count][racks] */
-static bool read_notes(struct racks *r, const struct key_verdict *verdicts, size_t count,
-		       struct noted_copy *notes_out)
-{
-	struct field_question *questions = xcalloc(count * r->count + 1, sizeof(*questions));
-	for (uint32_t named = 0; named < r->count && !links_failed(&r->links); named++) {
-		char *hash = xasprintf(REDIS_NOTES_PREFIX "%s", r->items[named].pool->name);
-		for (size_t i = 0; i < count * r->count; i++) {
-			const struct slice key = verdicts[i / r->count].key;
-			const size_t holder = i % r->count;
-			questions[i] =
-			    (struct field_question){ rack_owner(&r->items[holder], key)->link,
-						     &notes_out[i - holder + named].is_named,
-						     &notes_out[i].is_holder,
-						     &notes_out[i].is_sure };
-			if (holder != named) ask_field(&questions[i], hash, key);
-		}
-		links_wait(&r->links);
-		free(hash);
-	}
-	free(questions);
-	return !links_failed(&r->links);
-}
-
-/* --- one key --------------------------------------------------------------------------------- */
 
 static const struct rack_node *node_of(const struct key_ballot *b, uint32_t rack)
 {
 	return rack_owner(&b->racks->items[rack], b->verdict->key);
 }
 
-static bool are_equal(const struct key_ballot *b, uint32_t one, uint32_t other)
+/* Lifetimes are equal within a tolerance, so a digest is the number of the first equal copy. */
+static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms)
 {
-	return rack_difference(&b->verdict->states[one], &b->verdict->states[other],
-			       b->tolerance_ms) == DIFFERENCE_NONE;
-}
-
-static bool share_site(const struct key_ballot *b, uint32_t one, uint32_t other)
-{
-	const char *x = b->racks->items[one].pool->site, *y = b->racks->items[other].pool->site;
-	return x != NULL && y != NULL ? strcmp(x, y) == 0 : x == y;
-}
-
-static bool is_trusted(const struct key_ballot *b, uint32_t rack)
-{
+	const struct rack_state *states = b->verdict->states;
 	const struct rack_node *n = node_of(b, rack);
-	if (b->notes[rack].is_named || n->has_restarted) return false;
-	return !n->link->is_filling && !b->racks->items[rack].pool->filling &&
-	       !(node_needs_filling(n) && n->sampled >= SAMPLE_ENOUGH);
+	const uint32_t bit = rack_bit(rack);
+	struct heal_evidence *e = &b->stores;
+	uint32_t first = 0;
+	while (first < rack &&
+	       (!states[first].exists ||
+		rack_difference(&states[first], &states[rack], tolerance_ms) != DIFFERENCE_NONE))
+		first++;
+	e->digests[rack] = states[rack].exists ? first + 1 : 0;
+	e->seen |= bit;
+	if (!states[rack].exists) b->absent |= bit;
+	if (n->facts.has_restarted) e->restarted |= bit;
+	for (uint32_t i = 0; n->facts.has_evicted && i < b->racks->count; i++)
+		if (n->facts.evicts_any || states[i].deadline_ms != 0) e->evicting |= bit;
+	if (n->facts.is_filling) e->filling |= bit;
+	else if (n->link->is_filling || n->rack_pool->filling ||
+		 (node_needs_filling(n) && n->sampled >= SAMPLE_ENOUGH))
+		b->suspects |= bit;
+	if (n->sampled > 0 && n->lacking == n->sampled) b->maybe_emptied |= bit;
 }
 
-/* A note shows that its holder had the write. But it may have come back with an old snapshot. */
+/* A report from an earlier run may be true, or may have come back with a snapshot. So it takes
+ * no rack's vote, and a majority can overrule it. */
+static void add_note(struct key_ballot *b, const struct key_note *n)
+{
+	const unsigned kinds = kinds_of(n);
+	b->is_reported |= n->is_report && kinds != 0;
+	if (kinds & NOTE_MISSED) b->missed |= rack_bit(n->named);
+	if (!n->is_report && kinds & (NOTE_MISSED | NOTE_OLD)) b->claimants |= rack_bit(n->holder);
+	if (n->is_report && kinds & NOTE_OLD) b->old_lacking |= rack_bit(n->named);
+	else heal_evidence_add(&b->all, n->holder, n->named, kinds);
+}
+
+static uint32_t equal_to(const struct key_ballot *b, uint32_t rack)
+{
+	uint32_t equal = 0;
+	RACKS_FOREACH (other, b->all.seen)
+		if (b->all.digests[other] == b->all.digests[rack]) equal |= rack_bit(other);
+	return equal;
+}
+
+/* A rack votes unless a rack with another value has less against it. */
 static bool has_vote(const struct key_ballot *b, uint32_t rack)
 {
-	if (is_trusted(b, rack)) return true;
-	for (uint32_t i = 0; i < b->racks->count; i++)
-		if (is_trusted(b, i)) return false;
-	return b->notes[rack].is_sure && !b->notes[rack].is_named;
+	bool is_clear = false;
+	RACKS_FOREACH (other, b->all.seen & ~equal_to(b, rack))
+		if (heal_likely_source(&b->all, rack_bit(rack) | rack_bit(other), &is_clear) ==
+			other &&
+		    is_clear)
+			return false;
+	return heal_likely_source(&b->all, rack_bit(rack), &is_clear) == rack;
 }
 
-/* Do more than half of the voters have what `rack` has? `in_site`: only those of its site. */
-static bool has_majority(const struct key_ballot *b, uint32_t rack, bool in_site)
+static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 {
-	uint32_t voters = 0, equal = 0;
-	for (uint32_t i = 0; i < b->racks->count; i++) {
-		if (!b->votes[i] || (in_site && !share_site(b, rack, i))) continue;
-		voters++;
-		equal += are_equal(b, rack, i);
+	for (uint32_t rack = 0; rack < b->racks->count; rack++) add_store(b, rack, tolerance_ms);
+	b->stores.filling |= b->suspects;
+	b->stores.barred = notes_flagged(b->racks, b->verdict->key);
+	b->is_reported = b->stores.barred != 0;
+	b->all = b->stores;
+	for (const struct key_note *n = b->notes; n->node != NULL; n++) add_note(b, n);
+	b->all.deleters = 0; /* they are those of one target, and a vote has none */
+	RACKS_FOREACH (rack, b->all.seen)
+		if (has_vote(b, rack)) b->voters |= rack_bit(rack);
+}
+
+/* --- the decision ---------------------------------------------------------------------------- */
+
+static uint32_t proven_source(const struct key_ballot *b)
+{
+	RACKS_FOREACH (target, b->all.lacking | b->all.failed) {
+		struct heal_evidence e = b->stores;
+		e.target = target;
+		for (const struct key_note *n = b->notes; n->node != NULL; n++)
+			if (n->value.n > 0) heal_evidence_add(&e, n->holder, n->named, kinds_of(n));
+		const uint32_t source = heal_proven_source(&e);
+		if (source != HEAL_NO_SOURCE) return source;
 	}
-	return b->votes[rack] && 2 * equal > voters;
+	return HEAL_NO_SOURCE;
 }
 
-/* The first of these racks, if all of them agree. Else, or if there is none, the rack count. */
-static uint32_t common_source(const struct key_ballot *b, const bool *among)
+static uint32_t site_of(const struct key_ballot *b, uint32_t rack)
 {
-	uint32_t first = 0;
-	while (first < b->racks->count && !among[first]) first++;
-	for (uint32_t i = first + 1; i < b->racks->count; i++)
-		if (among[i] && !are_equal(b, first, i)) return b->racks->count;
-	return first;
-}
-
-/* With so few keys, nodes that have lost all of them look like nodes that have deleted them. */
-static bool may_be_emptied(const struct key_ballot *b, uint32_t rack)
-{
-	const struct rack_node *n = node_of(b, rack);
-	return !b->verdict->states[rack].exists && n->sampled > 0 && n->lacking == n->sampled;
-}
-
-/* How many racks of its site have what `rack` has, if they are a quorum; else 0. Only the racks of
- * `among` count as equal; NULL: all. */
-static uint32_t quorum_of(const struct key_ballot *b, uint32_t rack, const bool *among)
-{
-	uint32_t in_site = 0, equal = 0;
-	for (uint32_t i = 0; i < b->racks->count; i++) {
-		if (!share_site(b, rack, i)) continue;
-		in_site++;
-		equal += (among == NULL || among[i]) && are_equal(b, rack, i);
+	const char *own = b->racks->items[rack].pool->site;
+	uint32_t site = 0;
+	RACKS_FOREACH (other, b->all.seen) {
+		const char *name = b->racks->items[other].pool->site;
+		if (own != NULL && name != NULL ? strcmp(own, name) == 0 : own == name)
+			site |= rack_bit(other);
 	}
-	return 2 * equal > in_site ? equal : 0;
+	return site;
 }
 
-/* Does a quorum of its site have something else, with a rack among it that no note names? Then its
- * notes may have come back with an old snapshot. */
-static bool is_outvoted(const struct key_ballot *b, uint32_t rack)
+static bool is_most_of(uint32_t part, uint32_t whole)
 {
-	for (uint32_t i = 0; b->racks->writes_need_quorum && i < b->racks->count; i++) {
-		if (!b->votes[i] || !share_site(b, rack, i) || are_equal(b, rack, i)) continue;
-		if (quorum_of(b, i, NULL) > 0) return true;
-	}
-	return false;
+	return 2 * __builtin_popcount(part & whole) > __builtin_popcount(whole);
 }
 
-/* Only a sample speaks against this rack. */
-static bool is_merely_suspect(const struct key_ballot *b, uint32_t rack)
+/* The voters that have the value of the majority of their site's voters. */
+static uint32_t site_majorities(const struct key_ballot *b)
 {
-	const struct rack_node *n = node_of(b, rack);
-	return !b->votes[rack] && !b->notes[rack].is_named && !n->has_restarted;
+	uint32_t found = 0;
+	RACKS_FOREACH (rack, b->voters)
+		if (is_most_of(equal_to(b, rack), b->voters & site_of(b, rack)))
+			found |= rack_bit(rack);
+	return found;
+}
+
+/* The first of these racks, if all of them agree. */
+static uint32_t common_source(const struct key_ballot *b, uint32_t among)
+{
+	const uint32_t first = among != 0 ? (uint32_t)__builtin_ctz(among) : HEAL_NO_SOURCE;
+	return among != 0 && (among & ~equal_to(b, first)) == 0 ? first : HEAL_NO_SOURCE;
 }
 
 /* Racks that have deleted most of their keys look like emptied ones. Their quorum counts if it has
  * the key, or if the source has missed writes itself. */
 static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
 {
-	bool among[RACKS_MAX] = { false };
-	for (uint32_t i = 0; i < b->racks->count; i++)
-		among[i] = b->votes[i] || is_merely_suspect(b, i);
-	for (uint32_t i = 0; b->racks->writes_need_quorum && i < b->racks->count; i++) {
-		if (!is_merely_suspect(b, i) || are_equal(b, source, i)) continue;
-		if (!b->verdict->states[i].exists && node_of(b, source)->lacking == 0) continue;
-		if (quorum_of(b, i, among) > 1) return true;
+	const uint32_t suspects = b->suspects & ~(b->all.lacking | b->all.barred | b->old_lacking);
+	RACKS_FOREACH (rack, b->racks->writes_need_quorum ? suspects & ~equal_to(b, source) : 0) {
+		const uint32_t alike =
+		    equal_to(b, rack) & site_of(b, rack) & (suspects | b->voters);
+		if (b->absent & rack_bit(rack) && node_of(b, source)->lacking == 0) continue;
+		if (__builtin_popcount(alike) > 1 && is_most_of(alike, site_of(b, rack)))
+			return true;
 	}
 	return false;
 }
 
-static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_out)
+static const char *vote(const struct key_ballot *b, uint32_t *source_out)
 {
-	const uint32_t count = b->racks->count;
-	bool among[RACKS_MAX];
-	if ((*source_out = common_source(b, b->votes)) < count)
+	bool is_majority = false;
+	*source_out = common_source(b, b->voters);
+	if (*source_out != HEAL_NO_SOURCE)
 		return has_quorum_of_suspects(b, *source_out)
 			   ? "a quorum has something else, though it lacks many other keys"
 			   : NULL;
-	for (uint32_t i = 0; i < count; i++) among[i] = b->votes[i] && b->notes[i].is_holder;
-	*source_out = common_source(b, among);
-	if (*source_out < count && is_outvoted(b, *source_out))
-		return "a note says that one copy is right, but most racks have something else";
-	if (*source_out < count) return NULL;
-	if (memchr(b->votes, 1, count) == NULL)
-		return "each rack lacks a write, or is being filled";
-	if (!b->racks->writes_need_quorum)
+	if (!b->racks->writes_need_quorum && !b->is_reported)
 		return "no note says which copy is right, and writes need no quorum";
 	if (b->verdict->is_changing) return "it does not come to rest";
 	/* A quorum is that of one site. */
-	for (uint32_t i = 0; i < count; i++)
-		among[i] = has_majority(b, i, true) && !may_be_emptied(b, i);
-	*source_out = common_source(b, among);
-	return *source_out < count ? NULL
-				   : "no note says which copy is right, and no majority does";
+	if (b->racks->writes_need_quorum) {
+		*source_out =
+		    common_source(b, site_majorities(b) & ~(b->absent & b->maybe_emptied));
+		is_majority = *source_out != HEAL_NO_SOURCE;
+	}
+	if (!is_majority && b->is_reported)
+		*source_out = heal_likely_source(&b->all, b->voters, &is_majority);
+	return is_majority ? NULL : "no note says which copy is right, and no majority does";
+}
+
+static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_out)
+{
+	const struct heal_evidence *e = &b->all;
+	const uint32_t unfit = e->lacking | e->barred | e->filling;
+	const uint32_t evicted = b->absent & e->evicting;
+	*source_out = proven_source(b);
+	if (*source_out != HEAL_NO_SOURCE) return NULL;
+	if (unfit != 0 && (unfit | b->old_lacking) == e->seen)
+		return "each rack lacks a write, or is being filled";
+	if ((unfit | evicted) == e->seen) return "the racks that lack no write may have evicted it";
+	RACKS_FOREACH (rack, b->voters)
+		if (is_most_of(equal_to(b, rack), e->seen) &&
+		    b->claimants & b->voters & ~equal_to(b, rack))
+			return "a note says that one copy is right, but most racks have something "
+			       "else";
+	const char *why_not = vote(b, source_out);
+	if (why_not != NULL) return why_not;
+	if (b->missed != 0 && !is_most_of(equal_to(b, *source_out) & ~unfit, e->seen))
+		return "a rack lacks a write, and the rack that has it may have lost others";
+	return NULL;
 }
 
 static const char *objection_to_first(const struct key_ballot *b)
 {
-	if (b->notes[0].is_named) return "the source is known to lack a write of it";
-	for (uint32_t i = 1; i < b->racks->count && !b->verdict->is_changing; i++) {
-		uint32_t equal = 0;
-		if (are_equal(b, 0, i)) continue;
-		for (uint32_t k = 1; k < b->racks->count; k++)
-			equal += b->votes[k] && are_equal(b, i, k);
-		if (equal > 1 && (has_majority(b, i, false) ||
-				  (b->racks->writes_need_quorum && has_majority(b, i, true) &&
-				   !has_majority(b, 0, true))))
+	const uint32_t first = rack_bit(0), majorities = site_majorities(b);
+	const uint32_t proven = proven_source(b);
+	if ((b->all.lacking | b->all.barred | b->old_lacking) & first)
+		return "the source is known to lack a write of it";
+	if (proven != HEAL_NO_SOURCE && equal_to(b, proven) & first) return NULL;
+	if (b->absent & b->all.evicting & first) return "the source may have evicted it";
+	RACKS_FOREACH (rack, b->verdict->is_changing ? 0 : b->voters & ~equal_to(b, 0)) {
+		const uint32_t alike = equal_to(b, rack) & b->voters;
+		const bool wins_site = majorities & rack_bit(rack) && !(majorities & first);
+		if (__builtin_popcount(alike) > 1 &&
+		    (is_most_of(alike, b->voters) || (b->racks->writes_need_quorum && wins_site)))
 			return "a majority of the racks has something else";
 	}
 	return NULL;
@@ -250,15 +238,17 @@ bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_m
 		    struct key_verdict *verdicts, size_t count)
 {
 	if (rule == REPAIR_FROM_FIRST) return true;
-	struct noted_copy *notes = xcalloc(count * r->count + 1, sizeof(*notes));
-	const bool is_good = !has_notes(r) || read_notes(r, verdicts, count, notes);
+	struct key_note **notes = xcalloc(count + 1, sizeof(struct key_note *));
+	for (size_t i = 0; i < count; i++) notes[i] = notes_ask(r, verdicts[i].key, NULL);
+	const bool is_good = links_wait(&r->links);
 	for (size_t i = 0; is_good && i < count; i++) {
 		struct key_verdict *v = &verdicts[i];
-		struct key_ballot b = { r, v, notes + i * r->count, tolerance_ms, { false } };
-		for (uint32_t rack = 0; rack < r->count; rack++) b.votes[rack] = has_vote(&b, rack);
+		struct key_ballot b = { .racks = r, .verdict = v, .notes = notes[i] };
+		gather(&b, tolerance_ms);
 		v->why_not =
 		    rule == REPAIR_BY_KEY ? decide_by_key(&b, &v->source) : objection_to_first(&b);
 	}
+	for (size_t i = 0; i < count; i++) notes_free(notes[i]);
 	free(notes);
 	return is_good;
 }

@@ -1,7 +1,7 @@
 /* verdict.h - which rack has the right copy of a key that differs.
  *
- * A rack has no vote if a note says that it lacks a write of the key (common/proto/redis/
- * redis_heal.h), or if its node is emptied, or being filled.
+ * The rule is that of healing: common/proto/redis/redis_heal.h. This file gathers the evidence for
+ * it, and says when a source without proof is good enough for a repair.
  *
  * Threads:   one; calls block.
  * Ownership: everything is borrowed for the call.
@@ -27,8 +27,7 @@ struct key_verdict {
 	const char *why_not; /* static; NULL: `source` is right */
 };
 
-/* Sets `has_restarted` of every node. */
-bool verdicts_prepare(struct racks *r);
+/* Call notes_read_stores() before. */
 bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_ms,
 		    struct key_verdict *verdicts, size_t count);
 

@@ -59,6 +59,7 @@ static const char *name_of(char letter, const struct advice_names *names)
 	case 'h': name = names->host; break;
 	case 'f': name = names->file; break;
 	case 'r': name = names->redis_cli; break;
+	case 'o': name = names->options; break;
 	default: break;
 	}
 	return name != NULL ? name : "";
@@ -77,7 +78,8 @@ static void put_filled(struct slice text, const struct advice_names *names, enum
 		const char letter = text.p[++i];
 		const struct slice name = slice_of(name_of(letter, names));
 		if (letter == 'n') scratch_put_u64(out, names->number);
-		else if (letter == 'r' || quoting == QUOTING_NONE) scratch_puts(out, name);
+		else if (letter == 'r' || letter == 'o' || quoting == QUOTING_NONE)
+			scratch_puts(out, name);
 		else advice_put_word(name, out);
 	}
 }
@@ -102,7 +104,7 @@ static void put_command(struct slice command, const struct advice_names *names, 
 	const char *options = memmem(command.p, command.n, " --", 3);
 	if (options == NULL) options = end;
 	scratch_put(out, command.p, (size_t)(operands - command.p));
-	scratch_put(out, options, (size_t)(end - options));
+	put_filled((struct slice){ options, (size_t)(end - options) }, names, QUOTING_SHELL, out);
 	scratch_puts(out, SLICE(" --"));
 	put_filled((struct slice){ operands, (size_t)(options - operands) }, names, QUOTING_SHELL,
 		   out);

@@ -20,6 +20,7 @@ enum advice {
 struct advice_names {
 	const char *pool, *server, *address, *host, *file;
 	const char *redis_cli; /* the command with its options, already quoted */
+	const char *options;   /* already quoted; each word has a blank in front */
 	uint32_t number;
 };
 

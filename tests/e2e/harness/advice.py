@@ -32,7 +32,8 @@ class Advice(NamedTuple):
     def pattern(self):
         """Its group 1 is the command."""
         def filled(text, name):
-            return "".join({"%r": REDIS_CLI}.get(part, name) if re.fullmatch("%.", part)
+            special = {"%r": REDIS_CLI, "%o": f"(?: {WORD})*"}
+            return "".join(special.get(part, name) if re.fullmatch("%.", part)
                            else re.escape(part) for part in re.split("(%.)", text))
         return f"{filled(self.prose, PROSE)}({filled(self.command, WORD)})"
 
