@@ -75,6 +75,22 @@ static void collect(const struct host_faults *h, const char *key, json_t **all)
 
 enum difference { DIFFERENCE_NONE, DIFFERENCE_SHARE, DIFFERENCE_FAULTS };
 
+/* A number of keys is told at once only if it has doubled or halved. */
+static enum difference compare_rack(const json_t *was, const json_t *is)
+{
+	static const char *const keys[] = { "lacking_keys", "differing_keys" };
+	static const char *const servers[] = { "uncompared_servers", "flagged_servers" };
+	enum difference found = DIFFERENCE_NONE;
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+		const json_int_t before = out_integer(was, keys[i]), now = out_integer(is, keys[i]);
+		if (now / 2 > before || before / 2 > now || (now == 0) != (before == 0) ||
+		    out_integer(was, servers[i]) != out_integer(is, servers[i]))
+			return DIFFERENCE_FAULTS;
+		if (now != before) found = DIFFERENCE_SHARE;
+	}
+	return found;
+}
+
 static enum difference compare(const json_t *told, json_t *now)
 {
 	enum difference found = DIFFERENCE_NONE;
@@ -89,12 +105,9 @@ static enum difference compare(const json_t *told, json_t *now)
 		if (out_integer(json_object_get(was, "hit_collapse"), "since") !=
 		    out_integer(collapse, "since"))
 			return DIFFERENCE_FAULTS;
-		const json_int_t lacked = out_integer(was, "lacking_keys");
-		const json_int_t lacks = out_integer(is, "lacking_keys");
-		if (lacks / 2 > lacked || lacked / 2 > lacks || (lacks == 0) != (lacked == 0) ||
-		    out_integer(was, "uncompared_servers") != out_integer(is, "uncompared_servers"))
-			return DIFFERENCE_FAULTS;
-		if (lacks != lacked) found = DIFFERENCE_SHARE;
+		const enum difference of_rack = compare_rack(was, is);
+		if (of_rack == DIFFERENCE_FAULTS) return of_rack;
+		if (of_rack == DIFFERENCE_SHARE) found = of_rack;
 		if (llabs(out_integer(was, "failed_percent") - out_integer(is, "failed_percent")) >=
 		    PERCENT_STEP)
 			found = DIFFERENCE_SHARE;

@@ -119,7 +119,7 @@ static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *p
 	json_array_foreach (agents, i, agent) {
 		const json_t *told = json_object_get(json_object_get(agent, "faults"), v->name);
 		if (told == NULL || !json_is_true(json_object_get(agent, "live"))) continue;
-		fault_lacks_add(pool, told);
+		fault_rack_add(pool, told);
 		fault_hits_add(pool, told, out_string(agent, "agent"));
 		if (!pool_faults_of_host(&scene, &v->state, told, faults) &&
 		    !has_failing_keys(pool))

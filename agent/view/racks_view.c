@@ -18,6 +18,22 @@ static const char *use_of(const json_t *pool, json_int_t nodes_in)
 	return nodes_in < out_integer(pool, "servers") ? "in part" : "in use";
 }
 
+static void add_copy(struct table *t, const json_t *pool, json_int_t nodes_in)
+{
+	const long long lacking = out_integer(pool, "lacking_keys");
+	const long long differing = out_integer(pool, "differing_keys");
+	struct scratch text = { 0 };
+	scratch_printf(&text, "%s", use_of(pool, nodes_in));
+	if (lacking > 0)
+		scratch_printf(&text, "; lacks %lld key%s", lacking, lacking == 1 ? "" : "s");
+	if (differing > 0)
+		scratch_printf(&text, "; %lld key%s", differing,
+			       differing == 1 ? " differs" : "s differ");
+	if (out_integer(pool, "flagged_servers") > 0) scratch_printf(&text, "; needs a repair");
+	table_printf(t, "%.*s", (int)text.n, text.p);
+	scratch_fini(&text);
+}
+
 void racks_view_print(const json_t *pools)
 {
 	static const char *const headings[] = { "SITE", "RACK", "POOL", "NODES", "COPY" };
@@ -34,11 +50,7 @@ void racks_view_print(const json_t *pools)
 		table_text(&t, out_string(p, "rack"));
 		table_text(&t, out_string(p, "pool"));
 		table_printf(&t, "%lld of %lld", (long long)nodes_in, (long long)nodes);
-		const long long lacking = out_integer(p, "lacking_keys");
-		if (lacking == 0) table_text(&t, use_of(p, nodes_in));
-		else
-			table_printf(&t, "%s; lacks %lld key%s", use_of(p, nodes_in), lacking,
-				     lacking == 1 ? "" : "s");
+		add_copy(&t, p, nodes_in);
 	}
 	if (racks > 0) table_print(&t, "");
 }

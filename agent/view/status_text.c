@@ -503,9 +503,10 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	say_transition(name, json_object_get(pool, "transition"), out);
 	rank_as(out, RANK_CHANGING);
 	say_copies(pool, REPLICAS_UNPROTECTED, COLOR_YELLOW, "AT RISK", out);
-	json_t *lacks = fault_lacks_sentence(pool);
-	if (lacks != NULL) say(out, COLOR_YELLOW, "AT RISK", "%s", json_string_value(lacks));
-	json_decref(lacks);
+	json_t *of_rack = fault_rack_sentences(pool);
+	json_array_foreach (of_rack, i, e)
+		say(out, COLOR_YELLOW, "AT RISK", "%s", json_string_value(e));
+	json_decref(of_rack);
 	rank_as(out, RANK_AT_RISK);
 	say_waits(pool, out);
 	say_slow(pool, out);

@@ -1,8 +1,14 @@
 #include "proxy/process/fault_watch.h"
 
+#include <limits.h>
+#include <unistd.h>
+
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/pool_text.h"
+#include "proxy/process/state.h"
 #include "proxy/stats/command_times.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
@@ -17,6 +23,57 @@ struct fault_look {
 	uint64_t now_us, wall_ms;
 	uint64_t history_us; /* since the last point of the history; 0: no point is due */
 };
+
+/* --- racks --------------------------------------------------------------------------------- */
+
+/* The command must work in any folder, so the file gets its whole path. */
+static json_t *repair_advice(const struct proxy *p, const char *pool)
+{
+	const struct source *source = p->config->sources.first;
+	char folder[PATH_MAX];
+	if (p->pushed || source == NULL) return json_string(ADVISE(REPAIR_TREE, .pool = pool));
+	const bool is_relative = source->path[0] != '/' && getcwd(folder, sizeof(folder)) != NULL;
+	char *file = is_relative ? xasprintf("%s/%s", folder, source->path) : xstrdup(source->path);
+	json_t *out = p->config->dynomite != NULL
+			  ? json_string(ADVISE(REPAIR_DYNOMITE, .file = file))
+			  : json_string(ADVISE(REPAIR_FILE, .file = file, .pool = pool));
+	free(file);
+	return out;
+}
+
+/* The members of a report that fault_rack_sentences() reads. NULL: there are none. */
+static json_t *rack_report(const struct proxy *p, const struct server_pool *pool)
+{
+	const uint64_t lacking = stats_pool_sum(pool->stats, POOL_lacking_keys);
+	const uint64_t uncompared = stats_pool_sum(pool->stats, POOL_uncompared_servers);
+	const uint64_t differing = stats_pool_sum(pool->stats, POOL_differing_keys);
+	const uint64_t flagged = stats_pool_sum(pool->stats, POOL_flagged_servers);
+	if (lacking + uncompared + differing + flagged == 0) return NULL;
+	return json_pack("{s:I, s:I, s:I, s:I, s:o*}", "lacking_keys", (json_int_t)lacking,
+			 "uncompared_servers", (json_int_t)uncompared, "differing_keys",
+			 (json_int_t)differing, "flagged_servers", (json_int_t)flagged, "repair",
+			 differing + flagged > 0 ? repair_advice(p, pool->spec->name) : NULL);
+}
+
+/* The line comes again only for a new flag, or for ten times as many keys. */
+static void look_at_rack(const struct proxy *p, const struct server_pool *pool)
+{
+	struct stats_pool *stats = pool->stats;
+	const uint64_t keys = stats_pool_sum(stats, POOL_differing_keys);
+	const uint64_t flags = stats_pool_sum(stats, POOL_flagged_servers);
+	const bool has_grown = (keys > 0 && keys >= 10 * stats->logged_differing_keys) ||
+			       flags > stats->logged_flagged_servers;
+	const bool has_ended =
+	    keys + flags == 0 && stats->logged_differing_keys + stats->logged_flagged_servers > 0;
+	if (!has_grown && !has_ended) return;
+	stats->logged_differing_keys = keys;
+	stats->logged_flagged_servers = flags;
+	json_t *report = rack_report(p, pool), *line = fault_differs_sentence(report);
+	if (line != NULL) log_warn("pool %s: %s", stats->name, json_string_value(line));
+	else log_notice("pool %s: this rack needs no repair any more", stats->name);
+	json_decref(line);
+	json_decref(report);
+}
 
 /* --- looking ------------------------------------------------------------------------------- */
 
@@ -115,8 +172,10 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 			look_at_server(pool, &pool->next->servers[i], writes, look);
 }
 
-void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
+void fault_watch_run(struct proxy *p)
 {
+	struct fault_watch *w = &p->fault_watch;
+	const struct snapshot *s = p->snapshot;
 	struct fault_look look = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
 	if (s == NULL || look.now_us - w->looked_us < LOOK_US) return;
 	w->looked_us = look.now_us;
@@ -129,8 +188,10 @@ void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
 		slowness_step(s->pools[i]->stats, look.now_us, look.wall_ms);
 		command_times_step(s->pools[i]->stats, look.now_us, look.history_us);
 	}
-	for (uint32_t i = 0; i < s->topology->pool_count; i++)
+	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
 		if (s->pools[i]->spec->server_count > 0) look_at_pool(s->pools[i], &look);
+		look_at_rack(p, s->pools[i]);
+	}
 }
 
 /* --- reporting ----------------------------------------------------------------------------- */
@@ -167,7 +228,7 @@ static void add_refusals(const struct refusals *refusals, json_t *faults)
 	}
 }
 
-json_t *fault_watch_pool(const struct server_pool *pool)
+json_t *fault_watch_pool(const struct proxy *p, const struct server_pool *pool)
 {
 	const struct fault_state *own = pool->stats->faults;
 	json_t *faults = json_array();
@@ -187,10 +248,9 @@ json_t *fault_watch_pool(const struct server_pool *pool)
 	add_refusals(pool->stats->refusals, faults);
 	const uint32_t percent = faults_percent(own);
 	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
-	const uint64_t keys = stats_pool_sum(pool->stats, POOL_lacking_keys);
-	const uint64_t servers = stats_pool_sum(pool->stats, POOL_uncompared_servers);
+	json_t *rack = rack_report(p, pool);
 	const struct hit_watch *hits = pool->stats->hit_watch;
-	if (!fails && keys + servers == 0 && !hits->is_collapsed) {
+	if (!fails && rack == NULL && !hits->is_collapsed) {
 		json_decref(faults);
 		return NULL;
 	}
@@ -202,17 +262,17 @@ json_t *fault_watch_pool(const struct server_pool *pool)
 					      (json_int_t)hits->since_ms, "usual_percent",
 					      (int)hits->usual_percent, "percent",
 					      (int)hits->percent));
-	if (keys > 0) json_object_set_new(out, "lacking_keys", json_integer((json_int_t)keys));
-	if (servers > 0)
-		json_object_set_new(out, "uncompared_servers", json_integer((json_int_t)servers));
+	fault_rack_add(out, rack);
+	json_decref(rack);
 	return out;
 }
 
-json_t *fault_watch_report(const struct snapshot *s)
+json_t *fault_watch_report(const struct proxy *p)
 {
+	const struct snapshot *s = p->snapshot;
 	json_t *out = json_object();
 	for (uint32_t i = 0; s != NULL && i < s->topology->pool_count; i++) {
-		json_t *report = fault_watch_pool(s->pools[i]);
+		json_t *report = fault_watch_pool(p, s->pools[i]);
 		if (report != NULL) json_object_set_new(out, s->pools[i]->spec->name, report);
 	}
 	return out;

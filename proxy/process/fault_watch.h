@@ -9,6 +9,8 @@
 
 #include "proxy/snapshot/snapshot.h"
 
+struct proxy;
+
 /* Begin with zeros. Times are monotonic. */
 struct fault_watch {
 	uint64_t looked_us;
@@ -17,14 +19,14 @@ struct fault_watch {
 
 /* Call it at least once a second. It also logs faults, adds to the servers' history, and
  * ends the steps of slowness.h and command_times.h. */
-void fault_watch_run(struct fault_watch *w, const struct snapshot *s);
+void fault_watch_run(struct proxy *p);
 
 /* {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h. NULL: all is well. The
- * list is empty if only the keys of an ejected server fail, or if the pool is a rack that
- * has "lacking_keys" or "uncompared_servers". */
-json_t *fault_watch_pool(const struct server_pool *pool);
-/* {POOL: the same} of all pools that have one. `s` may be NULL. */
-json_t *fault_watch_report(const struct snapshot *s);
+ * list is empty if only the keys of an ejected server fail, or if the pool is a rack that is
+ * not whole: see fault_rack_sentences(). */
+json_t *fault_watch_pool(const struct proxy *p, const struct server_pool *pool);
+/* {POOL: the same} of all pools that have one. */
+json_t *fault_watch_report(const struct proxy *p);
 
 /* True if `server` has a fault now. */
 bool fault_watch_is_failing(const struct pool_server *server);

@@ -115,6 +115,8 @@ struct stats_pool {
 	struct recent *recent;	     /* main only: recent.h */
 	/* Main only: command_times.h. The newest is first; NULL: not made yet. */
 	struct command_note *command_notes[COMMAND_NOTES];
+	/* Main only: what the log has last said of a rack that needs a repair. */
+	uint64_t logged_differing_keys, logged_flagged_servers;
 	uint64_t local_cache_limit_bytes; /* main only; 0: the pool has no local cache */
 	struct json_t *cluster; /* main only: process/cluster_status.h; NULL: no Redis Cluster */
 	uint32_t workers;

@@ -280,29 +280,61 @@ json_t *fault_sentence(const json_t *report)
 	return out;
 }
 
-json_t *fault_lacks_sentence(const json_t *report)
+static long long member_number(const json_t *report, const char *key)
 {
-	const long long keys = json_integer_value(json_object_get(report, "lacking_keys"));
-	const long long servers = json_integer_value(json_object_get(report, "uncompared_servers"));
-	if (servers > 0)
-		return json_sprintf(
-		    "%lld server%s restarted, and other racks answer until all keys "
-		    "are compared",
-		    servers, servers == 1 ? " has" : "s have");
-	if (keys <= 0) return NULL;
-	return json_sprintf(
-	    "this rack lacks writes of %lld key%s; it gets them when it can be reached", keys,
-	    keys == 1 ? "" : "s");
+	return json_integer_value(json_object_get(report, key));
 }
 
-void fault_lacks_add(json_t *sum, const json_t *report)
+json_t *fault_differs_sentence(const json_t *report)
 {
-	static const char *const names[] = { "lacking_keys", "uncompared_servers" };
+	const long long keys = member_number(report, "differing_keys");
+	const long long flags = member_number(report, "flagged_servers");
+	struct scratch text = { 0 };
+	if (keys <= 0 && flags <= 0) return NULL;
+	if (keys > 0)
+		scratch_printf(&text, "%lld key%s in this rack, and healing cannot mend %s; ", keys,
+			       keys == 1 ? " differs" : "s differ", keys == 1 ? "it" : "them");
+	if (flags > 0)
+		scratch_printf(&text,
+			       "this rack needs a repair, as %lld server%s had no room for more "
+			       "notes on it; ",
+			       flags, flags == 1 ? "" : "s");
+	scratch_printf(&text, "%s", member_text(report, "repair"));
+	json_t *out = json_stringn(text.p, text.n);
+	scratch_fini(&text);
+	return out;
+}
+
+json_t *fault_rack_sentences(const json_t *report)
+{
+	const long long keys = member_number(report, "lacking_keys");
+	const long long servers = member_number(report, "uncompared_servers");
+	json_t *out = json_array(), *differs = fault_differs_sentence(report);
+	if (differs != NULL) json_array_append_new(out, differs);
+	if (servers > 0)
+		json_array_append_new(
+		    out, json_sprintf("%lld server%s restarted, and %s being filled or compared; "
+				      "other racks answer for a server that is being filled",
+				      servers, servers == 1 ? " has" : "s have",
+				      servers == 1 ? "is" : "are"));
+	else if (keys > 0)
+		json_array_append_new(out, json_sprintf("this rack lacks writes of %lld key%s; it "
+							"gets them when it can be reached",
+							keys, keys == 1 ? "" : "s"));
+	return out;
+}
+
+void fault_rack_add(json_t *sum, const json_t *report)
+{
+	static const char *const names[] = { "lacking_keys", "uncompared_servers", "differing_keys",
+					     "flagged_servers" };
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		const json_int_t n = json_integer_value(json_object_get(report, names[i]));
-		if (n > json_integer_value(json_object_get(sum, names[i])))
+		const json_int_t n = member_number(report, names[i]);
+		if (n > member_number(sum, names[i]))
 			json_object_set_new(sum, names[i], json_integer(n));
 	}
+	if (*member_text(sum, "repair") == '\0' && *member_text(report, "repair") != '\0')
+		json_object_set(sum, "repair", json_object_get(report, "repair"));
 }
 
 json_t *fault_hits_sentence(const json_t *report)

@@ -107,11 +107,14 @@ const char *fault_description(enum fault f);
  * "is_new_address", which adds the address. It also names what diagnosis.h has added. */
 json_t *fault_sentence(const json_t *report);
 
-/* What a rack lacks, by "lacking_keys" and "uncompared_servers" of a pool's report. NULL: nothing.
- */
-json_t *fault_lacks_sentence(const json_t *report);
-/* Raise these two numbers of `sum` to those of `report`. Zeros are left out. */
-void fault_lacks_add(json_t *sum, const json_t *report);
+/* The report of a rack's pool may have the gauges "lacking_keys", "uncompared_servers",
+ * "differing_keys" and "flagged_servers". With one of the last two it has "repair": advice with a
+ * command. Returns a list of sentences about them; it is empty if the rack is whole. */
+json_t *fault_rack_sentences(const json_t *report);
+/* Only the sentence about what needs a repair. NULL: nothing does. */
+json_t *fault_differs_sentence(const json_t *report);
+/* Raise these gauges of `sum` to those of `report`, and give it the advice. Zeros are left out. */
+void fault_rack_add(json_t *sum, const json_t *report);
 
 /* A pool's report may have "hit_collapse": {"since", "usual_percent", "percent"}. NULL: it has
  * none. */

@@ -421,6 +421,33 @@ tests:
               summary: >-
                 Rack b still lacks writes that other racks have. How many: twinringctl status
 
+  - name: a report that healing settles, one that stays, and a flag
+    interval: 30s
+    input_series:
+      - {series: 'twinring_pool_differing_keys{pool="a"}', values: '1x4 0x16'}
+      - {series: 'twinring_pool_differing_keys{pool="b",instance="web1"}', values: '7x20'}
+      - {series: 'twinring_pool_differing_keys{pool="b",instance="web2"}', values: '6x20'}
+      - {series: 'twinring_pool_flagged_servers{pool="a"}', values: '0x20'}
+      - {series: 'twinring_pool_flagged_servers{pool="c"}', values: '2x20'}
+    alert_rule_test:
+      - {alertname: TwinringRackKeysDiffer, eval_time: 4m, exp_alerts: []}
+      - alertname: TwinringRackKeysDiffer
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: b}
+            exp_annotations:
+              summary: >-
+                Rack b: 7 keys differ, and healing cannot mend them. To settle that:
+                twinringctl copies repair b --reported. Without agents, the proxy's log has the command.
+      - alertname: TwinringRackNeedsRepair
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: c}
+            exp_annotations:
+              summary: >-
+                Rack c: 2 servers had no room for more notes on it. When all its nodes run:
+                twinringctl copies repair c --reported. Without agents, the proxy's log has the command.
+
   - name: a Redis Cluster that lacks slots for a moment, and one that stays without them
     interval: 15s
     input_series:

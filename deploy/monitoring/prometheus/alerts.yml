@@ -273,6 +273,25 @@ groups:
           summary: >-
             Rack {{ $labels.pool }} still lacks writes that other racks have. How many: twinringctl status
 
+      # Healing may still settle a key that it has reported because clients kept writing it.
+      - alert: TwinringRackKeysDiffer
+        expr: max by (pool) (twinring_pool_differing_keys) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Rack {{ $labels.pool }}: {{ $value }} keys differ, and healing cannot mend them. To settle that:
+            twinringctl copies repair {{ $labels.pool }} --reported. Without agents, the proxy's log has the command.
+
+      - alert: TwinringRackNeedsRepair
+        expr: max by (pool) (twinring_pool_flagged_servers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Rack {{ $labels.pool }}: {{ $value }} servers had no room for more notes on it. When all its nodes run:
+            twinringctl copies repair {{ $labels.pool }} --reported. Without agents, the proxy's log has the command.
+
       - alert: TwinringClusterSlotsWithoutOwner
         expr: max by (pool) (twinring_cluster_slots_without_owner) > 0
         for: 1m

@@ -206,7 +206,7 @@ enum { RANK_OK, RANK_NOTE, RANK_OUT, RANK_FAILING };
 /* Add the lines about servers that fail or are out. Returns the rank. */
 static int describe_failures(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(pool), *fault;
+	json_t *report = fault_watch_pool(p, pool), *fault;
 	const int percent = (int)json_integer_value(json_object_get(report, "failed_percent"));
 	const bool keys_fail = pool->spec->failover == FAILOVER_ERROR;
 	size_t i;
@@ -225,17 +225,20 @@ static int describe_failures(const struct proxy *p, const struct server_pool *po
 	return is_failing ? RANK_FAILING + percent : out > 0 ? RANK_OUT : RANK_OK;
 }
 
-/* Add a line if the pool is a rack that lacks writes. */
-static bool describe_lacks(const struct server_pool *pool, json_t *lines)
+/* Add lines if the pool is a rack that lacks writes, or differs. */
+static bool describe_rack(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(pool), *line = fault_lacks_sentence(report);
+	json_t *report = fault_watch_pool(p, pool), *more = fault_rack_sentences(report);
+	const bool found = json_array_size(more) > 0;
+	json_array_extend(lines, more);
+	json_decref(more);
 	json_decref(report);
-	return line != NULL && json_array_append_new(lines, line) == 0;
+	return found;
 }
 
-static void describe_hits(const struct server_pool *pool, json_t *lines)
+static void describe_hits(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(pool), *line = fault_hits_sentence(report);
+	json_t *report = fault_watch_pool(p, pool), *line = fault_hits_sentence(report);
 	if (line != NULL)
 		json_array_append_new(lines, json_sprintf("warning: %s", json_string_value(line)));
 	json_decref(line);
@@ -280,7 +283,7 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 		json_array_append_new(lines, json_string("keys are moving; the agent's page and "
 							 "twinringctl status say how far"));
 	}
-	if (describe_lacks(pool, lines) && !word) word = "AT RISK";
+	if (describe_rack(p, pool, lines) && !word) word = "AT RISK";
 	if (!cluster && describe_no_replica(pool, lines) && !word) word = "AT RISK";
 	if (describe_cluster(cluster, CLUSTER_AT_RISK, lines) && !word) word = "AT RISK";
 	if (describe_cluster(cluster, CLUSTER_MOVING, lines) && !word) word = "MOVING";
@@ -290,7 +293,7 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 	else if (!word)
 		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,
 							  spec->server_count == 1 ? "" : "s"));
-	describe_hits(pool, lines);
+	describe_hits(p, pool, lines);
 	describe_cluster(cluster, CLUSTER_WARNING, lines);
 	const char *color = rank > RANK_NOTE ? "red" : rank > RANK_OK ? "yellow" : "green";
 	return json_pack("{s:s, s:s, s:s, s:o, s:n, s:i}", "pool", spec->name, "word",
