@@ -80,7 +80,7 @@ unsigned heal_note_kinds(struct slice note, struct slice run_id);
 
 /* What is known of one key. Begin with zeros. Each set has a bit for each rack. */
 struct heal_evidence {
-	uint32_t target;		  /* the rack that may be changed */
+	uint32_t target;		  /* the rack that may be changed; always a valid one */
 	uint64_t digests[HEAL_RACKS_MAX]; /* equal for equal copies; 0: there is no such key */
 	uint32_t seen;			  /* they have answered */
 	uint32_t filling;		  /* they began empty, and do not have all keys yet */

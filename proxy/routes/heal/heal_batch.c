@@ -65,7 +65,8 @@ static void begin_look(const struct heal_batch *b, struct looked_key *k)
 	k->due = b->healer->all;
 	k->changed = 0;
 	/* Filling has just read the source. */
-	if (k->looks == 0 && k->waits == 0 && k->is_written) k->due &= ~rack_bit(order->source);
+	if (order->source != HEAL_NO_SOURCE && k->looks == 0 && k->waits == 0 && k->is_written)
+		k->due &= ~rack_bit(order->source);
 }
 
 static void on_rested(int fd, short what, void *owner)

@@ -215,13 +215,17 @@ def test_a_primary_that_died_during_the_upgrade_is_replaced(replicated):
 def test_a_cluster_pool_local_caches_and_notes_open(world, own_network, release):
     site = FeaturedSite(world)
     site.restore(document(release, "features.json"))
-    lacking = site.racks()[1]
+    holder, lacking = site.racks()
     assert set(decode(lacking.call("MGET", *MISSED))) == {b"old"}
     site.proxy.launch()
     assert site.unreadable() == [], "by the proxy's saved topology alone"
     site.agent.launch()
-    wait_for(lambda: decode(lacking.call("MGET", *KEYS)) == [value_of("main", k) for k in KEYS], 30,
-             "the rack to get the writes that it has missed")
+    wait_for(lambda: decode(holder.call("HLEN", "twinring:differs/east-b")) == len(MISSED), 30,
+             "the notes to be reported")
+    assert set(decode(lacking.call("MGET", *MISSED))) == {b"old"}
+    site.ctl("copies", "repair", "main", "--reported", "--from", "east-a", "--lose-keys",
+             "--settle-ms", "100")
+    assert decode(lacking.call("MGET", *KEYS)) == [value_of("main", k) for k in KEYS]
     wait_for(lambda: site.ctl("status", "--check"), 30, "all pools to be ok", every=0.1)
     missing = set(lines(release, "feature-names.txt")) - site.names()
     assert not missing, "\n".join(sorted(missing))

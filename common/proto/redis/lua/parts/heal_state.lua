@@ -15,6 +15,5 @@ local function state_of(key)
 		deadline = math.floor((time[1] * 1000 + time[2] / 1000 + ttl) / 1000) * 1000
 	end
 	local state = string.format('%s %.0f', string.sub(redis.sha1hex(dump), 1, 16), deadline)
-	-- RESTORE adds the time to it, and the sum must fit 63 bits.
-	return state, dump, ttl < 0 and 0 or math.min(math.max(ttl, 1), 2 ^ 62)
+	return state, dump, ttl < 0 and 0 or math.max(ttl, 1)
 end
