@@ -48,14 +48,16 @@ static uint32_t source_among(const struct heal_evidence *e, uint32_t fit)
 {
 	const uint32_t absent = racks_with(e, fit, 0);
 	const uint32_t unsure = e->filling | e->restarted | e->doubted;
+	const bool is_new = e->digests[e->target] == 0 && e->deleters == 0 && e->witnesses != 0;
 	/* A store that may hold a fragment counts after a write of the whole key. One that only
 	 * evicts takes nothing from a target without the key. */
 	uint32_t sure = fit & ~unsure & ~e->evicting;
 	if (!(sure & e->witnesses))
 		sure |= (absent & e->deleters) | (fit & ~absent & e->replacers) |
-			(e->digests[e->target] == 0 ? fit & ~absent & ~unsure : 0);
-	if (!(sure & e->witnesses)) return HEAL_NO_SOURCE;
-	const uint32_t source = (uint32_t)__builtin_ctz(sure & e->witnesses);
+			(is_new ? fit & ~absent & ~unsure : 0);
+	const uint32_t sources = is_new && !(sure & e->witnesses) ? sure : sure & e->witnesses;
+	if (sources == 0) return HEAL_NO_SOURCE;
+	const uint32_t source = (uint32_t)__builtin_ctz(sources);
 	return racks_with(e, sure, e->digests[source]) == sure ? source : HEAL_NO_SOURCE;
 }
 

@@ -1,5 +1,6 @@
 #include "proxy/routes/heal/heal_poll.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
@@ -224,6 +225,20 @@ static const char *lease_wish(const struct heal_server *s)
 	return "1";
 }
 
+/* A store that was away at our start has started since, if it is younger than we are. Clients may
+ * have written to it before this poll. Uptimes are in whole seconds, and in doubt only the own
+ * store counts: another one is also away while its node starts. */
+static void put_known_run(const struct heal_server *s, struct heal_args *args)
+{
+	const struct healer *h = s->healer;
+	const int age_s =
+	    (int)((core_now(h->core) - h->began_us) / 1000000) + (s == h->own_store ? 2 : -1);
+	char young[16] = "";
+	if (s->is_of_start && s->facts.is_away && age_s > 0)
+		snprintf(young, sizeof(young), "<%d", age_s);
+	heal_arg(args, slice_of(!h->is_whole ? "" : s->facts.run_id[0] ? s->facts.run_id : young));
+}
+
 static void send_poll(struct heal_server *s)
 {
 	static const char *const wishes[] = { "", "empty", "compare", "fill" };
@@ -237,7 +252,7 @@ static void send_poll(struct heal_server *s)
 	s->sent_tick = h->ticks;
 	heal_arg(&args, slice_of(h->worker));
 	heal_arg(&args, slice_of(lease_wish(s)));
-	heal_arg(&args, slice_of(h->is_whole ? s->facts.run_id : ""));
+	put_known_run(s, &args);
 	heal_arg(&args, slice_of(wishes[s->wish]));
 	heal_arg(&args, slice_of(s->version));
 	RACKS_FOREACH (rack, h->all) {

@@ -122,8 +122,9 @@ struct healer {
 	char worker[20]; /* its name in the stores */
 	uint64_t calls;	 /* for unique texts */
 	struct redis_digests digests;
-	uint32_t ticks; /* since it has come into use */
-	uint32_t era;	/* work of an earlier one is given up, as keys may have other owners */
+	uint64_t began_us; /* when it has come into use */
+	uint32_t ticks;	   /* since then */
+	uint32_t era;	   /* work of an earlier one is given up, as keys may have other owners */
 	uint64_t log_after_us;
 
 	/* heal_poll.c */

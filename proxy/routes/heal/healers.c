@@ -329,6 +329,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 		}
 		if (h->was_in_use) continue;
 		notice_new_racks(h);
+		h->began_us = core_now(core);
 		h->ticks = 0;
 		for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->sent_tick = 0;
 		h->is_informed = false;

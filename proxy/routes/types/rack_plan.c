@@ -180,7 +180,7 @@ static struct rack_verdict find_majority(const struct plan_rule *rule, const str
 static struct rack_verdict judge_majority(const struct plan_rule *rule, const struct rack_ballot *b)
 {
 	struct rack_verdict first_good = verdict_of(RACK_MISMATCH);
-	uint32_t open = 0, answered = 0, good = 0, members = rule->child_count, abstainers = 0;
+	uint32_t open = 0, answered = 0, good = 0, members = rule->child_count, voters = 0;
 	RULE_FOREACH_CHILD(child, rule)
 	{
 		const struct rack_verdict v = judge(child, b);
@@ -189,14 +189,15 @@ static struct rack_verdict judge_majority(const struct plan_rule *rule, const st
 			/* One that does not answer may be whole by now, and form another majority.
 			 */
 			members -= v.outcome == RACK_ANSWERS;
-			abstainers++;
 			continue;
 		}
+		voters += v.outcome != RACK_TOO_FEW;
 		answered += v.outcome == RACK_ANSWERS;
 		if (v.outcome == RACK_ANSWERS && b->votes[v.copy].state == VOTE_GOOD && good++ == 0)
 			first_good = v;
 	}
-	if (abstainers == rule->child_count) {
+	/* Nobody is left who could fill them. */
+	if (voters == 0 && b->abstaining != 0) {
 		struct rack_ballot of_all = *b;
 		of_all.abstaining = 0;
 		return judge_majority(rule, &of_all);

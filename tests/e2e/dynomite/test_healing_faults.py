@@ -80,6 +80,56 @@ def test_stores_restart_one_by_one_while_a_rack_is_away(world):
     wait_healed(cluster, ("MGET", "k7", "gone"), [b"7", None])
 
 
+def test_emptied_stores_form_a_quorum_while_nobody_can_fill_them(world):
+    cluster = started(world, [1, 1, 1], level=SAFE)
+    *emptied, dead = cluster.nodes
+    c = world.add(emptied[0].raw())
+    c.resp("MSET", "k", "old", "other", "old")
+    wait_equal(cluster)
+    dead.proxy.kill()
+    for node in emptied:
+        empty(node)
+    wait_for(lambda: emptied[0].proxy.metric("twinring_pool_uncompared_servers") == 2, 60, "marks")
+    wait_for(lambda: c.resp("SET", "k", "new") == OK, 60, "a quorum")
+    assert c.resp("GET", "k") == bulk(b"new")
+    dead.start()
+    wait_healed(cluster, ("MGET", "k", "other"), [b"new", b"old"])
+
+
+def test_a_new_store_that_starts_after_its_node_is_filled_although_it_has_keys(world):
+    cluster = Cluster(world, [1, 1], start=False)
+    old, new = cluster.nodes
+    old.store.call("MSET", "k", 1, "other", 1)
+    new.store.kill()
+    for node in cluster.nodes:
+        node.start()
+    wait_for(lambda: "marked down" in new.proxy.log(), 60, "a failed poll")
+    for node in cluster.nodes:
+        node.proxy.pause()
+    new.store.restart()
+    new.store.call("SET", "k", 1)
+    for node in cluster.nodes:
+        node.proxy.resume()
+    wait_healed(cluster, ("GET", "other"), b"1")
+
+
+def test_evicted_notes_leave_a_flag(world):
+    cluster = started(world, [1, 1])
+    first, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("SET", "k", "old")
+    wait_equal(cluster)
+    first.store.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1)
+    wait_for(lambda: count_keys(first) == 0, 60, "an eviction")
+    first.store.call("CONFIG", "SET", "maxmemory", "100mb")
+    away.proxy.kill()
+    c.resp("MSET", "k", "new", "other", "new")
+    wait_for(lambda: notes(first, away) == 2, 60, "the notes")
+    first.store.call("DEL", f"twinring:lacks/{away.pool}")
+    c.resp("SET", "third", "new")
+    wait_for(lambda: first.proxy.metric("twinring_pool_flagged_servers") == 1, 60, "the flag")
+
+
 def test_a_dead_node_holds_up_only_its_own_keys(world):
     cluster = started(world, [2, 1])
     alive, dead, other = cluster.nodes

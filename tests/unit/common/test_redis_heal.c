@@ -55,6 +55,8 @@ static const struct rule_case {
 	{ "evicted", { .digests = { 1, 0, 0 }, .evicting = BOTH }, { { 1, 0, SET } }, NONE, NONE },
 	{ "evicted in one", { .digests = { 1, 0, 2 }, .evicting = BOTH },
 	  { { 1, 0, SET }, { 2, 0, SET } }, 2, 2 },
+	{ "its holder has evicted it", { .digests = { 0, 0, 2 }, .evicting = BOTH }, { { 1, 0, SET } },
+	  2, 2 },
 	{ "evicting: deleted", { .digests = { 1, 0, 0 }, .evicting = BOTH }, { { 1, 0, DEL } }, 1, 1 },
 	{ "a tie goes to the key", { .digests = { 0, 0, 2 } }, { { 0 } }, NONE, 2 },
 	{ "but not to a doubted one", { .digests = { 0, 0, 2 } }, { { 2, 2, NOTE_DOUBT } }, NONE, 1 },

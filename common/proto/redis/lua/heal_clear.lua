@@ -11,9 +11,10 @@ local function clear(hash, field, value)
 end
 
 write_even_if_full()
-local changed = {}
+local added = {}
 for i = 2, #ARGV, 4 do
 	local what, rack, key, value = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
+	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
 	if what == 'field' then
 		clear(REDIS_HEAL_KEY, key, value)
 	elseif what == 'mark' then
@@ -21,20 +22,15 @@ for i = 2, #ARGV, 4 do
 			redis.call('HSET', REDIS_HEAL_KEY, 'restart', key)
 		end
 	elseif what == 'report' then
-		value = redis.call('HGET', REDIS_NOTES_PREFIX .. rack, key)
-		if value and clear(REDIS_NOTES_PREFIX .. rack, key, value) then
-			redis.call('HSET', REDIS_REPORTS_PREFIX .. rack, key, value)
-			changed[rack] = true
+		value = redis.call('HGET', notes, key)
+		if value and clear(notes, key, value) then
+			added[rack] = (added[rack] or 0) - 1 + redis.call('HSET', reports, key, value)
 		end
-	else
-		for _, hash in ipairs({REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack}) do
-			changed[rack] = clear(hash, key, value) or changed[rack]
-		end
+	elseif clear(notes, key, value) or clear(reports, key, value) then
+		added[rack] = (added[rack] or 0) - 1
 	end
 end
-for rack, has_changed in pairs(changed) do
-	if has_changed then
-		index_notes(rack, ARGV[1])
-	end
+for rack, count in pairs(added) do
+	index_notes(rack, ARGV[1], count)
 end
 return 1

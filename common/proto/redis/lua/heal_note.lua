@@ -9,7 +9,6 @@
 --   flag     to the flag
 -- A key that is reported stays so.
 --include parts/heal_index.lua
---include parts/heal_info.lua
 --include parts/heal_kinds.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
@@ -56,7 +55,7 @@ for i = 5, first - 1, 2 do
 		redis.call('PEXPIRE', REDIS_OPEN_KEY, OPEN_MS)
 	end
 end
-local free, changed, result = first <= #ARGV and free_bytes(), {}, 1
+local free, added, result = first <= #ARGV and free_bytes(), {}, 1
 for i = first, #ARGV, 4 do
 	local rack, place, kinds, key = unpack(ARGV, i, i + 3)
 	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
@@ -66,7 +65,7 @@ for i = first, #ARGV, 4 do
 	if place ~= 'flag' and (before or free >= 0) then
 		local is_report = not note and (before or place == 'report')
 		add(is_report and reports or notes, key, before, kinds)
-		changed[rack] = true
+		added[rack] = (added[rack] or 0) + (before and 0 or 1)
 	elseif place == 'spare' then
 		result = 2
 	else
@@ -75,7 +74,7 @@ for i = first, #ARGV, 4 do
 			(string.gsub(kinds, '[wd]', '')))
 	end
 end
-for rack in pairs(changed) do
-	index_notes(rack, unique)
+for rack, count in pairs(added) do
+	index_notes(rack, unique, count)
 end
 return result

@@ -1,12 +1,12 @@
 -- Tell what this store knows, and mark it if it has restarted.
--- ARGV: the worker; `lease`; the run id that it knows or ''; `wanted`; the version of the lists
--- that it has; and for each rack: its name, and '1' if it wants that rack's lists.
+-- ARGV: the worker; `lease`; `known`; `wanted`; the version of the lists that it has;
+-- and for each rack: its name, and '1' if it wants that rack's lists.
 --   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
+--   known    the store's last run id; or '<N': it has restarted if its uptime is below N s; or ''
 --   wanted   '', 'compare', 'fill', or 'empty' to fill the store if it has no keys
 -- Returns {run id, keys} if there is nothing to tell. Else these follow: mark, 1 if the worker has
 -- the lease, evicts(), version, and for each rack: flag, number of notes, their list, number of
 -- reports, their list. The lists are empty for a known version, and samples if they are too long.
---include parts/heal_evicts.lua
 --include parts/heal_index.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
@@ -52,13 +52,12 @@ end
 
 -- Returns the version of the rack's notes.
 local function renew_index(rack, count)
-	local version, ends = string.match(field('lease/' .. rack), '^(%S+) (%d+)$')
-	if (count > 0) ~= (version ~= nil) or (ends and tonumber(ends) < now_ms() + LEASE_MS) then
+	local index = field('lease/' .. rack)
+	local version, indexed, ends = string.match(index, '^(%w+):(%d+) (%d+)$')
+	if (count > 0 or index ~= '') and
+		(count ~= tonumber(indexed or '') or tonumber(ends) < now_ms() + LEASE_MS) then
 		write_even_if_full()
-		index_notes(rack, version or worker)
-		if count == 0 and evicts() == 2 then -- the notes were evicted
-			redis.call('HSET', REDIS_HEAL_KEY, 'flag/' .. rack, string.format('%.0f:', now_ms()))
-		end
+		index_notes(rack, version or worker, 0)
 	end
 	return version or ''
 end
@@ -69,7 +68,9 @@ local function list(hash, count)
 end
 
 -- The first worker that notices a restart marks it for all.
-if known ~= '' and known ~= run and field('run') ~= run then
+local young_s = tonumber(string.match(known, '^<(%d+)') or '')
+if known ~= '' and known ~= run and field('run') ~= run and (not young_s or
+	(number_in(redis.call('INFO', 'server'), 'uptime_in_seconds') or young_s) < young_s) then
 	set_mark(has_loaded_nothing() or wanted == 'fill')
 	redis.call('HSET', REDIS_HEAL_KEY, 'run', run)
 elseif wanted ~= '' and (wanted ~= 'empty' or keys == 0) then
