@@ -8,7 +8,6 @@
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/pool_text.h"
-#include "proxy/process/state.h"
 #include "proxy/stats/command_times.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
@@ -27,14 +26,14 @@ struct fault_look {
 /* --- racks --------------------------------------------------------------------------------- */
 
 /* The command must work in any folder, so the file gets its whole path. */
-static json_t *repair_advice(const struct proxy *p, const char *pool)
+static json_t *repair_advice(const struct config *config, const char *pool)
 {
-	const struct source *source = p->config->sources.first;
+	const struct source *source = config != NULL ? config->sources.first : NULL;
 	char folder[PATH_MAX];
-	if (p->pushed || source == NULL) return json_string(ADVISE(REPAIR_TREE, .pool = pool));
+	if (source == NULL) return json_string(ADVISE(REPAIR_TREE, .pool = pool));
 	const bool is_relative = source->path[0] != '/' && getcwd(folder, sizeof(folder)) != NULL;
 	char *file = is_relative ? xasprintf("%s/%s", folder, source->path) : xstrdup(source->path);
-	json_t *out = p->config->dynomite != NULL
+	json_t *out = config->dynomite != NULL
 			  ? json_string(ADVISE(REPAIR_DYNOMITE, .file = file))
 			  : json_string(ADVISE(REPAIR_FILE, .file = file, .pool = pool));
 	free(file);
@@ -42,7 +41,7 @@ static json_t *repair_advice(const struct proxy *p, const char *pool)
 }
 
 /* The members of a report that fault_rack_sentences() reads. NULL: there are none. */
-static json_t *rack_report(const struct proxy *p, const struct server_pool *pool)
+static json_t *rack_report(const struct config *config, const struct server_pool *pool)
 {
 	const uint64_t lacking = stats_pool_sum(pool->stats, POOL_lacking_keys);
 	const uint64_t uncompared = stats_pool_sum(pool->stats, POOL_uncompared_servers);
@@ -52,11 +51,11 @@ static json_t *rack_report(const struct proxy *p, const struct server_pool *pool
 	return json_pack("{s:I, s:I, s:I, s:I, s:o*}", "lacking_keys", (json_int_t)lacking,
 			 "uncompared_servers", (json_int_t)uncompared, "differing_keys",
 			 (json_int_t)differing, "flagged_servers", (json_int_t)flagged, "repair",
-			 differing + flagged > 0 ? repair_advice(p, pool->spec->name) : NULL);
+			 differing + flagged > 0 ? repair_advice(config, pool->spec->name) : NULL);
 }
 
 /* The line comes again only for a new flag, or for ten times as many keys. */
-static void look_at_rack(const struct proxy *p, const struct server_pool *pool)
+static void look_at_rack(const struct config *config, const struct server_pool *pool)
 {
 	struct stats_pool *stats = pool->stats;
 	const uint64_t keys = stats_pool_sum(stats, POOL_differing_keys);
@@ -68,7 +67,7 @@ static void look_at_rack(const struct proxy *p, const struct server_pool *pool)
 	if (!has_grown && !has_ended) return;
 	stats->logged_differing_keys = keys;
 	stats->logged_flagged_servers = flags;
-	json_t *report = rack_report(p, pool), *line = fault_differs_sentence(report);
+	json_t *report = rack_report(config, pool), *line = fault_differs_sentence(report);
 	if (line != NULL) log_warn("pool %s: %s", stats->name, json_string_value(line));
 	else log_notice("pool %s: this rack needs no repair any more", stats->name);
 	json_decref(line);
@@ -172,10 +171,8 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 			look_at_server(pool, &pool->next->servers[i], writes, look);
 }
 
-void fault_watch_run(struct proxy *p)
+void fault_watch_run(struct fault_watch *w, const struct config *config, const struct snapshot *s)
 {
-	struct fault_watch *w = &p->fault_watch;
-	const struct snapshot *s = p->snapshot;
 	struct fault_look look = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
 	if (s == NULL || look.now_us - w->looked_us < LOOK_US) return;
 	w->looked_us = look.now_us;
@@ -190,7 +187,7 @@ void fault_watch_run(struct proxy *p)
 	}
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
 		if (s->pools[i]->spec->server_count > 0) look_at_pool(s->pools[i], &look);
-		look_at_rack(p, s->pools[i]);
+		look_at_rack(config, s->pools[i]);
 	}
 }
 
@@ -228,7 +225,7 @@ static void add_refusals(const struct refusals *refusals, json_t *faults)
 	}
 }
 
-json_t *fault_watch_pool(const struct proxy *p, const struct server_pool *pool)
+json_t *fault_watch_pool(const struct config *config, const struct server_pool *pool)
 {
 	const struct fault_state *own = pool->stats->faults;
 	json_t *faults = json_array();
@@ -248,7 +245,7 @@ json_t *fault_watch_pool(const struct proxy *p, const struct server_pool *pool)
 	add_refusals(pool->stats->refusals, faults);
 	const uint32_t percent = faults_percent(own);
 	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
-	json_t *rack = rack_report(p, pool);
+	json_t *rack = rack_report(config, pool);
 	const struct hit_watch *hits = pool->stats->hit_watch;
 	if (!fails && rack == NULL && !hits->is_collapsed) {
 		json_decref(faults);
@@ -267,12 +264,11 @@ json_t *fault_watch_pool(const struct proxy *p, const struct server_pool *pool)
 	return out;
 }
 
-json_t *fault_watch_report(const struct proxy *p)
+json_t *fault_watch_report(const struct config *config, const struct snapshot *s)
 {
-	const struct snapshot *s = p->snapshot;
 	json_t *out = json_object();
 	for (uint32_t i = 0; s != NULL && i < s->topology->pool_count; i++) {
-		json_t *report = fault_watch_pool(p, s->pools[i]);
+		json_t *report = fault_watch_pool(config, s->pools[i]);
 		if (report != NULL) json_object_set_new(out, s->pools[i]->spec->name, report);
 	}
 	return out;

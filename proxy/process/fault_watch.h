@@ -1,5 +1,8 @@
 /* fault_watch.h - looks at all pools and servers of the snapshot for faults, and reports them.
  *
+ * `config` is the file that has the pools, for the command of a repair. NULL: an agent has sent
+ * them.
+ *
  * Threads:   main only.
  * Ownership: the state is in the statistics of pools and servers. Reports are new references.
  * Errors:    none.
@@ -7,9 +10,8 @@
 #ifndef TWINRING_PROXY_PROCESS_FAULT_WATCH_H
 #define TWINRING_PROXY_PROCESS_FAULT_WATCH_H
 
+#include "common/model/config.h"
 #include "proxy/snapshot/snapshot.h"
-
-struct proxy;
 
 /* Begin with zeros. Times are monotonic. */
 struct fault_watch {
@@ -19,14 +21,14 @@ struct fault_watch {
 
 /* Call it at least once a second. It also logs faults, adds to the servers' history, and
  * ends the steps of slowness.h and command_times.h. */
-void fault_watch_run(struct proxy *p);
+void fault_watch_run(struct fault_watch *w, const struct config *config, const struct snapshot *s);
 
 /* {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h. NULL: all is well. The
  * list is empty if only the keys of an ejected server fail, or if the pool is a rack that is
  * not whole: see fault_rack_sentences(). */
-json_t *fault_watch_pool(const struct proxy *p, const struct server_pool *pool);
+json_t *fault_watch_pool(const struct config *config, const struct server_pool *pool);
 /* {POOL: the same} of all pools that have one. */
-json_t *fault_watch_report(const struct proxy *p);
+json_t *fault_watch_report(const struct config *config, const struct snapshot *s);
 
 /* True if `server` has a fault now. */
 bool fault_watch_is_failing(const struct pool_server *server);

@@ -266,7 +266,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	proxy_adopt_elements(p);
 	replica_report_to_stats(p, 0);
 	cluster_status_to_stats(p);
-	fault_watch_run(p);
+	fault_watch_run(&p->fault_watch, proxy_pools_file(p), p->snapshot);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();
 	if (p->control && clock_now_us() - p->health_told_us >= SECOND_US) p->hooks->health(p);

@@ -127,4 +127,10 @@ struct proxy {
 	bool stopping, stopped;
 };
 
+/* NULL: an agent has sent the pools. */
+static inline const struct config *proxy_pools_file(const struct proxy *p)
+{
+	return p->pushed ? NULL : p->config;
+}
+
 #endif

@@ -513,7 +513,7 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 		      p->no_pool[0] ? p->no_pool : NULL);
 	json_t *warning = snapshot_cluster_warning(p->snapshot);
 	if (warning) json_object_set_new(event, "server_warning", warning);
-	json_t *faults = fault_watch_report(p);
+	json_t *faults = fault_watch_report(proxy_pools_file(p), p->snapshot);
 	if (json_object_size(faults) > 0) json_object_set(event, "faults", faults);
 	json_decref(faults);
 	json_t *dns = dns_warnings(p);
@@ -545,8 +545,9 @@ static enum err control_faults(void *ctx, const json_t *params, json_t **result_
 	(void)params;
 	(void)where_out;
 	const struct proxy *p = ctx;
-	*result_out = json_pack("{s:o, s:o}", "faults", fault_watch_report(p), "dns_warnings",
-				dns_warnings(p));
+	*result_out =
+	    json_pack("{s:o, s:o}", "faults", fault_watch_report(proxy_pools_file(p), p->snapshot),
+		      "dns_warnings", dns_warnings(p));
 	json_object_set_new(*result_out, "slow_servers", slowness_report(p->stats));
 	json_object_set_new(*result_out, "clusters", cluster_status_all(p));
 	return ERR_NONE;

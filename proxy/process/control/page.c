@@ -206,7 +206,7 @@ enum { RANK_OK, RANK_NOTE, RANK_OUT, RANK_FAILING };
 /* Add the lines about servers that fail or are out. Returns the rank. */
 static int describe_failures(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(p, pool), *fault;
+	json_t *report = fault_watch_pool(proxy_pools_file(p), pool), *fault;
 	const int percent = (int)json_integer_value(json_object_get(report, "failed_percent"));
 	const bool keys_fail = pool->spec->failover == FAILOVER_ERROR;
 	size_t i;
@@ -228,7 +228,8 @@ static int describe_failures(const struct proxy *p, const struct server_pool *po
 /* Add lines if the pool is a rack that lacks writes, or differs. */
 static bool describe_rack(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(p, pool), *more = fault_rack_sentences(report);
+	json_t *report = fault_watch_pool(proxy_pools_file(p), pool),
+	       *more = fault_rack_sentences(report);
 	const bool found = json_array_size(more) > 0;
 	json_array_extend(lines, more);
 	json_decref(more);
@@ -238,7 +239,8 @@ static bool describe_rack(const struct proxy *p, const struct server_pool *pool,
 
 static void describe_hits(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(p, pool), *line = fault_hits_sentence(report);
+	json_t *report = fault_watch_pool(proxy_pools_file(p), pool),
+	       *line = fault_hits_sentence(report);
 	if (line != NULL)
 		json_array_append_new(lines, json_sprintf("warning: %s", json_string_value(line)));
 	json_decref(line);

@@ -5,7 +5,6 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_plan.h"
 
 enum {
 	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */

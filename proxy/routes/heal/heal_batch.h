@@ -19,17 +19,9 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_BATCH_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_BATCH_H
 
-#include "proxy/routes/heal/healer.h"
+#include "proxy/routes/heal/heal_plan.h"
 
 struct heal_batch;
-
-struct batch_order {
-	enum heal_job job;
-	uint32_t target; /* a rack */
-	uint32_t source; /* JOB_FILL: the rack that has listed the keys; or HEAL_NO_SOURCE */
-	/* Leave out the keys that this rack and the target both have; or HEAL_NO_SOURCE. */
-	uint32_t known;
-};
 
 struct batch_result {
 	bool has_settled; /* some note is gone */

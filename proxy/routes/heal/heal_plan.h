@@ -7,7 +7,15 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_PLAN_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_PLAN_H
 
-#include "proxy/routes/heal/heal_batch.h"
+#include "proxy/routes/heal/healer.h"
+
+struct batch_order {
+	enum heal_job job;
+	uint32_t target; /* a rack */
+	uint32_t source; /* JOB_FILL: the rack that has listed the keys; or HEAL_NO_SOURCE */
+	/* Leave out the keys that this rack and the target both have; or HEAL_NO_SOURCE. */
+	uint32_t known;
+};
 
 /* A batch does the first step for which it has a key. */
 enum key_step { STEP_PUT, STEP_READ, STEP_FILTER, STEP_LOOK, STEP_REST, STEP_DONE };

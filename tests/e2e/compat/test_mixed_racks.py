@@ -1,0 +1,76 @@
+"""Nodes of 0.3.0 and of today run side by side, and read each other's notes."""
+
+import pytest
+
+from harness.dynomite import Cluster, wait_linked
+from harness.env import wait_for
+from harness.healing import (OK, allow_mends, each, empty, known_keys, notes, refuse_mends,
+                             wait_equal, wait_healed, wait_reported, wait_whole)
+from harness.last_release import programs_of
+from harness.wire import bulk
+
+pytestmark = pytest.mark.slow
+
+
+def mixed(world, old):
+    """Three racks. The nodes with the numbers `old` run 0.3.0."""
+    cluster = Cluster(world, [1, 1, 1], start=False)
+    (world.dir / "old").mkdir()
+    program = world.dir / "old" / "dynomite"
+    program.symlink_to(programs_of("0.3.0") / "twinring-proxy")
+    for number in old:
+        cluster.nodes[number].proxy.argv[0] = str(program)
+    for node in cluster.nodes:
+        node.start()
+    wait_linked(cluster)
+    return cluster
+
+
+def upgrade(cluster, node):
+    node.proxy.stop()
+    node.proxy.argv[0] = str(cluster.world.dir / "dynomite")
+    node.start()
+
+
+def test_an_upgrade_reports_the_notes_and_no_copy_loses_a_write(world):
+    cluster = mixed(world, old=(0, 1, 2))
+    first, second, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("SET", "k", "old")
+    wait_equal(cluster)
+    away.proxy.stop()
+    assert c.resp("SET", "k", "new") == OK
+    wait_for(lambda: notes(first, away) == notes(second, away) == 1, 60, "the notes")
+    for node in cluster.nodes:
+        upgrade(cluster, node)
+    wait_reported(cluster, ["k"])
+    assert cluster.stored(b"k") == [b"new", b"new", b"old"]
+    assert world.add(away.raw()).resp("GET", "k") == bulk(b"new")
+
+
+def test_an_old_node_yields_by_the_notes_of_new_ones(world):
+    cluster = mixed(world, old=(2,))
+    first, _, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("SET", "k", "old")
+    wait_equal(cluster)
+    away.proxy.stop()
+    refuse_mends(away)
+    assert c.resp("SET", "k", "new") == OK
+    wait_for(lambda: notes(first, away) == 1, 60, "the note")
+    away.start()
+    wait_for(lambda: known_keys(away) == 1, 60, "the poll")
+    assert world.add(away.raw()).resp("GET", "k") == bulk(b"new")
+    allow_mends(away)
+    upgrade(cluster, away)
+    wait_healed(cluster, ("GET", "k"), b"new")
+
+
+@pytest.mark.parametrize("emptied", [0, 2], ids=["old", "new"])
+def test_an_empty_store_is_filled(world, emptied):
+    cluster = mixed(world, old=(0, 1))
+    world.add(cluster.nodes[0].raw()).resp("MSET", "a", 1, "b", 2)
+    wait_equal(cluster)
+    empty(cluster.nodes[emptied])
+    wait_for(lambda: each(cluster, "MGET", "a", "b") == [[b"1", b"2"]] * 3, 60, "the keys")
+    wait_whole(cluster)
