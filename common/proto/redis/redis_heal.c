@@ -22,16 +22,19 @@ unsigned heal_note_kinds(struct slice note, struct slice run_id)
 
 void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds)
 {
-	if (kinds & (NOTE_MISSED | NOTE_OLD)) e->lacking |= rack_bit(named);
+	if (kinds & (NOTE_MISSED | NOTE_OLD | NOTE_CREATED)) e->lacking |= rack_bit(named);
 	if (kinds & NOTE_FAILED) e->failed |= rack_bit(named);
 	if (kinds & NOTE_DOUBT) e->doubted |= rack_bit(named);
 	if (kinds & NOTE_OLD) e->doubted |= rack_bit(holder);
 	if (holder == named) return;
-	if (holder == e->target && kinds & (NOTE_MISSED | NOTE_OLD | NOTE_DOUBT))
+	if (holder == e->target && kinds & (NOTE_MISSED | NOTE_OLD | NOTE_CREATED | NOTE_DOUBT))
 		e->spared |= rack_bit(named);
 	if (kinds & NOTE_DELETED && (holder == e->target || named == e->target))
 		e->deleters |= rack_bit(holder);
-	if (named != e->target || !(kinds & (NOTE_MISSED | NOTE_FAILED))) return;
+	/* Of two clients that race for a lock, the holder may have had the loser first. */
+	const unsigned proofs =
+	    NOTE_MISSED | NOTE_FAILED | (e->digests[named] == 0 ? NOTE_CREATED : 0);
+	if (named != e->target || !(kinds & proofs)) return;
 	e->witnesses |= rack_bit(holder);
 	if (kinds & NOTE_REPLACED) e->replacers |= rack_bit(holder);
 }

@@ -38,13 +38,16 @@
 #define REDIS_WRITERS_KEY    RESP_OWN_PREFIX "writers"
 
 /* Notes and reports take at most this share of a store's memory. */
-#define HEAL_NOTES_PERCENT 2
+#define HEAL_NOTES_PERCENT  2
 /* A poll lists at most so many keys for each rack. */
-#define HEAL_LISTED_MAX	   4096
+#define HEAL_LISTED_MAX	    4096
 /* One script looks at no more keys when it has dumped so much. */
-#define HEAL_DUMP_BYTES	   262144
-/* The dump of a key with more memory would stall its store for too long. Healing reports it. */
-#define HEAL_LARGE_BYTES   134217728
+#define HEAL_DUMP_BYTES	    262144
+/* The dump of a larger key stalls its store. So only filling reads it, and only once ... */
+#define HEAL_LARGE_BYTES    16777216
+#define HEAL_LARGE_ELEMENTS 100000
+/* ... up to this size. */
+#define HEAL_FILLED_BYTES   134217728
 
 enum { HEAL_RACKS_MAX = 32 }; /* a set of racks is a uint32_t */
 
@@ -69,11 +72,12 @@ enum note_kind {
 	NOTE_DOUBT = 8,	    /* it may differ, and nothing says which copy is right */
 	NOTE_REPLACED = 16, /* the holder has since run a write of the whole key, such as SET */
 	NOTE_DELETED = 32,  /* the last such write was a delete */
+	NOTE_CREATED = 64,  /* it has missed a write that does nothing to a key that exists */
 
-	NOTE_LACKS = NOTE_MISSED | NOTE_FAILED | NOTE_OLD,
+	NOTE_LACKS = NOTE_MISSED | NOTE_FAILED | NOTE_OLD | NOTE_CREATED,
 };
 
-#define NOTE_LETTERS "mfocwd"
+#define NOTE_LETTERS "mfocwdn"
 
 /* The kinds of a note or flag in the store with this run id. Never 0. */
 unsigned heal_note_kinds(struct slice note, struct slice run_id);
@@ -96,7 +100,8 @@ struct heal_evidence {
 	uint32_t spared;    /* the target has a write that they may lack */
 };
 
-/* The store of the rack `holder` has a note of the key that names the rack `named`. */
+/* The store of the rack `holder` has a note of the key that names the rack `named`. The target's
+ * digest must be set. */
 void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds);
 
 /* The rack that is known to have all writes of the key, if the target is known to lack one. Else

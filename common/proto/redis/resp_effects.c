@@ -14,6 +14,7 @@ enum write_kind {
 	KIND_SET,
 	KIND_IDLE_IF_BLANK,
 	KIND_TAKES,	      /* the same, and the client needs the reply */
+	KIND_CREATES,	      /* the same, and it does nothing to a key that exists */
 	KIND_TELLS,	      /* it may change the key with any reply, which the client needs */
 	KIND_STORES_IN_FIRST, /* the other keys are read */
 	KIND_STORES_IN_SECOND,
@@ -34,7 +35,7 @@ static const uint8_t kinds[RESP_COUNT] = {
 	[RESP_EXPIREAT] = KIND_IDLE_IF_BLANK, [RESP_PEXPIREAT] = KIND_IDLE_IF_BLANK,
 	[RESP_PERSIST] = KIND_IDLE_IF_BLANK, [RESP_GETEX] = KIND_IDLE_IF_BLANK,
 
-	[RESP_SETNX] = KIND_TAKES, [RESP_MSETNX] = KIND_TAKES, [RESP_HSETNX] = KIND_TAKES,
+	[RESP_SETNX] = KIND_CREATES, [RESP_MSETNX] = KIND_CREATES, [RESP_HSETNX] = KIND_TAKES,
 	[RESP_RENAMENX] = KIND_TAKES, [RESP_GETDEL] = KIND_TAKES, [RESP_SMOVE] = KIND_TAKES,
 	[RESP_LPOP] = KIND_TAKES, [RESP_RPOP] = KIND_TAKES, [RESP_LMPOP] = KIND_TAKES,
 	[RESP_LMOVE] = KIND_TAKES, [RESP_RPOPLPUSH] = KIND_TAKES, [RESP_XREADGROUP] = KIND_TAKES,
@@ -77,9 +78,10 @@ static enum write_kind kind_of(const struct op_info *info)
 /* A condition may be met in one copy only. With GET, the reply does not tell. */
 static enum resp_effect effect_of_set(struct slice sent, bool is_blank)
 {
-	if (has_word(sent, "get")) return EFFECT_CHANGES;
-	if (is_blank) return EFFECT_NONE;
-	return has_word(sent, "nx") || has_word(sent, "xx") ? EFFECT_CHANGES : EFFECT_REPLACES;
+	const bool has_get = has_word(sent, "get");
+	if (is_blank && !has_get) return EFFECT_NONE;
+	if (has_word(sent, "nx")) return EFFECT_CREATES;
+	return has_get || has_word(sent, "xx") ? EFFECT_CHANGES : EFFECT_REPLACES;
 }
 
 enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, uint32_t key,
@@ -90,6 +92,7 @@ enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, u
 	case KIND_REPLACES: return EFFECT_REPLACES;
 	case KIND_DELETES: return EFFECT_DELETES;
 	case KIND_SET: return effect_of_set(sent, is_blank);
+	case KIND_CREATES: return is_blank ? EFFECT_NONE : EFFECT_CREATES;
 	case KIND_IDLE_IF_BLANK:
 	case KIND_TAKES: return is_blank ? EFFECT_NONE : EFFECT_CHANGES;
 	case KIND_STORES_IN_FIRST: return key == 0 ? EFFECT_CHANGES : EFFECT_NONE;
@@ -136,7 +139,8 @@ bool resp_needs_reply(const struct op_info *info, struct slice sent)
 {
 	const enum write_kind kind = kind_of(info);
 	if (kind == KIND_SET) return has_word(sent, "nx") || has_word(sent, "get");
-	return info->access == OP_WRITE && (kind == KIND_TAKES || kind == KIND_TELLS);
+	return info->access == OP_WRITE &&
+	       (kind == KIND_TAKES || kind == KIND_CREATES || kind == KIND_TELLS);
 }
 
 bool resp_runs_script(const struct op_info *info)

@@ -14,6 +14,7 @@
 
 enum resp_effect {
 	EFFECT_NONE,
+	EFFECT_CREATES,	 /* it does nothing if the key exists */
 	EFFECT_CHANGES,	 /* the new value may depend on the old one */
 	EFFECT_REPLACES, /* the old value plays no part */
 	EFFECT_DELETES,

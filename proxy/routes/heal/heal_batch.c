@@ -28,7 +28,8 @@ struct heal_batch {
 	enum key_step step; /* of the pending requests */
 	bool is_due;	    /* it waits for one of the RUNNING_MAX places */
 	uint32_t rests;
-	uint64_t rest_us; /* when the last rest began; 0: there was none */
+	uint64_t asked_us, busy_us; /* the pending requests; the time of all earlier ones */
+	uint64_t rest_us;	    /* when the last rest began; 0: there was none */
 	struct io_timer timer;
 	batch_done_fn *done;
 	void *ctx;
@@ -63,9 +64,11 @@ static void begin_look(const struct heal_batch *b, struct looked_key *k)
 	k->step = STEP_LOOK;
 	k->due = b->healer->all;
 	k->changed = 0;
-	/* Filling has just read the source. */
-	if (order->source != HEAL_NO_SOURCE && k->looks == 0 && k->waits == 0 && k->is_written)
+	/* Filling has just read the source. A third rack can tell whether the key has changed. */
+	if (order->source != HEAL_NO_SOURCE && b->healer->rack_count > 2 && k->looks == 0 &&
+	    k->waits == 0 && k->is_written)
 		k->due &= ~rack_bit(order->source);
+	k->unasked = b->healer->all & ~k->due;
 }
 
 static void on_rested(int fd, short what, void *owner)
@@ -140,10 +143,10 @@ static void end_copy(struct looked_key *k)
 }
 
 /* `answer`: the elements of heal_look.lua for this key. `store`: what holds for all its keys. */
-static void take_copy(struct looked_key *k, uint32_t rack, const struct key_copy *store,
+static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_copy *store,
 		      struct slice answer, enum key_step step)
 {
-	struct key_copy *c = &k->copies[rack];
+	struct looked_copy *c = &k->copies[rack];
 	const struct slice state = heal_next_text(&answer), extra = heal_next_text(&answer);
 	const struct slice ttl = heal_next_text(&answer);
 	const bool is_same = k->seen & rack_bit(rack) &&
@@ -153,7 +156,7 @@ static void take_copy(struct looked_key *k, uint32_t rack, const struct key_copy
 		heal_keep_text(k->ttl, sizeof(k->ttl), ttl);
 		k->step = STEP_PUT;
 		const bool is_first = k->looks == 0;
-		if (slice_eq(state, SLICE("L")) ||
+		if ((state.n > 0 && extra.n == 0) ||
 		    (is_first ? state.n == 0 : !is_same && !k->is_busy))
 			end_copy(k);
 		if (!is_first) return;
@@ -161,7 +164,12 @@ static void take_copy(struct looked_key *k, uint32_t rack, const struct key_copy
 	struct scratch notes = c->notes;
 	*c = *store;
 	heal_keep_text(c->state, sizeof(c->state), state);
-	if (step == STEP_LOOK && extra.n > 0) c->contents = key_table_digest(extra);
+	if (step == STEP_LOOK && extra.n > 0) {
+		const char *order = memchr(extra.p, '/', extra.n);
+		c->contents = key_table_digest(extra);
+		c->elements = key_table_digest(
+		    (struct slice){ extra.p, order != NULL ? (size_t)(order - extra.p) : extra.n });
+	}
 	c->is_rough = step == STEP_LOOK && slice_begins(extra, SLICE("~"));
 	scratch_clear(&notes);
 	scratch_puts(&notes, answer);
@@ -179,14 +187,14 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 }
 
 /* False: the store has restarted since its last poll, and has no mark yet. */
-static bool take_store(struct heal_server *s, struct slice *reply, struct key_copy *out)
+static bool take_store(struct heal_server *s, struct slice *reply, struct looked_copy *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
 		board_alarm(s->healer->core->heal.board);
 		return false;
 	}
 	const struct slice mark = heal_next_text(reply);
-	*out = (struct key_copy){ .server = s };
+	*out = (struct looked_copy){ .server = s };
 	out->is_filling = heal_mark_is_of_empty(mark) || heal_server_is_filling(s);
 	out->has_restarted = mark.n > 0 || s->wish != WISH_NONE;
 	out->evicts = (uint8_t)heal_next_number(reply);
@@ -199,7 +207,7 @@ static bool take_store(struct heal_server *s, struct slice *reply, struct key_co
 static void take_look(const struct batch_call *call, struct heal_server *s, struct slice reply)
 {
 	const struct heal_batch *b = call->batch;
-	struct key_copy store;
+	struct looked_copy store;
 	const bool is_good = reply.n > 0 && take_store(s, &reply, &store) && reply.n > 0;
 	for (uint32_t i = 0; i < call->count && (reply.n > 0 || !is_good); i++) {
 		struct looked_key *k = &b->keys[call->keys[i]];
@@ -219,6 +227,7 @@ static void take_put(const struct batch_call *call, const struct heal_server *s,
 		if (resp_text(result).p != NULL)
 			heal_warn(s, "does not take a key", resp_text(result));
 		k->is_written = slice_eq(result, SLICE(":1\r\n"));
+		k->is_ours |= k->is_written;
 		if (k->is_written) strcpy(k->copies[s->rack].state, (char[]){ OUR_STATE, '\0' });
 		heal_count(s->healer, s->rack, POOL_healed_keys, k->is_written);
 		end_copy(k);
@@ -235,6 +244,7 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 	else if (b->era == h->era && b->step != STEP_DONE) take_look(call, reply->server, elements);
 	free(call);
 	if (--b->pending > 0) return;
+	b->busy_us += core_now(h->core) - b->asked_us;
 	go_on(b);
 	start_due_batches(h);
 }
@@ -275,7 +285,7 @@ static const char *put_first_args(const struct heal_batch *b, const struct heal_
 static void put_key(const struct heal_batch *b, const struct looked_key *k, uint32_t rack,
 		    struct heal_args *args)
 {
-	const struct key_copy *c = &k->copies[rack];
+	const struct looked_copy *c = &k->copies[rack];
 	if (b->step == STEP_DONE) {
 		struct slice notes = scratch_slice(&c->notes), note;
 		for (uint32_t named; key_next_note(b->healer, &notes, &named, &note);)
@@ -317,6 +327,7 @@ static void ask_server(struct heal_batch *b, struct heal_server *s)
 static void ask_servers(struct heal_batch *b, enum key_step step)
 {
 	b->step = step;
+	b->asked_us = core_now(b->healer->core);
 	KEYS_FOREACH(k, b)
 	{
 		RACKS_FOREACH (rack, step != STEP_DONE ? b->healer->all : 0)
@@ -331,7 +342,7 @@ static void ask_servers(struct heal_batch *b, enum key_step step)
 
 static void finish(struct heal_batch *b)
 {
-	struct batch_result result = { .has_gap = b->era != b->healer->era };
+	struct batch_result result = { .has_gap = b->era != b->healer->era, .busy_us = b->busy_us };
 	batch_done_fn *done = b->done;
 	void *ctx = b->ctx;
 	KEYS_FOREACH(k, b)

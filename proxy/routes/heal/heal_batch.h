@@ -24,6 +24,7 @@
 struct heal_batch;
 
 struct batch_result {
+	uint64_t busy_us; /* so long it has waited for servers */
 	bool has_settled; /* some note is gone */
 	bool has_gap;	  /* some key could not be looked at */
 };

@@ -44,7 +44,7 @@ void heal_ask_node(struct heal_server *s, heal_reply_fn *fn, void *ctx);
 void heal_arg_clear(struct heal_args *args, struct healer *h, const char *what, uint32_t rack,
 		    struct slice key, struct slice value);
 /* Warn of what a server has said, or of a key, but not more often than every 10 s. */
-void heal_warn(const struct heal_server *s, const char *what, struct slice text);
+void heal_warn(const struct heal_server *s, const char *what, struct slice said);
 
 /* The next of such elements. p is NULL, or the number 0, if it is missing or of another type. */
 struct slice heal_next_text(struct slice *elements);

@@ -20,9 +20,8 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	r->keys++;
 	/* If no copy had confirmed the write, any of them will do. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
-	const unsigned kinds = h->has_older_peer    ? NOTE_DOUBT
-			       : e->is_acknowledged ? NOTE_MISSED
-						    : NOTE_FAILED;
+	/* A write without an acknowledgement may be a pop, which must not spread. */
+	const unsigned kinds = e->is_acknowledged && !h->has_older_peer ? NOTE_MISSED : NOTE_DOUBT;
 	notes_add(
 	    h, key,
 	    (struct heal_note){ holders, e->asked & ~holders, kinds, PLACE_NOTE, e->start_us });

@@ -38,7 +38,8 @@ uint32_t lacks_givers(const struct healer *h, const struct key_lacks *lacks)
 	const uint32_t whole =
 	    h->all & ~(lacks->lacking | lacks->filling | lacks->unknown | lacks->down);
 	const uint32_t undoubted = whole & ~lacks->doubted;
-	if (undoubted & ~lacks->restarted) return undoubted & ~lacks->restarted;
+	const uint32_t best = undoubted & ~lacks->restarted;
+	if (best != 0) return best;
 	/* A doubted copy is only better than an empty one. */
 	return undoubted == 0 && lacks->filling != 0 ? whole : undoubted;
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/disk.h"
+#include "proxy/routes/heal/heal_poll.h"
 
 enum { FILE_BYTES_MAX = 16 << 20 };
 
@@ -14,7 +15,8 @@ enum { FILE_BYTES_MAX = 16 << 20 };
 struct store_record {
 	uint64_t server;
 	char run_id[HEAL_TEXT_MAX];
-	uint64_t unused[HEAL_RACKS_MAX];
+	uint64_t unused[HEAL_RACKS_MAX - 1];
+	uint64_t range; /* 0: not known; 1: its filling has not begun */
 };
 
 static uint64_t number_of(const struct heal_server *s)
@@ -30,6 +32,8 @@ static void take_record(struct healer *h, const char *bytes)
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
 		if (s->has_answered || number_of(s) != r.server) continue;
 		memcpy(s->facts.run_id, r.run_id, sizeof(r.run_id));
+		if (s == h->own_store && r.range != 0 && r.range != s->range)
+			polls_wish(s, WISH_FILL);
 	}
 }
 
@@ -63,7 +67,8 @@ void memory_save(struct healer *h)
 	if (!h->has_news || h->memory_path == NULL) return;
 	h->has_news = false;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		struct store_record r = { .server = number_of(s) };
+		struct store_record r = { .server = number_of(s),
+					  .range = s->wish == WISH_FILL ? 1 : s->range };
 		memcpy(r.run_id, s->facts.run_id, sizeof(r.run_id));
 		scratch_put(&body, &r, sizeof(r));
 	}

@@ -7,7 +7,7 @@
 #include "proxy/routes/heal/heal_lacks.h"
 
 enum {
-	GATHER_US = 1000,
+	GATHER_US = 100000, /* a script costs as much as 20 notes; a mend rests for a second */
 	CALL_NOTES = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
@@ -26,6 +26,7 @@ struct note_call {
 	size_t bytes; /* of the queue */
 	uint32_t awaited, dropped, spared;
 	uint64_t oldest_us;
+	bool is_full; /* more notes wait */
 };
 
 void notes_drop(struct heal_server *s)
@@ -68,7 +69,7 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 	s->told_oldest_us = call.oldest_us;
 	s->told_us = core_now(s->healer->core);
 	take_from_queue(s, call.bytes);
-	notes_send(s);
+	if (call.is_full) notes_send(s);
 }
 
 static void put_note(struct heal_args *args, const struct heal_rack *rack, const char *place,
@@ -108,6 +109,7 @@ static void put_awaited(const struct heal_server *s, struct heal_args *args, str
 	const struct healer *h = s->healer;
 	const bool is_last = call->bytes == s->notes.n - s->notes_sent;
 	const uint32_t racks = s->awaited | (is_last ? s->told_awaited : 0);
+	call->is_full = !is_last;
 	call->awaited = s->awaited | (is_last ? 0 : s->told_awaited);
 	call->oldest_us = h->oldest_late_us;
 	heal_arg_number(args, (uint64_t)__builtin_popcount(racks));
@@ -211,8 +213,7 @@ bool notes_are_refused(const struct healer *h)
 bool notes_are_under_way(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->notes.n > 0 && !s->facts.is_away &&
-		    (s->is_noting || must_wait(s) || io_timer_armed(&h->note_timer)))
+		if (s->notes.n > 0 && !s->facts.is_away && (s->is_noting || !s->refuses_notes))
 			return true;
 	return false;
 }

@@ -24,7 +24,7 @@ struct key_view {
 	uint32_t equal;	  /* they have what the target has */
 	uint32_t exact;	  /* the same, and not only by their sizes */
 	uint32_t alike;	  /* they are equal, or an eviction explains the difference */
-	uint32_t absent;
+	uint32_t absent, large;
 	bool has_replaced; /* the target has a note of a write of the whole key */
 	bool is_at_rest;
 };
@@ -39,39 +39,44 @@ bool key_next_note(const struct healer *h, struct slice *notes, uint32_t *rack_o
 	return note_out->p != NULL && *rack_out < h->rack_count;
 }
 
-static bool exists(const struct key_copy *c)
+static bool exists(const struct looked_copy *c)
 {
 	return c->state[0] != '\0';
 }
 
-static bool is_large(const struct key_copy *c)
+static bool is_large(const struct looked_copy *c)
 {
 	return c->state[0] == 'L';
 }
 
 /* A copy cannot have the very last deadlines, so these are all equal. */
-static int64_t deadline_ms(const struct key_copy *c)
+static int64_t deadline_ms(const struct looked_copy *c)
 {
 	const int64_t ms =
 	    strlen(c->state) > DIGEST_CHARS ? strtoll(c->state + DIGEST_CHARS, NULL, 10) : 0;
 	return ms >= 0 && ms < INT64_MAX / 4 ? ms : INT64_MAX / 4;
 }
 
-static bool have_same_dump(const struct key_copy *a, const struct key_copy *b)
+static bool have_same_dump(const struct looked_copy *a, const struct looked_copy *b)
 {
 	return strncmp(a->state, b->state, DIGEST_CHARS) == 0;
 }
 
-static bool are_equal(const struct key_copy *a, const struct key_copy *b)
+/* With several writers, copies that have all writes of a list have them in different orders. */
+static bool have_same_writes(const struct looked_copy *a, const struct looked_copy *b)
 {
 	const int64_t x = deadline_ms(a), y = deadline_ms(b);
-	if (is_large(a) || is_large(b)) return a == b;
-	return (have_same_dump(a, b) || (a->contents != 0 && a->contents == b->contents)) &&
+	return (have_same_dump(a, b) || (a->elements != 0 && a->elements == b->elements)) &&
 	       (x == 0) == (y == 0) && llabs(x - y) <= DEADLINE_SLACK_MS;
 }
 
+static bool are_equal(const struct looked_copy *a, const struct looked_copy *b)
+{
+	return have_same_writes(a, b) && (have_same_dump(a, b) || a->contents == b->contents);
+}
+
 /* A restart resets the count of evictions, so either store's count will do. */
-static bool may_be_evicted(const struct key_copy *a, const struct key_copy *b)
+static bool may_be_evicted(const struct looked_copy *a, const struct looked_copy *b)
 {
 	const uint8_t evicts = a->evicts > b->evicts ? a->evicts : b->evicts;
 	return exists(a) != exists(b) &&
@@ -80,7 +85,7 @@ static bool may_be_evicted(const struct key_copy *a, const struct key_copy *b)
 
 static void add_notes(struct key_view *v, uint32_t holder)
 {
-	const struct key_copy *c = &v->key->copies[holder];
+	const struct looked_copy *c = &v->key->copies[holder];
 	struct slice notes = scratch_slice(&c->notes), note;
 	for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);) {
 		const unsigned kinds = heal_note_kinds(note, slice_of(c->server->facts.run_id));
@@ -94,19 +99,20 @@ static void add_notes(struct key_view *v, uint32_t holder)
 
 static void add_copy(struct key_view *v, uint32_t rack)
 {
-	const struct key_copy *copies = v->key->copies, *c = &copies[rack];
-	const struct key_copy *target = &copies[v->e.target];
+	const struct looked_copy *copies = v->key->copies, *c = &copies[rack];
+	const struct looked_copy *target = &copies[v->e.target];
 	const uint32_t bit = rack_bit(rack);
 	uint32_t first = 0;
-	while (!(v->e.seen & rack_bit(first)) || !are_equal(&copies[first], c)) first++;
+	while (!(v->e.seen & rack_bit(first)) || !have_same_writes(&copies[first], c)) first++;
 	v->e.digests[rack] = exists(c) ? first + 1 : 0;
 	if (!exists(c)) v->absent |= bit;
 	if (c->is_filling) v->e.filling |= bit;
 	if (c->has_restarted) v->e.restarted |= bit;
 	if (c->evicts != 0) v->e.evicting |= bit;
-	if (is_large(c)) v->e.barred |= bit;
+	if (is_large(c)) v->large |= bit;
 	if (are_equal(c, target)) v->equal |= bit;
-	if (v->equal & bit && (!c->is_rough || have_same_dump(c, target))) v->exact |= bit;
+	if (v->equal & bit && !is_large(c) && (!c->is_rough || have_same_dump(c, target)))
+		v->exact |= bit;
 	if (v->equal & bit || may_be_evicted(c, target)) v->alike |= bit;
 }
 
@@ -120,9 +126,9 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 	RACKS_FOREACH (rack, k->seen) {
 		v->e.seen &= ~k->copies[rack].awaited;
 		v->e.barred |= k->copies[rack].flagged;
-		add_notes(v, rack);
 	}
 	RACKS_FOREACH (rack, v->e.seen) add_copy(v, rack);
+	RACKS_FOREACH (rack, k->seen) add_notes(v, rack);
 	v->is_at_rest = k->looks > 1 && (k->changed & v->e.seen) == 0;
 	k->equal_looks = v->exact == v->e.seen ? k->equal_looks + 1 : 0;
 }
@@ -165,7 +171,7 @@ static void wait_for_racks(struct looked_key *k)
 static void copy_from(const struct key_view *v, uint32_t source)
 {
 	v->key->source = source;
-	v->key->is_busy = !v->is_at_rest;
+	v->key->is_busy = !v->is_at_rest || v->large & rack_bit(source);
 	v->key->was_copied = true;
 	v->key->is_written = false;
 	v->key->step = STEP_READ;
@@ -181,7 +187,7 @@ static bool has_taken(const struct key_view *v)
 /* The target learns what its source knows, as it may be the only one left to tell. */
 static void inherit_notes(const struct key_view *v, uint32_t source)
 {
-	const struct key_copy *c = &v->key->copies[source];
+	const struct looked_copy *c = &v->key->copies[source];
 	struct slice notes = scratch_slice(&c->notes), note;
 	for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);) {
 		const unsigned kinds = heal_note_kinds(note, slice_of(c->server->facts.run_id));
@@ -203,6 +209,21 @@ static uint32_t settled_by_comparison(const struct key_view *v)
 	return v->holders & ((others & ~v->target) | (all_are_alike ? v->target : 0));
 }
 
+/* If racks without a note differ, one of them lacks something. They must stay no sources when only
+ * one of them answers. */
+static void doubt_divided_sources(const struct key_view *v, uint32_t behind)
+{
+	const struct heal_evidence *e = &v->e;
+	const uint32_t sources = e->seen & ~v->target & ~behind & ~e->filling & ~e->restarted &
+				 ~e->doubted & ~e->evicting;
+	RACKS_FOREACH (rack, e->witnesses != 0 ? sources : 0) {
+		if (e->digests[rack] == e->digests[__builtin_ctz(sources)]) continue;
+		notes_add(v->healer, name_of(v->key),
+			  (struct heal_note){ sources, v->target, NOTE_OLD, PLACE_REPORT, 0 });
+		return;
+	}
+}
+
 static void plan_mend(const struct key_view *v, enum heal_job job)
 {
 	struct looked_key *k = v->key;
@@ -213,7 +234,8 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	const uint32_t awaited = v->healer->all & ~v->e.seen & ~behind;
 	const bool may_mend = !(awaited & ~heal_site_of(v->healer, v->e.target));
 	const uint32_t source = may_mend ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
-	if (source != HEAL_NO_SOURCE && v->is_at_rest) {
+	/* The length of a large key does not prove that it is at rest. */
+	if (source != HEAL_NO_SOURCE && v->is_at_rest && !(v->large & rack_bit(source))) {
 		if (has_taken(v) ||
 		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
 			k->settled = v->holders & v->e.seen;
@@ -230,6 +252,7 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
 	if (!is_hopeless && may_mend && looks_again(v)) return;
 	if (awaited != 0 || (k->is_written && v->is_at_rest)) return;
+	if (v->is_at_rest) doubt_divided_sources(v, behind);
 	k->reported = job == JOB_NOTES ? v->holders & ~k->settled : 0;
 	if (k->reported != 0) warn_of(v);
 }
@@ -241,13 +264,12 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	const struct heal_evidence *e = &v->e;
 	const uint32_t named = e->lacking | e->failed;
 	const uint32_t peers = e->seen & ~v->target & ~named & ~e->filling & ~e->barred;
-	const bool is_too_large = is_large(&v->key->copies[e->target]);
 	if (e->seen != v->healer->all && job == JOB_COMPARE) {
 		wait_for_racks(v->key);
 	} else if (!(e->seen & v->target) || named & v->target) {
 		return; /* its notes decide */
-	} else if ((peers & ~v->alike) || is_too_large) {
-		if (!looks_again(v) && (job == JOB_COMPARE || (v->is_at_rest && !is_too_large)))
+	} else if (peers & ~v->alike) {
+		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
 			report(v, v->target, NOTE_DOUBT);
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
 		/* No rack confirms its value. So its notes prove nothing, also when its mark is
@@ -269,6 +291,12 @@ static uint32_t fill_source(const struct key_view *v)
 	bool is_majority;
 	if (proven != HEAL_NO_SOURCE) return proven;
 	if (has_own) voters &= ~e->spared & ~e->filling;
+	/* What we have copied is gone since. If it was evicted, it may as well go here. */
+	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
+		return (uint32_t)__builtin_ctz(voters);
+	/* A store that may have lost the key deletes it only for a noted delete. */
+	voters &=
+	    ~(v->absent & (e->restarted | e->doubted | e->lacking | e->barred) & ~e->deleters);
 	return heal_likely_source(e, voters, &is_majority);
 }
 
@@ -280,7 +308,8 @@ static void end_fill(const struct key_view *v, uint32_t source)
 	const bool is_whole = source != HEAL_NO_SOURCE
 				  ? !(behind & rack_bit(source))
 				  : !(e->lacking & v->target) && v->has_replaced;
-	if (source != HEAL_NO_SOURCE) inherit_notes(v, source);
+	RACKS_FOREACH (rack, source != HEAL_NO_SOURCE ? rack_bit(source) : v->equal & ~v->target)
+		inherit_notes(v, rack);
 	if (e->seen & ~v->alike & ~(is_whole ? behind : 0) & ~(e->filling & v->absent))
 		report(v, v->target, is_whole ? NOTE_DOUBT : NOTE_OLD);
 }
@@ -297,15 +326,23 @@ static void plan_fill(const struct key_view *v, uint32_t lister)
 		return;
 	}
 	if (v->holders & v->target & ~v->absent) return; /* an earlier walk has reported it */
-	if (is_plain && (k->is_written ? v->alike : v->equal) == e->seen) return;
+	/* A delete may have passed the copy. So a rack that was asked just now must confirm it. */
+	const bool is_confirmed =
+	    (v->equal | (v->absent & v->target ? v->alike : 0)) & others & ~k->unasked;
+	if (is_plain && is_confirmed && (k->is_written ? v->alike : v->equal) == e->seen) return;
+	if (k->is_written && v->large & v->target && is_confirmed && v->equal == e->seen) {
+		k->settled = v->holders; /* no later look can tell more */
+		inherit_notes(v, k->source);
+		return;
+	}
 	if (!(k->was_copied && k->is_busy) && k->equal_looks < EQUAL_LOOKS && looks_again(v))
 		return;
 	const uint32_t source = fill_source(v);
-	const bool is_sure = v->is_at_rest || k->equal_looks >= EQUAL_LOOKS;
+	const bool is_sure = (v->is_at_rest && !k->is_busy) || k->equal_looks >= EQUAL_LOOKS;
 	if (source == HEAL_NO_SOURCE ||
 	    (is_sure && (v->exact & rack_bit(source) || (k->was_copied && has_taken(v))))) {
 		end_fill(v, source);
-	} else if (!k->was_copied && !is_large(&k->copies[source])) {
+	} else if (!k->was_copied) {
 		copy_from(v, source);
 	} else {
 		/* It is busy, or the target does not take it. The notes go on from here. */

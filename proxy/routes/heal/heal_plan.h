@@ -21,10 +21,11 @@ struct batch_order {
 enum key_step { STEP_PUT, STEP_READ, STEP_FILTER, STEP_LOOK, STEP_REST, STEP_DONE };
 
 /* What one store has said of the key. The texts are those of heal_look.lua. */
-struct key_copy {
+struct looked_copy {
 	struct heal_server *server;
 	char state[40];
 	uint64_t contents; /* a digest; 0: it is not known */
+	uint64_t elements; /* the same without the order of a list */
 	bool is_rough;	   /* that digest is only of the sizes */
 	bool is_filling, has_restarted;
 	uint8_t evicts;
@@ -38,11 +39,13 @@ struct looked_key {
 	uint32_t due;	  /* the racks that are still to be asked in this step */
 	uint32_t seen;	  /* those that have answered the last look */
 	uint32_t changed; /* those whose answer was not the same as before */
+	uint32_t unasked; /* those whose answer is from before the last rest */
 	uint32_t source;
 	uint8_t looks, equal_looks, waits;
 	bool is_busy;	 /* it is copied although it keeps changing */
 	bool was_copied; /* after the last look at rest; also if the target has refused it */
 	bool is_written; /* the target has taken it, and the source has not changed since */
+	bool is_ours;	 /* the target has taken some value from this batch */
 
 	/* At STEP_DONE. The notes of these racks that name the target are deleted, or reported. */
 	uint32_t settled, reported;
@@ -50,7 +53,7 @@ struct looked_key {
 
 	struct scratch dump;
 	char ttl[24];
-	struct key_copy *copies; /* for each rack */
+	struct looked_copy *copies; /* for each rack */
 };
 
 /* The next note of such elements. False: there is none. */

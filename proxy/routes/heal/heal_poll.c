@@ -55,8 +55,8 @@ static uint64_t take_list(struct heal_server *s, uint32_t rack, uint64_t count, 
 	uint64_t listed = 0, lacking = 0;
 	for (; pairs.n > 0; listed++) {
 		const struct slice key = heal_next_text(&pairs);
-		const unsigned kinds =
-		    heal_note_kinds(heal_next_text(&pairs), slice_of(s->facts.run_id));
+		unsigned kinds = heal_note_kinds(heal_next_text(&pairs), slice_of(s->facts.run_id));
+		if (kinds == NOTE_OLD && s->settled & rack_bit(rack)) kinds = NOTE_DOUBT;
 		if (s->facts.list == NULL) {
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
@@ -89,12 +89,12 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		if (reports > 0) facts->reported |= rack_bit(rack);
 		if (flag.n > 0) facts->flagged |= rack_bit(rack);
 		if (!is_new) continue;
-		facts->of_all_keys |= take_list(s, rack, notes, note_pairs);
-		uint64_t lasting = take_list(s, rack, reports, report_pairs);
+		uint64_t unlisted = take_list(s, rack, notes, note_pairs);
+		unlisted |= take_list(s, rack, reports, report_pairs);
 		if (flag.n > 0 && heal_note_kinds(flag, slice_of(facts->run_id)) & NOTE_LACKS)
-			lasting |= rack_bit(rack);
+			unlisted |= rack_bit(rack);
 		/* A store that evicts lacks the keys that only the other rack's clients read. */
-		if (!evicts) facts->of_all_keys |= lasting;
+		if (!evicts) facts->of_all_keys |= unlisted;
 	}
 }
 
@@ -109,6 +109,13 @@ static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 		s->was_empty = false;
 		if (s->facts.mark[0] == '\0') polls_wish(s, wish);
 	}
+}
+
+/* A node that does not heal has left no notes of what our store missed while we were away. */
+static void on_other_node(void *ctx, const struct heal_reply *reply)
+{
+	struct healer *h = ctx;
+	if (reply->is_refused && h->own_store != NULL) polls_wish(h->own_store, WISH_COMPARE);
 }
 
 static void log_mark(const struct heal_server *s, struct slice mark)
@@ -139,6 +146,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
+		s->settled = s->has_answered ? ~(facts->noted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
 		h->has_news = true;
 	}
@@ -147,11 +155,14 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	heal_keep_text(facts->mark, sizeof(facts->mark), mark);
 	s->leads = heal_next_number(&reply) != 0;
 	take_racks(s, reply);
+	h->has_news |= s->wish != WISH_NONE || !s->has_answered;
 	if (s->wish == s->sent_wish) s->wish = s->sent_wish = WISH_NONE;
 	for (struct heal_server *o = h->servers; o != NULL && s == h->own_store; o = o->next)
 		o->is_told &= had_news || (facts->noted == 0 && mark.n == 0);
 	/* A server that joins a ring later does not count: it is empty until keys move there. */
 	const bool is_first = !s->has_answered && s->is_of_start;
+	if (is_first && h->own_store != NULL && s != h->own_store)
+		heal_ask_node(s, on_other_node, h);
 	s->has_answered = true;
 	s->answered_us = core_now(h->core);
 	s->was_empty = keys == 0 && (is_first || s->was_empty);

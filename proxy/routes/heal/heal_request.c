@@ -196,6 +196,8 @@ static void note_keys(const struct heal_write *w, struct heal_note note, bool ha
 	for (uint32_t i = 0; i < keys.count; i++) {
 		const enum resp_effect effect = effect_on(w, &keys, i);
 		note.kinds = kinds | (has_run ? kinds_of[effect] : 0);
+		if (has_run && effect == EFFECT_CREATES && kinds == NOTE_MISSED)
+			note.kinds = NOTE_CREATED;
 		if (effect != EFFECT_NONE)
 			notes_add(w->copies->healer, fan_keys_at(&keys, i), note);
 	}
@@ -261,6 +263,17 @@ static void note_misled(const struct heal_write *w)
 			   (whole & w->good ? whole & w->refused : 0));
 }
 
+/* A copy that lacks a lock has given it to a client whom the other copies have refused. */
+static void note_false_grant(const struct heal_write *w)
+{
+	struct healer *h = w->copies->healer;
+	const struct fan *f = w->fan;
+	if (w->blanks == 0 || resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
+	const uint32_t granters = w->good & ~w->idle & lacks_of_request(h, f).lacking;
+	notes_add(h, f->key,
+		  (struct heal_note){ w->idle, granters, NOTE_MISSED, PLACE_NOTE, w->start_us });
+}
+
 /* A late copy may have run the write after the key had expired, or behind a newer write of another
  * worker. */
 static void note_late_copies(const struct heal_write *w)
@@ -284,6 +297,7 @@ void heal_write_end(struct heal_write *w)
 	const size_t note_bytes = h->note_bytes;
 	if (w->on_time != w->copies->set || (w->fan->key_count > 1 && h->core->heal.is_wary))
 		note_rest(w);
+	if (w->idle != 0 && w->idle != w->good && h->core->heal.is_wary) note_false_grant(w);
 	if (w->on_silent_giver != NULL) h->given_writes--;
 	if (w->is_late) TAILQ_REMOVE(&h->late_writes, w, link);
 	else TAILQ_REMOVE(&h->young_writes, w, link);

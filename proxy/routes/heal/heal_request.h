@@ -43,6 +43,7 @@ struct heal_write {
 	uint64_t start_us;
 	uint32_t good, refused, failed, doubt;	/* racks, by their answers so far */
 	uint32_t holders, missed;		/* racks, as far as notes are made */
+	uint32_t idle;				/* those of `good` whose reply was blank */
 	uint32_t on_time;			/* `good` after COPY_LATE_US */
 	uint64_t blanks;			/* of the client's reply: resp_effects.h */
 	uint32_t giver;				/* a rack */
@@ -55,8 +56,9 @@ void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, st
 void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f));
 
 /* The copy has run the write. */
-static inline void heal_write_confirm(struct heal_write *w, uint32_t copy)
+static inline void heal_write_confirm(struct heal_write *w, uint32_t copy, struct slice reply)
 {
+	if (resp_reply_is_blank(reply)) w->idle |= rack_bit(w->copies->racks[copy]);
 	w->good |= rack_bit(w->copies->racks[copy]);
 	if (core_now(w->fan->core) - w->start_us <= COPY_LATE_US) w->on_time = w->good;
 	if (w->entry != NULL) w->entry->confirmed = w->good;

@@ -11,10 +11,11 @@ enum {
 	/* A batch rests for one or two seconds, so these settle the pace: 16,000 keys a second. */
 	BATCHES_MAX = 64,
 	SCAN_FAILURES_MAX = 10 * HEAL_TICKS_PER_S,
-	/* A walk that settles nothing rests twice as long each time, and longer for many keys. */
+	/* A walk that settles nothing rests twice as long each time, and longer after much work. */
 	REST_TICKS_MAX = 20 * HEAL_TICKS_PER_S,
-	REST_TICKS_PER_SCAN = 2,
-	PART_KEYS = 0, /* then, for each rack, its notes and its reports */
+	REST_PER_WORK = 20,
+	SCAN_US = 5000, /* what a scan counts as */
+	PART_KEYS = 0,	/* then, for each rack, its notes and its reports */
 };
 
 static void go_on(struct heal_walk *w);
@@ -88,6 +89,7 @@ static void on_batch(void *ctx, struct batch_result result)
 {
 	struct heal_walk *w = ctx;
 	w->batches--;
+	w->busy_us += result.busy_us;
 	w->has_gap |= result.has_gap;
 	w->has_settled |= result.has_settled;
 	go_on(w);
@@ -172,7 +174,7 @@ static void go_on(struct heal_walk *w)
 	w->must_drain = false;
 	w->is_scanning = true;
 	w->failures++;
-	w->scans++;
+	w->busy_us += SCAN_US;
 	heal_call(w->at, lua_heal_scan, &args, on_scan, w);
 }
 
@@ -252,7 +254,7 @@ static void end(struct heal_walk *w, enum heal_job kind)
 	} else {
 		*ticks =
 		    *ticks < REST_TICKS_MAX / 2 ? 2 * *ticks + HEAL_TICKS_PER_S : REST_TICKS_MAX;
-		*until = h->ticks + *ticks + REST_TICKS_PER_SCAN * w->scans;
+		*until = h->ticks + *ticks + (uint32_t)(REST_PER_WORK * w->busy_us / HEAL_TICK_US);
 	}
 	point_at(&w->at, NULL);
 	point_at(&w->target, NULL);

@@ -39,6 +39,7 @@ struct heal_server {
 	char *name;
 	uint32_t rack, index; /* in its pool */
 	uint32_t users;
+	uint64_t range;	   /* a digest of which keys it owns */
 	struct dest *dest; /* borrowed from the newest view; NULL: it has left its pool */
 	struct heal_facts facts;
 	struct heal_entry *entry;
@@ -50,6 +51,8 @@ struct heal_server {
 	uint64_t sent_us;	     /* the open poll; 0: there is none */
 	uint32_t sent_tick;
 	uint64_t answered_us;
+	uint32_t
+	    settled; /* its last run had no notes for these racks, so a snapshot's are outdated */
 	enum heal_wish wish, sent_wish;
 	bool is_due;  /* after an alarm */
 	bool is_told; /* its node knows that our store has notes or a mark */
@@ -96,9 +99,9 @@ struct heal_walk {
 	uint32_t whole; /* the racks that take part with all servers that matter */
 	uint32_t full;	/* those of them that have all keys */
 	char cursor[24], mark[HEAL_TEXT_MAX];
-	uint32_t era, batches, scans;
+	uint32_t era, batches;
 	uint32_t failures; /* of scans in a row */
-	uint64_t began_us;
+	uint64_t began_us, busy_us;
 	bool is_outdated; /* a server has become ready since it began */
 	bool is_scanning, must_drain, has_gap, has_settled;
 };

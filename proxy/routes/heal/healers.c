@@ -181,8 +181,21 @@ static uint64_t ring_of(const struct pool_spec *spec)
 	return sum;
 }
 
-/* No keys move if a reload changes a ring, or if a dead server is given up. So the servers of that
- * rack are filled, like empty ones. A proxy that follows an agent may only have missed the move. */
+/* With tokens, only its own and the next lower one say which keys a server has. */
+static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t ring)
+{
+	const uint32_t token = spec->servers[server].token.value;
+	uint32_t gap = UINT32_MAX;
+	if (spec->distribution != RING_DYNOMITE) return ring;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (i != server && token - spec->servers[i].token.value < gap)
+			gap = token - spec->servers[i].token.value;
+	return (uint64_t)token << 32 | gap;
+}
+
+/* No keys move if a reload changes a ring, or if a dead server is given up. So a server with a new
+ * range is filled, like an empty one. A proxy that follows an agent may only have missed the move.
+ */
 static void notice_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];
@@ -196,15 +209,21 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 	rack->ring = ring;
 	rack->was_moving = is_moving;
 	h->era += has_changed || has_moved;
-	if (!has_changed || h->core->index != 0) return;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+	if (h->core->index != 0) return;
+	for (const struct heal_server *s = h->servers; has_changed && s != NULL; s = s->next) {
 		if (s->rack != index || s->dest != NULL) continue;
 		if (s->facts.is_away) wish = WISH_FILL;
 		else lost |= s->facts.noted | s->facts.reported | s->facts.flagged;
 	}
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		polls_wish(rack->servers[i], wish);
-		rack->servers[i]->dropped |= lost;
+		struct heal_server *s = rack->servers[i];
+		const uint64_t range = range_of(pool->spec, i, ring);
+		if (has_changed && range != s->range) {
+			polls_wish(s, wish);
+			s->dropped |= lost;
+		}
+		h->has_news |= range != s->range && s->range != 0;
+		s->range = range;
 	}
 }
 

@@ -475,7 +475,7 @@ static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struc
 static void tell_healing(struct rack_fan_request *r, uint32_t copy, struct slice reply)
 {
 	const enum vote_state state = rack_votes_state(&r->votes, copy);
-	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, copy);
+	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, copy, reply);
 	/* A missing right says nothing of the copy's value. */
 	else if (state == VOTE_ERROR && !slice_begins(reply, SLICE("-NOPERM ")))
 		heal_write_miss(&r->heal, copy, HEAL_REFUSED);

@@ -8,9 +8,9 @@ import yaml
 
 from harness.dynomite import SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
-from harness.healing import (OK, awaits_nothing, count_keys, each, empty, mark_of, notes, own_keys,
-                             pass_time, saving_stores, wait_equal, wait_healed, wait_polled,
-                             wait_reported, wait_whole)
+from harness.healing import (OK, awaits_nothing, calls, count_keys, each, empty, mark_of, notes,
+                             own_keys, pass_time, saving_stores, wait_equal, wait_healed,
+                             wait_polled, wait_reported, wait_whole)
 from harness.wire import bulk
 
 
@@ -111,6 +111,40 @@ def test_a_new_store_that_starts_after_its_node_is_filled_although_it_has_keys(w
     for node in cluster.nodes:
         node.proxy.resume()
     wait_healed(cluster, ("GET", "other"), b"1")
+
+
+@pytest.mark.parametrize("count, evicts", [(2, False), (3, True)])
+def test_a_key_that_is_deleted_while_it_is_copied_does_not_come_back(world, count, evicts):
+    cluster = started(world, [1] * count, cuttable="all")
+    first, emptied = cluster.nodes[0], cluster.nodes[-1]
+    c = world.add(first.raw())
+    for node in cluster.nodes[:-1] if evicts else []:
+        node.store.call("SET", "victim", 1)
+        node.store.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1)
+        wait_for(lambda n=node: count_keys(n) == 0, 60, "an eviction")
+        node.store.call("CONFIG", "SET", "maxmemory", "100mb")
+    c.resp("MSET", "gone", "its value", "kept", 1)
+    wait_equal(cluster)
+    first.relay.down.stall_at(b"its value")
+    empty(emptied)
+    wait_for(lambda: not first.relay.down.flowing.is_set(), 60, "the copy")
+    wait_for(lambda: c.resp("DEL", "gone") and calls(emptied.store, "del") > 0, 60, "the delete")
+    first.relay.down.flow()
+    wait_healed(cluster, ("MGET", "gone", "kept"), [None, b"1"])
+
+
+def test_healing_is_switched_on_node_by_node(world):
+    """The first node has missed a field, of which nobody has made a note."""
+    cluster = started(world, [1, 1], argv=["--no-heal"])
+    world.add(cluster.nodes[0].raw()).resp("HSET", "h", "both", 1)
+    wait_equal(cluster)
+    for node, other in zip(cluster.nodes, reversed(cluster.nodes)):
+        node.proxy.stop()
+        assert world.add(other.raw()).resp("HSET", "h", other.rack, 1) == b":1\r\n"
+        node.proxy.argv.remove("--no-heal")
+        node.start()
+        wait_reported(cluster, ["h"])
+    assert each(cluster, "HKEYS", "h") == [[b"both", b"rack1"], [b"both", b"rack2"]]
 
 
 def test_evicted_notes_leave_a_flag(world):

@@ -5,10 +5,12 @@ import signal
 import subprocess
 
 import pytest
+import yaml
 
 from harness.ctl import ctl
+from harness.dynomite import started
 from harness.env import wait_for
-from harness.healing import OK, saving_stores
+from harness.healing import OK, saving_stores, wait_equal
 from harness.operated import CTL
 from harness.proxy import Proxy
 from harness.racks import Fleet, Racks
@@ -59,6 +61,19 @@ def test_a_server_joins_by_a_reload(world):
              and new.call("HEXISTS", "twinring:heal", "restart") == b":0\r\n", 60, "the keys")
     with proxy.raw() as c:
         assert set(c.resp_all([("GET", key) for key in KEYS])) == {b"$1\r\n1\r\n"}
+
+
+def test_a_node_restarts_with_the_range_of_another_one(world):
+    cluster = started(world, [2, 1])
+    stays, leaves, other = cluster.nodes
+    world.add(other.raw()).resp_all([("SET", key, 1) for key in KEYS])
+    wait_equal(cluster)
+    cluster.nodes.remove(leaves)
+    leaves.proxy.stop()
+    stays.proxy.stop()
+    stays.proxy.config_path.write_text(yaml.safe_dump({"dyn_o_mite": cluster.file_of(stays)}))
+    stays.start()
+    wait_for(lambda: len(keys_in([stays.store])) == len(KEYS), 60, "the keys")
 
 
 def test_a_rack_that_is_being_filled_is_no_source(world):

@@ -8,9 +8,9 @@ import pytest
 from harness.ctl import ctl
 from harness.dynomite import ONE, SAFE, started, wait_linked
 from harness.env import wait_for
-from harness.healing import (OK, allow_mends, count_keys, each, empty, known_keys, mark_of, notes,
-                             refuse_mends, saving_stores, wait_equal, wait_healed, wait_polled,
-                             wait_reported, wait_whole)
+from harness.healing import (OK, allow_mends, calls, count_keys, each, empty, known_keys, mark_of,
+                             notes, refuse_mends, saving_stores, wait_equal, wait_healed,
+                             wait_polled, wait_reported, wait_whole)
 from harness.wire import bulk, decode
 
 
@@ -40,7 +40,7 @@ def test_notes_in_an_old_snapshot_undo_nothing(world, level, away):
     empty(cluster.nodes[0])
     wait_reported(cluster, ["k", "gone"])
     assert each(cluster, "MGET", "k", "gone") == [[b"old", b"old"], [b"new", None], [b"new", None]]
-    for node in cluster.nodes[1:] if away == 1 else []:  # else all that it names yield to it
+    for node in cluster.nodes[1:]:
         assert world.add(node.raw()).resp("GET", "k") == bulk(b"new")
 
 
@@ -161,7 +161,7 @@ def test_an_empty_store_gets_the_value_of_the_majority_and_disputes_are_reported
     sources[0].store.call("SET", "deleted", 1)
     empty(emptied)
     wait_reported(cluster, ["most", "tied", "deleted"])
-    most, tied, same, deleted = decode(emptied.store.call("MGET", "most", "tied", "same", "deleted"))
+    most, tied, same, deleted = each(cluster, "MGET", "most", "tied", "same", "deleted")[3]
     assert (most, same, deleted) == (b"y", b"1", None) and tied in (b"a", b"b", b"c")
     assert each(cluster, "GET", "most")[:3] == [b"x", b"y", b"y"]
 
@@ -225,11 +225,9 @@ def test_an_emptied_store_that_is_cut_off_replaces_no_whole_key(world):
     assert each(cluster, "LLEN", "jobs") == [2, 2]
 
 
-NO_SCRIPTS = ("-eval", "-evalsha")
-
-
 def test_a_write_to_a_restarted_store_counts_although_polls_have_failed(world):
-    stores = world.redis(2, options=["--user", "default", "on", "nopass", "~*", "+@all", *NO_SCRIPTS])
+    rights = ["on", "nopass", "~*", "+@all", "-eval", "-evalsha"]
+    stores = world.redis(2, options=["--user", "default", *rights])
     for store in stores:
         assert store.call("ACL", "SETUSER", "default", "+@all") == OK
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True, stores=stores)
@@ -266,6 +264,27 @@ def test_a_key_that_a_rack_lacks_spoils_no_other(world, level):
     allow_mends(away)
     wait_healed(cluster, ("MGET", "a2", "b2"), [b"new", b"new"])
     assert each(cluster, "LLEN", "working") == [1, 1, 1]
+
+
+def test_sources_that_differ_stay_no_sources_when_one_of_them_is_away(world):
+    cluster = started(world, [1, 1, 1])
+    first, second, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp_all([("HSET", "h", "a", 1), ("RPUSH", "l", 1, 2)])
+    wait_equal(cluster)
+    first.store.call("HDEL", "h", "a")
+    first.store.call("LMOVE", "l", "l", "LEFT", "RIGHT")
+    away.proxy.kill()
+    c.resp_all([("HSET", "h", "b", 1), ("RPUSH", "l", 3)])
+    wait_for(lambda: notes(second, away) == 2, 60, "the notes")
+    away.start()
+    wait_reported(cluster, ["h"])
+    assert each(cluster, "LLEN", "l") == [3] * 3
+    wait_for(lambda: b"o" in first.store.call("HGET", f"twinring:differs/{away.pool}", "h"), 60)
+    second.proxy.kill()
+    looks = calls(away.store, "dump")
+    wait_for(lambda: calls(away.store, "dump") >= looks + 3, 60, "another try")
+    assert decode(away.store.call("HKEYS", "h")) == [b"a"]
 
 
 def test_a_report_follows_its_value_into_another_key(world):
@@ -310,6 +329,24 @@ def test_a_large_key_is_mended(world):
     assert [count_keys(node) for node in cluster.nodes] == [51, 51]
     empty(away)
     wait_healed(cluster, ("LLEN", "big"), 11)
+
+
+def test_a_key_that_would_stall_its_stores_is_dumped_only_to_fill_one(world):
+    cluster = started(world, [1, 1], timeout_ms=20000)
+    first, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp_all([("RPUSH", "big", *range(at, at + 10000)) for at in range(0, 120_000, 10000)])
+    wait_healed(cluster, ("LLEN", "big"), 120_000)
+    away.proxy.kill()
+    c.resp("LSET", "big", 0, "x")
+    wait_for(lambda: notes(first, away) == 1, 60, "the note")
+    away.start()
+    wait_reported(cluster, ["big"])
+    assert [calls(node.store, "dump") for node in cluster.nodes] == [0, 0]
+    empty(away)
+    wait_for(lambda: each(cluster, "LINDEX", "big", 0) == [b"x"] * 2, 60, "the key")
+    wait_whole(cluster)
+    assert calls(first.store, "dump") == 1
 
 
 def test_a_proxy_that_stops_leaves_notes_of_the_writes_that_wait(world):

@@ -35,6 +35,8 @@ static const struct rule_case {
 	{ "whole racks disagree", { .digests = { 1, 2, 3 } },
 	  { { 1, 0, MISSED }, { 2, 0, MISSED } }, NONE, 1 },
 	{ "an old note", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_OLD } }, NONE, 2 },
+	{ "a missed lock", { .digests = { 0, 2, 2 } }, { { 1, 0, NOTE_CREATED } }, 1, 1 },
+	{ "another lock", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_CREATED } }, NONE, 1 },
 	{ "a doubt", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_DOUBT } }, NONE, 1 },
 	{ "a flagged holder", { .digests = { 1, 2, 3 }, .barred = SECOND }, { { 1, 0, SET } }, NONE, 2 },
 	{ "a failed write yields", { .digests = { 1, 2, 2 } },

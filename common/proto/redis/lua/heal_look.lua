@@ -4,16 +4,15 @@
 -- count from 0, and a set of them is a number. Much work leaves fewer answers than keys.
 --   how      state                      extra
 --   exists   '' or '1'
---   state    state_of(); 'L' if large
+--   state    state_of()
 --   deep     the same                   contents_of(), if the key is small or has not changed
---   dump     the same                   its dump
+--   dump     the same                   its dump, also of a large key; '' if that is far too large
 -- A rack is awaited if a write for it was open `rested_ms` ago, and still is.
 --include parts/heal_contents.lua
 --include parts/heal_evicts.lua
 --include parts/heal_note_of.lua
 --include parts/heal_open.lua
 --include parts/heal_run_id.lua
---include parts/heal_state.lua
 local SMALL_BYTES, ELEMENT_BYTES = 16384, 64
 local how, rack_count = ARGV[1], tonumber(ARGV[3])
 
@@ -22,15 +21,14 @@ local function look(key, before)
 	if how == 'exists' then
 		return {redis.call('EXISTS', key) == 1 and '1' or ''}, 0
 	end
-	local size = redis.pcall('MEMORY', 'USAGE', key)
-	if type(size) == 'number' and size > HEAL_LARGE_BYTES then
-		return {'L', '', ''}, 0
-	elseif not size then
-		return {'', '', '0'}, 0
-	end
-	local state, dump, ttl = state_of(key)
-	local extra, count = how == 'dump' and dump or '', 0
-	if how == 'deep' and state ~= '' and (state == before or #dump <= SMALL_BYTES) then
+	local state, dump, ttl, size = state_of(key)
+	local extra, count = '', 0
+	if how == 'dump' then
+		if state ~= '' and dump == '' and size <= HEAL_FILLED_BYTES then
+			dump = redis.call('DUMP', key) or ''
+		end
+		extra = dump
+	elseif how == 'deep' and dump ~= '' and (state == before or #dump <= SMALL_BYTES) then
 		extra, count = contents_of(key, dump)
 	end
 	return {state, extra, string.format('%.0f', ttl)}, #dump + ELEMENT_BYTES * count

@@ -33,6 +33,9 @@ end
 
 local function add(hash, field, before, new)
 	local kinds = before and kinds_of(before, run) or ''
+	if kinds == new and string.sub(before, -#unique) == unique then
+		return -- this call has noted it already
+	end
 	if string.find(new, 'w') then
 		kinds = string.gsub(kinds, 'd', '')
 	end

@@ -14,7 +14,7 @@ local run, awaited = run_id(), ARGV[2] ~= '' and awaited_racks(0) or {}
 local function knows_better(key, source, exists)
 	local note = source ~= '' and note_of(source, key)
 	local kinds = note and kinds_of(note, run) or ''
-	return awaited[source] or string.find(kinds, 'm') or
+	return awaited[source] or string.find(kinds, '[mn]') or
 		(string.find(kinds, '[oc]') and (exists or string.find(kinds, 'd')))
 end
 
