@@ -1,10 +1,8 @@
-"""Clients of racks, each the only writer of its keys, that know what a copy may hold."""
+"""Clients of memcached racks. Each is the only writer of its keys, and knows their values."""
 
 import random
 import threading
 import time
-
-from .wire import decode
 
 
 class Value:
@@ -32,16 +30,8 @@ class Register(Value):
         else:
             self.note(number, lambda _: number, ask("SET", self.name, number))
 
-    def read(self, store):
-        return store.number(self.name)
 
-
-class Counter(Register):
-    def write(self, ask, rng, number):
-        self.note("INCR", lambda n: (n or 0) + 1, ask("INCR", self.name))
-
-
-class CacheCounter(Register):
+class Counter(Value):
     """memcached counts only what exists, so the writer sets the key from time to time."""
 
     def write(self, ask, rng, number):
@@ -51,56 +41,21 @@ class CacheCounter(Register):
             self.note("incr", lambda n: n and n + 1, ask("INCR", self.name))
 
 
-class List:
-    def __init__(self, name):
-        self.name, self.sent, self.acknowledged = name, [], set()
-
-    def write(self, ask, rng, number):
-        self.sent.append(number)
-        if ask("RPUSH", self.name, number):
-            self.acknowledged.add(number)
-
-    def read(self, store):
-        return tuple(map(int, decode(store.raw.resp("LRANGE", self.name, 0, -1))))
-
-    def fault(self, elements):
-        if lost := self.acknowledged - set(elements):
-            return f"it lacks {sorted(lost)[:5]}"
-        kept = [n for n in elements if n in self.acknowledged]
-        if len(set(elements)) < len(elements) or kept != sorted(kept):
-            return f"twice, or out of order: {elements[-20:]}"
-        return None if set(elements) <= set(self.sent) else "it has what nobody has sent"
-
-
-class Store:
-    """A connection to a server itself."""
-
-    def __init__(self, raw, protocol):
-        self.raw, self.is_redis = raw, protocol == "redis"
-
-    def number(self, name):
-        value = decode(self.raw.resp("GET", name)) if self.is_redis else self.raw.mc_get(name)
-        return None if value is None else int(value)
-
-
 class Writer(threading.Thread):
     """It stays with one proxy. Half of its writes go to three keys, which never rest."""
 
-    def __init__(self, name, connect, protocol, seed):
+    def __init__(self, name, connect, seed):
         super().__init__(daemon=True)
-        self.connect, self.is_redis, self.rng = connect, protocol == "redis", random.Random(seed)
-        kinds = (Register, Counter, List) if self.is_redis else (Register, CacheCounter)
+        self.connect, self.rng = connect, random.Random(seed)
         self.keys = [kind(f"{name}:{kind.__name__}:{i * 7919}".encode())
-                     for i in range(40) for kind in kinds]
+                     for i in range(40) for kind in (Register, Counter)]
         self.raw, self.is_over, self.acknowledged, self.failed = None, False, 0, 0
         self.start()
 
     def ask(self, verb, key, *more):
         """True: the write is acknowledged."""
         try:
-            if self.is_redis:
-                is_done = self.raw.resp(verb, key, *more)[:1] in b"+:"
-            elif verb == "SET":
+            if verb == "SET":
                 is_done = self.raw.mc_set(key, b"%d" % more[0]) == b"STORED\r\n"
             elif verb == "DEL":
                 is_done = self.raw.mc(b"delete %s\r\n" % key) in (b"DELETED\r\n", b"NOT_FOUND\r\n")
