@@ -18,6 +18,7 @@ struct key_ballot {
 	uint32_t absent;	     /* they do not have the key */
 	uint32_t missed;	     /* they have certainly missed an acknowledged write */
 	uint32_t old_lacking;	     /* a report without proof says that they lack a write */
+	uint32_t in_doubt;	     /* they hold a doubt of themselves */
 	uint32_t claimants;	     /* they hold a note that healing still works on */
 	uint32_t suspects;	/* no mark, but a sample or an operator says they are filling */
 	uint32_t maybe_emptied; /* they lack all keys of a sample, however small */
@@ -69,6 +70,7 @@ static void add_note(struct key_ballot *b, const struct key_note *n)
 {
 	const unsigned kinds = kinds_of(n);
 	b->is_reported |= n->is_report && kinds != 0;
+	if (kinds & NOTE_DOUBT && n->holder == n->named) b->in_doubt |= rack_bit(n->named);
 	if (kinds & NOTE_MISSED) b->missed |= rack_bit(n->named);
 	if (!n->is_report && kinds & (NOTE_MISSED | NOTE_OLD)) b->claimants |= rack_bit(n->holder);
 	if (n->is_report && kinds & NOTE_OLD) b->old_lacking |= rack_bit(n->named);
@@ -211,6 +213,9 @@ static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_ou
 			       "else";
 	const char *why_not = vote(b, source_out);
 	if (why_not != NULL) return why_not;
+	/* They may all have run a pop whose client got an error. */
+	if (!(equal_to(b, *source_out) & ~b->in_doubt))
+		return "the racks that agree are all in doubt";
 	if (b->missed != 0 && !is_most_of(equal_to(b, *source_out) & ~unfit, e->seen))
 		return "a rack lacks a write, and the rack that has it may have lost others";
 	return NULL;

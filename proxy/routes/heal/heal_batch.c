@@ -274,6 +274,7 @@ static const char *put_first_args(const struct heal_batch *b, const struct heal_
 	heal_arg(args, slice_of(b->step == STEP_FILTER				 ? "exists"
 				: b->step == STEP_READ				 ? "dump"
 				: b->rests > (b->order.source != HEAL_NO_SOURCE) ? "deep"
+				: b->order.job == JOB_COMPARE			 ? "used"
 										 : "state"));
 	heal_arg_number(args,
 			b->rest_us != 0 ? (core_now(h->core) - b->rest_us) / 1000 : UINT32_MAX);
@@ -404,7 +405,8 @@ void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx)
 
 void batches_suspect(struct healer *h, uint32_t rack, struct slice key)
 {
-	const struct batch_order order = { JOB_SUSPECTS, rack, HEAL_NO_SOURCE, HEAL_NO_SOURCE };
+	const struct batch_order order = { JOB_SUSPECTS, rack, HEAL_NO_SOURCE, HEAL_NO_SOURCE,
+					   false };
 	if (h->suspects[rack] == NULL) h->suspects[rack] = heal_batch_new(h, order);
 	struct heal_batch *b = h->suspects[rack];
 	KEYS_FOREACH(k, b)

@@ -31,7 +31,7 @@ struct heal_facts {
 };
 
 /* Of two wishes the later one here counts. The names are those of heal_poll.lua. */
-enum heal_wish { WISH_NONE, WISH_EMPTY, WISH_COMPARE, WISH_FILL };
+enum heal_wish { WISH_NONE, WISH_EMPTY, WISH_COMPARE, WISH_FILL, WISH_RANGE };
 
 struct heal_entry {
 	struct heal_entry *next;

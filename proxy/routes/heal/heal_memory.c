@@ -15,7 +15,8 @@ enum { FILE_BYTES_MAX = 16 << 20 };
 struct store_record {
 	uint64_t server;
 	char run_id[HEAL_TEXT_MAX];
-	uint64_t unused[HEAL_RACKS_MAX - 1];
+	uint64_t unused[HEAL_RACKS_MAX - 2];
+	uint64_t rack;
 	uint64_t range; /* 0: not known; 1: its filling has not begun */
 };
 
@@ -24,17 +25,19 @@ static uint64_t number_of(const struct heal_server *s)
 	return key_table_digest(slice_of(s->name)) + s->rack;
 }
 
-static void take_record(struct healer *h, const char *bytes)
+/* A node that restarts with other tokens has sent its earlier writes to other stores. */
+static void take_records(struct heal_server *s, struct slice file)
 {
 	struct store_record r;
-	memcpy(&r, bytes, sizeof(r));
-	r.run_id[sizeof(r.run_id) - 1] = '\0';
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		if (s->has_answered || number_of(s) != r.server) continue;
-		memcpy(s->facts.run_id, r.run_id, sizeof(r.run_id));
-		if (s == h->own_store && r.range != 0 && r.range != s->range)
-			polls_wish(s, WISH_FILL);
+	bool has_same_range = false;
+	for (size_t at = 0; at < file.n; at += sizeof(r)) {
+		memcpy(&r, file.p + at, sizeof(r));
+		r.run_id[sizeof(r.run_id) - 1] = '\0';
+		if (r.server == number_of(s)) memcpy(s->facts.run_id, r.run_id, sizeof(r.run_id));
+		has_same_range |=
+		    r.range == 0 || (r.rack == s->rack && !heal_range_has_grown(r.range, s->range));
 	}
+	if (!has_same_range && s->healer->own_store != NULL) polls_wish(s, WISH_RANGE);
 }
 
 void memory_load(struct healer *h, const char *folder, uint64_t racks)
@@ -43,8 +46,10 @@ void memory_load(struct healer *h, const char *folder, uint64_t racks)
 	struct scratch file = { 0 };
 	free(h->memory_path);
 	h->memory_path = xasprintf("%s/stores-1-%016" PRIx64, folder, racks);
-	if (disk_read(h->memory_path, FILE_BYTES_MAX, &file, NULL) && file.n % size == 0)
-		for (size_t at = 0; at < file.n; at += size) take_record(h, file.p + at);
+	if (disk_read(h->memory_path, FILE_BYTES_MAX, &file, NULL) && file.n > 0 &&
+	    file.n % size == 0)
+		for (struct heal_server *s = h->servers; s != NULL; s = s->next)
+			if (!s->has_answered) take_records(s, scratch_slice(&file));
 	scratch_fini(&file);
 }
 
@@ -68,7 +73,8 @@ void memory_save(struct healer *h)
 	h->has_news = false;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
 		struct store_record r = { .server = number_of(s),
-					  .range = s->wish == WISH_FILL ? 1 : s->range };
+					  .rack = s->rack,
+					  .range = s->wish == WISH_RANGE ? 1 : s->range };
 		memcpy(r.run_id, s->facts.run_id, sizeof(r.run_id));
 		scratch_put(&body, &r, sizeof(r));
 	}

@@ -1,7 +1,7 @@
 /* heal_memory.h - the run id of each store, in a file that outlives the proxy.
  *
  * With it, a proxy that starts notices that a store has restarted meanwhile. A node also
- * notices that its own store has other keys now.
+ * notices which stores have other keys now.
  *
  * Threads:   the first worker's own.
  * Ownership: healer.memory_path.

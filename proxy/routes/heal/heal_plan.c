@@ -25,6 +25,7 @@ struct key_view {
 	uint32_t exact;	  /* the same, and not only by their sizes */
 	uint32_t alike;	  /* they are equal, or an eviction explains the difference */
 	uint32_t absent, large;
+	uint32_t unused;   /* they have not read the key, as that would keep it from eviction */
 	bool has_replaced; /* the target has a note of a write of the whole key */
 	bool is_at_rest;
 };
@@ -110,6 +111,7 @@ static void add_copy(struct key_view *v, uint32_t rack)
 	if (c->has_restarted) v->e.restarted |= bit;
 	if (c->evicts != 0) v->e.evicting |= bit;
 	if (is_large(c)) v->large |= bit;
+	if (c->state[0] == 'U') v->unused |= bit;
 	if (are_equal(c, target)) v->equal |= bit;
 	if (v->equal & bit && !is_large(c) && (!c->is_rough || have_same_dump(c, target)))
 		v->exact |= bit;
@@ -129,6 +131,10 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 	}
 	RACKS_FOREACH (rack, v->e.seen) add_copy(v, rack);
 	RACKS_FOREACH (rack, k->seen) add_notes(v, rack);
+	/* The target may have evicted its notes, which would bar a source. */
+	if (k->copies[target].evicts == 2 && !(v->e.filling & v->target) &&
+	    exists(&k->copies[target]))
+		v->e.evicting |= v->e.seen;
 	v->is_at_rest = k->looks > 1 && (k->changed & v->e.seen) == 0;
 	k->equal_looks = v->exact == v->e.seen ? k->equal_looks + 1 : 0;
 }
@@ -266,8 +272,8 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	const uint32_t peers = e->seen & ~v->target & ~named & ~e->filling & ~e->barred;
 	if (e->seen != v->healer->all && job == JOB_COMPARE) {
 		wait_for_racks(v->key);
-	} else if (!(e->seen & v->target) || named & v->target) {
-		return; /* its notes decide */
+	} else if (!(e->seen & v->target) || named & v->target || v->unused & ~v->target) {
+		return; /* its notes decide, or a cache has not used the key for long */
 	} else if (peers & ~v->alike) {
 		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
 			report(v, v->target, NOTE_DOUBT);
@@ -282,21 +288,28 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 
 /* --- JOB_FILL -------------------------------------------------------------------------------- */
 
-static uint32_t fill_source(const struct key_view *v)
+static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 {
 	const struct heal_evidence *e = &v->e;
 	const bool has_own = e->digests[e->target] != 0 || e->deleters & v->target;
 	const uint32_t proven = heal_proven_source(e);
+	const uint32_t unsure = e->restarted | e->doubted | e->lacking | e->barred;
 	uint32_t voters = e->seen & ~v->target;
 	bool is_majority;
 	if (proven != HEAL_NO_SOURCE) return proven;
 	if (has_own) voters &= ~e->spared & ~e->filling;
+	/* The target's own value is no fragment if another rack has it too. One that an earlier
+	 * walk has brought must not give way to a worse one. */
+	if (e->digests[e->target] != 0 && !v->key->is_ours) {
+		const uint32_t same = v->equal & e->seen & ~v->target & ~e->filling & ~e->lacking;
+		if (same != 0) return (uint32_t)__builtin_ctz(same);
+		if (is_repeat) voters &= ~(unsure | e->evicting);
+	}
 	/* What we have copied is gone since. If it was evicted, it may as well go here. */
 	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
 		return (uint32_t)__builtin_ctz(voters);
 	/* A store that may have lost the key deletes it only for a noted delete. */
-	voters &=
-	    ~(v->absent & (e->restarted | e->doubted | e->lacking | e->barred) & ~e->deleters);
+	voters &= ~(v->absent & unsure & ~e->deleters);
 	return heal_likely_source(e, voters, &is_majority);
 }
 
@@ -314,8 +327,9 @@ static void end_fill(const struct key_view *v, uint32_t source)
 		report(v, v->target, is_whole ? NOTE_DOUBT : NOTE_OLD);
 }
 
-static void plan_fill(const struct key_view *v, uint32_t lister)
+static void plan_fill(const struct key_view *v, const struct batch_order *order)
 {
+	const uint32_t lister = order->source;
 	struct looked_key *k = v->key;
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
@@ -337,7 +351,7 @@ static void plan_fill(const struct key_view *v, uint32_t lister)
 	}
 	if (!(k->was_copied && k->is_busy) && k->equal_looks < EQUAL_LOOKS && looks_again(v))
 		return;
-	const uint32_t source = fill_source(v);
+	const uint32_t source = fill_source(v, order->is_repeat);
 	const bool is_sure = (v->is_at_rest && !k->is_busy) || k->equal_looks >= EQUAL_LOOKS;
 	if (source == HEAL_NO_SOURCE ||
 	    (is_sure && (v->exact & rack_bit(source) || (k->was_copied && has_taken(v))))) {
@@ -358,7 +372,7 @@ void plan_key(struct healer *h, const struct batch_order *order, struct looked_k
 	k->looks++;
 	k->step = STEP_DONE;
 	view_init(&v, h, order->target, k);
-	if (order->job == JOB_FILL) plan_fill(&v, order->source);
+	if (order->job == JOB_FILL) plan_fill(&v, order);
 	else if (order->job <= JOB_REPORTS) plan_mend(&v, order->job);
 	else plan_comparison(&v, order->job);
 }

@@ -15,6 +15,7 @@ struct batch_order {
 	uint32_t source; /* JOB_FILL: the rack that has listed the keys; or HEAL_NO_SOURCE */
 	/* Leave out the keys that this rack and the target both have; or HEAL_NO_SOURCE. */
 	uint32_t known;
+	bool is_repeat; /* JOB_FILL: an earlier walk may have filled the keys */
 };
 
 /* A batch does the first step for which it has a key. */

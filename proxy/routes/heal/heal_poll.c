@@ -23,7 +23,7 @@ static void set_readiness(struct healer *h);
 static void publish(struct heal_server *s)
 {
 	s->facts.is_filling =
-	    s->wish == WISH_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
+	    s->wish >= WISH_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
 	board_write(s->entry, &s->facts);
 }
 
@@ -63,7 +63,7 @@ static uint64_t take_list(struct heal_server *s, uint32_t rack, uint64_t count, 
 		}
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
 			      heal_bits(rack_bit(rack), kinds));
-		lacking += (kinds & NOTE_LACKS) != 0;
+		lacking += (uint32_t)heal_bits(1, kinds);
 	}
 	return listed < count && 2 * lacking >= listed ? rack_bit(rack) : 0;
 }
@@ -91,7 +91,8 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		if (!is_new) continue;
 		uint64_t unlisted = take_list(s, rack, notes, note_pairs);
 		unlisted |= take_list(s, rack, reports, report_pairs);
-		if (flag.n > 0 && heal_note_kinds(flag, slice_of(facts->run_id)) & NOTE_LACKS)
+		if (flag.n > 0 &&
+		    (uint32_t)heal_bits(1, heal_note_kinds(flag, slice_of(facts->run_id))))
 			unlisted |= rack_bit(rack);
 		/* A store that evicts lacks the keys that only the other rack's clients read. */
 		if (!evicts) facts->of_all_keys |= unlisted;
@@ -252,7 +253,7 @@ static void put_known_run(const struct heal_server *s, struct heal_args *args)
 
 static void send_poll(struct heal_server *s)
 {
-	static const char *const wishes[] = { "", "empty", "compare", "fill" };
+	static const char *const wishes[] = { "", "empty", "compare", "fill", "range" };
 	struct healer *h = s->healer;
 	struct heal_args args = { 0 };
 	const uint32_t listed = racks_to_list(s);

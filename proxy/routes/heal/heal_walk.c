@@ -14,6 +14,7 @@ enum {
 	/* A walk that settles nothing rests twice as long each time, and longer after much work. */
 	REST_TICKS_MAX = 20 * HEAL_TICKS_PER_S,
 	REST_PER_WORK = 20,
+	OLD_MARK_MS = 2000,
 	SCAN_US = 5000, /* what a scan counts as */
 	PART_KEYS = 0,	/* then, for each rack, its notes and its reports */
 };
@@ -114,6 +115,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	const bool has_keys = w->part == PART_KEYS;
 	const struct batch_order order = {
 		.job = w->job,
+		.is_repeat = w->is_repeat,
 		.target = w->target->rack,
 		.source = has_keys && w->job == JOB_FILL ? w->at->rack : HEAL_NO_SOURCE,
 		.known = has_keys && w->at->rack != w->first ? w->first : HEAL_NO_SOURCE,
@@ -149,6 +151,7 @@ static void on_scan(void *ctx, const struct heal_reply *reply)
 	heal_keep_text(w->cursor, sizeof(w->cursor), cursor);
 	if (slice_eq(cursor, SLICE("0"))) seek(w, w->at, w->part + 1);
 	if (b != NULL) {
+		if (w->job == JOB_FILL) w->target->walked_ms = w->marked_ms;
 		w->batches++;
 		heal_batch_start(b, on_batch, w);
 	}
@@ -227,7 +230,8 @@ static bool end_mark(const struct heal_walk *w)
 	struct slice next = SLICE("");
 	const bool has_all = w->whole == w->target->healer->all;
 	if (!has_all && (w->job != JOB_FILL || w->full == 0)) return false;
-	if (!has_all) next = (struct slice){ w->mark, strlen(w->mark) - strlen(HEAL_MARK_EMPTY) };
+	if (!has_all || (w->job == JOB_FILL && strstr(w->mark, " range") != NULL))
+		next = (struct slice){ w->mark, strlen(w->mark) - strlen(HEAL_MARK_EMPTY) };
 	if (w->job == JOB_FILL) settle_flags(w->target);
 	heal_arg_clear(&args, w->target->healer, "mark", HEAL_RACKS_MAX, next, slice_of(w->mark));
 	heal_call(w->target, lua_heal_clear, &args, NULL, NULL);
@@ -282,6 +286,13 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 		s->flag_before_fill =
 		    s->flags[target->rack] != NULL ? xstrdup(s->flags[target->rack]) : NULL;
 	}
+	uint64_t marked_ms = 0;
+	slice_number_after(slice_of(target->facts.mark), " ", &marked_ms);
+	/* Of a mark from before our start we do not know how far filling has got. */
+	w->is_repeat =
+	    marked_ms == target->walked_ms ||
+	    marked_ms + OLD_MARK_MS < (clock_wall_us() - (core_now(h->core) - h->began_us)) / 1000;
+	w->marked_ms = marked_ms;
 	strcpy(w->mark, target->facts.mark);
 	point_at(&w->target, target);
 	w->first = first_rack(w);

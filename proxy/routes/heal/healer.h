@@ -39,7 +39,7 @@ struct heal_server {
 	char *name;
 	uint32_t rack, index; /* in its pool */
 	uint32_t users;
-	uint64_t range;	   /* a digest of which keys it owns */
+	uint64_t range; /* which keys it owns: its token << 32 | the width; or a digest << 32 | 1 */
 	struct dest *dest; /* borrowed from the newest view; NULL: it has left its pool */
 	struct heal_facts facts;
 	struct heal_entry *entry;
@@ -78,6 +78,7 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
+	uint64_t walked_ms; /* the time in the mark for which filling has begun */
 	bool was_ready;
 };
 
@@ -101,7 +102,8 @@ struct heal_walk {
 	char cursor[24], mark[HEAL_TEXT_MAX];
 	uint32_t era, batches;
 	uint32_t failures; /* of scans in a row */
-	uint64_t began_us, busy_us;
+	uint64_t began_us, busy_us, marked_ms;
+	bool is_repeat;	  /* see batch_order */
 	bool is_outdated; /* a server has become ready since it began */
 	bool is_scanning, must_drain, has_gap, has_settled;
 };
@@ -174,10 +176,12 @@ struct heal_copies {
 	uint8_t racks[HEAL_RACKS_MAX];
 };
 
-/* The racks that lack a write of a key are in the lower half, the doubted ones in the upper. */
+/* The racks that lack an acknowledged write of a key are in the lower half, and those that may
+ * differ otherwise in the upper. */
 static inline uint64_t heal_bits(uint32_t racks, unsigned kinds)
 {
-	return (kinds & NOTE_LACKS ? racks : 0) | (kinds & NOTE_DOUBT ? (uint64_t)racks << 32 : 0);
+	return (kinds & NOTE_LACKS & ~NOTE_FAILED ? racks : 0) |
+	       (kinds & (NOTE_DOUBT | NOTE_FAILED) ? (uint64_t)racks << 32 : 0);
 }
 
 /* NULL: the rack has no server for the key. */
@@ -199,6 +203,12 @@ static inline uint32_t heal_site_of(const struct healer *h, uint32_t rack)
 		if (other != NULL && strcmp(site, other) != 0) racks &= ~rack_bit(i);
 	}
 	return racks;
+}
+
+/* Of heal_server.range; `before` 0: it had none. */
+static inline bool heal_range_has_grown(uint64_t before, uint64_t now)
+{
+	return before >> 32 != now >> 32 || (uint32_t)now > (uint32_t)before;
 }
 
 /* May a key belong to both servers? Ranges of tokens overlap if one has the other's end. */

@@ -186,7 +186,7 @@ static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t
 {
 	const uint32_t token = spec->servers[server].token.value;
 	uint32_t gap = UINT32_MAX;
-	if (spec->distribution != RING_DYNOMITE) return ring;
+	if (spec->distribution != RING_DYNOMITE) return ring << 32 | 1;
 	for (uint32_t i = 0; i < spec->server_count; i++)
 		if (i != server && token - spec->servers[i].token.value < gap)
 			gap = token - spec->servers[i].token.value;
@@ -204,21 +204,24 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 		   has_moved = is_moving || rack->was_moving;
 	const uint64_t ring = ring_of(pool->spec);
 	const bool has_changed = rack->ring != 0 && ring != rack->ring;
-	enum heal_wish wish = has_moved ? WISH_NONE : pool->cluster[0] ? WISH_COMPARE : WISH_FILL;
+	enum heal_wish wish = has_moved ? WISH_NONE : pool->cluster[0] ? WISH_COMPARE : WISH_RANGE;
 	uint32_t lost = 0; /* the racks whose notes leave with a server */
 	rack->ring = ring;
 	rack->was_moving = is_moving;
 	h->era += has_changed || has_moved;
 	if (h->core->index != 0) return;
 	for (const struct heal_server *s = h->servers; has_changed && s != NULL; s = s->next) {
-		if (s->rack != index || s->dest != NULL) continue;
-		if (s->facts.is_away) wish = WISH_FILL;
-		else lost |= s->facts.noted | s->facts.reported | s->facts.flagged;
+		if (s->rack != index) continue;
+		/* Keys that have moved are only as whole as their old server. */
+		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away)) wish = WISH_RANGE;
+		else if (s->facts.mark[0] != '\0' && wish == WISH_NONE) wish = WISH_COMPARE;
+		if (s->dest == NULL && !s->facts.is_away)
+			lost |= s->facts.noted | s->facts.reported | s->facts.flagged;
 	}
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		struct heal_server *s = rack->servers[i];
 		const uint64_t range = range_of(pool->spec, i, ring);
-		if (has_changed && range != s->range) {
+		if (has_changed && heal_range_has_grown(s->range, range)) {
 			polls_wish(s, wish);
 			s->dropped |= lost;
 		}

@@ -147,23 +147,36 @@ static bool abstains(const struct plan_rule *child, const struct rack_ballot *b)
 	       (b->abstaining >> child->copy & 1);
 }
 
+/* How the children of a majority count. */
+struct electorate {
+	uint32_t needed;
+	/* Too few have a vote. The others then count where they agree with one of these, so that a
+	 * majority is still one of all. */
+	bool is_short;
+};
+
+static bool counts(const struct plan_rule *child, const struct rack_ballot *b, struct electorate e)
+{
+	return e.is_short || !abstains(child, b);
+}
+
 static uint32_t count_agreeing(const struct plan_rule *rule, const struct rack_ballot *b,
-			       const struct rack_vote *with, int64_t slack_ms)
+			       struct electorate e, const struct rack_vote *with, int64_t slack_ms)
 {
 	uint32_t count = 0;
 	RULE_FOREACH_CHILD(child, rule)
 	{
 		const struct rack_verdict v = judge(child, b);
-		count += v.outcome == RACK_ANSWERS && !abstains(child, b) &&
+		count += v.outcome == RACK_ANSWERS && counts(child, b, e) &&
 			 b->votes[v.copy].digest == with->digest &&
 			 llabs(b->votes[v.copy].ms - with->ms) <= slack_ms;
 	}
 	return count;
 }
 
-/* The first child with which `needed` children agree; RACK_OPEN: there is none yet. */
+/* The first child with which more than half of all agree; RACK_OPEN: there is none yet. */
 static struct rack_verdict find_majority(const struct plan_rule *rule, const struct rack_ballot *b,
-					 uint32_t needed, int64_t slack_ms)
+					 struct electorate e, int64_t slack_ms)
 {
 	RULE_FOREACH_CHILD(child, rule)
 	{
@@ -171,47 +184,55 @@ static struct rack_verdict find_majority(const struct plan_rule *rule, const str
 		if (abstains(child, b)) continue;
 		if (v.outcome == RACK_OPEN && b->keeps_order) break;
 		if (v.outcome == RACK_ANSWERS &&
-		    count_agreeing(rule, b, &b->votes[v.copy], slack_ms) >= needed)
+		    count_agreeing(rule, b, e, &b->votes[v.copy], slack_ms) >= e.needed)
 			return v;
 	}
 	return verdict_of(RACK_OPEN);
 }
 
-static struct rack_verdict judge_majority(const struct plan_rule *rule, const struct rack_ballot *b)
+static struct rack_verdict judge_votes(const struct plan_rule *rule, const struct rack_ballot *b,
+				       struct electorate e)
 {
 	struct rack_verdict first_good = verdict_of(RACK_MISMATCH);
-	uint32_t open = 0, answered = 0, good = 0, members = rule->child_count, voters = 0;
+	uint32_t open = 0, answered = 0, good = 0;
 	RULE_FOREACH_CHILD(child, rule)
 	{
 		const struct rack_verdict v = judge(child, b);
+		if (!counts(child, b, e)) continue;
 		open += v.outcome == RACK_OPEN;
-		if (abstains(child, b)) {
-			/* One that does not answer may be whole by now, and form another majority.
-			 */
-			members -= v.outcome == RACK_ANSWERS;
-			continue;
-		}
-		voters += v.outcome != RACK_TOO_FEW;
 		answered += v.outcome == RACK_ANSWERS;
-		if (v.outcome == RACK_ANSWERS && b->votes[v.copy].state == VOTE_GOOD && good++ == 0)
-			first_good = v;
+		if (v.outcome != RACK_ANSWERS || b->votes[v.copy].state != VOTE_GOOD) continue;
+		good++;
+		if (first_good.outcome != RACK_ANSWERS && !abstains(child, b)) first_good = v;
 	}
-	/* Nobody is left who could fill them. */
-	if (voters == 0 && b->abstaining != 0) {
-		struct rack_ballot of_all = *b;
-		of_all.abstaining = 0;
-		return judge_majority(rule, &of_all);
-	}
-	const uint32_t needed = members / 2 + 1;
-	if (answered < needed)
-		return verdict_of(answered + open < needed ? RACK_TOO_FEW : RACK_OPEN);
-	struct rack_verdict v = find_majority(rule, b, needed, LIFETIME_SLACK_MS);
+	if (answered < e.needed)
+		return verdict_of(answered + open < e.needed ? RACK_TOO_FEW : RACK_OPEN);
+	struct rack_verdict v = find_majority(rule, b, e, LIFETIME_SLACK_MS);
 	if (v.outcome == RACK_ANSWERS || open > 0) return v;
-	v = find_majority(rule, b, needed, INT64_MAX);
+	v = find_majority(rule, b, e, INT64_MAX);
 	if (v.outcome == RACK_ANSWERS) return v;
+	const bool takes_first = rule->on_mismatch == MISMATCH_FIRST || (e.is_short && b->is_read);
 	/* A write that most copies have refused must not be acknowledged. */
-	return rule->on_mismatch == MISMATCH_FIRST && good >= needed ? first_good
-								     : verdict_of(RACK_MISMATCH);
+	return takes_first && good >= e.needed ? first_good : verdict_of(RACK_MISMATCH);
+}
+
+static struct rack_verdict judge_majority(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	struct electorate e = { .needed = rule->child_count / 2 + 1 };
+	struct rack_ballot of_all;
+	if (b->abstaining != 0) {
+		uint32_t voters = 0, failed = 0;
+		RULE_FOREACH_CHILD(child, rule)
+		{
+			voters += !abstains(child, b);
+			failed += !abstains(child, b) && judge(child, b).outcome == RACK_TOO_FEW;
+		}
+		e.is_short = voters < e.needed;
+		of_all = *b;
+		of_all.abstaining = 0;
+		if (failed == voters) b = &of_all; /* nobody is left who could fill the others */
+	}
+	return judge_votes(rule, b, e);
 }
 
 static struct rack_verdict judge_route(const struct plan_rule *rule, const struct rack_ballot *b)

@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from harness.ctl import ctl
 from harness.dynomite import ONE, QUORUM, SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
 from harness.healing import (OK, allow_mends, awaits_nothing, calls, contents, count_keys, each,
@@ -279,7 +280,22 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
     wait_reported(cluster, ["jobs", "lock"])
     assert cluster.stored(b"plain") == [b"1"] * 3
+    ctl("copies", "repair", own.proxy.config_path, "--reported", "--settle-ms", 100, expect=1)
     assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]
+
+
+def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):
+    cluster = started(world, [1, 1])
+    own, other = cluster.nodes
+    c = world.add(own.raw())
+    assert c.resp("INCR", "ids") == b":1\r\n"
+    wait_equal(cluster)
+    refuse_mends(own)
+    assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
+    assert c.resp("INCR", "ids").startswith(b"-UNCONFIRMED")
+    assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
+    wait_for(lambda: notes(other, own) == known_keys(own) == 1, 20, "the note")
+    assert c.resp("INCR", "ids") == b":2\r\n"
 
 
 def test_a_copy_that_yields_always_gives_the_answers_of_the_same_rack(world):

@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from harness.ctl import ctl
-from harness.dynomite import started
+from harness.dynomite import Cluster, started, wait_linked
 from harness.env import wait_for
-from harness.healing import OK, saving_stores, wait_equal
+from harness.healing import OK, mark_of, saving_stores, wait_equal, wait_reported
 from harness.operated import CTL
 from harness.proxy import Proxy
 from harness.racks import Fleet, Racks
@@ -74,6 +74,31 @@ def test_a_node_restarts_with_the_range_of_another_one(world):
     stays.proxy.config_path.write_text(yaml.safe_dump({"dyn_o_mite": cluster.file_of(stays)}))
     stays.start()
     wait_for(lambda: len(keys_in([stays.store])) == len(KEYS), 60, "the keys")
+
+
+def test_a_node_that_learns_late_of_a_new_one_has_it_filled_again(world):
+    cluster = Cluster(world, [2, 1], start=False)
+    old, new, other = cluster.nodes
+
+    def start(node, nodes):
+        cluster.nodes = nodes
+        node.proxy.config_path.write_text(yaml.safe_dump({"dyn_o_mite": cluster.file_of(node)}))
+        node.start()
+    for node in (old, other):
+        start(node, [old, other])
+    wait_linked(cluster)
+    c = world.add(other.raw())
+    c.resp_all([("SET", key, "old") for key in KEYS])
+    wait_equal(cluster)
+    start(new, [old, new, other])
+    wait_for(lambda: keys_in([new.store]) and not mark_of(new), 60, "the new node's keys")
+    changed, gone = sorted(key.decode() for key in keys_in([new.store]))[:2]
+    c.resp_all([("SET", changed, "new"), ("DEL", gone)])
+    for node in (other, old):
+        node.proxy.stop()
+        start(node, [old, new, other])
+    wait_reported(cluster, [gone])
+    assert cluster.stored(changed.encode()) == [b"new"] * 2
 
 
 def test_a_rack_that_is_being_filled_is_no_source(world):

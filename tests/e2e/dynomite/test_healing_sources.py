@@ -153,6 +153,27 @@ def test_a_store_that_evicts_is_a_source_only_for_whole_keys(world):
     assert [decode(away.store.call("HKEYS", key)) for key in ("h", "fresh")] == [[b"a"]] * 2
 
 
+def test_a_comparison_keeps_the_order_of_a_full_cache_and_finds_lost_writes(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    healthy, restarted = cluster.nodes
+    for node in cluster.nodes:
+        with node.store.raw() as c:
+            c.resp("SET", "k", "v" * 4000)
+            dump = decode(c.resp("DUMP", "k"))
+            c.resp_all([("RESTORE", f"k{i}", 0, dump, "IDLETIME", 1000 * i) for i in range(1, 999)])
+        used = int(node.store.call("INFO", "memory").partition(b"used_memory:")[2].split()[0])
+        node.store.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory",
+                        used + (1 << 20))
+    assert restarted.store.call("SAVE") == OK
+    world.add(healthy.raw()).resp("SET", "k998", "new")
+    wait_for(lambda: cluster.stored(b"k998") == [b"new"] * 2, 60, "the write")
+    empty(restarted)
+    wait_reported(cluster, ["k998"])
+    idle = world.add(healthy.store.raw()).resp_all([("OBJECT", "IDLETIME", f"k{i}")
+                                                    for i in range(800, 998)])
+    assert min(map(decode, idle)) > 700_000
+
+
 def test_an_empty_store_gets_the_value_of_the_majority_and_disputes_are_reported(world):
     cluster = started(world, [1, 1, 1, 1])
     *sources, emptied = cluster.nodes

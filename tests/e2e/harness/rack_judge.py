@@ -196,7 +196,10 @@ class Judge:
                      and not (item in removes and removes[item].began < time)}
         loss = "the holder of a lock" if kind_of(key) == b"lock" else "an acknowledged write"
         # An empty store gets busy keys too. That may undo a write under way, until the key rests.
-        is_excused = self.is_filling.get(store) and time < copy.written + BUSY_S
+        is_excused = self.is_filling.get(store, False) and time < copy.written + BUSY_S
+        # It cannot know that it has had a key, if another store has since loaded an older state.
+        if self.is_filling.get(store) and not copy.items and (taken or copy.removed & set(items)):
+            is_excused |= self._was_in_a_snapshot(key, store, time)
         for rule, found in ((f"a mend takes {loss}", taken),
                             ("a mend revives what was deleted", copy.removed & set(items))):
             if found and not is_excused:
@@ -207,6 +210,11 @@ class Judge:
         copy.items, copy.is_fragment = list(items), copy.is_fragment and not items
         if items:
             self._take_string(copy, key)
+
+    def _was_in_a_snapshot(self, key, target, time):
+        return any(event.words[:2] == [b"started", "from a snapshot"] and event.time < time
+                   and key in event.words[2]
+                   for store in self.stores if store is not target for event in store.events)
 
     def _string_taken(self, copy, key, items, time):
         if copy.newest < 0:

@@ -5,6 +5,7 @@
 --   how      state                      extra
 --   exists   '' or '1'
 --   state    state_of()
+--   used     the same; 'U' if unused()
 --   deep     the same                   contents_of(), if the key is small or has not changed
 --   dump     the same                   its dump, also of a large key; '' if that is far too large
 -- A rack is awaited if a write for it was open `rested_ms` ago, and still is.
@@ -16,10 +17,35 @@
 local SMALL_BYTES, ELEMENT_BYTES = 16384, 64
 local how, rack_count = ARGV[1], tonumber(ARGV[3])
 
+-- A read moves a key to the front of the LRU order. That does no harm among the quarter of the keys
+-- that is there anyway, and a restart loses the writes of those. Returns their longest idle time;
+-- nil if the store is no full cache.
+local function used_s()
+	local info, times = redis.call('INFO', 'memory'), {}
+	local most = number_in(info, 'maxmemory') or 0
+	if most == 0 or number_in(info, 'used_memory') < 0.8 * most or
+		not string.find(info, 'maxmemory_policy:allkeys%-lru') then
+		return nil
+	end
+	for i = 1, 32 do
+		times[i] = tonumber(redis.pcall('OBJECT', 'IDLETIME', redis.call('RANDOMKEY') or '')) or 0
+	end
+	table.sort(times)
+	return times[8]
+end
+
+local longest_s = how == 'used' and used_s()
+
+local function unused(key)
+	return longest_s and (tonumber(redis.pcall('OBJECT', 'IDLETIME', key)) or 0) > longest_s
+end
+
 -- Also returns the work that it took, in bytes.
 local function look(key, before)
 	if how == 'exists' then
 		return {redis.call('EXISTS', key) == 1 and '1' or ''}, 0
+	elseif unused(key) then
+		return {'U', '', ''}, 0
 	end
 	local state, dump, ttl, size = state_of(key)
 	local extra, count = '', 0

@@ -3,7 +3,7 @@
 -- and for each rack: its name, and '1' if it wants that rack's lists.
 --   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
 --   known    the store's last run id; or '<N': it has restarted if its uptime is below N s; or ''
---   wanted   '', 'compare', 'fill', or 'empty' to fill the store if it has no keys
+--   wanted   '', 'compare', 'fill', 'range', or 'empty' to fill the store if it has no keys
 -- Returns {run id, keys} if there is nothing to tell. Else these follow: mark, 1 if the worker has
 -- the lease, evicts(), version, and for each rack: flag, number of notes, their list, number of
 -- reports, their list. The lists are empty for a known version, and samples if they are too long.
@@ -13,6 +13,11 @@
 local LEASE_MS, SAMPLE = 5000, 64
 local worker, lease, known, wanted = unpack(ARGV, 1, 4)
 local run, keys = run_id(), redis.call('DBSIZE')
+
+-- A store that has only our keys, such as its label, is empty.
+if keys > 0 and keys <= 8 then
+	keys = keys - #redis.call('KEYS', RESP_OWN_PREFIX .. '*')
+end
 
 local function field(name)
 	return redis.call('HGET', REDIS_HEAL_KEY, name) or ''
@@ -29,11 +34,17 @@ local function has_loaded_nothing()
 		(not loaded and (number_in(info, 'rdb_changes_since_last_save') or 0) >= keys)
 end
 
+-- Filling that goes on after a restart keeps its time. A store with a new range may have old keys
+-- of it, so it is compared afterwards.
 local function set_mark(is_empty)
-	is_empty = is_empty or keys == 0 or string.sub(field('restart'), -6) == ' empty'
+	local rest = keys > 0 and string.match(field('restart'), '^%x+( .* empty)$')
+	if wanted == 'range' and keys > 0 then
+		rest = string.format(' %.0f range empty', now_ms())
+	elseif not rest or is_empty then
+		rest = string.format(' %.0f%s', now_ms(), (is_empty or keys == 0) and ' empty' or '')
+	end
 	write_even_if_full()
-	redis.call('HSET', REDIS_HEAL_KEY, 'restart',
-		string.format('%s %.0f%s', run, now_ms(), is_empty and ' empty' or ''))
+	redis.call('HSET', REDIS_HEAL_KEY, 'restart', run .. rest)
 end
 
 local function has_lease(has_work)
