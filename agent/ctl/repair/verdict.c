@@ -105,6 +105,10 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 	b->is_reported = b->stores.barred != 0;
 	b->all = b->stores;
 	for (const struct key_note *n = b->notes; n->node != NULL; n++) add_note(b, n);
+	/* A flag stands for keys that nobody knows. A quorum has each write all the same. */
+	if (b->racks->writes_need_quorum &&
+	    (b->all.lacking | b->all.barred | b->all.filling) == b->all.seen)
+		b->all.barred = 0;
 	b->all.deleters = 0; /* they are those of one target, and a vote has none */
 	RACKS_FOREACH (rack, b->all.seen)
 		if (has_vote(b, rack)) b->voters |= rack_bit(rack);

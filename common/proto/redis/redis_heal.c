@@ -17,7 +17,8 @@ unsigned heal_note_kinds(struct slice note, struct slice run_id)
 	if (!(kinds & (NOTE_LACKS | NOTE_DOUBT)) || end - at <= RUN_CHARS || *at != '-')
 		return NOTE_OLD;
 	if (run_id.n >= RUN_CHARS && memcmp(at + 1, run_id.p, RUN_CHARS) == 0) return kinds;
-	return (kinds & NOTE_DOUBT) | (kinds & NOTE_LACKS ? NOTE_OLD : 0);
+	return (kinds & (NOTE_DOUBT | NOTE_FAILED) ? NOTE_DOUBT : 0) |
+	       (kinds & NOTE_LACKS & ~NOTE_FAILED ? NOTE_OLD : 0);
 }
 
 void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds)

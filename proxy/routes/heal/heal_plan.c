@@ -225,7 +225,8 @@ static void doubt_divided_sources(const struct key_view *v, uint32_t behind)
 	RACKS_FOREACH (rack, e->witnesses != 0 ? sources : 0) {
 		if (e->digests[rack] == e->digests[__builtin_ctz(sources)]) continue;
 		notes_add(v->healer, name_of(v->key),
-			  (struct heal_note){ sources, v->target, NOTE_OLD, PLACE_REPORT, 0 });
+			  (struct heal_note){ sources, e->lacking & v->target, NOTE_OLD,
+					      PLACE_REPORT, 0 });
 		return;
 	}
 }
@@ -280,9 +281,10 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
 		/* No rack confirms its value. So its notes prove nothing, also when its mark is
 		 * gone. */
-		notes_add(
-		    v->healer, name_of(v->key),
-		    (struct heal_note){ v->target, named & ~v->equal, NOTE_OLD, PLACE_NOTE, 0 });
+		notes_add(v->healer, name_of(v->key),
+			  (struct heal_note){ v->target, e->lacking & ~v->equal, NOTE_OLD,
+					      PLACE_NOTE, 0 });
+		if (e->failed & ~e->lacking & ~v->equal) report(v, v->target, NOTE_DOUBT);
 	}
 }
 

@@ -171,9 +171,10 @@ static bool has_command(const struct fan *f, command_test_fn *passes)
 	return has;
 }
 
+/* A transaction that reads may remove what it has read. */
 static bool needs_reply(const struct op_info *info, struct slice sent, uint32_t key_count)
 {
-	return key_count > 0 && resp_needs_reply(info, sent);
+	return key_count > 0 && (info->access == OP_READ || resp_needs_reply(info, sent));
 }
 
 static bool mixes_keys(const struct op_info *info, struct slice sent, uint32_t key_count)

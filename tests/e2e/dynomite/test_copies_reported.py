@@ -122,6 +122,17 @@ def test_a_flag_stands_for_the_range_of_its_store(cluster):
     assert is_flagged(holder.store, RACK3) and not is_flagged(neighbour.store, RACK3)
 
 
+def test_a_quorum_decides_if_all_racks_are_flagged(world):
+    cluster = Cluster(world, [1, 1, 1], level="DC_SAFE_QUORUM", argv=["--no-heal"])
+    for number, node in enumerate(cluster.nodes):
+        others = [other for other in cluster.nodes if other is not node]
+        for other in others:
+            other.store.call("SET", f"k{number}", "v")
+            flag(other.store, node.pool)
+    assert settle(cluster)["repaired"] == 3
+    assert [cluster.stored(b"k%d" % number) for number in range(3)] == [[b"v"] * 3] * 3
+
+
 def test_a_key_that_may_have_been_evicted_is_not_deleted(cluster):
     for node in cluster.nodes[:3]:
         evict(node.store)

@@ -271,14 +271,16 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
     cluster = started(world, [1, 1, 1])
     own = cluster.nodes[0]
     c = world.add(own.raw())
-    c.resp("RPUSH", "jobs", 1, 2, 3)
+    c.resp_all([("RPUSH", "jobs", 1, 2, 3), ("RPUSH", "batch", 1, 2), ("ZADD", "due", 1, "a")])
     wait_equal(cluster)
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
     replies = c.resp_all([("RPUSH", "jobs", 4), ("LPOP", "jobs"), ("SET", "lock", "a", "NX"),
-                          ("SET", "plain", 1)])
+                          ("SET", "plain", 1), ("ZREM", "due", "a")])
+    batch = [("MULTI",), ("LRANGE", "batch", 0, 0), ("LTRIM", "batch", 1, -1), ("EXEC",)]
+    assert c.resp_all(batch)[-1].startswith(b"-")
     assert all(reply.startswith(b"-UNCONFIRMED") for reply in replies)
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
-    wait_reported(cluster, ["jobs", "lock"])
+    wait_reported(cluster, ["jobs", "lock", "batch", "due"])
     assert cluster.stored(b"plain") == [b"1"] * 3
     ctl("copies", "repair", own.proxy.config_path, "--reported", "--settle-ms", 100, expect=1)
     assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]

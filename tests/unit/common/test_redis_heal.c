@@ -99,6 +99,7 @@ START_TEST(only_a_note_of_this_run_is_proof)
 	ck_assert_uint_eq(heal_note_kinds(SLICE("34:mwd-0123abce-x1"), run), NOTE_OLD);
 	ck_assert_uint_eq(heal_note_kinds(SLICE("34:c-0123abce-x1"), run), NOTE_DOUBT);
 	ck_assert_uint_eq(heal_note_kinds(SLICE("3400000000001:1700000000000:ab1"), run), NOTE_OLD);
+	ck_assert_uint_eq(heal_note_kinds(SLICE("34:f-0123abce-x1"), run), NOTE_DOUBT);
 	ck_assert_uint_eq(heal_note_kinds(SLICE("34:m-0123"), run), NOTE_OLD);
 	ck_assert_uint_eq(heal_note_kinds(SLICE("34:"), run), NOTE_OLD);
 	ck_assert_uint_eq(heal_note_kinds((struct slice){ 0 }, run), NOTE_OLD);

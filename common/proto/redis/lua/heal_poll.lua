@@ -1,6 +1,6 @@
 -- Tell what this store knows, and mark it if it has restarted.
 -- ARGV: the worker; `lease`; `known`; `wanted`; the version of the lists that it has;
--- and for each rack: its name, and '1' if it wants that rack's lists.
+-- and for each rack: its name, and '1' if it wants more than a sample of its lists.
 --   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
 --   known    the store's last run id; or '<N': it has restarted if its uptime is below N s; or ''
 --   wanted   '', 'compare', 'fill', 'range', or 'empty' to fill the store if it has no keys
@@ -73,9 +73,9 @@ local function renew_index(rack, count)
 	return version or ''
 end
 
-local function list(hash, count)
-	return count > HEAL_LISTED_MAX and redis.call('HSCAN', hash, 0, 'COUNT', SAMPLE)[2] or
-		redis.call('HGETALL', hash)
+local function list(hash, count, is_wanted)
+	return count > (is_wanted and HEAL_LISTED_MAX or SAMPLE) and
+		redis.call('HSCAN', hash, 0, 'COUNT', SAMPLE)[2] or redis.call('HGETALL', hash)
 end
 
 -- The first worker that notices a restart marks it for all.
@@ -113,9 +113,8 @@ end
 reply[6] = redis.sha1hex(version)
 for rack = 0, reply[6] ~= ARGV[5] and (#ARGV - 7) / 2 or -1 do
 	local name, at = ARGV[6 + 2 * rack], 8 + 5 * rack
-	if ARGV[7 + 2 * rack] == '1' then
-		reply[at + 1] = list(REDIS_NOTES_PREFIX .. name, reply[at])
-		reply[at + 3] = list(REDIS_REPORTS_PREFIX .. name, reply[at + 2])
-	end
+	local is_wanted = ARGV[7 + 2 * rack] == '1'
+	reply[at + 1] = list(REDIS_NOTES_PREFIX .. name, reply[at], is_wanted)
+	reply[at + 3] = list(REDIS_REPORTS_PREFIX .. name, reply[at + 2], is_wanted)
 end
 return reply

@@ -6,5 +6,5 @@ local function kinds_of(note, run)
 	elseif of_run == string.sub(run, 1, 8) then
 		return kinds
 	end
-	return (string.find(kinds, '[mfon]') and 'o' or '') .. (string.match(kinds, 'c') or '')
+	return (string.find(kinds, '[mon]') and 'o' or '') .. (string.find(kinds, '[cf]') and 'c' or '')
 end
