@@ -25,6 +25,7 @@
 /* A hash with these fields:
  *   restart     "RUN_ID TIME": the store is to be compared. With HEAL_MARK_EMPTY: to be filled.
  *   run         the run id of the last restart that was noticed
+ *   birth       in a store that evicts: a text that is new when this hash is new
  *   lease/      the worker that fills, compares and mends this store, and until when
  *   lease/POOL  the store has notes or reports for that rack; it changes with them
  *   flag/POOL   there was no room for a note. The value has the form of a note, and stands for

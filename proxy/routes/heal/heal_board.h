@@ -39,6 +39,7 @@ struct heal_entry {
 	uint32_t refs;
 	uint32_t serial;    /* atomic; it changes with the facts */
 	bool wants_compare; /* atomic; any worker sets it, and the first one takes it */
+	uint32_t named;	    /* atomic, the same: the racks of the notes that were stored there */
 	struct heal_facts facts;
 };
 

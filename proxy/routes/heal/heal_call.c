@@ -141,7 +141,8 @@ void heal_call(struct heal_server *s, const char *script, struct heal_args *args
 	struct heal_call *call = call_new(s, fn, ctx);
 	call->script = script;
 	call->args = *args;
-	call->is_by_digest = !s->refuses_digests;
+	/* The first poll must reach an empty store before the clients' writes do. */
+	call->is_by_digest = !s->refuses_digests && s->facts.run_id[0] != '\0';
 	*args = (struct heal_args){ 0 };
 	send_script(call);
 }

@@ -24,7 +24,7 @@ struct queued_note {
 /* One request. */
 struct note_call {
 	size_t bytes; /* of the queue */
-	uint32_t awaited, dropped, spared;
+	uint32_t awaited, dropped, spared, named;
 	uint64_t oldest_us;
 	bool is_full; /* more notes wait */
 };
@@ -65,6 +65,7 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 	for (struct heal_server *o = s->healer->servers; result == 2 && o != NULL; o = o->next)
 		if (call.spared & rack_bit(o->rack) && heal_servers_overlap(s, o))
 			__atomic_store_n(&o->entry->wants_compare, true, __ATOMIC_RELAXED);
+	__atomic_or_fetch(&s->entry->named, call.named | call.dropped, __ATOMIC_RELAXED);
 	s->told_awaited = call.awaited;
 	s->told_oldest_us = call.oldest_us;
 	s->told_us = core_now(s->healer->core);
@@ -99,6 +100,7 @@ static void put_queued_notes(const struct heal_server *s, struct heal_args *args
 			 may_be_lost ? NOTE_DOUBT | (q.kinds & NOTE_DELETED) : q.kinds,
 			 (struct slice){ at + sizeof(q), q.key_bytes });
 		if (q.place == PLACE_SPARE) call->spared |= rack_bit(q.rack);
+		call->named |= rack_bit(q.rack);
 		call->bytes += sizeof(q) + q.key_bytes;
 	}
 }

@@ -210,7 +210,10 @@ static void inherit_notes(const struct key_view *v, uint32_t source)
 static uint32_t settled_by_comparison(const struct key_view *v)
 {
 	const bool is_sure = v->is_at_rest || v->key->equal_looks >= EQUAL_LOOKS;
-	const uint32_t others = (v->alike & ~v->blamers) | (is_sure ? v->exact : 0);
+	/* A holder that has evicted the key says nothing of what another rack still has. */
+	const uint32_t mute =
+	    v->absent != v->e.seen ? v->absent & v->e.evicting & ~v->e.deleters : 0;
+	const uint32_t others = (v->alike & ~v->blamers) | (is_sure ? v->exact & ~mute : 0);
 	const bool all_are_alike = v->alike == v->healer->all && (is_sure || v->blamers == 0);
 	return v->holders & ((others & ~v->target) | (all_are_alike ? v->target : 0));
 }

@@ -133,6 +133,15 @@ static void log_mark(const struct heal_server *s, struct slice mark)
 						: "is compared");
 }
 
+/* If the store has evicted the hash with its flags, each rack that it has named gets a new one. */
+static void take_birth(struct heal_server *s, struct slice birth, bool is_same_run)
+{
+	const uint32_t named = __atomic_exchange_n(&s->entry->named, 0, __ATOMIC_RELAXED);
+	if (is_same_run && s->birth[0] != '\0' && !slice_eq(birth, slice_of(s->birth)))
+		s->dropped |= named | s->facts.noted | s->facts.reported | s->facts.flagged;
+	heal_keep_text(s->birth, sizeof(s->birth), birth);
+}
+
 static void take_reply(struct heal_server *s, struct slice reply)
 {
 	struct healer *h = s->healer;
@@ -140,6 +149,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	const bool had_news = facts->noted != 0 || facts->mark[0] != '\0';
 	const struct slice run_id = heal_next_text(&reply);
 	const uint64_t keys = heal_next_number(&reply);
+	take_birth(s, heal_next_text(&reply), slice_eq(run_id, slice_of(facts->run_id)));
 	const struct slice mark = heal_next_text(&reply);
 	if (!slice_eq(run_id, slice_of(facts->run_id))) {
 		/* What began after the last broken connection has reached the new process. Behind

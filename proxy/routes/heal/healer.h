@@ -51,6 +51,7 @@ struct heal_server {
 	uint64_t sent_us;	     /* the open poll; 0: there is none */
 	uint32_t sent_tick;
 	uint64_t answered_us;
+	char birth[HEAL_TEXT_MAX];
 	uint32_t
 	    settled; /* its last run had no notes for these racks, so a snapshot's are outdated */
 	enum heal_wish wish, sent_wish;

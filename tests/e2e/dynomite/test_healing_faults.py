@@ -147,7 +147,8 @@ def test_healing_is_switched_on_node_by_node(world):
     assert each(cluster, "HKEYS", "h") == [[b"both", b"rack1"], [b"both", b"rack2"]]
 
 
-def test_evicted_notes_leave_a_flag(world):
+@pytest.mark.parametrize("also", [[], ["twinring:heal"]], ids=["notes", "all"])
+def test_evicted_notes_leave_a_flag(world, also):
     cluster = started(world, [1, 1])
     first, away = cluster.nodes
     c = world.add(first.raw())
@@ -159,7 +160,8 @@ def test_evicted_notes_leave_a_flag(world):
     away.proxy.kill()
     c.resp("MSET", "k", "new", "other", "new")
     wait_for(lambda: notes(first, away) == 2, 60, "the notes")
-    first.store.call("DEL", f"twinring:lacks/{away.pool}")
+    wait_polled(first)
+    first.store.call("DEL", f"twinring:lacks/{away.pool}", *also)
     c.resp("SET", "third", "new")
     wait_for(lambda: first.proxy.metric("twinring_pool_flagged_servers") == 1, 60, "the flag")
 

@@ -7,9 +7,9 @@ OK = b"+OK\r\n"
 
 
 def own_keys(node):
-    """But for the run id that a store keeps after a restart."""
+    """But for the fields that a store keeps after a restart, or if it evicts."""
     keys = decode(node.store.call("KEYS", "twinring:*"))
-    if decode(node.store.call("HKEYS", "twinring:heal")) in ([], [b"run"]):
+    if set(decode(node.store.call("HKEYS", "twinring:heal"))) <= {b"run", b"birth"}:
         return [key for key in keys if key != b"twinring:heal"]
     return keys
 

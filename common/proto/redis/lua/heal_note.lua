@@ -8,6 +8,7 @@
 --   spare    to the notes; without room it is dropped
 --   flag     to the flag
 -- A key that is reported stays so.
+--include parts/heal_birth.lua
 --include parts/heal_index.lua
 --include parts/heal_kinds.lua
 --include parts/heal_run_id.lua
@@ -79,5 +80,8 @@ for i = first, #ARGV, 4 do
 end
 for rack, count in pairs(added) do
 	index_notes(rack, unique, count)
+end
+if free then
+	note_birth(unique)
 end
 return result

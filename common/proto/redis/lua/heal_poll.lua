@@ -4,9 +4,9 @@
 --   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
 --   known    the store's last run id; or '<N': it has restarted if its uptime is below N s; or ''
 --   wanted   '', 'compare', 'fill', 'range', or 'empty' to fill the store if it has no keys
--- Returns {run id, keys} if there is nothing to tell. Else these follow: mark, 1 if the worker has
--- the lease, evicts(), version, and for each rack: flag, number of notes, their list, number of
--- reports, their list. The lists are empty for a known version, and samples if they are too long.
+-- Returns {run id, keys, birth} if there is nothing to tell. Else these follow: mark, 1 if the
+-- worker has the lease, evicts(), version, and for each rack: flag, number of notes, their list,
+-- number of reports, their list. The lists are empty for a known version, and may be samples.
 --include parts/heal_index.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
@@ -93,14 +93,16 @@ for i = 6, #ARGV, 2 do
 	ours[#ours + 1] = REDIS_REPORTS_PREFIX .. ARGV[i]
 end
 local found = redis.call('EXISTS', unpack(ours))
-if lease ~= '2' and (found == 0 or (found == 1 and
-	table.concat(redis.call('HKEYS', REDIS_HEAL_KEY)) == 'run')) then
-	return {run, keys}
+local birth = found > 0 and field('birth') or ''
+local lasting = found == 1 and (birth ~= '' and 1 or 0) + (field('run') ~= '' and 1 or 0)
+if lease ~= '2' and (found == 0 or (lasting and lasting > 0 and
+	redis.call('HLEN', REDIS_HEAL_KEY) == lasting)) then
+	return {run, keys, birth}
 end
 
 local mark, evicting = field('restart'), evicts()
 local has_work, version = lease == '2' or (lease == '1' and mark ~= ''), run .. evicting
-local reply = {run, keys, mark, has_lease(has_work), evicting, ''}
+local reply = {run, keys, birth, mark, has_lease(has_work), evicting, ''}
 for i = 6, #ARGV, 2 do
 	local notes = redis.call('HLEN', REDIS_NOTES_PREFIX .. ARGV[i])
 	local reports = redis.call('HLEN', REDIS_REPORTS_PREFIX .. ARGV[i])
@@ -110,9 +112,9 @@ for i = 6, #ARGV, 2 do
 		reply[#reply + 1] = value
 	end
 end
-reply[6] = redis.sha1hex(version)
-for rack = 0, reply[6] ~= ARGV[5] and (#ARGV - 7) / 2 or -1 do
-	local name, at = ARGV[6 + 2 * rack], 8 + 5 * rack
+reply[7] = redis.sha1hex(version)
+for rack = 0, reply[7] ~= ARGV[5] and (#ARGV - 7) / 2 or -1 do
+	local name, at = ARGV[6 + 2 * rack], 9 + 5 * rack
 	local is_wanted = ARGV[7 + 2 * rack] == '1'
 	reply[at + 1] = list(REDIS_NOTES_PREFIX .. name, reply[at], is_wanted)
 	reply[at + 3] = list(REDIS_REPORTS_PREFIX .. name, reply[at + 2], is_wanted)
