@@ -253,8 +253,9 @@ static const char *lease_wish(const struct heal_server *s)
 static void put_known_run(const struct heal_server *s, struct heal_args *args)
 {
 	const struct healer *h = s->healer;
-	const int age_s =
+	int age_s =
 	    (int)((core_now(h->core) - h->began_us) / 1000000) + (s == h->own_store ? 2 : -1);
+	if (s->wish == WISH_COMPARE) age_s = INT32_MAX; /* its rack is new, and starts after us */
 	char young[16] = "";
 	if (s->is_of_start && s->facts.is_away && age_s > 0)
 		snprintf(young, sizeof(young), "<%d", age_s);

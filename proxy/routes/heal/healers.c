@@ -268,7 +268,8 @@ static void notice_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
 	for (struct heal_server *s = h->servers; old != 0 && s != NULL; s = s->next)
-		if (!(old & rack_bit(s->rack))) polls_wish(s, WISH_COMPARE);
+		if (!(old & rack_bit(s->rack)) && s->dest != NULL)
+			polls_wish(s, s->dest->pool->spec->filling ? WISH_RANGE : WISH_COMPARE);
 }
 
 /* Clusters may share a folder, and the names of their racks. */
