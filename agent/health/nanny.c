@@ -379,7 +379,8 @@ static bool server_note_cause(struct probed_server *ps, const struct probe_resul
 	ps->refuses = ps->bad && (refused || r->is_refused);
 	ps->is_presumed &= ps->bad && r->outcome == PROBE_GOOD;
 	if (!ps->bad || (refused == ps->refuses && was_presumed == ps->is_presumed)) return false;
-	snprintf(ps->why, sizeof(ps->why), "%s", r->why);
+	const char *loss = server_loss(ps);
+	snprintf(ps->why, sizeof(ps->why), "%s", loss ? loss : r->why);
 	return true;
 }
 
