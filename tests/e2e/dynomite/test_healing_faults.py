@@ -149,7 +149,7 @@ def test_healing_is_switched_on_node_by_node(world):
 
 @pytest.mark.parametrize("also", [[], ["twinring:heal"]], ids=["notes", "all"])
 def test_evicted_notes_leave_a_flag(world, also):
-    cluster = started(world, [1, 1])
+    cluster = started(world, [1, 1], own_format=True)
     first, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "k", "old")
@@ -164,6 +164,7 @@ def test_evicted_notes_leave_a_flag(world, also):
     first.store.call("DEL", f"twinring:lacks/{away.pool}", *also)
     c.resp("SET", "third", "new")
     wait_for(lambda: first.proxy.metric("twinring_pool_flagged_servers") == 1, 60, "the flag")
+    assert first.proxy.stats()[away.pool]["flagged_servers"] == 1
 
 
 def test_a_dead_node_holds_up_only_its_own_keys(world):

@@ -309,7 +309,7 @@ def test_sources_that_differ_stay_no_sources_when_one_of_them_is_away(world):
 
 
 def test_a_report_follows_its_value_into_another_key(world):
-    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2), own_format=True)
     first, second = cluster.nodes
     for node, value in zip(cluster.nodes, "xy"):
         node.store.call("SET", "a", value)
@@ -317,6 +317,7 @@ def test_a_report_follows_its_value_into_another_key(world):
     empty(second)
     wait_reported(cluster, ["a"])
     wait_for(lambda: first.proxy.metric("twinring_pool_differing_keys") == 1, 60, "the gauge")
+    assert first.proxy.stats()[second.pool]["differing_keys"] == 1
     assert world.add(first.raw()).resp("RENAME", "a", "b") == OK
     wait_reported(cluster, ["b"])
 
