@@ -343,7 +343,7 @@ static bool source_is_fit(const struct racks_job *j)
 	for (const struct rack_node *n = source->nodes;
 	     n < source->nodes + source->pool->server_count; n++) {
 		const bool is_empty =
-		    10 * n->lacking > 9 * n->sampled && (n->sampled >= SAMPLE_ENOUGH || given == 0);
+		    node_is_nearly_empty(n) && (n->sampled >= SAMPLE_ENOUGH || given == 0);
 		if (is_empty)
 			ctl_say("%s lacks %llu of %llu keys that were tried from the other racks",
 				n->name, (unsigned long long)n->lacking,

@@ -113,6 +113,12 @@ uint32_t racks_find(const struct racks *r, const char *name, const char *site)
 	return matches == 1 ? found : r->count;
 }
 
+bool racks_share_site(const struct rack *a, const struct rack *b)
+{
+	const char *own = a->pool->site, *other = b->pool->site;
+	return own != NULL && other != NULL ? strcmp(own, other) == 0 : own == other;
+}
+
 void racks_put_first(struct racks *r, uint32_t rack)
 {
 	const struct rack first = r->items[rack];

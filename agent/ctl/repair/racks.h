@@ -61,6 +61,7 @@ void racks_fini(struct racks *r);
 uint32_t racks_find(const struct racks *r, const char *name, const char *site);
 /* Makes this rack the first one. */
 void racks_put_first(struct racks *r, uint32_t rack);
+bool racks_share_site(const struct rack *a, const struct rack *b);
 void racks_remove(struct racks *r, uint32_t rack);
 
 /* Opens a link to every node. */

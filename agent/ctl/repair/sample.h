@@ -28,4 +28,9 @@ static inline bool node_needs_filling(const struct rack_node *n)
 	return 2 * n->lacking > n->sampled;
 }
 
+static inline bool node_is_nearly_empty(const struct rack_node *n)
+{
+	return 10 * n->lacking > 9 * n->sampled;
+}
+
 #endif

@@ -1,7 +1,6 @@
 #include "agent/ctl/repair/verdict.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "agent/ctl/repair/notes.h"
 #include "agent/ctl/repair/sample.h"
@@ -131,13 +130,10 @@ static uint32_t proven_source(const struct key_ballot *b)
 
 static uint32_t site_of(const struct key_ballot *b, uint32_t rack)
 {
-	const char *own = b->racks->items[rack].pool->site;
 	uint32_t site = 0;
-	RACKS_FOREACH (other, b->all.seen) {
-		const char *name = b->racks->items[other].pool->site;
-		if (own != NULL && name != NULL ? strcmp(own, name) == 0 : own == name)
+	RACKS_FOREACH (other, b->all.seen)
+		if (racks_share_site(&b->racks->items[rack], &b->racks->items[other]))
 			site |= rack_bit(other);
-	}
 	return site;
 }
 

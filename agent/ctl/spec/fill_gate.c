@@ -75,12 +75,33 @@ static enum ctl_exit rack_close(struct ctl *c, struct racks_source *s, const str
 	return CTL_OK;
 }
 
+static bool has_node(const struct rack *rack, bool (*is_such)(const struct rack_node *))
+{
+	for (uint32_t i = 0; i < rack->pool->server_count; i++)
+		if (is_such(&rack->nodes[i])) return true;
+	return false;
+}
+
+/* After a rolling restart each rack lacks other keys, and yet a quorum has each of them. */
+static bool is_needed_for_quorum(const struct racks *r, const struct rack *rack)
+{
+	uint32_t all = 0, needy = 0;
+	for (const struct rack *other = r->items; other < r->items + r->count; other++) {
+		if (!racks_share_site(rack, other)) continue;
+		all++;
+		needy += has_node(other, node_needs_filling);
+	}
+	return r->writes_need_quorum && needy > 1 && 2 * needy >= all &&
+	       !has_node(rack, node_is_nearly_empty);
+}
+
 enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, uint32_t first,
 			      enum fill_sample which, json_t *names_out)
 {
 	enum ctl_exit e = CTL_OK;
 	for (uint32_t i = first; i < s->racks.count && e == CTL_OK; i++)
-		e = rack_close(c, s, &s->racks.items[i], which, names_out);
+		if (first > 0 || !is_needed_for_quorum(&s->racks, &s->racks.items[i]))
+			e = rack_close(c, s, &s->racks.items[i], which, names_out);
 	return e;
 }
 

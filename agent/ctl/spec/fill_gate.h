@@ -18,7 +18,9 @@
 enum fill_sample { FILL_LARGE_SAMPLES, FILL_SMALL_SAMPLES };
 
 /* For the nodes that lack most of their keys (repair/sample.h), in the racks from `first` on.
- * Appends the names of those that are not read now to `names_out`. */
+ * Appends the names of those that are not read now to `names_out`. If no rack is the source, as
+ * `first` is 0, it does not take several racks out of a quorum that needs them, unless they are
+ * nearly empty. */
 enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, uint32_t first,
 			      enum fill_sample which, json_t *names_out);
 /* The racks from `first` on are complete. That includes nodes that an earlier repair has left. */

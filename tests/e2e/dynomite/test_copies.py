@@ -10,7 +10,7 @@ import time
 import pytest
 
 from harness.ctl import RunningCtl, ctl, ctl_json
-from harness.dynomite import ONE, QUORUM, Cluster
+from harness.dynomite import ONE, QUORUM, SAFE, Cluster
 from harness.env import scaled, wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.servers import start_all
@@ -149,6 +149,19 @@ def test_large_values_go_in_pages(cluster):
     assert [decode(target.call("TTL", key)) > 0 for key in ("string", "list")] == [True, False]
     assert decode(target.call("LRANGE", "list", 0, -1)) == [w.encode() for w in words]
     assert decode(cluster.rack(2)[0].store.call("DBSIZE")) == 0
+
+
+def test_a_repair_after_a_rolling_restart_leaves_a_quorum_to_read(world):
+    cluster = unhealed(world, [1, 1, 1], level=SAFE)
+    keys = [f"k{i}" for i in range(200)]
+    put(cluster, (2, 3), [("SET", key, key) for key in keys[:100]])
+    put(cluster, (1, 3), [("SET", key, key) for key in keys[100:]])
+    slow = RunningCtl(world, "copies", "repair", file_of(cluster), *QUICK, "--keys-per-s", 1)
+    wait_for(lambda: "pass 1: " in slow.said(), 30, "progress")
+    slow.popen.send_signal(signal.SIGINT)
+    assert slow.exit_code() == FAILED and "not read" not in slow.said()
+    with cluster.nodes[0].raw() as c:
+        assert c.resp_all([("GET", key) for key in keys]) == [bulk(k.encode()) for k in keys]
 
 
 def test_an_empty_node_is_not_read_until_a_repair_has_ended(world, cluster):
