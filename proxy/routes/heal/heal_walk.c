@@ -60,6 +60,7 @@ static struct heal_server *next_server(const struct heal_walk *w, const struct h
 {
 	const bool is_in_first = after == NULL || after->rack == w->first;
 	struct heal_server *s = after != NULL ? after->next : w->target->healer->servers;
+	if (w->first == HEAL_NO_SOURCE) return s;
 	while (s != NULL && (s->rack == w->first) != is_in_first) s = s->next;
 	if (s != NULL || !is_in_first) return s;
 	for (s = w->target->healer->servers; s != NULL && s->rack == w->first;) s = s->next;
