@@ -238,11 +238,10 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 {
 	struct looked_key *k = v->key;
 	if (v->holders == 0 || !(v->e.seen & v->target)) return;
-	/* A rack that has not answered may be the source, unless it has missed writes itself. In
-	 * another site it may also be alone in knowing what a forwarder has not passed on. */
+	/* A rack that has not answered may be alone in knowing that the source has missed a write.
+	 */
 	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
-	const uint32_t awaited = v->healer->all & ~v->e.seen & ~behind;
-	const bool may_mend = !(awaited & ~heal_site_of(v->healer, v->e.target));
+	const bool may_mend = v->e.seen == v->healer->all;
 	const uint32_t source = may_mend ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
 	/* The length of a large key does not prove that it is at rest. */
 	if (source != HEAL_NO_SOURCE && v->is_at_rest && !(v->large & rack_bit(source))) {
@@ -261,7 +260,7 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	if (k->settled == v->holders) return;
 	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
 	if (!is_hopeless && may_mend && looks_again(v)) return;
-	if (awaited != 0 || (k->is_written && v->is_at_rest)) return;
+	if (!may_mend || (k->is_written && v->is_at_rest)) return;
 	if (v->is_at_rest) doubt_divided_sources(v, behind);
 	k->reported = job == JOB_NOTES ? v->holders & ~k->settled : 0;
 	if (k->reported != 0) warn_of(v);

@@ -55,15 +55,19 @@ static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, u
 	return rack == w->target->rack && w->job == (has_reports(part) ? JOB_REPORTS : JOB_NOTES);
 }
 
+static bool is_first(const struct heal_walk *w, const struct heal_server *s)
+{
+	return (w->first & rack_bit(s->rack)) != 0;
+}
+
 /* The servers of the first rack come before all others. */
 static struct heal_server *next_server(const struct heal_walk *w, const struct heal_server *after)
 {
-	const bool is_in_first = after == NULL || after->rack == w->first;
+	const bool is_in_first = after == NULL || is_first(w, after);
 	struct heal_server *s = after != NULL ? after->next : w->target->healer->servers;
-	if (w->first == HEAL_NO_SOURCE) return s;
-	while (s != NULL && (s->rack == w->first) != is_in_first) s = s->next;
+	while (s != NULL && is_first(w, s) != is_in_first) s = s->next;
 	if (s != NULL || !is_in_first) return s;
-	for (s = w->target->healer->servers; s != NULL && s->rack == w->first;) s = s->next;
+	for (s = w->target->healer->servers; s != NULL && is_first(w, s);) s = s->next;
 	return s;
 }
 
@@ -119,7 +123,9 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 		.is_repeat = w->is_repeat,
 		.target = w->target->rack,
 		.source = has_keys && w->job == JOB_FILL ? w->at->rack : HEAL_NO_SOURCE,
-		.known = has_keys && w->at->rack != w->first ? w->first : HEAL_NO_SOURCE,
+		.known = has_keys && w->first != 0 && !is_first(w, w->at)
+			     ? (uint32_t)__builtin_ctz(w->first)
+			     : HEAL_NO_SOURCE,
 	};
 	struct heal_batch *b = NULL;
 	struct heal_args clears = { 0 };
@@ -269,8 +275,18 @@ static void end(struct heal_walk *w, enum heal_job kind)
 static uint32_t first_rack(const struct heal_walk *w)
 {
 	const uint32_t near = w->full & heal_site_of(w->target->healer, w->target->rack);
-	if (w->job != JOB_FILL) return w->target->rack;
-	return w->full != 0 ? (uint32_t)__builtin_ctz(near != 0 ? near : w->full) : HEAL_NO_SOURCE;
+	if (w->job != JOB_FILL) return rack_bit(w->target->rack);
+	return near != 0 ? near & -near : w->full & -w->full;
+}
+
+/* A store that is being filled confirms no value, so a comparison waits for it. */
+static bool has_empty_peer(const struct heal_server *target)
+{
+	for (const struct heal_server *s = target->healer->servers; s != NULL; s = s->next)
+		if (heal_servers_overlap(s, target) &&
+		    heal_mark_is_of_empty(slice_of(s->facts.mark)))
+			return true;
+	return false;
 }
 
 static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *target)
@@ -279,7 +295,8 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 	*w = (struct heal_walk){ .job = kind, .era = h->era, .began_us = core_now(h->core) };
 	w->whole = whole_racks(target, &w->full);
 	if (kind == JOB_FILL && !heal_mark_is_of_empty(slice_of(target->facts.mark))) {
-		if (target->facts.mark[0] == '\0' || w->whole != h->all) return;
+		if (target->facts.mark[0] == '\0' || w->whole != h->all || has_empty_peer(target))
+			return;
 		w->job = JOB_COMPARE;
 	}
 	for (struct heal_server *s = h->servers; w->job == JOB_FILL && s != NULL; s = s->next) {

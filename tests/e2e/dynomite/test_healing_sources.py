@@ -1,6 +1,7 @@
 """Healing takes no key from a copy that only seems to be right."""
 
 import os
+import re
 import signal
 
 import pytest
@@ -373,7 +374,7 @@ def test_a_key_that_would_stall_its_stores_is_dumped_only_to_fill_one(world):
 
 def test_a_proxy_that_stops_leaves_notes_of_the_writes_that_wait(world):
     cluster = started(world, [1, 1, 1], cuttable="all", timeout_ms=5000)
-    first, _, away = cluster.nodes
+    first, second, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "n", 0)
     wait_equal(cluster)
@@ -383,7 +384,24 @@ def test_a_proxy_that_stops_leaves_notes_of_the_writes_that_wait(world):
     assert first.proxy.wait(90) == 0
     away.relay.drop_all("reset")
     away.relay.up.flow()
+    assert notes(second, away) == 1
+    first.start()
     wait_for(lambda: cluster.stored(b"n") == [b"100"] * 3, 60, "the mend")
+
+
+def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
+    cluster = started(world, [1, 1, 1])
+    knowing, target, source = cluster.nodes
+    knowing.proxy.kill()
+    for node, fields in ((knowing, "ab"), (target, "a"), (source, "b")):
+        node.store.call("SADD", "k", *fields)
+    for holder, named in ((knowing, source), (source, target)):
+        run = re.search(rb"run_id:(\w{8})", holder.store.call("INFO", "server"))[1].decode()
+        holder.store.call("HSET", f"twinring:lacks/{named.pool}", "k", f"1:m-{run}-1")
+    wait_for(lambda: calls(target.store, "dump") >= 3, 60, "three looks")
+    assert decode(target.store.call("SMEMBERS", "k")) == [b"a"]
+    knowing.start()
+    wait_for(lambda: each(cluster, "SCARD", "k") == [2] * 3, 60, "the mend")
 
 
 def test_a_memcached_copy_that_misses_a_new_lifetime_loses_the_key(world):
