@@ -97,7 +97,7 @@ struct heal_walk {
 	struct heal_server *at;	    /* it is being scanned; one of its `users` */
 	enum heal_job job;
 	uint32_t part;	/* of that server: its keys, or one of its hashes */
-	uint32_t first; /* the rack that is scanned before the others */
+	uint32_t first; /* a set: the rack that is scanned before the others, or none */
 	uint32_t whole; /* the racks that take part with all servers that matter */
 	uint32_t full;	/* those of them that have all keys */
 	char cursor[24], mark[HEAL_TEXT_MAX];
