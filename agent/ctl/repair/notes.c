@@ -52,8 +52,8 @@ static bool read_store(struct racks *r, struct rack_node *n)
 	link_ask_redis(n->link, &SLICE("INFO"), 1, on_info, n);
 	link_ask_redis(n->link, fields, 2, on_fields, n);
 	if (!links_wait(&r->links)) return false;
-	const struct slice mark = field_of(n, "restart"), empty = SLICE(HEAL_MARK_EMPTY);
-	n->facts.is_filling = mark.n > 0 && memmem(mark.p, mark.n, empty.p, empty.n) != NULL;
+	const struct slice mark = field_of(n, "restart");
+	n->facts.is_filling = heal_mark_is_of_empty(mark);
 	n->facts.has_restarted = mark.n > 0 && !n->facts.is_filling;
 	for (uint32_t rack = 0; rack < r->count; rack++) {
 		char *flag = xasprintf(HEAL_FLAG_FIELD "%s", r->items[rack].pool->name);

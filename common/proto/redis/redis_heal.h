@@ -17,6 +17,8 @@
 #ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_HEAL_H
 #define TWINRING_COMMON_PROTO_REDIS_REDIS_HEAL_H
 
+#include <string.h>
+
 #include "common/proto/redis/codec_resp_types.h"
 
 /* No name has a second colon: agents up to 0.3.0 delete such keys. */
@@ -63,6 +65,13 @@ enum { HEAL_RACKS_MAX = 32 }; /* a set of racks is a uint32_t */
 static inline uint32_t rack_bit(uint32_t rack)
 {
 	return UINT32_C(1) << rack;
+}
+
+/* Does the field `restart` say that the store is to be filled? */
+static inline bool heal_mark_is_of_empty(struct slice mark)
+{
+	const struct slice end = SLICE(HEAL_MARK_EMPTY);
+	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
 }
 
 /* What a note says of the rack that it names. A note can be of several kinds. */

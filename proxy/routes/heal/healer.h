@@ -52,8 +52,8 @@ struct heal_server {
 	uint32_t sent_tick;
 	uint64_t answered_us;
 	char birth[HEAL_TEXT_MAX];
-	uint32_t
-	    settled; /* its last run had no notes for these racks, so a snapshot's are outdated */
+	/* It had no notes for these racks before its restart. So those in its snapshot are old. */
+	uint32_t settled;
 	enum heal_wish wish, sent_wish;
 	bool is_due;  /* after an alarm */
 	bool is_told; /* its node knows that our store has notes or a mark */
@@ -130,12 +130,12 @@ struct healer {
 	struct redis_digests digests;
 	uint64_t began_us; /* when it has come into use */
 	uint32_t ticks;	   /* since then */
-	uint32_t era;	   /* work of an earlier one is given up, as keys may have other owners */
+	uint32_t era;	   /* grows when keys may have other owners; older work is given up */
 	uint64_t log_after_us;
 
 	/* heal_poll.c */
 	uint32_t alarms;	 /* of the board, as far as they are followed */
-	uint32_t catch_up_until; /* the own store counts as behind while it is mended, till then */
+	uint32_t catch_up_until; /* /readyz waits for the own store's mends until this tick */
 
 	struct key_table noted[2]; /* heal_lacks.c: this worker's own notes; the newer ones first */
 
@@ -237,12 +237,6 @@ static inline bool heal_server_is_ready(const struct heal_server *s)
 {
 	return heal_server_is_up(s) && s->facts.polled_us != 0 && !s->facts.refuses_polls &&
 	       LIST_EMPTY(&s->dest->quarantine) && route_is_hash(s->healer->racks[s->rack].root);
-}
-
-static inline bool heal_mark_is_of_empty(struct slice mark)
-{
-	const struct slice end = SLICE(HEAL_MARK_EMPTY);
-	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
 }
 
 /* By its mark, or by an operator's word. */
