@@ -20,7 +20,7 @@ pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
     "advice", "client_programs", "ctl_tree", "deployment", "dns_pool", "growth", "labelled_store",
     "led_proxy", "mcrouter", "redis_walk", "routed", "web_page")))
 
-from harness import env, schedule, timeouts  # noqa: E402
+from harness import env, netns, schedule, timeouts  # noqa: E402
 from harness.agent import AGENT, Plane  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.deployment import KINDS, Deployment  # noqa: E402
@@ -117,6 +117,14 @@ def seed(request):
     number = seed_of(request.node)
     random.seed(number)
     return number
+
+
+@pytest.fixture
+def own_network():
+    if not netns.available():
+        pytest.skip("needs root for a network namespace")
+    with netns.own_network():
+        yield
 
 
 @pytest.fixture

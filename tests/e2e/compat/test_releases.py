@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from harness import env, netns, offered
+from harness import env, offered
 from harness.agent import AGENT
 from harness.ctl_tree import FileTree
 from harness.env import wait_for
@@ -166,14 +166,6 @@ def test_changes_that_were_appended_to_saved_files_are_read(world, release, read
     pools = site.proxy.shown()["pools"]
     assert pools["limits"]["timeout_ms"] == 4321 and len(pools["large"]["servers"]) == 300
     assert site.unreadable() == []
-
-
-@pytest.fixture
-def own_network():
-    if not netns.available():
-        pytest.skip("needs root for a network namespace")
-    with netns.own_network():
-        yield
 
 
 @pytest.fixture

@@ -13,17 +13,11 @@ from harness import netns
 from harness.dynomite import Cluster, started
 from harness.env import wait_for
 
-pytestmark = pytest.mark.skipif(not netns.available(), reason="needs root")
+pytestmark = pytest.mark.usefixtures("own_network")
 
 LONG = ["--write-extra-ms", "600000"]
 SYS_PIDFD_GETFD, TCP_RTO_MAX_MS = 438, 44
 UNREACHABLE = "REJECT --reject-with icmp-host-unreachable"
-
-
-@pytest.fixture(autouse=True)
-def own_network():
-    with netns.own_network():
-        yield
 
 
 def limits_resends():

@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from harness import env, netns
+from harness import env
 from harness.dynomite import ONE, SAFE
 from harness.env import OutOfTime, wait_for
 from harness.rack_clients import LockRacer, Record, SharingWriter
@@ -30,14 +30,6 @@ SECONDS = int(os.environ.get("TWINRING_SECONDS", 180 if env.LONG else 15))
 CALM_S = 25 if env.LONG else 3
 KEEPS_DATA = ("--appendonly", "yes", "--appendfsync", "always")
 BREAKS = [proxy_fault, link_fault, store_hang]
-
-
-@pytest.fixture
-def own_network():
-    if not netns.available():
-        pytest.skip("needs root")
-    with netns.own_network():
-        yield
 
 
 class Trial:
