@@ -257,7 +257,8 @@ def wait_linked(cluster):
     """A node marks those down that start after it, until they answer a probe."""
     for node in cluster.nodes:
         env.wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
-    if cluster.protocol == "redis" and len(cluster.racks()) > 1:
+    has_tls = "secure_server_option" in cluster.options  # wait_first_polls() speaks plain text
+    if cluster.protocol == "redis" and len(cluster.racks()) > 1 and not has_tls:
         wait_first_polls({n.proxy: ("127.0.0.1", n.peer_port) for n in cluster.nodes},
                          len(cluster.nodes))
 
