@@ -389,6 +389,23 @@ def test_a_proxy_that_stops_leaves_notes_of_the_writes_that_wait(world):
     wait_for(lambda: cluster.stored(b"n") == [b"100"] * 3, 60, "the mend")
 
 
+def test_a_comparison_waits_for_a_store_that_is_being_filled(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    restarted, filling = cluster.nodes
+    restarted.store.call("SET", "k", "v")
+    assert restarted.store.call("SAVE") == OK
+    # With this lease of another worker, the store keeps its mark.
+    filling.store.call("HSET", "twinring:heal", "restart", "0 1 empty", "lease/", f"other {2**50}")
+    wait_for(lambda: restarted.proxy.metric("twinring_pool_uncompared_servers") == 1, 60, "a poll")
+    empty(restarted)
+    wait_for(lambda: mark_of(restarted), 60, "the mark")
+    for _ in range(5):
+        wait_polled(restarted)
+    assert mark_of(restarted)
+    filling.store.call("HDEL", "twinring:heal", "lease/")
+    wait_healed(cluster, ["GET", "k"], b"v")
+
+
 def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
     cluster = started(world, [1, 1, 1])
     knowing, target, source = cluster.nodes
