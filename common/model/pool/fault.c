@@ -319,7 +319,7 @@ json_t *fault_rack_sentences(const json_t *report)
 				      servers == 1 ? "is" : "are"));
 	else if (keys > 0)
 		json_array_append_new(out, json_sprintf("this rack lacks writes of %lld key%s; it "
-							"gets them when it can be reached",
+							"gets them when all racks answer",
 							keys, keys == 1 ? "" : "s"));
 	return out;
 }
