@@ -8,7 +8,6 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/lua/scripts.h"
-#include "common/proto/redis/redis_heal.h"
 #include "common/proto/redis/redis_replies.h"
 
 /* --- stores ---------------------------------------------------------------------------------- */
@@ -66,9 +65,6 @@ static bool read_store(struct racks *r, struct rack_node *n)
 
 bool notes_read_stores(struct racks *r)
 {
-	if (r->count > HEAL_RACKS_MAX)
-		links_fail(&r->links, "a repair takes at most %d racks: name some with --to",
-			   HEAL_RACKS_MAX);
 	r->flagged = 0;
 	for (struct rack *rack = r->items; racks_have_notes(r) && rack < r->items + r->count;
 	     rack++)

@@ -1,6 +1,7 @@
 /* notes.h - read and delete what healing keeps in the stores: marks, flags, notes and reports.
  *
- * common/proto/redis/redis_heal.h says what they mean. memcached has none of them.
+ * common/proto/redis/redis_heal.h says what they mean. memcached has none of them, and nor
+ * have more racks than healing takes.
  *
  * Threads:   one; calls block, except notes_ask().
  * Ownership: the caller frees the notes of a key with notes_free().
@@ -10,6 +11,7 @@
 #define TWINRING_AGENT_CTL_REPAIR_NOTES_H
 
 #include "agent/ctl/repair/racks.h"
+#include "common/proto/redis/redis_heal.h"
 
 /* A place where a store may have a note of a key. */
 struct key_note {
@@ -21,7 +23,7 @@ struct key_note {
 
 static inline bool racks_have_notes(const struct racks *r)
 {
-	return r->items[0].pool->protocol == PROTOCOL_REDIS;
+	return r->items[0].pool->protocol == PROTOCOL_REDIS && r->count <= HEAL_RACKS_MAX;
 }
 
 /* Sets `facts` of every node. Call it before a pass. */

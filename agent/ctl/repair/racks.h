@@ -30,6 +30,7 @@ struct rack_node {
 	bool prefers_store;    /* else `store` is only for when the proxy does not run */
 	struct store_link *link;
 	bool refuses_dumps;	   /* Redis: it is older than a source */
+	bool refuses_scripts;	   /* Redis */
 	bool lacks_field_ttls;	   /* Redis: it does not know HPTTL */
 	uint64_t sampled, lacking; /* keys that it should have; of those, it has not: sample.h */
 	struct store_facts facts;

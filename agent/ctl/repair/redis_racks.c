@@ -142,7 +142,8 @@ struct key_write {
 	char staged[STAGED_CHARS]; /* empty: it goes as a dump */
 	struct scratch dump;
 	int64_t left_ms; /* as PTTL says it */
-	bool is_left_out, is_renamed, is_put;
+	bool is_left_out, is_put;
+	unsigned commands; /* of its own in the transaction */
 };
 
 static void parts_watch(struct key_write *parts, size_t count)
@@ -211,15 +212,29 @@ static void part_queue_staged(struct key_write *p)
 	link_ask_redis(link, rename, 3, on_ordered, link);
 	if (p->seen.deadline_ms != 0) link_ask_redis(link, expire, 3, on_ordered, link);
 	else link_ask_redis(link, persist, 2, on_ordered, link);
-	p->is_renamed = true;
+	p->commands = 2;
+}
+
+/* For a server that refuses scripts. The clock plus the lifetime must fit into 63 bits. */
+static void part_queue_dump(struct key_write *p)
+{
+	char ttl[NUMBER_CHARS];
+	const int64_t left_ms = p->left_ms < INT64_MAX / 2 ? p->left_ms : INT64_MAX / 2;
+	snprintf(ttl, sizeof(ttl), "%lld", left_ms < 0 ? 0 : (long long)left_ms + 1);
+	const struct slice restore[] = { SLICE("RESTORE"), p->order->key, slice_of(ttl),
+					 scratch_slice(&p->dump), SLICE("REPLACE") };
+	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
+	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), p->order->key };
+	struct store_link *link = p->target->link;
+	if (p->dump.n > 0) link_ask_redis(link, restore, 5, on_ordered, link);
+	else link_ask_redis(link, remove, 2, on_ordered, link);
+	p->commands = 1;
 }
 
 /* The words of a key for heal_put.lua. WATCH guards the key, so the script need not. */
 static void part_put_dump(struct key_write *p, struct scratch *words)
 {
 	char ttl[NUMBER_CHARS];
-	/* A key that came or went between DUMP and PTTL is left for the next look. */
-	if ((p->dump.n == 0) != (p->left_ms == -2)) return;
 	snprintf(ttl, sizeof(ttl), "%llu", p->left_ms < 0 ? 0 : (unsigned long long)p->left_ms + 1);
 	const struct slice own[PUT_KEY_WORDS] = { p->order->key, SLICE("*"), SLICE(""),
 						  scratch_slice(&p->dump), slice_of(ttl) };
@@ -242,14 +257,20 @@ static void part_take_error(struct key_write *p, struct slice error)
 static bool parts_take_results(struct key_write *parts, size_t count, struct slice results)
 {
 	struct resp_cursor rest;
-	struct slice last = { 0 };
 	if (!resp_enter(results, &rest)) return false;
-	while (rest.left > 0)
-		if (resp_is_error(last = resp_next(&rest)))
-			link_refused(parts->target->link, "a write", last);
-	struct slice of_keys = last.n > 0 ? resp_elements(last) : last;
 	for (struct key_write *p = parts; p < parts + count; p++) {
-		p->order->is_done = p->is_renamed;
+		p->order->is_done = p->commands > 0;
+		for (unsigned i = 0; i < p->commands && rest.left > 0; i++) {
+			const struct slice result = resp_next(&rest);
+			if (!resp_is_error(result)) continue;
+			p->order->is_done = false;
+			part_take_error(p, (struct slice){ result.p + 1, result.n - 3 });
+		}
+	}
+	const struct slice last = rest.left > 0 ? resp_next(&rest) : SLICE("*0\r\n");
+	if (resp_is_error(last)) link_refused(parts->target->link, "a write", last);
+	struct slice of_keys = resp_is_error(last) ? SLICE("") : resp_elements(last);
+	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (!p->is_put || of_keys.n == 0) continue;
 		const struct slice result = resp_next_value(&of_keys);
 		p->order->is_done = slice_eq(result, SLICE(":1\r\n"));
@@ -268,7 +289,10 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (p->is_left_out) continue;
+		/* A key that came or went between DUMP and PTTL is left for the next look. */
 		if (p->staged[0] != '\0') part_queue_staged(p);
+		else if ((p->dump.n == 0) != (p->left_ms == -2)) continue;
+		else if (p->target->refuses_scripts) part_queue_dump(p);
 		else part_put_dump(p, &words);
 		put_count += p->is_put;
 	}
@@ -319,11 +343,19 @@ static size_t transaction_length(const struct repair_order *orders, size_t most)
 	return n;
 }
 
+static void on_trial_script(void *ctx, const struct server_answer *a)
+{
+	struct rack_node *n = ctx;
+	n->refuses_scripts = link_got(n->link, a) && resp_is_error(a->bytes);
+}
+
 /* A write to one key stops a whole transaction. So the next one is half as long. */
 static bool redis_copy(struct rack_node *target, struct repair_order *orders, size_t count,
 		       uint32_t tolerance_ms)
 {
+	const struct slice trial[] = { SLICE("EVAL"), SLICE("return 1"), SLICE("0") };
 	size_t most = count;
+	link_ask_redis(target->link, trial, 3, on_trial_script, target);
 	for (size_t at = 0; at < count && !links_failed(target->link->set);) {
 		const size_t n =
 		    transaction_length(orders + at, most < count - at ? most : count - at);

@@ -28,6 +28,13 @@ static inline bool node_needs_filling(const struct rack_node *n)
 	return 2 * n->lacking > n->sampled;
 }
 
+/* Without a mark of healing: by an operator's word, or by a sample that is large enough. */
+static inline bool node_seems_filling(const struct rack_node *n)
+{
+	return n->link->is_filling || n->rack_pool->filling ||
+	       (node_needs_filling(n) && n->sampled >= SAMPLE_ENOUGH);
+}
+
 static inline bool node_is_nearly_empty(const struct rack_node *n)
 {
 	return 10 * n->lacking > 9 * n->sampled;

@@ -4,6 +4,7 @@
 
 #include "agent/ctl/repair/notes.h"
 #include "agent/ctl/repair/sample.h"
+#include "agent/ctl/repair/wide_vote.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/redis_heal.h"
 
@@ -57,9 +58,7 @@ static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms
 	for (uint32_t i = 0; n->facts.has_evicted && i < b->racks->count; i++)
 		if (n->facts.evicts_any || states[i].deadline_ms != 0) e->evicting |= bit;
 	if (n->facts.is_filling) e->filling |= bit;
-	else if (n->link->is_filling || n->rack_pool->filling ||
-		 (node_needs_filling(n) && n->sampled >= SAMPLE_ENOUGH))
-		b->suspects |= bit;
+	else if (node_seems_filling(n)) b->suspects |= bit;
 	if (n->sampled > 0 && n->lacking == n->sampled) b->maybe_emptied |= bit;
 }
 
@@ -243,6 +242,10 @@ bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_m
 		    struct key_verdict *verdicts, size_t count)
 {
 	if (rule == REPAIR_FROM_FIRST) return true;
+	if (r->count > HEAL_RACKS_MAX) {
+		for (size_t i = 0; i < count; i++) wide_vote(r, rule, tolerance_ms, &verdicts[i]);
+		return true;
+	}
 	struct key_note **notes = xcalloc(count + 1, sizeof(struct key_note *));
 	for (size_t i = 0; i < count; i++) notes[i] = notes_ask(r, verdicts[i].key, NULL);
 	const bool is_good = links_wait(&r->links);

@@ -462,6 +462,28 @@ def test_emptied_racks_have_no_vote(world):
     assert cluster.stored(b"one") == [b"v"] * 3
 
 
+def test_more_racks_than_healing_takes_are_repaired_by_their_majority(world):
+    cluster = unhealed(world, [1] * 33, level=SAFE)
+    put(cluster, range(1, 34), [("SET", f"same{i}", "v") for i in range(30)])
+    put(cluster, range(1, 17), [("SET", "k", "old"), ("SET", "gone", "old")])
+    put(cluster, range(17, 34), [("SET", "k", "new")])
+    said = ctl("copies", "repair", file_of(cluster), "--from", "rack1", *QUICK, expect=REFUSED)
+    assert "2 keys against a majority" in said.stderr
+    assert by_key(cluster)["repaired"] == 2
+    assert cluster.stored(b"k") + cluster.stored(b"gone") == [b"new"] * 33 + [None] * 33
+
+
+def test_servers_that_refuse_scripts_are_repaired(world):
+    cluster = unhealed(world, [1, 1])
+    put(cluster, [1], [("SET", "k", "new", "EX", 1000), ("SET", "far", 1, "PXAT", 2**63 - 1),
+                       ("XADD", "stream", "1-1", "a", "b")])
+    put(cluster, [2], [("SET", "k", "old"), ("SET", "gone", 1)])
+    for node in cluster.nodes:
+        assert node.store.call("ACL", "SETUSER", "default", "-@scripting") == OK
+    assert repair(cluster, "--lose-keys")["repaired"] == 4
+    assert compare(cluster)["differ"] == 0 and cluster.stored(b"k") == [b"new"] * 2
+
+
 def test_a_source_does_not_overrule_a_majority_unasked(world):
     cluster = unhealed(world, [1, 1, 1], level="DC_SAFE_QUORUM")
     outvote_each_rack(cluster)

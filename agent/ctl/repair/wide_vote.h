@@ -1,0 +1,18 @@
+/* wide_vote.h - the verdict on a key of more than HEAL_RACKS_MAX racks.
+ *
+ * Such racks do not heal, and so have no notes. Only a majority can decide.
+ *
+ * Threads:   any.
+ * Ownership: everything is borrowed for the call.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_CTL_REPAIR_WIDE_VOTE_H
+#define TWINRING_AGENT_CTL_REPAIR_WIDE_VOTE_H
+
+#include "agent/ctl/repair/verdict.h"
+
+/* Sets the outcome in `v`. `rule` is not REPAIR_FROM_FIRST. */
+void wide_vote(const struct racks *r, enum repair_rule rule, uint32_t tolerance_ms,
+	       struct key_verdict *v);
+
+#endif
