@@ -8,26 +8,40 @@ void lacks_add(struct healer *h, struct slice key, uint64_t bits)
 	h->core->heal.is_wary = true;
 }
 
-/* A node's own store has missed the writes while its proxy did not run. */
-static bool is_unknown(const struct heal_server *s)
+/* A node's own store has missed the writes while its proxy did not run. What a store has missed in
+ * a break is noted in the others, which were all polled at `polled_us` or later. */
+static bool is_unknown(const struct heal_server *s, uint64_t polled_us)
 {
 	if (!s->healer->is_informed && s == s->healer->own_store) return true;
-	return s->facts.run_id[0] != '\0' && (s->facts.is_away || heal_server_has_broken(s));
+	return s->facts.run_id[0] != '\0' &&
+	       (s->facts.is_away || heal_server_has_broken(s) || polled_us < s->facts.back_us);
+}
+
+static uint64_t older_poll(const struct heal_server *s, uint64_t polled_us)
+{
+	return heal_server_is_up(s) && s->facts.polled_us < polled_us ? s->facts.polled_us
+								      : polled_us;
 }
 
 void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *sum)
 {
 	const uint64_t digest = key_table_digest(key);
 	uint64_t bits = key_table_get(&h->noted[0], digest) | key_table_get(&h->noted[1], digest);
+	const struct heal_server *owners[HEAL_RACKS_MAX];
+	uint64_t polled_us = UINT64_MAX;
 	RACKS_FOREACH (rack, h->all) {
-		const struct heal_server *s = heal_owner(h, rack, key);
+		owners[rack] = heal_owner(h, rack, key);
+		polled_us = older_poll(owners[rack], polled_us);
+	}
+	RACKS_FOREACH (rack, h->all) {
+		const struct heal_server *s = owners[rack];
 		if (!heal_server_is_up(s)) sum->down |= rack_bit(rack);
 		if (s == NULL) continue;
 		bits |= s->facts.of_all_keys;
 		if (s->facts.list != NULL) bits |= key_table_get(&s->facts.list->keys, digest);
 		if (heal_server_is_filling(s)) sum->filling |= rack_bit(rack);
 		else if (s->facts.mark[0] != '\0') sum->restarted |= rack_bit(rack);
-		if (is_unknown(s)) sum->unknown |= rack_bit(rack);
+		if (is_unknown(s, polled_us)) sum->unknown |= rack_bit(rack);
 	}
 	sum->lacking |= (uint32_t)bits;
 	sum->doubted |= (uint32_t)(bits >> 32);
@@ -54,8 +68,11 @@ void lacks_on_tick(struct healer *h)
 
 static bool knows_lacks(const struct healer *h)
 {
+	uint64_t polled_us = UINT64_MAX;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->dest != NULL && (is_unknown(s) || heal_server_is_filling(s) ||
+		polled_us = older_poll(s, polled_us);
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		if (s->dest != NULL && (is_unknown(s, polled_us) || heal_server_is_filling(s) ||
 					s->facts.of_all_keys != 0 || s->facts.list != NULL))
 			return true;
 	return h->noted[0].count + h->noted[1].count > 0;

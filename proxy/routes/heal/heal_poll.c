@@ -8,6 +8,7 @@
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_lacks.h"
 #include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_status.h"
 
 enum {
 	SILENT_TICKS = 2 * HEAL_TICKS_PER_S,
@@ -15,10 +16,7 @@ enum {
 	BUSY_TICKS = HEAL_TICKS_PER_S / 2, /* between two polls while there is work */
 	CALM_TICKS = HEAL_TICKS_PER_S,
 	TELL_TICKS = 10 * HEAL_TICKS_PER_S,
-	CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S,
 };
-
-static void set_readiness(struct healer *h);
 
 static void publish(struct heal_server *s)
 {
@@ -190,8 +188,7 @@ static void set_away(struct heal_server *s, bool is_away)
 	s->facts.is_away = is_away;
 	if (is_away) forget_list(s);
 	s->is_told = false;
-	if (!is_away) board_alarm(h->core->heal.board);
-	if (s == h->own_store) h->catch_up_until = h->ticks + CATCH_UP_TICKS;
+	if (s == h->own_store) status_begin_catch_up(h);
 }
 
 static void end_first_polls(struct healer *h)
@@ -199,7 +196,7 @@ static void end_first_polls(struct healer *h)
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
 		if (s->dest != NULL && s->facts.polled_us == 0 && h->ticks < FIRST_TICKS) return;
 	h->is_informed = true;
-	h->catch_up_until = h->ticks + CATCH_UP_TICKS;
+	status_begin_catch_up(h);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
 		fill_if_empty(s, WISH_FILL);
 	lacks_update_wary(h->core);
@@ -209,17 +206,23 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 {
 	struct heal_server *s = reply->server;
 	struct healer *h = ctx;
+	const bool is_up = reply->is_good || reply->is_refused;
+	if (s->dest != NULL && is_up && (s->facts.is_away || heal_server_has_broken(s))) {
+		s->facts.back_us = core_now(h->core);
+		board_alarm(h->core->heal.board);
+	}
 	s->facts.polled_us = s->sent_us;
 	s->sent_us = 0;
 	if (s->dest == NULL) return;
 	s->facts.refuses_polls = reply->is_refused;
-	set_away(s, !reply->is_good && !reply->is_refused);
+	s->facts.has_failed_poll = !is_up && !reply->is_silent;
+	set_away(s, !is_up);
 	if (reply->is_good) take_reply(s, resp_elements(reply->bytes));
 	else s->leads = false;
 	publish(s);
 	if (!h->is_informed) end_first_polls(h);
 	lacks_update_wary(h->core);
-	set_readiness(h);
+	status_set_readiness(h);
 	notes_send(s);
 }
 
@@ -308,56 +311,6 @@ static void tell_other_nodes(struct healer *h)
 	}
 }
 
-/* --- what the operator sees ------------------------------------------------------------------ */
-
-/* Several racks hold the same note, so the rack with the most counts. */
-static void set_gauges(const struct healer *h, uint32_t rack)
-{
-	uint64_t notes[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
-	uint64_t lacking = 0, differing = 0, marked = 0, flagged = 0;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		if (s->dest == NULL) continue;
-		notes[s->rack] += s->note_counts[rack];
-		reports[s->rack] += s->report_counts[rack];
-		if (notes[s->rack] > lacking) lacking = notes[s->rack];
-		if (reports[s->rack] > differing) differing = reports[s->rack];
-		marked += s->rack == rack && (s->facts.mark[0] != '\0' || s->wish > WISH_EMPTY);
-		flagged += s->flags[rack] != NULL;
-	}
-	uint64_t *m = h->racks[rack].root->pool->stats->slots[0].m;
-	metric_set(&m[POOL_lacking_keys], lacking);
-	metric_set(&m[POOL_differing_keys], differing);
-	metric_set(&m[POOL_uncompared_servers], marked);
-	metric_set(&m[POOL_flagged_servers], flagged);
-}
-
-/* A rolling restart waits for this. If the next node stopped sooner, two copies would lack
- * writes. */
-static bool own_store_is_behind(struct healer *h)
-{
-	const struct heal_server *own = h->own_store;
-	bool has_source = false, is_named = false;
-	if (!h->is_informed) return true;
-	if (own->facts.refuses_polls) return false;
-	if (own->facts.is_away || heal_server_has_broken(own)) return true;
-	if (!own->facts.is_filling && h->ticks >= h->catch_up_until) return false;
-	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		if (s == own || !heal_server_is_ready(s) || !heal_servers_overlap(own, s)) continue;
-		has_source |= !heal_server_is_filling(s);
-		is_named |= (s->facts.noted & rack_bit(own->rack)) != 0;
-	}
-	if (own->facts.is_filling) return has_source && own->rests[JOB_FILL].until != UINT32_MAX;
-	if (!is_named || own->rests[JOB_NOTES].ticks > 0) h->catch_up_until = 0;
-	return h->ticks < h->catch_up_until;
-}
-
-static void set_readiness(struct healer *h)
-{
-	if (h->own_store != NULL)
-		__atomic_store_n(&h->core->heal.board->store_is_behind, own_store_is_behind(h),
-				 __ATOMIC_RELAXED);
-}
-
 /* --- the clock ------------------------------------------------------------------------------- */
 
 static void follow_board(struct healer *h)
@@ -393,8 +346,8 @@ static void poll_stores(struct healer *h)
 	}
 	tell_other_nodes(h);
 	RACKS_FOREACH (rack, has_polled || h->ticks % CALM_TICKS == 1 ? h->all : 0)
-		set_gauges(h, rack);
-	set_readiness(h);
+		status_set_gauges(h, rack);
+	status_set_readiness(h);
 }
 
 void polls_on_tick(struct healer *h)

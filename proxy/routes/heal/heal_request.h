@@ -52,6 +52,9 @@ struct heal_write {
 
 /* Before any copy is asked. */
 void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f);
+/* While core.heal.is_wary: is the first copy down, and would the client's next try do harm in the
+ * copies that have run this one? */
+bool heal_write_is_futile(const struct heal_write *w);
 /* The client waits for this copy in place of its own. `fn` comes if the copy falls silent. */
 void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f));
 

@@ -134,8 +134,10 @@ struct healer {
 	uint64_t log_after_us;
 
 	/* heal_poll.c */
-	uint32_t alarms;	 /* of the board, as far as they are followed */
-	uint32_t catch_up_until; /* /readyz waits for the own store's mends until this tick */
+	uint32_t alarms; /* of the board, as far as they are followed */
+
+	uint32_t
+	    catch_up_until; /* heal_status.c: /readyz waits for the own store until this tick */
 
 	struct key_table noted[2]; /* heal_lacks.c: this worker's own notes; the newer ones first */
 

@@ -10,7 +10,7 @@ from harness.dynomite import ONE, QUORUM, SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
 from harness.healing import (OK, allow_mends, awaits_nothing, calls, contents, count_keys, each,
                              empty, known_keys, mark_of, notes, own_keys, pass_time, refuse_mends,
-                             wait_equal, wait_polled, wait_reported, wait_whole)
+                             saving_stores, wait_equal, wait_polled, wait_reported, wait_whole)
 from harness.wire import bulk, decode
 
 LONG = ["--write-extra-ms", "600000"]
@@ -284,6 +284,64 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
     assert cluster.stored(b"plain") == [b"1"] * 3
     ctl("copies", "repair", own.proxy.config_path, "--reported", "--settle-ms", 100, expect=1)
     assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]
+
+
+@pytest.mark.parametrize("size", [1, 2], ids=["own store", "store of another node"])
+def test_the_tries_of_a_client_whose_store_is_down_count_nowhere(world, size):
+    cluster = started(world, [size, 1, 1], stores=saving_stores(world, size + 2))
+    owners = cluster.owners(b"k")
+    down = owners[0].store
+    c = world.add(next((n for n in cluster.rack(1) if n is not owners[0]), owners[0]).raw())
+    assert c.resp("RPUSH", "k", "a") == b":1\r\n"
+    wait_equal(cluster)
+    assert down.call("SAVE") == OK
+    down.kill()
+    wait_for(lambda: c.resp("LREM", "k", 1, "x").startswith(b"-ERR written to 0 of 3"), 20, "news")
+    tries = [("RPUSH", "k", "b"), ("RPUSH", "k", "b"), ("LPOP", "k")]
+    assert all(r.startswith(b"-ERR written to 0 of 3") for r in c.resp_all(tries * 10))
+    assert c.resp("PERSIST", "k").startswith(b"-UNCONFIRMED written to 2 of 3")
+    down.restart()
+    wait_for(lambda: c.resp("RPUSH", "k", "b") == b":2\r\n", 20, "the first try that runs")
+    wait_whole(cluster)
+    assert [decode(n.store.call("LRANGE", "k", 0, -1)) for n in owners] == [[b"a", b"b"]] * 3
+
+
+def test_a_store_that_is_back_answers_no_read_before_its_notes_are_known(world):
+    cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
+    own, other, _ = cluster.nodes
+    reader, writer = world.add(own.raw()), world.add(other.raw())
+    writer.resp("SET", "k", "old")
+    wait_equal(cluster)
+    for _ in range(2):  # the other nodes have started later, and count as just back
+        wait_polled(own)
+    assert own.store.call("SAVE") == OK
+    own.store.kill()
+    writer.resp("SET", "k", "new")
+    wait_for(lambda: notes(other, own) == 1, 20, "the note")
+    own.store.restart()
+    deadline, seen = time.monotonic() + 60, set()
+    while own.store.call("GET", "k") != bulk(b"new") and time.monotonic() < deadline:
+        seen.add(reader.resp("GET", "k"))
+    assert seen == {bulk(b"new")} and cluster.stored(b"k") == [b"new"] * 3
+
+
+def test_a_restarted_node_is_ready_when_its_store_is_compared(world):
+    cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
+    node = cluster.nodes[0]
+    world.add(node.raw()).resp_all([("SET", f"k{i}", i) for i in range(20)])
+    wait_equal(cluster)
+    # With this lease of another worker, the store keeps its mark.
+    node.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}")
+    assert node.store.call("SAVE") == OK
+    node.proxy.stop()
+    empty(node)
+    node.start()
+    wait_for(lambda: mark_of(node), 60, "the mark")
+    wait_polled(node)
+    assert node.proxy.http("/readyz")[0] == 503
+    node.store.call("HDEL", "twinring:heal", "lease/")
+    wait_for(lambda: node.proxy.http("/readyz")[0] == 200, 60, "the node to be ready")
+    assert mark_of(node) == b""
 
 
 def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):

@@ -1,0 +1,58 @@
+#include "proxy/routes/heal/heal_status.h"
+
+enum { CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S };
+
+/* Several racks hold the same note, so the rack with the most counts. */
+void status_set_gauges(const struct healer *h, uint32_t rack)
+{
+	uint64_t notes[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
+	uint64_t lacking = 0, differing = 0, marked = 0, flagged = 0;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s->dest == NULL) continue;
+		notes[s->rack] += s->note_counts[rack];
+		reports[s->rack] += s->report_counts[rack];
+		if (notes[s->rack] > lacking) lacking = notes[s->rack];
+		if (reports[s->rack] > differing) differing = reports[s->rack];
+		marked += s->rack == rack && (s->facts.mark[0] != '\0' || s->wish > WISH_EMPTY);
+		flagged += s->flags[rack] != NULL;
+	}
+	uint64_t *m = h->racks[rack].root->pool->stats->slots[0].m;
+	metric_set(&m[POOL_lacking_keys], lacking);
+	metric_set(&m[POOL_differing_keys], differing);
+	metric_set(&m[POOL_uncompared_servers], marked);
+	metric_set(&m[POOL_flagged_servers], flagged);
+}
+
+void status_begin_catch_up(struct healer *h)
+{
+	h->catch_up_until = h->ticks + CATCH_UP_TICKS;
+}
+
+/* A rolling restart waits for this. If the next node stopped sooner, two copies would lack writes,
+ * or no copy would be a source. The node waits only while another rack can serve its clients. */
+static bool own_store_is_behind(struct healer *h)
+{
+	const struct heal_server *own = h->own_store;
+	bool has_source = false, is_named = false, can_compare = own->facts.mark[0] != '\0';
+	if (!h->is_informed) return true;
+	if (own->facts.refuses_polls) return false;
+	if (own->facts.is_away || heal_server_has_broken(own)) return true;
+	if (!own->facts.is_filling && h->ticks >= h->catch_up_until) return false;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s == own || !heal_servers_overlap(own, s)) continue;
+		can_compare &= heal_server_is_ready(s) && s->facts.mark[0] == '\0';
+		if (!heal_server_is_ready(s)) continue;
+		has_source |= !heal_server_is_filling(s);
+		is_named |= (s->facts.noted & rack_bit(own->rack)) != 0;
+	}
+	if (own->facts.is_filling) return has_source && own->rests[JOB_FILL].until != UINT32_MAX;
+	if (!can_compare && (!is_named || own->rests[JOB_NOTES].ticks > 0)) h->catch_up_until = 0;
+	return h->ticks < h->catch_up_until;
+}
+
+void status_set_readiness(struct healer *h)
+{
+	if (h->own_store != NULL)
+		__atomic_store_n(&h->core->heal.board->store_is_behind, own_store_is_behind(h),
+				 __ATOMIC_RELAXED);
+}
