@@ -40,11 +40,10 @@ static void count(const struct held_read *r, enum pool_metric m, uint64_t n)
 static struct request *read_free(struct held_read *r)
 {
 	struct request *req = r->req;
-	const bool is_awaited = req->flags & REQ_AWAITED;
 	if (r->question) r->question->bottom = request_unheeded(r->core);
 	if (r->answer.buf) buf_unref(r->answer.buf);
 	partial_read_fini(&r->split);
-	request_unqueue(r->core, req);
+	const bool is_awaited = request_release(r->core, req);
 	free(r);
 	return is_awaited ? req : NULL;
 }
@@ -268,17 +267,14 @@ static void ask_server(const struct held_server *s, struct held_read *r, struct 
 		       uint32_t key_count)
 {
 	const struct request *parent = r->req;
-	struct request *req = request_new_own(
-	    r->core, parent->info, (struct frame){ .reply = on_answer, .owner = r }, head);
-	request_enter_view(req, parent->pool, parent->view);
+	const struct frame bottom = { .reply = on_answer, .owner = r };
+	struct request *req = request_new_child(parent, parent->info, bottom);
+	req->head = head;
 	req->key_count = key_count;
-	req->lane = parent->lane;
-	req->via = parent->via;
 	req->prefers_primary = parent->prefers_primary;
 	/* A replica's values do not fit those of the cache. */
 	req->keeps_dest = r->entry_count > 0 && s->table->pool->reads_replicas;
 	req->patience = req->keeps_dest ? PATIENCE_ONE_TRY : parent->patience;
-	req->is_extra = parent->is_extra;
 	r->question = req;
 	s->all->asking = r->queue;
 	dest_send(s->dest, req);
@@ -302,7 +298,7 @@ static struct held_read *read_new(const struct held_server *s, struct request *r
 	if (s->table->pool->slots) r->stamp_of_all = stamp_read(STAMP_OF_ALL);
 	if (r->queue) STAILQ_INSERT_TAIL(&r->queue->reads, r, in_queue);
 	request_keep_bytes(r->core, req);
-	req->flags |= REQ_QUEUED;
+	request_hold(req);
 	return r;
 }
 

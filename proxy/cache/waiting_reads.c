@@ -26,7 +26,7 @@ void read_group_add(struct read_group *g, struct request *req, bool is_first)
 	struct waiting_read *r = xmalloc(sizeof(*r));
 	*r = (struct waiting_read){ .group = g, .req = req, .is_first = is_first };
 	request_keep_bytes(g->dest->core, req);
-	req->flags |= REQ_QUEUED;
+	request_hold(req);
 	TAILQ_INSERT_TAIL(&g->reads, r, in_group);
 	TAILQ_INSERT_TAIL(&g->all->by_client[req->lane % WAITING_LISTS], r, by_client);
 }
@@ -40,9 +40,7 @@ static struct request *take_out(struct waiting_read *r, enum pool_metric outcome
 	TAILQ_REMOVE(&g->reads, r, in_group);
 	TAILQ_REMOVE(&g->all->by_client[req->lane % WAITING_LISTS], r, by_client);
 	free(r);
-	const bool is_awaited = req->flags & REQ_AWAITED;
-	request_unqueue(g->dest->core, req);
-	return is_awaited ? req : NULL;
+	return request_release(g->dest->core, req) ? req : NULL;
 }
 
 static void release(struct waiting_read *r)

@@ -207,12 +207,7 @@ void requests_tell_deferred(struct core *core)
 		struct request *req = core->deferred.first;
 		core->deferred.first = req->dest_next;
 		if (!core->deferred.first) core->deferred.tail = &core->deferred.first;
-		if (req->flags & REQ_AWAITED) {
-			req->flags &= (uint8_t)~REQ_QUEUED;
-			request_tell(req);
-		} else {
-			request_unqueue(core, req);
-		}
+		if (request_release(core, req)) request_tell(req);
 	}
 }
 

@@ -77,7 +77,7 @@ struct frame {
 
 enum request_flag {
 	REQ_AWAITED = 1,  /* somebody waits for the answer                        */
-	REQ_QUEUED = 2,	  /* in a connection's queue                              */
+	REQ_QUEUED = 2,	  /* in a connection's queue, or held: request_hold()     */
 	REQ_DONE = 4,	  /* answered; waits for its turn in its client's order   */
 	REQ_NOREPLY = 8,  /* the client wants no answer                           */
 	REQ_EXPIRED = 16, /* timed out: answered, but the server still owes a reply */
@@ -226,6 +226,31 @@ static inline void request_enter_view(struct request *req, const struct server_p
 	view->refs++;
 }
 
+/* A request that is made on behalf of `parent`, in the view and the pool that are named. It keeps
+ * the client's order, patience and trace. The caller sets its bytes and keys, and sends it. */
+static inline __attribute__((always_inline)) struct request *
+request_new_child_in(struct snapshot_view *view, const struct server_pool *pool,
+		     const struct request *parent, const struct op_info *info, struct frame bottom)
+{
+	struct request *child = request_new(view->core, info);
+	child->bottom = bottom;
+	request_enter_view(child, pool, view);
+	child->start_us = core_now(view->core);
+	child->lane = parent->lane;
+	child->via = parent->via;
+	child->flags |= parent->flags & REQ_TRACED;
+	child->is_extra = parent->is_extra;
+	child->patience = parent->patience;
+	return child;
+}
+
+/* The same in the view and the pool of `parent`. */
+static inline __attribute__((always_inline)) struct request *
+request_new_child(const struct request *parent, const struct op_info *info, struct frame bottom)
+{
+	return request_new_child_in(parent->view, parent->pool, parent, info, bottom);
+}
+
 static inline void request_set_slot(struct request *req, uint32_t slot)
 {
 	req->slot = (uint16_t)(slot + 1);
@@ -254,6 +279,30 @@ void request_keep_bytes(struct core *core, struct request *req);
 void request_drop(struct core *core, struct request *req);
 /* The connection lets go. */
 void request_unqueue(struct core *core, struct request *req);
+
+/* A module keeps the request as a connection would, so it stays if its client goes. */
+static inline void request_hold(struct request *req)
+{
+	req->flags |= REQ_QUEUED;
+}
+
+/* Ends request_hold(). True: the caller must answer the request, or send it on. False: nobody waits
+ * for it any more, and it is freed. */
+static inline bool request_release(struct core *core, struct request *req)
+{
+	if (!(req->flags & REQ_AWAITED)) {
+		request_unqueue(core, req);
+		return false;
+	}
+	req->flags &= (uint8_t)~REQ_QUEUED;
+	return true;
+}
+
+/* Ends request_hold() for a request that is sent on even if nobody waits for it. */
+static inline void request_release_to_send(struct request *req)
+{
+	req->flags &= (uint8_t)~REQ_QUEUED;
+}
 
 /* A watched request has timed out, and may be sent again. Returns a new request that takes its
  * place in the connection's queue, where the late reply is read. */

@@ -94,7 +94,7 @@ struct fan *fan_new_sized(const struct tree_route *by, struct request *req, size
 	f->head = copy_to(&p, req->head);
 	if (together) f->body = copy_to(&p, req->body);
 	else f->in = buf_hold(&core->bufs, req->in, req->body, &f->body);
-	req->flags |= REQ_QUEUED; /* as if it were in a connection's queue, until it is answered */
+	request_hold(req);
 	return f;
 }
 
@@ -131,20 +131,12 @@ static inline __attribute__((always_inline)) struct request *
 fan_request_like(struct fan *f, const struct request *parent, enum fan_wait wait,
 		 const struct op_info *info, struct slice head, struct slice body, struct buf *in)
 {
-	struct request *req = request_new(f->core, info);
-	req->bottom.reply = wait == FAN_AWAITED ? fan_on_answer : fan_on_ignored;
-	req->bottom.owner = f;
-	req->pool = parent->pool;
-	req->view = parent->view;
-	req->view->refs++;
-	req->start_us = core_now(f->core);
-	req->lane = parent->lane;
-	req->via = parent->via;
-	req->flags |= parent->flags & REQ_TRACED;
+	const struct frame bottom = { .reply = wait == FAN_AWAITED ? fan_on_answer : fan_on_ignored,
+				      .owner = f };
+	struct request *req = request_new_child(parent, info, bottom);
 	req->key = f->key;
 	req->key_count = f->key_count;
-	req->is_extra = parent->is_extra || f->is_extra;
-	req->patience = parent->patience;
+	req->is_extra |= f->is_extra;
 	if (f->has_other_way && req->patience == PATIENCE_FULL) req->patience = PATIENCE_ONE_TRY;
 	req->head = head;
 	req->body = body;
@@ -266,11 +258,7 @@ void fan_answer(struct fan *f, const struct answer *a)
 {
 	struct request *parent = f->parent;
 	f->parent = NULL;
-	if (!(parent->flags & REQ_AWAITED)) {
-		request_unqueue(f->core, parent);
-		return;
-	}
-	parent->flags &= (uint8_t)~REQ_QUEUED;
+	if (!request_release(f->core, parent)) return;
 	if (parent->ends && (a->chain || a->bytes.p != f->measured)) parent->ends->known = false;
 	if (parent->info->keep_sent && !parent->sent_buf) {
 		parent->sent = f->head;

@@ -271,8 +271,7 @@ static void multi_finish(struct multi *m, uint32_t last, struct buf *last_buf, c
 	multi_settle(&sink);
 	multi_free(m);
 	parent->multi = NULL;
-	parent->flags &= (uint8_t)~REQ_QUEUED;
-	request_reply(parent, &a);
+	if (request_release(core, parent)) request_reply(parent, &a);
 	outq_clear(&core->bufs, &sink.out);
 }
 
@@ -342,7 +341,7 @@ static struct multi *multi_new(struct core *core, struct request *parent, uint32
 	m->part_of = (uint16_t *)(m->ends + keys);
 	parent->multi = m;
 	request_keep_key(parent);
-	parent->flags |= REQ_QUEUED; /* the parts hold it until the last is answered */
+	request_hold(parent);
 	metric_add(&parent->pool->stats->slots[core->index].m[POOL_fragments], parts);
 	return m;
 }
@@ -350,19 +349,11 @@ static struct multi *multi_new(struct core *core, struct request *parent, uint32
 static struct request *multi_child(struct multi *m, uint32_t part)
 {
 	struct request *parent = m->parent;
-	struct request *child = request_new(m->core, parent->info);
+	const struct frame bottom = { .reply = multi_on_answer, .owner = &m->holds[part] };
+	struct request *child = request_new_child(parent, parent->info, bottom);
 	m->holds[part].multi = m;
-	child->bottom = (struct frame){ .reply = multi_on_answer, .owner = &m->holds[part] };
-	child->pool = parent->pool;
-	child->view = parent->view;
-	child->view->refs++;
 	child->start_us = parent->start_us;
-	child->lane = parent->lane;
-	child->via = parent->via;
-	child->is_extra = parent->is_extra;
-	child->patience = parent->patience;
 	child->unheard_bytes = parent->unheard_bytes;
-	child->flags |= parent->flags & REQ_TRACED;
 	request_trace(child, "multi_send", "part %u of %p", part, (const void *)parent);
 	return child;
 }

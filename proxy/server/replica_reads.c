@@ -187,16 +187,11 @@ static void send_try(struct open_read *read)
 {
 	const struct request *parent = read->parent;
 	const struct frame bottom = { .reply = on_answer, .owner = read };
-	struct request *try = request_new_own(read->core, parent->info, bottom,
-					      (struct slice){ read->text, read->bytes });
-	request_enter_view(try, parent->pool, parent->view);
+	struct request *try = request_new_child(parent, parent->info, bottom);
+	try->head = (struct slice){ read->text, read->bytes };
 	try->key_count = parent->key_count;
-	try->lane = parent->lane;
 	try->slot = parent->slot;
-	try->via = parent->via;
-	try->is_extra = parent->is_extra;
 	try->unheard_bytes = parent->unheard_bytes;
-	try->flags |= parent->flags & REQ_TRACED;
 	try->keeps_dest = true;
 	try->patience = has_later_place(read) ? PATIENCE_ONE_TRY : parent->patience;
 	read->try = try;
@@ -223,14 +218,11 @@ static void finish(struct open_read *read, struct request *try, const struct ans
 	}
 	leave_reader(read);
 	buf_unref(read->memory);
-	if (!(parent->flags & REQ_AWAITED)) {
-		request_unqueue(core, parent);
-	} else {
+	if (request_release(core, parent)) {
 		if (parent->sent_buf != NULL) buf_unref(parent->sent_buf);
 		parent->sent = try->sent;
 		parent->sent_buf = try->sent_buf != NULL ? buf_ref(try->sent_buf) : NULL;
 		parent->waited_us = try->waited_us;
-		parent->flags &= (uint8_t)~REQ_QUEUED;
 		request_reply(parent, &answer);
 	}
 	request_drop(core, try);
@@ -302,7 +294,7 @@ static void begin_read(struct dest *d, struct request *req, struct reading_clien
 	memcpy(read->text, req->head.p, req->head.n);
 	if (req->body.n > 0) memcpy(read->text + req->head.n, req->body.p, req->body.n);
 	TAILQ_INSERT_TAIL(&reader->reads, read, link);
-	req->flags |= REQ_QUEUED;
+	request_hold(req);
 	find_place(read, 0);
 	send_try(read);
 }

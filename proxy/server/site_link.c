@@ -188,11 +188,7 @@ static void write_answer(struct site_write *w, const struct answer *a)
 	for (uint32_t i = 0; i < w->count; i++) {
 		struct request *req = w->racks[i].req;
 		struct answer own = *a;
-		if (!(req->flags & REQ_AWAITED)) {
-			request_unqueue(w->link->core, req);
-			continue;
-		}
-		req->flags &= (uint8_t)~REQ_QUEUED;
+		if (!request_release(w->link->core, req)) continue;
 		own.server = w->racks[i].dest->server->spec->ring_name;
 		own.in_doubt = a->in_doubt != NULL ? req : NULL;
 		request_reply(req, &own);
@@ -252,7 +248,7 @@ static void write_send_straight(struct site_write *w)
 	first->sent = (struct slice){ 0 };
 	for (uint32_t i = 0; i < w->count; i++) {
 		struct request *req = w->racks[i].req;
-		req->flags &= (uint8_t)~REQ_QUEUED;
+		request_release_to_send(req);
 		req->head = head;
 		req->body = (struct slice){ 0 };
 		req->in = bytes;
@@ -421,7 +417,7 @@ static void check_way(struct site_link *l, const struct server_pool *pool,
 static void write_add(struct site_write *w, struct dest *d, struct request *req)
 {
 	dest_ref(d);
-	req->flags |= REQ_QUEUED;
+	request_hold(req);
 	w->racks[w->count].req = req;
 	w->racks[w->count++].dest = d;
 }

@@ -53,12 +53,7 @@ static void census_end(struct shard_census *c, struct core *core)
 	scratch_puts(&reply, scratch_slice(&c->elements));
 	const struct answer a = { .bytes = scratch_slice(c->error.n > 0 ? &c->error : &reply),
 				  .kind = c->error.n > 0 ? REPLY_ERROR : REPLY_HIT };
-	if (req->flags & REQ_AWAITED) {
-		req->flags &= (uint8_t)~REQ_QUEUED;
-		request_reply(req, &a);
-	} else {
-		request_unqueue(core, req);
-	}
+	if (request_release(core, req)) request_reply(req, &a);
 	scratch_fini(&reply);
 	scratch_fini(&c->elements);
 	scratch_fini(&c->error);
@@ -80,13 +75,12 @@ void shard_census_send(struct request *req)
 	struct shard_census *c = xcalloc(1, sizeof(*c));
 	c->req = req;
 	c->pending = pool->spec->server_count;
-	req->flags |= REQ_QUEUED; /* the parts hold it until the last is answered */
+	request_hold(req);
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		struct request *part =
-		    request_new_own(req->view->core, req->info,
-				    (struct frame){ .reply = on_answer, .owner = c }, req->head);
-		request_enter_view(part, pool, req->view);
-		part->lane = req->lane;
+		const struct frame bottom = { .reply = on_answer, .owner = c };
+		struct request *part = request_new_child(req, req->info, bottom);
+		part->head = req->head;
+		part->via = lane_shared(2);
 		dest_send(req->view->dests[pool->dest_base + i], part);
 	}
 }

@@ -286,7 +286,7 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	f->head = flow_copy(&p, req->head);
 	if (together) f->body = flow_copy(&p, req->body);
 	else f->in = buf_hold(&core->bufs, req->in, req->body, &f->body);
-	req->flags |= REQ_QUEUED; /* as if it were in a connection's queue, until it is answered */
+	request_hold(req);
 	all->live++;
 	if (req->unheard_bytes > 0) f->unheard_bytes = (uint64_t)req->unheard_bytes + memory->cap;
 	else if (req->flags & REQ_NOREPLY) f->unheard_bytes = req->body.n + memory->cap;
@@ -315,7 +315,7 @@ void flow_answer(struct flow *f, const struct answer *a)
 	if (parent->flags & REQ_AWAITED) {
 		struct snapshot_view *view = parent->view;
 		view->refs++;
-		parent->flags &= (uint8_t)~REQ_QUEUED;
+		request_release(core, parent);
 		parent->waited_us = (uint32_t)(core_now(core) - parent->start_us - f->server_us);
 		if (parent->info->keep_sent && !parent->sent_buf) {
 			parent->sent = f->head;
@@ -361,23 +361,18 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 	       struct slice body, struct buf *in, flow_answer_fn fn)
 {
 	struct request *parent = f->parent;
-	struct request *req = request_new(f->core, info);
+	const struct frame bottom = { .reply = flow_on_answer, .owner = f };
+	struct request *req = request_new_child_in(parent->view, f->pool, parent, info, bottom);
 	assert(!f->on_answer && (f->in_table || f->is_early));
 	f->on_answer = fn;
-	req->bottom = (struct frame){ .reply = flow_on_answer, .owner = f };
-	req->pool = f->pool;
-	req->view = parent->view;
-	req->view->refs++;
-	req->start_us = core_now(f->core);
 	req->key = f->key;
 	req->head = head;
 	req->body = body;
 	req->in = in;
 	req->key_count = 1;
-	req->lane = parent->lane;
-	req->via = parent->via;
-	req->patience = parent->patience;
 	req->keeps_dest = parent->keeps_dest;
+	request_trace(req, "flow_call", "%s to server %s, a step of %p", info->name,
+		      d->server->spec->ring_name, (const void *)parent);
 	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
 	else if (req->start_us - f->started_us > FLOW_MAX_US)
 		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);
@@ -537,7 +532,7 @@ static void flow_reroute(struct flow *f)
 		lanes_add(core->flows.all->pinning_lanes, req->lane);
 		core->flows.all->pinning_until_us = core_now(core) + HOLD_PARK_SHORT_MS * 1000ull;
 	}
-	req->flags &= (uint8_t)~REQ_QUEUED;
+	request_release_to_send(req);
 	req->view = view;
 	view->refs++;
 	req->pool = entry->pool;

@@ -6,6 +6,8 @@ import pytest
 from harness import env
 from harness.env import wait_for
 from harness.proxy import ControlError, pool
+from harness.proxy_walk import Walk
+from harness.redis_walk import RedisWalk
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only our proxy has a trace")
 
@@ -51,3 +53,40 @@ def test_a_request_tells_its_way(world, protocol, get):
         for wrong in ({}, {"key": 1}, {"key": "k", "requests": 0}, {"key": "k", "seconds": 1 << 40}):
             with pytest.raises(ControlError):
                 c.call("client.trace", **wrong)
+
+
+def check_steps(proxy, key, ask):
+    """ask() uses the moving key. Its trace names both servers, and the reply to each step."""
+    def named(function):
+        return sorted(re.search(r"server ([^ ,]+)", text)[1]
+                      for _, name, text in trace(proxy) if name == function)
+
+    with proxy.control() as c:
+        route = c.call("route.trace", pool="p", key=key.decode())["route"]
+        c.call("client.trace", key=key.decode(), requests=1)
+    ask()
+    servers = {route["current"]["child"]["server"], route["next"]}
+    wait_for(lambda: set(named("flow_call")) == servers, 5, "the old and the new server")
+    wait_for(lambda: named("conn_on_read") == named("flow_call"), 5, "the reply to each step")
+
+
+def test_a_moving_memcached_key_tells_its_steps(world):
+    walk = Walk(world, "memcached")
+    walk.push("prepare")
+    key, = walk.keys(True, 1)
+    client = world.add(walk.proxy.raw())
+    assert client.mc_set(key, b"v") == b"STORED\r\n"
+    walk.push("dual")
+    check_steps(walk.proxy, key, lambda: client.mc_get(key))
+
+
+def test_a_moving_redis_key_tells_its_steps(world):
+    walk = RedisWalk(world)
+    key, = walk.keys(1)
+    assert walk.client.resp("SET", key, "v") == b"+OK\r\n"
+    walk.push("hold")
+    walk.push("dual")
+    proxy = walk.sides[0].proxy
+    check_steps(proxy, key, lambda: walk.client.resp("APPEND", key, "w"))
+    steps = [text.split()[0] for _, name, text in trace(proxy) if name == "flow_call"]
+    assert {"import-dump", "import-restore", "import-unlink", "append"} <= set(steps)
