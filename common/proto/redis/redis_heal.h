@@ -26,6 +26,7 @@
 #define REDIS_REPORTS_PREFIX RESP_OWN_PREFIX "differs/"
 /* A hash with these fields:
  *   restart     "RUN_ID TIME": the store is to be compared. With HEAL_MARK_EMPTY: to be filled.
+ *               With HEAL_MARK_RANGE before that: its range has grown.
  *   run         the run id of the last restart that was noticed
  *   birth       in a store that evicts: a text that is new when this hash is new
  *   lease/      the worker that fills, compares and mends this store, and until when
@@ -35,6 +36,7 @@
 #define REDIS_HEAL_KEY	     RESP_OWN_PREFIX "heal"
 #define HEAL_FLAG_FIELD	     "flag/"
 #define HEAL_MARK_EMPTY	     " empty"
+#define HEAL_MARK_RANGE	     " range"
 /* Hash: the workers whose writes still wait for some rack, and since when. It expires. */
 #define REDIS_OPEN_KEY	     RESP_OWN_PREFIX "open"
 /* Only proxies of 0.3.0 write this hash. */

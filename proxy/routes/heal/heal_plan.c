@@ -278,8 +278,10 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	} else if (!(e->seen & v->target) || named & v->target || v->unused & ~v->target) {
 		return; /* its notes decide, or a cache has not used the key for long */
 	} else if (peers & ~v->alike) {
+		/* A store has missed the writes of a range while that was not its own. */
+		const char *mark = v->key->copies[e->target].server->facts.mark;
 		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
-			report(v, v->target, NOTE_DOUBT);
+			report(v, v->target, strstr(mark, HEAL_MARK_RANGE) ? NOTE_OLD : NOTE_DOUBT);
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
 		/* No rack confirms its value. So its notes prove nothing, also when its mark is
 		 * gone. */

@@ -71,8 +71,8 @@ static struct heal_server *next_server(const struct heal_walk *w, const struct h
 	return s;
 }
 
-/* Go to the first place to scan, from this server and part on. Another rack lists the same keys, so
- * it waits for the batches of this one. */
+/* Go to the first place to scan, from this server and part on. Another rack lists the same keys,
+ * and so do the notes that filling reads. These wait for the batches so far. */
 static void seek(struct heal_walk *w, struct heal_server *s, uint32_t part)
 {
 	const uint32_t parts = 1 + 2 * w->target->healer->rack_count;
@@ -83,7 +83,8 @@ static void seek(struct heal_walk *w, struct heal_server *s, uint32_t part)
 		s = next_server(w, s);
 		part = PART_KEYS;
 	}
-	w->must_drain = s != NULL && w->at != NULL && s->rack != w->at->rack;
+	w->must_drain = s != NULL && w->at != NULL &&
+			(s->rack != w->at->rack || (w->job == JOB_FILL && part != PART_KEYS));
 	point_at(&w->at, s);
 	w->part = part;
 	strcpy(w->cursor, "0");
@@ -237,7 +238,7 @@ static bool end_mark(const struct heal_walk *w)
 	struct slice next = SLICE("");
 	const bool has_all = w->whole == w->target->healer->all;
 	if (!has_all && (w->job != JOB_FILL || w->full == 0)) return false;
-	if (!has_all || (w->job == JOB_FILL && strstr(w->mark, " range") != NULL))
+	if (!has_all || (w->job == JOB_FILL && strstr(w->mark, HEAL_MARK_RANGE) != NULL))
 		next = (struct slice){ w->mark, strlen(w->mark) - strlen(HEAL_MARK_EMPTY) };
 	if (w->job == JOB_FILL) settle_flags(w->target);
 	heal_arg_clear(&args, w->target->healer, "mark", HEAL_RACKS_MAX, next, slice_of(w->mark));

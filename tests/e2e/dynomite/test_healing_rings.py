@@ -99,6 +99,9 @@ def test_a_node_that_learns_late_of_a_new_one_has_it_filled_again(world):
         start(node, [old, new, other])
     wait_reported(cluster, [gone])
     assert cluster.stored(changed.encode()) == [b"new"] * 2
+    reader = world.add(new.raw())
+    wait_for(lambda: reader.resp("EXISTS", gone) == b":0\r\n", 60, "the other rack's answer")
+    assert new.store.call("EXISTS", gone) == b":1\r\n"
 
 
 def test_a_rack_that_is_being_filled_is_no_source(world):

@@ -188,6 +188,21 @@ def test_an_empty_store_gets_the_value_of_the_majority_and_disputes_are_reported
     assert each(cluster, "GET", "most")[:3] == [b"x", b"y", b"y"]
 
 
+def test_an_empty_store_does_not_get_a_key_that_only_a_doubted_rack_has(world):
+    cluster = started(world, [1, 1, 1])
+    doubted, emptied, _ = cluster.nodes
+    world.add(doubted.raw()).resp("SET", "k", "v")
+    wait_equal(cluster)
+    run = re.search(rb"run_id:(\w{8})", doubted.store.call("INFO", "server"))[1].decode()
+    for i in range(2000):
+        doubted.store.call("SET", i, "deleted elsewhere")
+        doubted.store.call("HSET", f"twinring:differs/{doubted.pool}", i, f"1:c-{run}-1")
+    wait_for(lambda: known_keys(doubted), 60, "the poll")
+    empty(emptied)
+    wait_for(lambda: count_keys(emptied) and not mark_of(emptied), 60, "the filling")
+    assert count_keys(emptied) == 1 and emptied.store.call("GET", "k") == bulk(b"v")
+
+
 def test_filling_goes_on_after_a_restart_from_a_snapshot(world):
     cluster = started(world, [1, 1], cuttable="all", stores=saving_stores(world, 2))
     first, emptied = cluster.nodes
