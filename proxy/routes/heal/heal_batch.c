@@ -5,6 +5,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
+#include "proxy/routes/heal/heal_lacks.h"
 
 enum {
 	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
@@ -113,10 +114,19 @@ void batches_free(struct healer *h)
 	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
+/* Might filling choose another source than the rack that has listed the key? */
+static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
+{
+	struct key_lacks lacks = { 0 };
+	lacks_of_key(b->healer, scratch_slice(&k->name), &lacks);
+	return ((lacks.lacking | lacks.doubted | lacks.restarted) & ~rack_bit(b->order.target)) !=
+	       0;
+}
+
 static void begin_key(const struct heal_batch *b, struct looked_key *k)
 {
 	k->source = b->order.source;
-	if (k->source == HEAL_NO_SOURCE) begin_look(b, k);
+	if (k->source == HEAL_NO_SOURCE || is_disputed(b, k)) begin_look(b, k);
 	else k->step = STEP_READ;
 }
 

@@ -194,13 +194,13 @@ def test_an_empty_store_does_not_get_a_key_that_only_a_doubted_rack_has(world):
     world.add(doubted.raw()).resp("SET", "k", "v")
     wait_equal(cluster)
     run = re.search(rb"run_id:(\w{8})", doubted.store.call("INFO", "server"))[1].decode()
-    for i in range(2000):
-        doubted.store.call("SET", i, "deleted elsewhere")
-        doubted.store.call("HSET", f"twinring:differs/{doubted.pool}", i, f"1:c-{run}-1")
+    script = "for i = 1, 2000 do redis.call('SET', i, 1) redis.call('HSET', KEYS[1], i, ARGV[1]) end"
+    doubted.store.call("EVAL", script, 1, f"twinring:differs/{doubted.pool}", f"1:c-{run}-1")
     wait_for(lambda: known_keys(doubted), 60, "the poll")
     empty(emptied)
     wait_for(lambda: count_keys(emptied) and not mark_of(emptied), 60, "the filling")
     assert count_keys(emptied) == 1 and emptied.store.call("GET", "k") == bulk(b"v")
+    assert calls(emptied.store, "restore") == 1
 
 
 def test_filling_goes_on_after_a_restart_from_a_snapshot(world):

@@ -43,6 +43,7 @@ class Copy:
         self.never_had = set()  # items whose acknowledged removal has found nothing here
         self.newest = -1  # of a string: the number of the last acknowledged write that it has
         self.written = 0.0  # when it has last run a client's write
+        self.mended, self.brought = 0.0, set()  # the time of its last mend, and what that has added
         self.is_fragment = False  # it was evicted, and not written as a whole since
 
 
@@ -200,6 +201,11 @@ class Judge:
         # It cannot know that it has had a key, if another store has since loaded an older state.
         if self.is_filling.get(store) and not copy.items and (taken or copy.removed & set(items)):
             is_excused |= self._was_in_a_snapshot(key, store, time)
+        # It gets what the others have now, also if the source of an earlier copy has lost its data.
+        if self.is_filling.get(store) and self._has_lost_between(store, copy.mended, time):
+            taken -= copy.brought
+        copy.mended = time
+        copy.brought = (copy.brought | set(items) - set(copy.items)) & set(items)
         for rule, found in ((f"a mend takes {loss}", taken),
                             ("a mend revives what was deleted", copy.removed & set(items))):
             if found and not is_excused:
@@ -210,6 +216,11 @@ class Judge:
         copy.items, copy.is_fragment = list(items), copy.is_fragment and not items
         if items:
             self._take_string(copy, key)
+
+    def _has_lost_between(self, target, start, end):
+        return any(event.words[0] == b"started" and event.words[1] not in ("first", "kept")
+                   and start < event.time < end
+                   for store in self.stores if store is not target for event in store.events)
 
     def _was_in_a_snapshot(self, key, target, time):
         return any(event.words[:2] == [b"started", "from a snapshot"] and event.time < time
