@@ -275,6 +275,10 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	const uint32_t peers = e->seen & ~v->target & ~named & ~e->filling & ~e->barred;
 	if (e->seen != v->healer->all && job == JOB_COMPARE) {
 		wait_for_racks(v->key);
+	} else if (job == JOB_COMPARE && e->failed & ~e->lacking & v->target) {
+		/* It may have lost more than that failed write, and must not become a source. */
+		notes_add(v->healer, name_of(v->key),
+			  (struct heal_note){ v->target, v->target, NOTE_DOUBT, PLACE_NOTE, 0 });
 	} else if (!(e->seen & v->target) || named & v->target || v->unused & ~v->target) {
 		return; /* its notes decide, or a cache has not used the key for long */
 	} else if (peers & ~v->alike) {

@@ -421,6 +421,29 @@ def test_a_comparison_waits_for_a_store_that_is_being_filled(world):
     wait_healed(cluster, ["GET", "k"], b"v")
 
 
+def test_a_note_of_a_failed_write_does_not_hide_what_a_store_has_lost(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    whole, restarted = cluster.nodes
+    world.add(whole.raw()).resp("SADD", "k", "first")
+    wait_equal(cluster)
+    assert restarted.store.call("SAVE") == OK
+    whole.store.call("SADD", "k", "lost")
+    for node in cluster.nodes:
+        node.proxy.stop()
+    empty(restarted)
+    missed = [(whole, restarted, "failed", "f"), (restarted, whole, "new", "m")]
+    for holder, named, item, kind in missed:
+        run = re.search(rb"run_id:(\w{8})", holder.store.call("INFO", "server"))[1].decode()
+        holder.store.call("SADD", "k", item)
+        holder.store.call("HSET", f"twinring:lacks/{named.pool}", "k", f"1:{kind}-{run}-1")
+    for node in cluster.nodes:
+        node.start()
+    wait_reported(cluster, ["k"])
+    before = calls(whole.store, "dump")
+    wait_for(lambda: calls(whole.store, "dump") >= before + 8, 120, "more tries")
+    assert whole.store.call("SISMEMBER", "k", "lost") == b":1\r\n"
+
+
 def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
     cluster = started(world, [1, 1, 1])
     knowing, target, source = cluster.nodes
