@@ -114,13 +114,15 @@ void batches_free(struct healer *h)
 	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
-/* Might filling choose another source than the rack that has listed the key? */
+/* Might filling choose another source than the rack that has listed the key? Or is that rack being
+ * filled too, so that no whole rack would undo a copy that a delete has passed? */
 static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
 	struct key_lacks lacks = { 0 };
 	lacks_of_key(b->healer, scratch_slice(&k->name), &lacks);
-	return ((lacks.lacking | lacks.doubted | lacks.restarted) & ~rack_bit(b->order.target)) !=
-	       0;
+	const uint32_t unsure = lacks.lacking | lacks.doubted | lacks.restarted |
+				(lacks.filling & rack_bit(b->order.source));
+	return (unsure & ~rack_bit(b->order.target)) != 0;
 }
 
 static void begin_key(const struct heal_batch *b, struct looked_key *k)
