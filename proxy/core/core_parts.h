@@ -141,6 +141,8 @@ struct core_flows {
 	struct flow *ready;	     /* flows that start or go on in this turn */
 	uint32_t older_count;	     /* flows that were made under an earlier snapshot */
 	uint32_t generation;	     /* counts snapshots */
+	uint32_t read_count;	     /* plain reads of keys that move, since one has imported */
+	uint32_t reads_per_import;   /* tests set it; 0: the default */
 	struct key_imports *imports; /* keys that are being moved; NULL before the first */
 };
 

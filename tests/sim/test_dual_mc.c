@@ -183,17 +183,37 @@ START_TEST(a_large_value_is_moved_whole)
 }
 END_TEST
 
+START_TEST(the_reads_of_a_key_wait_only_for_its_writes)
+{
+	struct sock *c = START(RULES("drain"));
+	sim_send(c, "get %s\r\nget %s\r\nset %s 0 0 1\r\ny\r\nget %s\r\nget %s\r\n", k, k, k, k, k);
+	sim_expect(NEW, "mg %s s v f t c\r\nmg %s s v f t c\r\n", k, k);
+	sim_send(NEW, "EN\r\n");
+	ck_assert(OLD == NULL || OLD->out_n == 0);
+	sim_send(NEW, "EN\r\n");
+	sock_take(OLD, OLD->out_n);
+	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_expect(NEW, "set %s 0 0 1\r\ny\r\n", k);
+	sim_send(NEW, "STORED\r\n");
+	sim_expect(NEW, "mg %s s v f t c\r\nmg %s s v f t c\r\n", k, k);
+	sim_send(NEW, "VA 1 s1 f0 t-1 c1\r\ny\r\nVA 1 s1 f0 t-1 c1\r\ny\r\n");
+	sim_expect(
+	    c, "END\r\nEND\r\nSTORED\r\nVALUE %s 0 1\r\ny\r\nEND\r\nVALUE %s 0 1\r\ny\r\nEND\r\n",
+	    k, k);
+	nothing_left();
+}
+END_TEST
+
 START_TEST(a_multiget_over_keys_that_move_and_one_that_stays)
 {
 	struct sock *c = START(RULES("dual"));
 	const char *k2 = sim_moving(0, 1, 1), *stays = sim_moving(0, 0, 0);
 	sim_send(c, "get %s %s %s %s\r\n", k, stays, k2, k);
 	sim_expect(OLD, "get %s\r\n", stays);
-	sim_expect(NEW, "mg %s s v f t c N5\r\nmg %s s v f t c N5\r\n", k, k2);
+	sim_expect(NEW, "mg %s s v f t c N5\r\nmg %s s v f t c N5\r\nmg %s s v f t c N5\r\n", k, k2,
+		   k);
 	sim_send(OLD, "VALUE %s 0 1\r\ns\r\nEND\r\n", stays);
 	sim_send(NEW, "VA 1 s1 f0 t-1 c1\r\na\r\nVA 1 s1 f0 t-1 c2\r\nb\r\n");
-	/* The second read of the same key waits for the first. */
-	sim_expect(NEW, "mg %s s v f t c N5\r\n", k);
 	sim_send(NEW, "VA 1 s1 f0 t-1 c1\r\na\r\n");
 	sim_expect(c,
 		   "VALUE %s 0 1\r\na\r\nVALUE %s 0 1\r\ns\r\nVALUE %s 0 1\r\nb\r\n"
@@ -1187,6 +1207,7 @@ int main(void)
 	tcase_add_test(t, what_was_read_is_true_though_the_copy_failed);
 	tcase_add_test(t, a_source_that_fails_gives_the_lease_back);
 	tcase_add_test(t, a_large_value_is_moved_whole);
+	tcase_add_test(t, the_reads_of_a_key_wait_only_for_its_writes);
 	tcase_add_test(t, a_multiget_over_keys_that_move_and_one_that_stays);
 	tcase_add_loop_test(t, each_read_counts_for_the_server_that_it_needed, 0, 2);
 	tcase_add_test(t, a_set_deletes_at_the_source_first);

@@ -25,9 +25,11 @@ static void phase(const char *rules)
 	sim_transition("redis", 1, 2, OPTIONS, rules);
 }
 
+/* Each read is the one in many that imports its key, but for start_runs(). */
 static struct sock *start(const char *rules)
 {
 	sim_start("redis", 1, OPTIONS, "");
+	sim.w->core.flows.reads_per_import = 1;
 	phase(rules);
 	im = (struct redis_import){ .mark = "7.3", .keep = strstr(rules, "storage") != NULL };
 	im.records_id = redis_import_records_id(im.keep, 0);
@@ -74,6 +76,41 @@ static void __attribute__((format(printf, 2, 3))) asked(struct sock *s, const ch
 	va_list args;
 	va_start(args, format);
 	struct scratch *out = array(format, args);
+	va_end(args);
+	sim_expect_bytes(s, out->p, out->n);
+}
+
+/* Commands with ';' between them. */
+static struct scratch *arrays(const char *format, va_list args)
+{
+	static struct scratch out;
+	char text[2000];
+	vsnprintf(text, sizeof(text), format, args);
+	scratch_clear(&out);
+	for (char *rest = text, *line; (line = strsep(&rest, ";")) != NULL;) {
+		uint32_t words = 1;
+		for (const char *c = line; *c; c++) words += *c == ' ';
+		resp_put_head(&out, '*', words);
+		for (const char *word; (word = strsep(&line, " ")) != NULL;)
+			resp_put_bulk(&out, slice_of(word));
+	}
+	return &out;
+}
+
+static void __attribute__((format(printf, 2, 3))) ask_all(struct sock *s, const char *format, ...)
+{
+	va_list args;
+	va_start(args, format);
+	struct scratch *out = arrays(format, args);
+	va_end(args);
+	sim_send_bytes(s, out->p, out->n);
+}
+
+static void __attribute__((format(printf, 2, 3))) asked_all(struct sock *s, const char *format, ...)
+{
+	va_list args;
+	va_start(args, format);
+	struct scratch *out = arrays(format, args);
 	va_end(args);
 	sim_expect_bytes(s, out->p, out->n);
 }
@@ -173,6 +210,18 @@ static void asked_read(struct sock *s, const char *key, const char *cursor)
 {
 	struct scratch want = { 0 };
 	redis_pieces_put_read(&want, slice_of(key), &im, slice_of(cursor), 1000);
+	asked_script(s, &want);
+	scratch_fini(&want);
+}
+
+/* `second`: may be NULL. */
+static void asked_batch(struct sock *s, enum redis_batch_step step, const char *first,
+			const char *second)
+{
+	struct scratch want = { 0 };
+	redis_batch_put_head(&want, step, &im, 1000, second ? 2 : 1);
+	resp_put_bulk(&want, slice_of(first));
+	if (second) resp_put_bulk(&want, slice_of(second));
 	asked_script(s, &want);
 	scratch_fini(&want);
 }
@@ -694,8 +743,8 @@ START_TEST(keys_that_a_cache_cannot_hold_are_dropped_by_writes)
 	sim_send(NEW, ":0\r\n");
 	asked_unlink(OLD, k);
 	sim_send(OLD, ":1\r\n");
-	asked(NEW, "SET %s x", k);
-	sim_send(NEW, "+OK\r\n");
+	asked_all(NEW, "HSET twinring:moved:7 %s 1;SET %s x", k, k);
+	sim_send(NEW, ":0\r\n+OK\r\n");
 	sim_expect(d, "+OK\r\n");
 	nothing_left();
 }
@@ -1113,6 +1162,9 @@ static void both_are_absent(const char *first, const char *second)
 {
 	asked(NEW, "HMGET twinring:moved:7 %s %s", first, second);
 	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
+	/* A source may refuse the batch. Each key then goes alone. */
+	asked_batch(OLD, BATCH_DUMP, first, second);
+	sim_send(OLD, "-ERR no\r\n");
 	ck_assert_uint_gt(OLD->out_n, 0);
 	sock_take(OLD, OLD->out_n);
 }
@@ -1333,16 +1385,21 @@ START_TEST(a_key_on_its_way_is_never_a_miss)
 	k2 = sim_moving(0, 1, 1);
 	struct sock *c = sim_client();
 	ask(c, "GET %s", k);
+	sim_send(NEW, "*1\r\n$-1\r\n$-1\r\n");
+	sim_send(OLD, "*2\r\n$-1\r\n$-1\r\n");
 	sim_send(NEW, "*1\r\n$-1\r\n");
 	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	error_is(c, "-TRYAGAIN ");
+	sim.w->core.flows.reads_per_import = 1;
 	ask(c, "EXISTS %s %s", k, k2);
 	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n-EPOCH is not 7.3: no mark\r\n");
 	error_is(c, "-TRYAGAIN ");
 	ask(c, "MGET %s %s", k, k2);
 	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
-	sim_send(OLD, "$-1\r\n-EPOCH is not 7.3: no mark\r\n");
+	sim_send(OLD, "*2\r\n$-1\r\n-ERR no\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	sim_send(NEW, "*1\r\n$1\r\nx\r\n");
 	error_is(c, "-TRYAGAIN ");
 	nothing_left();
@@ -1560,6 +1617,200 @@ START_TEST(the_rules_are_the_models)
 }
 END_TEST
 
+/* --- reads that move no key ---------------------------------------------------------------- */
+
+#define NIL	"$-1\r\n"
+#define MARK	"$3\r\n7.3\r\n"
+#define RECORDS "HMGET twinring:moved:7"
+
+static struct sock *start_runs(const char *rules)
+{
+	struct sock *c = start(rules);
+	sim.w->core.flows.reads_per_import = 0;
+	return c;
+}
+
+START_TEST(a_run_is_answered_by_the_server_that_has_each_key)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	ask_all(c, "GET %s;LLEN %s;GET %s", k, k2, k);
+	asked_all(NEW, RECORDS " %s %s %s;GET %s;EXISTS %s;LLEN %s;GET %s", k, k2, k, k, k2, k2, k);
+	sim_send(NEW, "*3\r\n" NIL "$1\r\n1\r\n" NIL NIL ":1\r\n:5\r\n" NIL);
+	asked(OLD, "MGET twinring:epoch %s %s", k, k);
+	silent(c);
+	sim_send(OLD, "*3\r\n" MARK TEXT TEXT);
+	sim_expect(c, TEXT ":5\r\n" TEXT);
+	ask(c, "LLEN %s", k2);
+	asked(NEW, "LLEN %s", k2);
+	sim_send(NEW, ":5\r\n");
+	sim_expect(c, ":5\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* _i 0: a record without a key. 1: another mark. 2: a new connection. 3, 4: a kept copy. */
+START_TEST(a_read_in_doubt_imports_its_key)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	if (_i == 2) {
+		ask(c, "GET %s", sim_moving(0, 0, 0));
+		sock_take(OLD, OLD->out_n);
+		sim_send(OLD, NIL);
+		sim_expect(c, NIL);
+	}
+	ask(c, "GET %s", k);
+	asked_all(NEW, RECORDS " %s;GET %s", k, k);
+	if (_i == 2) {
+		OLD->eof = true;
+		sim_settle();
+	}
+	sim_send(NEW, "*1\r\n%s" NIL, _i == 0 ? "$1\r\n1\r\n" : NIL);
+	if (_i > 0) {
+		asked(OLD, "MGET twinring:epoch %s", k);
+		sim_send(OLD, "*2\r\n%s%s", _i == 1 ? "$3\r\n7.4\r\n" : MARK, _i < 3 ? TEXT : NIL);
+	}
+	if (_i >= 3) {
+		asked_all(NEW, RECORDS " %s;GET %s", k, k);
+		asked_all(OLD, "EXISTS %s twinring:kept:7.3:%s;SMEMBERS twinring:kept:7", k, k);
+		sim_send(OLD, "%s", _i == 3 ? ":1\r\n*1\r\n" MARK : ":0\r\n*1\r\n$3\r\n7.1\r\n");
+		sim_send(NEW, "*1\r\n" NIL NIL);
+	}
+	silent(c);
+	import(k);
+	asked(NEW, "GET %s", k);
+	sim_send(NEW, "$1\r\ny\r\n");
+	sim_expect(c, "$1\r\ny\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* _i: the first key has reached the owner meanwhile, so the second one is read again, too. */
+START_TEST(an_absent_key_takes_three_trips)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	ask_all(c, "GET %s;GET %s", k, k2);
+	sock_take(NEW, NEW->out_n);
+	sim_send(NEW, "*2\r\n" NIL NIL NIL NIL);
+	sock_take(OLD, OLD->out_n);
+	sim_send(OLD, "*3\r\n" MARK NIL TEXT);
+	asked_all(NEW, RECORDS " %s;GET %s", k, k);
+	sock_take(OLD, OLD->out_n);
+	sim_send(NEW, "*1\r\n%s", _i ? MARK TEXT : NIL NIL);
+	sim_send(OLD, ":0\r\n*1\r\n" MARK);
+	if (_i) {
+		silent(c);
+		asked_all(NEW, RECORDS " %s %s;GET %s;GET %s", k, k2, k, k2);
+		sim_send(NEW, "*2\r\n" MARK MARK TEXT NIL);
+	}
+	sim_expect(c, "%s", _i ? TEXT NIL : NIL TEXT);
+	nothing_left();
+}
+END_TEST
+
+START_TEST(an_mget_is_one_command_at_each_server_also_when_a_part_imports)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	const char *stays = sim_moving(0, 0, 0);
+	ask(c, "MGET %s %s %s", stays, k, k2);
+	asked_all(NEW, RECORDS " %s %s;MGET %s %s", k, k2, k, k2);
+	asked(OLD, "MGET %s", stays);
+	sim_send(OLD, "*1\r\n" NIL);
+	sim_send(NEW, "*2\r\n" NIL "$1\r\n1\r\n*2\r\n" NIL NIL);
+	asked(OLD, "MGET twinring:epoch %s", k);
+	sim_send(OLD, "*2\r\n" MARK TEXT);
+	import(k2);
+	asked_all(NEW, RECORDS " %s;MGET %s %s", k, k, k2);
+	asked(OLD, "MGET %s", stays);
+	sim_send(OLD, "*1\r\n$1\r\ns\r\n");
+	sim_send(NEW, "*1\r\n" MARK "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
+	sim_expect(c, "*3\r\n$1\r\ns\r\n$1\r\na\r\n$1\r\nb\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(a_write_waits_for_the_reads_before_it)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	const char *stays = sim_moving(0, 0, 0);
+	ask_all(c, "GET %s;INCR %s", k, stays);
+	sock_take(NEW, NEW->out_n);
+	silent(OLD);
+	sim_send(NEW, "*1\r\n" NIL NIL);
+	asked(OLD, "MGET twinring:epoch %s", k);
+	sim_send(OLD, "*2\r\n" MARK TEXT);
+	asked(OLD, "INCR %s", stays);
+	sim_send(OLD, ":1\r\n");
+	sim_expect(c, TEXT ":1\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(one_read_in_64_imports_its_key)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	for (int i = 0; i < 63; i++) {
+		ask(c, "GET %s", k);
+		asked_all(NEW, RECORDS " %s;GET %s", k, k);
+		sim_send(NEW, "*1\r\n" NIL NIL);
+		sock_take(OLD, OLD->out_n);
+		sim_send(OLD, "*2\r\n" MARK TEXT);
+		sim_expect(c, TEXT);
+	}
+	ask(c, "GET %s", k);
+	import(k);
+	asked(NEW, "GET %s", k);
+	sim_send(NEW, TEXT);
+	sim_expect(c, TEXT);
+	nothing_left();
+}
+END_TEST
+
+START_TEST(reads_in_hold_go_together)
+{
+	struct sock *c = start_runs(RULES("hold"));
+	ask_all(c, "GET %s;GET %s;GET %s", k, k2, k);
+	asked_all(OLD, "GET %s;EXISTS %s;GET %s;EXISTS %s;GET %s;EXISTS %s", k, k, k2, k2, k, k);
+	sim_send(OLD, TEXT ":1\r\n" NIL ":0\r\n" TEXT ":1\r\n");
+	asked(NEW, "GET %s", k2);
+	asked_held(OLD, k, "GET");
+	sim_send(NEW, NIL);
+	sim_send(OLD, HELD("1", TEXT));
+	sim_expect(c, TEXT NIL TEXT);
+	nothing_left();
+}
+END_TEST
+
+/* _i: the owner refuses the second key, which then goes alone. */
+START_TEST(the_keys_of_one_turn_share_their_scripts)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	ask(c, "MSET %s x %s y", k, k2);
+	asked(NEW, RECORDS " %s %s", k, k2);
+	sim_send(NEW, "*2\r\n" NIL NIL);
+	asked_batch(OLD, BATCH_DUMP, k, k2);
+	sim_send(OLD, "*2\r\n" TEXT DUMP);
+	ck_assert(memmem(NEW->out, NEW->out_n, TEXT, strlen(TEXT)) &&
+		  memmem(NEW->out, NEW->out_n, "\r\nDUMP\r\n", 8));
+	sock_take(NEW, NEW->out_n);
+	sim_send(NEW, "*2\r\n:1\r\n%s", _i ? "-ERR no\r\n" : ":1\r\n");
+	if (_i) {
+		sock_take(OLD, OLD->out_n);
+		sim_send(OLD, "*1\r\n:1\r\n" DUMP);
+		asked_restore(NEW, k2);
+		sim_send(NEW, ":1\r\n");
+		asked_unlink(OLD, k2);
+	} else {
+		asked_batch(OLD, BATCH_UNLINK, k, k2);
+	}
+	silent(NEW);
+	sim_send(OLD, "%s", _i ? ":1\r\n" : "*2\r\n:1\r\n:1\r\n");
+	asked(NEW, "MSET %s x %s y", k, k2);
+	sim_send(NEW, "+OK\r\n");
+	sim_expect(c, "+OK\r\n");
+	nothing_left();
+}
+END_TEST
+
 /* --- anything, in any order ---------------------------------------------------------------- */
 
 static struct {
@@ -1581,7 +1832,7 @@ static const char *chaos_reply(const struct command *cmd, bool *multi)
 {
 	struct slice verb = cmd->argv[0], first = cmd->argc > 1 ? cmd->argv[1] : verb;
 	if (roll(400) == 0) return "";
-	chaos.held += resp_is(verb, "multi");
+	chaos.held += resp_is(verb, "multi") || resp_is(verb, "exists");
 	chaos.dumps += resp_is(verb, "eval");
 	chaos.unions += resp_is(verb, "sunion");
 	if (resp_is(verb, "ping")) return "+PONG\r\n";
@@ -1595,7 +1846,9 @@ static const char *chaos_reply(const struct command *cmd, bool *multi)
 	}
 	if (*multi) return "+QUEUED\r\n";
 	if (resp_is(verb, "evalsha")) return "-NOSCRIPT No matching script\r\n";
+	if (resp_is(verb, "hmget") && cmd->argc == 3 && roll(2)) return "*1\r\n" NIL;
 	if (resp_is(verb, "hmget")) return cmd->argc == 3 ? "*1\r\n$1\r\n1\r\n" : "-ERR any\r\n";
+	if (resp_is(verb, "exists")) return roll(2) ? ":0\r\n" : ":1\r\n";
 	if (roll(50) == 0) return "-EPOCH is not 7.3\r\n";
 	if (resp_is(verb, "eval") && memmem(first.p, first.n, "CANNOT", 6))
 		return roll(3) ? "$1\r\n7\r\n" : roll(2) ? ":1\r\n" : "-CANNOT hold it\r\n";
@@ -1717,6 +1970,7 @@ START_TEST(every_request_is_answered_once)
 	memset(&chaos, 0, sizeof(chaos));
 	chaos.state = seed ? strtoull(seed, NULL, 0) : (uint64_t)_i * 7919 + 1;
 	chaos.clients[0] = start(RULES("prepare"));
+	sim.w->core.flows.reads_per_import = 1 + (uint32_t)_i % 4;
 	chaos.clients[1] = sim_client();
 	chaos.clients[2] = sim_client();
 	for (uint32_t round = 0; round < 1500; round++) chaos_round(round);
@@ -1795,6 +2049,14 @@ int main(void)
 	tcase_add_test(t, a_fenced_proxy_touches_nothing_that_moves);
 	tcase_add_test(t, a_key_on_its_way_is_never_a_miss);
 	tcase_add_test(t, commands_for_all_go_to_both_rings);
+	tcase_add_test(t, a_run_is_answered_by_the_server_that_has_each_key);
+	tcase_add_loop_test(t, a_read_in_doubt_imports_its_key, 0, 5);
+	tcase_add_loop_test(t, an_absent_key_takes_three_trips, 0, 2);
+	tcase_add_test(t, an_mget_is_one_command_at_each_server_also_when_a_part_imports);
+	tcase_add_test(t, a_write_waits_for_the_reads_before_it);
+	tcase_add_test(t, one_read_in_64_imports_its_key);
+	tcase_add_test(t, reads_in_hold_go_together);
+	tcase_add_loop_test(t, the_keys_of_one_turn_share_their_scripts, 0, 2);
 	tcase_add_test(t, the_rules_are_the_models);
 	tcase_add_loop_test(t, every_request_is_answered_once, 0, 20);
 	return sim_run("dual_redis", t);

@@ -465,6 +465,22 @@ static enum parse_result parse_transaction(struct slice sent, const char *data, 
 	return PARSE_OK;
 }
 
+/* It is an error only if the server is not fit, and says so to the first command. */
+static enum parse_result parse_several(struct slice sent, const char *data, size_t n,
+				       struct reply_resume *resume, struct reply *reply_out)
+{
+	struct item top;
+	uint64_t values = resume->depth == 0 ? resp_count_commands(sent) : 0;
+	enum parse_result r = walk_some(data, n, resume, values, &top);
+	if (r != PARSE_OK) return r;
+	const struct slice all = { data, resume->base.at };
+	const bool is_unfit = resp_is_error(all) && is_unhealthy(all);
+	*reply_out = (struct reply){ .n = all.n,
+				     .kind = is_unfit ? REPLY_ERROR : REPLY_HIT,
+				     .unhealthy = is_unfit };
+	return PARSE_OK;
+}
+
 /* Most replies: OK, or one short value. False: it may be any other reply. */
 static inline bool parse_usual(const struct op_info *info, const char *data, size_t n,
 			       struct reply *out)
@@ -491,8 +507,10 @@ enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent
 	if (parse_usual(info, data, n, reply_out)) return PARSE_OK;
 	if (info->shape == REPLY_T_EXEC) return parse_transaction(sent, data, n, resume, reply_out);
 	if (info->shape & REPLY_T_HELD)
-		return info->shape == REPLY_T_HELD ? parse_held(data, n, resume, reply_out)
-						   : parse_fenced(data, n, resume, reply_out);
+		return info->shape == REPLY_T_SEVERAL
+			   ? parse_several(sent, data, n, resume, reply_out)
+		       : info->shape == REPLY_T_HELD ? parse_held(data, n, resume, reply_out)
+						     : parse_fenced(data, n, resume, reply_out);
 	if (!read_lone(data, n, resume, &top)) {
 		top = (struct item){ 0 };
 		enum parse_result r = walk_one(data, n, resume, &top);

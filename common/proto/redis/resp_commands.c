@@ -16,6 +16,7 @@ enum {
 	T_HELD = REPLY_T_HELD,
 	T_FENCED = REPLY_T_FENCED,
 	T_EXEC = REPLY_T_EXEC,
+	T_SEVERAL = REPLY_T_SEVERAL,
 	T_ANY =
 	    REPLY_T_STATUS | REPLY_T_INT | REPLY_T_BULK | REPLY_T_NIL | REPLY_T_MANY | REPLY_T_NUM,
 
@@ -56,7 +57,8 @@ static const struct resp_command rows[] = {
 			.merge = merge_,                                                        \
 			.shape = T_##reply,                                                     \
 			.local = LOCAL_##local_,                                                \
-			.keep_sent = (int)T_##reply == (int)T_EXEC || TELLS_TAG(RESP_##id_),    \
+			.keep_sent = (int)T_##reply == (int)T_EXEC || TELLS_TAG(RESP_##id_) ||  \
+				     (int)T_##reply == (int)T_SEVERAL,                          \
 			.tags = TELLS_TAG(RESP_##id_) ? OP_TAGS_TELL : 0,                       \
 			.has_cursor = HAS_CURSOR(RESP_##id_),                                   \
 			.scripts = (int)GROUP_##group_ == (int)GROUP_SCRIPTING ||               \

@@ -27,6 +27,7 @@ enum resp_reply {
 	REPLY_T_HELD = 128,			    /* four values: see resp_put_held()         */
 	REPLY_T_EXEC = REPLY_T_HELD | REPLY_T_MANY, /* one for each command: resp_exec_result() */
 	REPLY_T_FENCED = REPLY_T_HELD | REPLY_T_PONG, /* a value and an error: see resp_fence() */
+	REPLY_T_SEVERAL = REPLY_T_HELD | REPLY_T_INT, /* one for each command */
 };
 
 /* How the keys are found among the arguments. */

@@ -267,13 +267,28 @@ void mc_flow_retry(struct mc_flow *f)
 		mc_flow_next(f);
 		return;
 	}
+	if (f->base.is_early) {
+		flow_await_turn(&f->base);
+		return;
+	}
 	/* Only one of the requests that saw a cas can win. Random pauses keep them apart. */
 	const uint32_t most_ms = f->tries < MC_PAUSE_MAX_MS ? f->tries : MC_PAUSE_MAX_MS;
 	flow_sleep(&f->base, 1 + (uint32_t)(core_random(core) % most_ms));
 }
 
+/* A read with `N` or `R` may win the right to fill the key, which the first one must get. */
+static bool mc_only_reads(const struct flow *base)
+{
+	const struct mc_flow *f = (const struct mc_flow *)base;
+	return f->ask.kind == MC_KIND_GET && !f->ask.vivify.p && !mc_flags_has(&f->ask.flags, 'R');
+}
+
+/* A client's reads of a key wait only for its writes. */
 static void mc_flow_start(struct flow *base)
 {
+	for (struct flow *f = base->behind;
+	     !base->is_early && mc_only_reads(base) && f && mc_only_reads(f); f = f->behind)
+		if (!f->is_early) flow_begin_early(f);
 	mc_flow_next((struct mc_flow *)base);
 }
 
@@ -330,6 +345,10 @@ void dual_mc_send(const struct dual_way *way, struct request *req)
 	f->owner_decides = mc_column(way) == MC_COL_DRAIN; /* reads ask nobody else */
 	f->refusal = way->fenced ? ERR_FENCED : ERR_MOVING;
 	f->park_ms = way->transition->rules.hold_park_ms;
+	const struct flow *before = base->before;
+	if (before && mc_only_reads(base) && mc_only_reads(before) &&
+	    (before->is_early || !before->before))
+		flow_begin_early(base);
 }
 
 enum { WORDS_MAX = 6 }; /* verb key flags exptime bytes cas */

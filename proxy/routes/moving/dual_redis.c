@@ -14,6 +14,7 @@
 #include "proxy/routes/moving/import_tag.h"
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/moving/joined_parts.h"
+#include "proxy/routes/moving/read_run.h"
 #include "proxy/routes/multi.h"
 
 enum {
@@ -23,16 +24,6 @@ enum {
 	UNMARKED_POLL_MS = 25,
 	MARK_WAIT_US = 2000000, /* the coordinator needs about 100 ms to write it again */
 	KEYS_PER_NAME = 3,	/* a key that a script names, the key named as its tag, the tag */
-};
-
-enum redis_rule {
-	REDIS_AT_A,   /* the authority has it                                        */
-	REDIS_HELD,   /* a read while nobody writes: at the source; what the source has not, at the
-			 owner      */
-	REDIS_PARK,   /* a write, and nobody may                                     */
-	REDIS_IMPORT, /* first bring it to the owner                                         */
-	REDIS_REFUSE, /* this proxy has lost touch                                   */
-	REDIS_RULES
 };
 
 /* --- the rules ----------------------------------------------------------------------------- */
@@ -152,15 +143,6 @@ static void redis_await_turn(struct redis_flow *f)
 	flow_await_turn(&f->base);
 }
 
-/* Of a flow that waits for its turn: will it have nothing to do but send its command? */
-static bool redis_is_ready(const struct redis_flow *f)
-{
-	if (f->rule == REDIS_AT_A) return true;
-	return f->rule == REDIS_IMPORT && f->awaits_turn && f->imported == f->key_count &&
-	       f->owner_breaks == f->base.owner->breaks &&
-	       !core_is_fenced(f->base.core, f->transition);
-}
-
 /* A client's commands for one server go one way, so the next can be sent at once. */
 static void redis_at_a(struct redis_flow *f)
 {
@@ -169,7 +151,8 @@ static void redis_at_a(struct redis_flow *f)
 		redis_await_turn(f);
 		return;
 	}
-	if (!joined_parts_send(f, redis_is_ready, redis_on_reply))
+	if (read_run_begin(f)) return;
+	if (!joined_parts_send(f, redis_flow_is_ready, redis_on_reply))
 		flow_call(flow, flow->owner, f->info, flow->head, flow->body, flow->in,
 			  redis_on_reply);
 	flow_pass(flow);
@@ -222,6 +205,7 @@ static void redis_not_held(struct redis_flow *f, int64_t present)
 		redis_import_next(f);
 	} else if (present == 0 && f->whole) {
 		f->rule = REDIS_AT_A; /* also if it has to wait for its turn */
+		f->peeks = false;
 		redis_at_a(f);
 	} else {
 		redis_park(f); /* the other keys may be at the owner */
@@ -454,12 +438,15 @@ static void redis_start(struct flow *flow)
 	f->awaits_turn = false;
 	switch ((enum redis_rule)f->rule) {
 	case REDIS_AT_A: redis_at_a(f); break;
-	case REDIS_HELD: redis_held(f); break;
+	case REDIS_HELD:
+		if (flow->is_early || !read_run_begin(f)) redis_held(f);
+		break;
 	case REDIS_PARK: redis_park(f); break;
 	case REDIS_IMPORT:
 		/* The lease may have run out while the flow waited. */
 		if (core_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
 			flow_fail(flow, ERR_FENCED, NULL);
+		else if (f->peeks) redis_at_a(f);
 		else redis_import(f);
 		break;
 	case REDIS_REFUSE:
@@ -525,6 +512,8 @@ static void dual_redis_start(const struct transition *t, const struct server_poo
 	if (count > 1 || keys[0].name.p != req->key.p) f->keys = redis_keep_keys(f, keys, count);
 	f->may_read_at_source = req->info->access == OP_READ && whole && !keys[count - 1].is_tag &&
 				redis_has_one_source(f);
+	read_run_enter(f);
+	if (f->peeks) return;
 	/* The parts of one read have no order among themselves. */
 	if (rule == REDIS_IMPORT || (rule == REDIS_HELD && flow_is_sibling_of_head(&f->base)))
 		flow_begin_early(&f->base);

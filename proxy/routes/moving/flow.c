@@ -89,7 +89,7 @@ static struct flow *flow_find(struct flows *all, uint32_t lane, struct slice nam
 	return NULL;
 }
 
-static struct flow *flow_head(const struct flow *f)
+struct flow *flow_head(const struct flow *f)
 {
 	return flow_find(f->core->flows.all, f->parent->lane, chain_name(f->parent, f->key),
 			 f->hash);
@@ -175,11 +175,17 @@ static void flow_enter(struct flows *all, struct flow *f)
 	flow_ready(all, f);
 }
 
+void flow_enlist(struct flow *f)
+{
+	f->is_early = true;
+	f->started_us = core_now(f->core);
+	flow_head(f)->early_count++;
+}
+
 void flow_begin_early(struct flow *f)
 {
 	if (f->in_table) return;
-	f->is_early = true;
-	flow_head(f)->early_count++;
+	flow_enlist(f);
 	flow_ready(f->core->flows.all, f);
 }
 
@@ -357,6 +363,19 @@ static void flow_on_answer(struct frame *frame, struct request *req, const struc
 	if (!req->wants_late) request_drop(core, req);
 }
 
+/* `req` has its bytes. */
+static void flow_send(struct flow *f, struct dest *d, struct request *req)
+{
+	req->key = f->key;
+	req->key_count = 1;
+	request_trace(req, "flow_call", "%s to server %s, a step of %p", req->info->name,
+		      d->server->spec->ring_name, (const void *)f->parent);
+	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
+	else if (req->start_us - f->started_us > FLOW_MAX_US)
+		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);
+	else dest_send(d, req);
+}
+
 void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struct slice head,
 	       struct slice body, struct buf *in, flow_answer_fn fn)
 {
@@ -365,18 +384,26 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 	struct request *req = request_new_child_in(parent->view, f->pool, parent, info, bottom);
 	assert(!f->on_answer && (f->in_table || f->is_early));
 	f->on_answer = fn;
-	req->key = f->key;
 	req->head = head;
 	req->body = body;
 	req->in = in;
-	req->key_count = 1;
 	req->keeps_dest = parent->keeps_dest;
-	request_trace(req, "flow_call", "%s to server %s, a step of %p", info->name,
-		      d->server->spec->ring_name, (const void *)parent);
-	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
-	else if (req->start_us - f->started_us > FLOW_MAX_US)
-		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);
-	else dest_send(d, req);
+	flow_send(f, d, req);
+}
+
+void flow_ask(struct flow *f, struct dest *d, const struct op_info *info, struct slice head,
+	      struct frame bottom)
+{
+	struct request *req =
+	    request_new_child_in(f->parent->view, f->pool, f->parent, info, bottom);
+	req->head = head;
+	req->keeps_dest = true;
+	flow_send(f, d, req);
+}
+
+void flow_add_server_time(struct flow *f, uint64_t us)
+{
+	f->server_us += us;
 }
 
 void flow_after_others(struct flow *f, void (*fn)(struct flow *f))

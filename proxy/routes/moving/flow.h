@@ -93,6 +93,10 @@ bool flow_holds_client(struct core *core, uint32_t lane);
 
 /* Right after flow_new(): start it in this turn, also if it is not the head of its chain. */
 void flow_begin_early(struct flow *f);
+/* For one behind the head that waits: it counts as early, because the head works for it. */
+void flow_enlist(struct flow *f);
+/* The head of its chain, which may be `f` itself. */
+struct flow *flow_head(const struct flow *f);
 /* Are both parts of one request that was split? */
 bool flow_is_sibling(const struct flow *a, const struct flow *b);
 bool flow_is_sibling_of_head(const struct flow *f);
@@ -110,6 +114,12 @@ bool flow_is_of_older(const struct core *core, uint32_t lane);
  * is a buf, else NULL. An answer is good only during the call: buf_hold() what must last. */
 void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struct slice head,
 	       struct slice body, struct buf *in, flow_answer_fn fn);
+/* The same for a request to the primary, of which several may be under way. `bottom` gets the
+ * answer, and drops the request. */
+void flow_ask(struct flow *f, struct dest *d, const struct op_info *info, struct slice head,
+	      struct frame bottom);
+/* Servers have worked so long for the flow, in calls other than flow_call(). */
+void flow_add_server_time(struct flow *f, uint64_t us);
 /* What was called last will be executed before whatever is sent after it: let those behind start
  * before it is answered. Nothing more may be called. Also for one behind the head that is not
  * early, if the head sends its command for it. */

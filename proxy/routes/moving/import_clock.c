@@ -3,6 +3,11 @@
 #include "common/base/clock.h"
 #include "proxy/routes/moving/imports.h"
 
+void import_clock_learn(struct redis_flow *f, const struct answer *a)
+{
+	redis_clock_learn(&f->base.owner->clock, a->bytes, f->clock.asked_us, clock_now_us());
+}
+
 static void on_time(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
@@ -10,13 +15,12 @@ static void on_time(struct flow *flow, const struct answer *a)
 		imports_fail(f->clock.turn, a);
 		return;
 	}
-	redis_clock_learn(&flow->owner->clock, a->bytes, f->clock.asked_us, clock_now_us());
+	import_clock_learn(f, a);
 	f->clock.read_again(f);
 }
 
-bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redis_flow *f))
+bool import_clock_read(struct redis_flow *f, flow_answer_fn on_asked)
 {
-	struct redis_flow *f = turn->flow;
 	struct dest *owner = f->base.owner;
 	const uint64_t now_us = clock_now_us();	    /* core_now() may be from before the read */
 	if (owner->clock_breaks != owner->breaks) { /* it may be another process now */
@@ -27,8 +31,14 @@ bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redi
 		f->read_ms = redis_clock_ms(&owner->clock, now_us);
 		return true;
 	}
-	f->clock = (struct clock_question){ turn, read_again, now_us };
+	f->clock.asked_us = now_us;
 	flow_call(&f->base, owner, redis_import_op(IMPORT_TAG), SLICE(RESP_REQUEST_TIME),
-		  (struct slice){ 0 }, NULL, on_time);
+		  (struct slice){ 0 }, NULL, on_asked);
 	return false;
+}
+
+bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redis_flow *f))
+{
+	turn->flow->clock = (struct clock_question){ .turn = turn, .read_again = read_again };
+	return import_clock_read(turn->flow, on_time);
 }

@@ -34,15 +34,6 @@ static bool is_delete(const struct redis_flow *f)
 	return (f->info->id == RESP_DEL || f->info->id == RESP_UNLINK) && f->key_count == 1;
 }
 
-static bool has_writer(const struct redis_flow *f)
-{
-	const struct import_turn *other;
-	if (f->info->access != OP_READ) return true;
-	STAILQ_FOREACH (other, &f->key.turn.followers, follower)
-		if (other->flow->info->access != OP_READ) return true;
-	return false;
-}
-
 /* --- unlink -------------------------------------------------------------------------------- */
 
 static void on_unlink(struct flow *flow, const struct answer *a)
@@ -54,6 +45,7 @@ static void on_unlink(struct flow *flow, const struct answer *a)
 		imports_fail_by_server(&f->key.turn, a);
 	} else {
 		count(f, f->key.drops && !is_delete(f) ? POOL_import_drops : POOL_imported);
+		import_record_renew(f);
 		imports_end(&f->key.turn,
 			    &(struct import_end){ .how = IMPORT_MOVED, .brought = true });
 	}
@@ -199,7 +191,7 @@ static void on_restore(struct flow *flow, const struct answer *a)
 		begin_pieces(f, result);
 	} else if (is_full(a) && has_value) {
 		leave_at_source(f, a);
-	} else if (result == IMPORT_FAILED && f->key.absent && !has_writer(f)) {
+	} else if (result == IMPORT_FAILED && f->key.absent && !imports_has_writer(&f->key.turn)) {
 		/* A full owner cannot record that there is no such key: for reads it need not. */
 		end_absent(f, false);
 	} else {
@@ -224,7 +216,7 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
  * or a copy of what the source has lost. */
 static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
 {
-	return dump->given || import_key_recalls(f, key_of(f)) || has_writer(f);
+	return dump->given || import_key_recalls(f, key_of(f)) || imports_has_writer(&f->key.turn);
 }
 
 /* A release only saves later commands the import, so a read may go on without it. But the owner may
@@ -235,7 +227,7 @@ static void on_release(struct flow *flow, const struct answer *a)
 	const bool released = !a->err && redis_import_did(a->bytes);
 	f->key.is_recorded = false;
 	const bool has_no_record = !a->err && !released && !resp_is_error(a->bytes);
-	if (has_no_record || (!released && has_writer(f))) dump(f);
+	if (has_no_record || (!released && imports_has_writer(&f->key.turn))) dump(f);
 	else end_absent(f, released);
 }
 

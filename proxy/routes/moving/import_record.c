@@ -1,5 +1,6 @@
 #include "proxy/routes/moving/import_record.h"
 
+#include "proxy/routes/moving/import_batch.h"
 #include "proxy/routes/moving/imports.h"
 
 enum { RECORDS_AT_ONCE = 256 };
@@ -11,12 +12,22 @@ static void on_records(struct flow *flow, const struct answer *a)
 	struct resp_cursor rest = { 0 };
 	/* Any other answer counts as no record. */
 	const bool fits = !a->err && resp_enter(a->bytes, &rest) && rest.left == f->record.count;
+	struct redis_flow *unmoved = NULL, **last = &unmoved;
 	for (; f != NULL; f = next) {
+		const enum redis_record record =
+		    fits ? redis_import_read_record(resp_next(&rest), &im) : RECORD_NONE;
 		next = f->record.next; /* `f` may end */
-		if (a->err) imports_fail(&f->key.turn, a);
-		else if (fits) f->record.done(f, redis_import_read_record(resp_next(&rest), &im));
-		else f->record.done(f, RECORD_NONE);
+		if (a->err) {
+			imports_fail(&f->key.turn, a);
+		} else if (record != RECORD_NONE || im.back) {
+			f->record.done(f, record);
+		} else {
+			*last = f;
+			last = &f->batch_next;
+		}
 	}
+	*last = NULL;
+	import_batch(unmoved);
 }
 
 static void send_records(struct flow *flow)
@@ -57,4 +68,21 @@ void import_record_ask(struct redis_flow *f, record_done_fn done)
 		*open = f;
 		flow_after_others(&f->base, send_records);
 	}
+}
+
+void import_record_renew(struct redis_flow *f)
+{
+	const struct redis_import im = redis_flow_import(f, f->key.turn.key);
+	struct scratch *out = &f->base.core->text, name = { 0 };
+	if (im.keep) return;
+	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
+	scratch_clear(out);
+	resp_put_head(out, '*', 4);
+	resp_put_bulk(out, SLICE("HSET"));
+	resp_put_bulk(out, scratch_slice(&name));
+	resp_put_bulk(out, f->key.turn.key->name);
+	resp_put_bulk(out, SLICE("1"));
+	scratch_fini(&name);
+	flow_ask(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
+		 request_unheeded(f->base.core));
 }

@@ -77,13 +77,19 @@ bool imports_is_done(struct core *core, const struct transition *t, const struct
 	return access == OP_READ && !key->is_tag && memcmp(known, &m, sizeof(m)) == 0;
 }
 
-static void remember(const struct import_turn *turn, const struct import_end *end)
+static struct key_imports *imports_get(struct core *core)
 {
-	const struct redis_flow *f = turn->flow;
-	if (turn->key->name.n > MOVED_KEY_MAX) return;
-	struct moved m = moved_entry(f->transition, turn->key, f->base.owner, turn->owner_breaks);
-	if (end->unrecorded) m.kind = MOVED_UNRECORDED;
-	struct key_imports *imports = f->base.core->flows.imports;
+	if (!core->flows.imports) core->flows.imports = xcalloc(1, sizeof(*core->flows.imports));
+	return core->flows.imports;
+}
+
+static void remember(const struct redis_flow *f, const struct redis_key *key, bool is_recorded,
+		     uint32_t owner_breaks)
+{
+	if (key->name.n > MOVED_KEY_MAX) return;
+	struct moved m = moved_entry(f->transition, key, f->base.owner, owner_breaks);
+	if (!is_recorded) m.kind = MOVED_UNRECORDED;
+	struct key_imports *imports = imports_get(f->base.core);
 	if (!imports->moved) {
 		void *pages = mmap(NULL, MOVED_SLOTS * sizeof(m), PROT_READ | PROT_WRITE,
 				   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -91,6 +97,12 @@ static void remember(const struct import_turn *turn, const struct import_end *en
 		imports->moved = pages;
 	}
 	imports->moved[m.key_hash % MOVED_SLOTS] = m;
+}
+
+void imports_remember(const struct redis_flow *f, bool is_recorded, uint32_t owner_breaks)
+{
+	if (!imports_is_done(f->base.core, f->transition, f->keys, f->base.owner, OP_WRITE))
+		remember(f, f->keys, is_recorded, owner_breaks);
 }
 
 /* --- under way ----------------------------------------------------------------------------- */
@@ -110,7 +122,7 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 {
 	struct core *core = f->base.core;
 	struct import_turn *leader;
-	if (!core->flows.imports) core->flows.imports = xcalloc(1, sizeof(*core->flows.imports));
+	imports_get(core);
 	*turn = (struct import_turn){ .flow = f, .key = key, .done = done, .hash = hash_of(key) };
 	turn->owner_breaks = f->base.owner->breaks;
 	f->records_id =
@@ -125,6 +137,15 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 	return true;
 }
 
+bool imports_has_writer(const struct import_turn *turn)
+{
+	const struct import_turn *other;
+	if (turn->flow->info->access != OP_READ) return true;
+	STAILQ_FOREACH (other, &turn->followers, follower)
+		if (other->flow->info->access != OP_READ) return true;
+	return false;
+}
+
 /* A follower may be able to do what the leader could not: it tries by itself. */
 static void tell_follower(struct import_turn *turn, const struct import_end *end)
 {
@@ -137,7 +158,8 @@ void imports_end(struct import_turn *turn, const struct import_end *end)
 {
 	STAILQ_HEAD(, import_turn) followers = STAILQ_HEAD_INITIALIZER(followers);
 	struct import_turn *next;
-	if (end->how == IMPORT_MOVED) remember(turn, end);
+	if (end->how == IMPORT_MOVED)
+		remember(turn->flow, turn->key, !end->unrecorded, turn->owner_breaks);
 	LIST_REMOVE(turn, leader);
 	STAILQ_CONCAT(&followers, &turn->followers);
 	turn->done(turn->flow, end);

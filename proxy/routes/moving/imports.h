@@ -15,10 +15,16 @@
 bool imports_is_done(struct core *core, const struct transition *t, const struct redis_key *key,
 		     const struct dest *owner, enum op_access access);
 
+/* A read has found that the flow's only key needs no import. `is_recorded`: nor does it for a
+ * write. `owner_breaks`: dest.breaks before that read. */
+void imports_remember(const struct redis_flow *f, bool is_recorded, uint32_t owner_breaks);
+
 /* `f` needs `key` at its owner; `done` is called later, once. True: `turn` leads this import, and
  * ends it with imports_end(). False: it follows another flow. */
 bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct redis_key *key,
 		  import_done_fn done);
+/* Does the leader or one of its followers do more than read? */
+bool imports_has_writer(const struct import_turn *turn);
 /* The leader and its followers may be gone afterwards. */
 void imports_end(struct import_turn *turn, const struct import_end *end);
 /* End with an error of the proxy. */

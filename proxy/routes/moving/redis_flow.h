@@ -41,6 +41,16 @@ struct import_end {
 	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
 };
 
+enum redis_rule {
+	REDIS_AT_A,   /* the authority has it                                        */
+	REDIS_HELD,   /* a read while nobody writes: at the source; what the source has not, at the
+			 owner      */
+	REDIS_PARK,   /* a write, and nobody may                                     */
+	REDIS_IMPORT, /* first bring it to the owner                                         */
+	REDIS_REFUSE, /* this proxy has lost touch                                   */
+	REDIS_RULES
+};
+
 struct redis_flow;
 typedef void (*import_done_fn)(struct redis_flow *f, const struct import_end *end);
 
@@ -112,6 +122,20 @@ struct joined_parts {
 	flow_answer_fn done;	 /* only of the first flow, which sends it */
 };
 
+/* The state of read_run.c. */
+struct run_member {
+	struct redis_flow *leader, *next;
+	uint64_t trip_us;		      /* the leader's: when the trip began ... */
+	uint32_t open_calls;		      /* ... and its requests that are not answered */
+	uint32_t owner_breaks, source_breaks; /* dest.breaks when the run began */
+	uint32_t number;		      /* of the runs in its chain, up to itself */
+	uint8_t state;			      /* enum member_state */
+	uint8_t trip;			      /* the leader's: enum run_trip */
+	bool is_asked, is_sent;		      /* this trip is for it; a request has it */
+	bool is_open;			      /* a read behind it would be in the same run */
+	bool is_from_source;		      /* its answer */
+};
+
 struct redis_flow {
 	struct flow base;
 	const struct transition *transition;
@@ -125,14 +149,15 @@ struct redis_flow {
 	uint32_t imported;     /* of these, so far */
 	uint32_t owner_breaks; /* dest.breaks when it began to wait for its turn */
 	bool awaits_turn;
-	uint8_t rule; /* enum redis_rule of dual_redis.c */
+	uint8_t rule; /* enum redis_rule */
 	bool whole;   /* `keys` are all that the command names, and all end up at the owner */
+	bool peeks;   /* a plain read, which moves no key: read_run.h */
 	bool may_read_at_source; /* if the first key stays there */
 	bool brought;		 /* some of the keys were at the source until now */
 	bool unrecorded;	 /* of some the owner does not know that they count as moved */
 	bool deleted;		 /* DEL has given the value up: it does not run at the owner */
 	bool has_dropped;	 /* an import has given a value up, or has tried to */
-	struct answer held;	 /* a read at the source, until the source says that it counts */
+	struct answer held;	 /* a read's answer, until it is known to count */
 
 	struct key_import key;
 	struct tag_import tag;
@@ -140,7 +165,18 @@ struct redis_flow {
 	struct script_call script;
 	struct clock_question clock;
 	struct joined_parts joined;
+	struct run_member run;
+	struct redis_flow *batch_next; /* import_batch.c */
 };
+
+/* Of a flow that waits for its turn: will it have nothing to do but send its command? */
+static inline bool redis_flow_is_ready(const struct redis_flow *f)
+{
+	if (f->rule == REDIS_AT_A) return true;
+	return f->rule == REDIS_IMPORT && f->awaits_turn && f->imported == f->key_count &&
+	       f->owner_breaks == f->base.owner->breaks &&
+	       !core_is_fenced(f->base.core, f->transition);
+}
 
 static inline struct redis_import redis_flow_import(const struct redis_flow *f,
 						    const struct redis_key *key)

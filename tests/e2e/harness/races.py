@@ -154,7 +154,7 @@ def target_first(world, **kw):
             never.wait(60)
         return data
     d.gate(0, OLD).up.mutate = without_unlink
-    d.p.send(d.get_text(K))  # restored at the new owner; the proxy dies before it tells the old one
+    d.p.send(b"SSCAN %s 0\r\n" % K)  # restored at the new owner; the proxy dies before it tells the old one
     wait_for(lambda: d.new.resp("EXISTS", K) == b":1\r\n", 10, "the key at the new owner")
     d.proxies[0].kill()
     assert d.set(d.q, K, b"v2")
@@ -169,7 +169,7 @@ def mark(world, **kw):
     assert d.set(d.p, K, b"v1")
     d.walk("prepare", "hold", "dual")
     d.gate(0, NEW).up.stall_at(b"EVAL")
-    d.p.send(d.get_text(K))
+    d.p.send(b"PERSIST %s\r\n" % K)
     wait_for(lambda: not d.gate(0, NEW).up.flowing.is_set(), 5, "the restore")
     assert d.get(d.q, K) == b"v1"
     assert d.delete(d.q, K)
@@ -189,7 +189,7 @@ def read_order(world, **kw):
     d.gate(0, NEW).down.stall()
     d.p.send(d.get_text(K))
     time.sleep(scaled(0.2))
-    assert d.get(d.q, K) == b"v1"
+    assert d.q.resp("PERSIST", K) == b":0\r\n"
     d.gate(0, NEW).down.flow()
     must(d.reply(d.p) == b"$2\r\nv1\r\n", "a key that is there was not found")
 
@@ -200,7 +200,7 @@ def epoch(world, **kw):
     assert d.set(d.p, K, b"v1")
     d.walk("prepare", "hold", "dual")
     monitor = world.add(Monitor(d.servers[OLD]))
-    assert d.get(d.p, K) == b"v1"
+    assert d.p.resp("PERSIST", K) == b":0\r\n"
     late = [line for line in monitor.lines() if line.startswith('"EVAL"')]
     assert late, "no import was seen"
     d.walk("hold", "hold-r", "dual-r", "drain-r", "stable")

@@ -168,13 +168,13 @@ class Walk:
 
     def move(self):
         """Every moving key is asked for through a proxy, which imports or promotes it; for Redis
-        until no source has any."""
+        until no source has any. A read with a cursor imports a key of any type."""
         source = self.roles()[1]
         with self.proxies[0].raw(self.name, timeout=scaled(60)) as c:
             for i in range(0, len(self.moving), 200):
                 part = self.moving[i:i + 200]
                 if self.protocol == "redis":
-                    c.send(b"".join(command("TYPE", k) for k in part))
+                    c.send(b"".join(command("SSCAN", k, 0) for k in part))
                     for _ in part:
                         c.resp_raw()
                 else:

@@ -40,7 +40,7 @@ class Gate:
 
 
 @pytest.mark.parametrize("evicted", ["key", "records"])
-@pytest.mark.parametrize("read, size", [(("GET", "{a}k"), 1), (("PERSIST", "{a}k"), 1500),
+@pytest.mark.parametrize("read, size", [(("PERSIST", "{a}k"), 1), (("PERSIST", "{a}k"), 1500),
                                         (("EVAL", "return 1", 1, "{a}k"), 1)],
                          ids=["dump", "pieces", "script"])
 def test_a_late_value_of_a_proxy_undoes_no_delete(world, evicted, read, size):

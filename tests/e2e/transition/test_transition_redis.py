@@ -32,6 +32,29 @@ def walk(world):
     return RedisWalk(world)
 
 
+@pytest.mark.parametrize("dialect", [2, 3])
+def test_plain_reads_get_the_answers_of_a_ring_at_rest_and_move_no_key(walk, dialect):
+    keys = walk.keys(len(KINDS) * 2)
+    absent, staying = walk.keys(1)[0], walk.keys(1, moving=False)[0]
+    c, shows = walk.client, [show for _, show in KINDS.values() for _ in range(2)]
+    c.resp("HELLO", dialect)
+    c.resp_all([on(make, key) for (make, _), pair in zip(KINDS.values(), zip(keys[::2], keys[1::2]))
+                for key in pair] + [("SET", staying, 1)])
+    reads = [("MGET", absent, *keys, staying), ("GET", absent), ("LLEN", absent), ("GET", staying),
+             *(("GET", key) for key in keys),
+             *(on(show, key) for show, key in zip(shows, keys) if show != ["PFCOUNT"])]
+    at_rest = c.resp_all(reads)
+    walk.push("hold")
+    assert c.resp_all(reads) == at_rest
+    walk.push("dual")
+    c.resp_all([("SSCAN", key, 0) for key in keys[::2]])
+    for read, answer in zip(reads, at_rest):
+        assert c.resp(*read) == answer
+    # Only a GET of a key that is no string has had to import it.
+    assert walk.where(keys[1]) == [walk.owners(keys[1])[0]]
+    assert c.resp_all(reads) == at_rest
+
+
 def test_every_kind_moves_on_first_touch(walk):
     keys = walk.keys(len(KINDS) * 2)
     shown = {}
@@ -47,6 +70,9 @@ def test_every_kind_moves_on_first_touch(walk):
         assert walk.where(key) == [walk.owners(key)[0]]
     walk.push("dual")
     for (kind, (make, show)), key, mortal in zip(KINDS.items(), keys[::2], keys[1::2]):
+        assert walk.client.resp(*on(show, key)) == shown[key], kind
+        assert walk.where(key) == [walk.owners(key)[0]] or kind == "hll"
+        walk.client.resp_all([("SSCAN", key, 0), ("SSCAN", mortal, 0)])
         assert walk.client.resp(*on(show, key)) == shown[key], kind
         moved(walk, key)
         assert walk.client.resp("PTTL", key) == b":-1\r\n"
@@ -84,7 +110,7 @@ def test_there_and_back(walk):
                   "drain-r", None]:
         if phase in ("drain", "drain-r"):  # what the mover does first
             for key in keys:
-                walk.client.resp("GET", key)
+                walk.client.resp("PERSIST", key)
         walk.push(phase)
         for i, key in enumerate(keys):
             value = int(walk.client.resp("GET", key).split(b"\r\n")[1])
@@ -101,15 +127,17 @@ def test_no_key_comes_back(world):
     """A proxy whose RESTORE is delayed, until another one has moved the key and deleted it; or until
     a later epoch. The model's NOMARK and NOEPOCH."""
     walk = RedisWalk(world, relayed={"timeout_ms": 300})
-    deleted, stale = walk.keys(2)
+    deleted, *others = walk.keys(30)
+    stale = next(key for key in others if walk.owners(key) == walk.owners(deleted))
     for key in (deleted, stale):
         assert walk.client.resp("SET", key, "old") == b"+OK\r\n"
     walk.push("hold")
     walk.push("dual")
     late = walk.sides[1].client
     wait_for(lambda: late.resp("EXISTS", "warm-up").startswith(b":"), 5, "the late proxy to serve")
-    for key in walk.keys(1):  # so that its connection to the new server stands
-        late.resp("GET", key)
+    # Now its connection to the new server stands, and that knows the scripts.
+    late.resp("MSET", *(word for key in walk.keys(4) for word in (key, 1)))
+    late.resp("SET", walk.keys(1)[0], 1)
 
     walk.relay.up.stall_at(b"EVAL")
     late.send(command("INCR", deleted) + command("INCR", stale))
@@ -122,8 +150,8 @@ def test_no_key_comes_back(world):
         assert d.resp("HSET", "twinring:moved:1", deleted, "1").startswith(b":")
     walk.relay.up.flow()
     new = walk.direct[3]
-    wait_for(lambda: b"errorstat_EPOCH:count=2" in new.resp("INFO", "errorstats"), 5,
-             "both late commands to be refused")
+    wait_for(lambda: b"errorstat_EPOCH:count=1" in new.resp("INFO", "errorstats"), 5,
+             "the late batch to be refused")
     assert not walk.where(deleted)
     assert walk.where(stale) == [walk.owners(stale)[0]]
 

@@ -1,0 +1,212 @@
+#include "proxy/routes/moving/import_batch.h"
+
+#include "common/proto/redis/redis_batch.h"
+#include "proxy/routes/moving/dual.h"
+#include "proxy/routes/moving/import_clock.h"
+#include "proxy/routes/moving/import_record.h"
+#include "proxy/routes/moving/import_script.h"
+#include "proxy/routes/moving/imports.h"
+
+enum { BATCH_KEYS_MAX = 64 };
+
+struct flow_list {
+	struct redis_flow *first, **last;
+	uint32_t count;
+};
+
+/* The flows of a batch, by what they do after an answer. */
+struct batch_parts {
+	struct flow_list next_step, alone, ended;
+};
+
+static void list_add(struct flow_list *list, struct redis_flow *f)
+{
+	*(list->count++ == 0 ? &list->first : list->last) = f;
+	list->last = &f->batch_next;
+	f->batch_next = NULL;
+}
+
+/* NULL: the list is empty. */
+static struct redis_flow *list_take(struct redis_flow **list)
+{
+	struct redis_flow *f = *list;
+	if (f != NULL) *list = f->batch_next;
+	return f;
+}
+
+static const struct redis_key *key_of(const struct redis_flow *f)
+{
+	return f->key.turn.key;
+}
+
+static void go_alone(struct redis_flow *flows)
+{
+	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) f->record.done(f, RECORD_NONE);
+}
+
+static void end_all(struct redis_flow *flows, struct import_end end)
+{
+	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) {
+		if (end.brought) {
+			dual_count(f->base.pool, f->base.core, POOL_imported);
+			import_record_renew(f);
+		}
+		imports_end(&f->key.turn, &end);
+	}
+}
+
+/* True: `*results_out` has the answers of the first keys. Else the batch is over. */
+static bool has_results(struct redis_flow *flows, const struct answer *a,
+			struct resp_cursor *results_out)
+{
+	if (!a->err && resp_enter(a->bytes, results_out) && results_out->left > 0) return true;
+	if (!a->err) go_alone(flows);
+	for (struct redis_flow *f; a->err && (f = list_take(&flows)) != NULL;)
+		imports_fail(&f->key.turn, a);
+	return false;
+}
+
+static bool is_done(struct resp_cursor *results, enum redis_import_step step)
+{
+	return results->left > 0 && redis_import_read(step, resp_next(results), NULL) == IMPORT_OK;
+}
+
+/* Writes the request's head into core.text. */
+static void put_head(const struct redis_flow *first, enum redis_batch_step step, uint32_t count)
+{
+	const struct redis_import im = redis_flow_import(first, key_of(first));
+	scratch_clear(&first->base.core->text);
+	redis_batch_put_head(&first->base.core->text, step, &im,
+			     first->transition->rules.move_max_bytes, count);
+}
+
+static void ask_source(struct redis_flow *first, enum redis_batch_step step, flow_answer_fn fn)
+{
+	uint32_t count = 0;
+	for (const struct redis_flow *f = first; f != NULL; f = f->batch_next) count++;
+	put_head(first, step, count);
+	for (const struct redis_flow *f = first; f != NULL; f = f->batch_next)
+		resp_put_bulk(&first->base.core->text, key_of(f)->name);
+	import_script_run(first, key_of(first)->source,
+			  step == BATCH_DUMP ? IMPORT_DUMP : IMPORT_UNLINK, (struct slice){ 0 },
+			  NULL, fn);
+}
+
+/* --- the steps, from the last to the first --------------------------------------------------- */
+
+static void dump(struct redis_flow *flows);
+
+static void on_unlink(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *flows = (struct redis_flow *)flow;
+	struct batch_parts parts = { 0 };
+	struct resp_cursor results;
+	if (!has_results(flows, a, &results)) return;
+	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;)
+		list_add(is_done(&results, IMPORT_UNLINK) ? &parts.ended : &parts.alone, f);
+	go_alone(parts.alone.first);
+	end_all(parts.ended.first, (struct import_end){ .how = IMPORT_MOVED, .brought = true });
+}
+
+static void on_restore(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *flows = (struct redis_flow *)flow;
+	struct batch_parts parts = { 0 };
+	struct resp_cursor results;
+	if (!a->err && !flows->transition->rules.storage &&
+	    redis_import_read_records_id(a->bytes, &flow->owner->records_id)) {
+		dump(flows);
+		return;
+	}
+	if (!has_results(flows, a, &results)) return;
+	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;)
+		list_add(!is_done(&results, IMPORT_RESTORE) ? &parts.alone
+			 : f->key.absent		    ? &parts.ended
+							    : &parts.next_step,
+			 f);
+	if (parts.next_step.count > 0) ask_source(parts.next_step.first, BATCH_UNLINK, on_unlink);
+	go_alone(parts.alone.first);
+	end_all(parts.ended.first, (struct import_end){ .how = IMPORT_MOVED });
+}
+
+static void on_time(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *flows = (struct redis_flow *)flow;
+	if (a->err) {
+		has_results(flows, a, NULL);
+		return;
+	}
+	import_clock_learn(flows, a);
+	dump(flows);
+}
+
+static bool has_lifetimes(struct resp_cursor results)
+{
+	struct redis_dump value;
+	while (results.left > 0)
+		if (redis_batch_read_dump(resp_next(&results), &value) == IMPORT_OK &&
+		    value.left_ms >= 0)
+			return true;
+	return false;
+}
+
+/* The owner records an absent key before a write, as in import_key.c. */
+static void on_dump(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *flows = (struct redis_flow *)flow;
+	struct batch_parts parts = { 0 };
+	struct resp_cursor results;
+	struct scratch values = { 0 };
+	if (!has_results(flows, a, &results)) return;
+	if (has_lifetimes(results) && !import_clock_read(flows, on_time)) return;
+	const uint64_t read_ms = flows->read_ms;
+	flows->read_ms = 0;
+	for (struct redis_flow *f; results.left > 0 && (f = list_take(&flows)) != NULL;) {
+		struct redis_dump value;
+		const enum redis_import_result result =
+		    redis_batch_read_dump(resp_next(&results), &value);
+		f->key.absent = result == IMPORT_ABSENT;
+		if (result != IMPORT_OK && !f->key.absent) {
+			list_add(&parts.alone, f);
+		} else if (f->key.absent && !imports_has_writer(&f->key.turn)) {
+			list_add(&parts.ended, f);
+		} else {
+			list_add(&parts.next_step, f);
+			resp_put_bulk(&values, key_of(f)->name);
+			redis_batch_put_value(&values, &value, value.left_ms >= 0 ? read_ms : 0);
+		}
+	}
+	if (parts.next_step.count > 0) {
+		put_head(parts.next_step.first, BATCH_RESTORE, parts.next_step.count);
+		import_script_run(parts.next_step.first, flow->owner, IMPORT_RESTORE,
+				  scratch_slice(&values), NULL, on_restore);
+	}
+	scratch_fini(&values);
+	if (flows != NULL) dump(flows); /* the script has left them out */
+	go_alone(parts.alone.first);
+	end_all(parts.ended.first, (struct import_end){ .how = IMPORT_MOVED, .unrecorded = true });
+}
+
+static void dump(struct redis_flow *flows)
+{
+	for (struct redis_flow *f = flows; f != NULL; f = f->batch_next)
+		f->records_id = redis_import_records_id(f->transition->rules.storage,
+							f->base.owner->records_id);
+	if (flows->batch_next == NULL) go_alone(flows);
+	else ask_source(flows, BATCH_DUMP, on_dump);
+}
+
+void import_batch(struct redis_flow *flows)
+{
+	while (flows != NULL) {
+		const struct dest *source = key_of(flows)->source;
+		struct flow_list batch = { 0 }, others = { 0 };
+		for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) {
+			const bool fits =
+			    key_of(f)->source == source && batch.count < BATCH_KEYS_MAX;
+			list_add(fits ? &batch : &others, f);
+		}
+		flows = others.first;
+		dump(batch.first);
+	}
+}

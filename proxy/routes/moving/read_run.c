@@ -1,0 +1,554 @@
+#include "proxy/routes/moving/read_run.h"
+
+#include "proxy/routes/moving/dual.h"
+#include "proxy/routes/moving/imports.h"
+#include "proxy/routes/multi.h"
+
+enum {
+	RUN_READS_MAX = 256, /* but the parts of one MGET stay together */
+	/* Runs go one after the other, and imports side by side. So a read behind so many runs
+	 * imports its key. */
+	RUNS_AHEAD_MAX = 4,
+	READS_PER_IMPORT = 64, /* hot keys leave their source soon */
+};
+
+enum run_trip { TRIP_OWNERS, TRIP_SOURCES, TRIP_ABSENT, TRIP_NONE };
+
+enum member_state {
+	MEMBER_AT_OWNER, /* these three are the trip that it needs */
+	MEMBER_AT_SOURCE,
+	MEMBER_ABSENT,
+	MEMBER_ANSWERED, /* in redis_flow.held */
+	MEMBER_REPEATS,
+	MEMBER_IMPORTS,
+};
+
+#define MEMBERS_FOREACH(f, first) for (struct redis_flow *f = (first); f != NULL; f = f->run.next)
+
+static void go_on(struct redis_flow *leader);
+
+/* --- who takes part -------------------------------------------------------------------------- */
+
+static bool is_mget(const struct redis_flow *f)
+{
+	return f->info->id == RESP_MGET;
+}
+
+/* Its reply is nil just if the server has no such string. */
+static bool reads_strings(const struct redis_flow *f)
+{
+	return is_mget(f) || f->info->id == RESP_GET;
+}
+
+/* Tracked reads and those behind WATCH have a connection of their own. The parts of another split
+ * command must run as one. */
+static bool is_plain_read(const struct redis_flow *f)
+{
+	const struct request *req = f->base.parent;
+	return f->info->access == OP_READ && !f->info->has_cursor && !f->info->scripts &&
+	       req->via.kind == LANE_SHARED && f->base.pool->spec->reads != READS_CONFIRMED &&
+	       (is_mget(f) ? f->base.body.n == 0 : multi_parent(req) == NULL);
+}
+
+static bool may_peek(const struct redis_flow *f)
+{
+	if (f->key_count > 1 || !f->whole || f->base.parent->key_count > 1 || f->keys->lost)
+		return false;
+	if (f->rule == REDIS_HELD) return multi_parent(f->base.parent) == NULL;
+	return f->rule == REDIS_IMPORT && !f->keys->back && f->transition->rules.mark != NULL;
+}
+
+/* The parts of an MGET all do the same. */
+static bool is_spared_import(struct redis_flow *f, uint32_t runs_ahead)
+{
+	struct core_flows *flows = &f->base.core->flows;
+	for (struct flow *o = f->base.before; o != NULL && flow_is_sibling(o, &f->base);
+	     o = o->before)
+		if (((struct redis_flow *)o)->rule == REDIS_IMPORT)
+			return ((struct redis_flow *)o)->peeks;
+	const uint32_t period =
+	    flows->reads_per_import ? flows->reads_per_import : READS_PER_IMPORT;
+	flows->read_count = (flows->read_count + 1) % period;
+	return flows->read_count != 0 && runs_ahead < RUNS_AHEAD_MAX;
+}
+
+void read_run_enter(struct redis_flow *f)
+{
+	const struct redis_flow *before = (const struct redis_flow *)f->base.before;
+	const struct redis_flow *head = before ? (struct redis_flow *)flow_head(&f->base) : f;
+	if (before != NULL) f->run.number = before->run.number;
+	if (!is_plain_read(f)) return;
+	const bool continues = before != NULL && before->run.is_open;
+	f->peeks =
+	    may_peek(f) && (f->rule == REDIS_HELD ||
+			    is_spared_import(f, continues ? 0 : f->run.number - head->run.number));
+	f->run.is_open = f->peeks || (continues && f->rule == REDIS_AT_A);
+	f->run.number += f->peeks && !continues;
+}
+
+static bool may_join(const struct redis_flow *head, const struct redis_flow *f)
+{
+	const struct request *a = head->base.parent, *b = f->base.parent;
+	if (f->base.is_early || a->view != b->view || head->base.pool != f->base.pool ||
+	    a->via.dialect != b->via.dialect)
+		return false;
+	return f->peeks ? !core_is_fenced(f->base.core, f->transition)
+			: redis_flow_is_ready(f) && is_plain_read(f);
+}
+
+/* A single read in HOLD has a shorter way, and so has a head whose key is at its owner. */
+static bool needs_run(const struct redis_flow *head)
+{
+	const struct flow *f = head->base.behind;
+	if (head->rule == REDIS_HELD)
+		return head->peeks && f != NULL && may_join(head, (const struct redis_flow *)f);
+	if (head->peeks) return true;
+	for (; is_mget(head) && f != NULL && flow_is_sibling(&head->base, f); f = f->behind)
+		if (((const struct redis_flow *)f)->peeks) return is_plain_read(head);
+	return false;
+}
+
+bool read_run_begin(struct redis_flow *head)
+{
+	if (!needs_run(head)) return false;
+	struct redis_flow *f = head;
+	for (uint32_t count = 1; f != NULL; f = f->run.next, count++) {
+		struct redis_flow *next = (struct redis_flow *)f->base.behind;
+		const bool goes_on =
+		    next != NULL && may_join(head, next) &&
+		    (count < RUN_READS_MAX || flow_is_sibling(&f->base, &next->base));
+		f->run.leader = head;
+		f->run.next = goes_on ? next : NULL;
+		f->run.state = f->rule == REDIS_HELD ? MEMBER_AT_SOURCE : MEMBER_AT_OWNER;
+		f->run.owner_breaks = f->base.owner->breaks;
+		f->run.source_breaks = f->peeks ? f->keys->source->breaks : 0;
+		f->run.is_from_source = false;
+		if (f != head) flow_enlist(&f->base);
+	}
+	head->run.trip = TRIP_OWNERS;
+	go_on(head);
+	return true;
+}
+
+/* --- one request ----------------------------------------------------------------------------- */
+
+/* The members of a request: those from `first` on that are in this trip, and have its server. */
+struct run_call {
+	struct redis_flow *first;
+	bool is_for_source;
+};
+
+static struct dest *server_of(const struct redis_flow *f, bool is_source)
+{
+	return is_source ? f->keys->source : f->base.owner;
+}
+
+static struct redis_flow *member_from(struct run_call call, struct redis_flow *f)
+{
+	const struct dest *d = server_of(call.first, call.is_for_source);
+	while (f != NULL && (!f->run.is_asked || server_of(f, call.is_for_source) != d))
+		f = f->run.next;
+	return f;
+}
+
+#define CALL_FOREACH(f, call) \
+	for (struct redis_flow *f = (call).first; f != NULL; f = member_from(call, f->run.next))
+
+static void put_command(struct scratch *out, const struct redis_flow *f)
+{
+	scratch_puts(out, f->base.head);
+	if (f->base.body.n > 0) scratch_puts(out, f->base.body);
+}
+
+static void put_exists(struct scratch *out, const struct redis_flow *f)
+{
+	scratch_puts(out, SLICE("*2\r\n$6\r\nEXISTS\r\n"));
+	resp_put_bulk(out, f->keys->name);
+}
+
+/* -1: the server has refused. */
+static int64_t next_count(struct slice *replies)
+{
+	int64_t count;
+	return resp_integer(resp_next_value(replies), &count) ? count : -1;
+}
+
+static void keep(struct redis_flow *f, const struct answer *a, struct slice value)
+{
+	if (f->held.buf) buf_unref(f->held.buf);
+	f->held = (struct answer){ .server = a->server };
+	f->held.buf = buf_hold(&f->base.core->bufs, a->buf, value, &f->held.bytes);
+}
+
+/* The same for values of an MGET, which get their head. */
+static void keep_values(struct redis_flow *f, const struct answer *a, struct slice values)
+{
+	struct scratch *out = &f->base.core->text;
+	scratch_clear(out);
+	resp_put_head(out, '*', f->base.parent->key_count);
+	scratch_puts(out, values);
+	keep(f, &(struct answer){ .server = a->server }, scratch_slice(out));
+}
+
+static bool has_failed(struct run_call call, const struct answer *a)
+{
+	if (a->err == ERR_NONE) return false;
+	CALL_FOREACH(f, call)
+	{
+		if (f->held.buf) buf_unref(f->held.buf);
+		f->held = (struct answer){ .kind = REPLY_ERROR,
+					   .err = a->err,
+					   .was_down = a->was_down,
+					   .server = a->server };
+		f->run.state = MEMBER_ANSWERED;
+	}
+	return true;
+}
+
+static void end_call(struct run_call call, struct request *req)
+{
+	struct redis_flow *leader = call.first->run.leader;
+	struct core *core = leader->base.core;
+	if (--leader->run.open_calls == 0) {
+		const uint64_t us = core_now(core) - leader->run.trip_us;
+		MEMBERS_FOREACH(f, leader) flow_add_server_time(&f->base, us);
+		leader->run.trip++;
+		go_on(leader);
+	}
+	request_drop(core, req);
+}
+
+/* --- at the owner ---------------------------------------------------------------------------- */
+
+/* Parts of MGETs that follow each other go as one command. Returns the last of them. */
+static struct redis_flow *put_mget(struct scratch *out, struct run_call call, struct redis_flow *f)
+{
+	struct redis_flow *last = f, *end = f;
+	uint64_t count = 0;
+	for (; end != NULL && is_mget(end); end = member_from(call, end->run.next))
+		count += end->base.parent->key_count;
+	resp_put_head(out, '*', 1 + count);
+	resp_put_bulk(out, SLICE("MGET"));
+	for (; f != end; last = f, f = member_from(call, f->run.next)) {
+		struct slice words = resp_elements(f->base.head);
+		resp_next_value(&words);
+		scratch_puts(out, words);
+	}
+	return last;
+}
+
+static void put_for_owner(struct scratch *out, struct run_call call)
+{
+	const struct redis_flow *peeker = NULL;
+	uint32_t count = 0;
+	CALL_FOREACH(f, call)
+	{
+		if (f->peeks) peeker = f;
+		count += f->peeks;
+	}
+	if (peeker != NULL) {
+		const struct redis_import im = redis_flow_import(peeker, peeker->keys);
+		redis_import_put_records(out, &im, count);
+	}
+	CALL_FOREACH(f, call)
+	if (f->peeks) resp_put_bulk(out, f->keys->name);
+	CALL_FOREACH(f, call)
+	{
+		if (f->peeks && !reads_strings(f)) put_exists(out, f);
+		if (is_mget(f)) f = put_mget(out, call, f);
+		else put_command(out, f);
+	}
+}
+
+/* `found`: the owner has the key; -1: that is not known. */
+static enum member_state judge_at_owner(struct redis_flow *f, enum redis_record record,
+					int64_t found)
+{
+	const bool is_first = f->run.leader->run.trip == TRIP_OWNERS;
+	if (record == RECORD_RELEASED || found > 0) {
+		if (record != RECORD_NONE)
+			imports_remember(f, record == RECORD_RELEASED, f->run.owner_breaks);
+		return is_first ? MEMBER_ANSWERED : MEMBER_REPEATS;
+	}
+	if (found < 0 || record != RECORD_NONE) return MEMBER_IMPORTS;
+	return is_first ? MEMBER_AT_SOURCE : MEMBER_ABSENT;
+}
+
+/* What is left of an owner's replies. */
+struct owner_replies {
+	struct slice rest;
+	struct slice mget;	   /* the reply to the MGET that is being read, or empty */
+	struct resp_cursor values; /* what is left of it */
+};
+
+/* Keeps the member's reply. Returns `found` of judge_at_owner(). */
+static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
+				 struct owner_replies *r)
+{
+	if (!is_mget(f)) {
+		const bool has_exists = f->peeks && !reads_strings(f);
+		const int64_t count = has_exists ? next_count(&r->rest) : 0;
+		const struct slice value = resp_next_value(&r->rest);
+		r->mget.n = 0;
+		keep(f, a, value);
+		return has_exists ? count : !resp_is_nil(value);
+	}
+	if (r->mget.n == 0) {
+		r->mget = resp_next_value(&r->rest);
+		if (!resp_enter(r->mget, &r->values)) r->values.left = 0;
+	}
+	if (r->values.left < f->base.parent->key_count) {
+		keep(f, a, resp_is_error(r->mget) ? r->mget : SLICE(""));
+		return 1;
+	}
+	struct slice values = r->values.bytes;
+	for (uint32_t i = 0; i < f->base.parent->key_count; i++) resp_next(&r->values);
+	values.n -= r->values.bytes.n;
+	keep_values(f, a, values);
+	return !resp_is_nil(values);
+}
+
+static void take_from_owner(struct run_call call, const struct answer *a)
+{
+	struct owner_replies r = { .rest = a->bytes };
+	struct resp_cursor records = { 0 };
+	bool has_peeker = false;
+	CALL_FOREACH(f, call) has_peeker |= f->peeks;
+	if (has_peeker && !resp_enter(resp_next_value(&r.rest), &records)) records.left = 0;
+	CALL_FOREACH(f, call)
+	{
+		const int64_t found = take_owners_reply(f, a, &r);
+		if (!f->peeks) {
+			f->run.state = MEMBER_ANSWERED;
+			continue;
+		}
+		const struct redis_import im = redis_flow_import(f, f->keys);
+		const bool has_record = records.left > 0;
+		const enum redis_record record =
+		    has_record ? redis_import_read_record(resp_next(&records), &im) : RECORD_NONE;
+		/* In the last trip the source may have answered first. */
+		if (f->run.state != MEMBER_IMPORTS)
+			f->run.state =
+			    judge_at_owner(f, record, has_record || found > 0 ? found : -1);
+	}
+}
+
+static void on_owner(struct frame *frame, struct request *req, const struct answer *a)
+{
+	const struct run_call call = { frame->owner, false };
+	if (!has_failed(call, a)) take_from_owner(call, a);
+	end_call(call, req);
+}
+
+/* --- at the source --------------------------------------------------------------------------- */
+
+static bool goes_with_mark(const struct redis_flow *f)
+{
+	return f->rule == REDIS_IMPORT && reads_strings(f);
+}
+
+/* Keys only leave a source. So it had those during their reads that it has afterwards. */
+static void put_for_source(struct scratch *out, struct run_call call)
+{
+	uint64_t count = 0;
+	bool needs_mark = false;
+	CALL_FOREACH(f, call)
+	{
+		needs_mark |= f->rule == REDIS_IMPORT;
+		count += goes_with_mark(f);
+		if (goes_with_mark(f)) continue;
+		put_command(out, f);
+		put_exists(out, f);
+	}
+	if (!needs_mark) return;
+	resp_put_head(out, '*', 2 + count);
+	resp_put_bulk(out, SLICE("MGET"));
+	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
+	CALL_FOREACH(f, call)
+	if (goes_with_mark(f)) resp_put_bulk(out, f->keys->name);
+}
+
+static void judge_at_source(struct redis_flow *f, int64_t found)
+{
+	f->run.is_from_source = found > 0;
+	if (found != 0) {
+		f->run.state = found > 0 ? MEMBER_ANSWERED : MEMBER_IMPORTS;
+	} else if (f->rule == REDIS_IMPORT) {
+		f->run.state = MEMBER_ABSENT;
+	} else {
+		f->rule = REDIS_AT_A;
+		f->peeks = false;
+		f->run.state = MEMBER_REPEATS;
+	}
+}
+
+static void take_from_source(struct run_call call, const struct answer *a)
+{
+	struct slice rest = a->bytes;
+	struct resp_cursor values;
+	CALL_FOREACH(f, call)
+	{
+		if (goes_with_mark(f)) continue;
+		keep(f, a, resp_next_value(&rest));
+		judge_at_source(f, next_count(&rest));
+	}
+	if (!resp_enter(rest, &values)) values.left = 0;
+	const struct slice mark = values.left > 0 ? resp_text(resp_next(&values)) : SLICE("");
+	CALL_FOREACH(f, call)
+	{
+		if (f->rule != REDIS_IMPORT) continue;
+		/* A source that has restarted may have loaded an old value. */
+		const bool is_ours = slice_eq(mark, slice_of(f->transition->rules.mark)) &&
+				     f->run.source_breaks == f->keys->source->breaks;
+		if (!is_ours || (goes_with_mark(f) && values.left == 0)) {
+			f->run.state = MEMBER_IMPORTS;
+		} else if (goes_with_mark(f)) {
+			const struct slice value = resp_next(&values);
+			if (is_mget(f)) keep_values(f, a, value);
+			else keep(f, a, value);
+			judge_at_source(f, !resp_is_nil(value));
+		}
+	}
+}
+
+static void on_source(struct frame *frame, struct request *req, const struct answer *a)
+{
+	const struct run_call call = { frame->owner, true };
+	if (!has_failed(call, a)) take_from_source(call, a);
+	end_call(call, req);
+}
+
+/* --- keys that the source seems to lack ------------------------------------------------------ */
+
+/* It may have another type than a string. A store may keep a copy that the owner has lost. */
+static void put_for_absent(struct scratch *out, struct run_call call)
+{
+	const struct redis_import im = redis_flow_import(call.first, call.first->keys);
+	struct scratch name = { 0 };
+	uint64_t count = 0;
+	CALL_FOREACH(f, call) count += im.keep ? 2 : 1;
+	resp_put_head(out, '*', 1 + count);
+	resp_put_bulk(out, SLICE("EXISTS"));
+	CALL_FOREACH(f, call)
+	{
+		resp_put_bulk(out, f->keys->name);
+		if (!im.keep) continue;
+		scratch_clear(&name);
+		scratch_printf(&name, REDIS_KEPT_PREFIX "%s:", im.mark);
+		scratch_puts(&name, f->keys->name);
+		resp_put_bulk(out, scratch_slice(&name));
+	}
+	if (im.keep) {
+		scratch_clear(&name);
+		redis_import_put_name(&name, REDIS_KEPT_PREFIX, &im);
+		scratch_puts(out, SLICE("*2\r\n$8\r\nSMEMBERS\r\n"));
+		resp_put_bulk(out, scratch_slice(&name));
+	}
+	scratch_fini(&name);
+}
+
+/* `reply`: the marks under which the source has kept copies. */
+static bool has_other_marks(const struct transition *t, struct slice reply)
+{
+	struct slice marks = resp_contents(reply);
+	if (!t->rules.storage) return false;
+	while (marks.n > 0)
+		if (!slice_eq(resp_text(resp_next_value(&marks)), slice_of(t->rules.mark)))
+			return true;
+	return resp_is_error(reply) || reply.n == 0;
+}
+
+static void on_absent(struct frame *frame, struct request *req, const struct answer *a)
+{
+	const struct run_call call = { frame->owner, true };
+	struct slice rest = a->bytes;
+	if (a->err || next_count(&rest) != 0 || has_other_marks(call.first->transition, rest)) {
+		CALL_FOREACH(f, call)
+		if (f->run.state == MEMBER_ABSENT) f->run.state = MEMBER_IMPORTS;
+	}
+	end_call(call, req);
+}
+
+/* --- the trips ------------------------------------------------------------------------------- */
+
+typedef void put_fn(struct scratch *out, struct run_call call);
+typedef void reply_fn(struct frame *frame, struct request *req, const struct answer *a);
+
+static void ask_servers(struct redis_flow *leader, bool is_source, put_fn *put, reply_fn *fn)
+{
+	struct scratch *out = &leader->base.core->text;
+	MEMBERS_FOREACH(f, leader) f->run.is_sent = !f->run.is_asked;
+	MEMBERS_FOREACH(first, leader)
+	{
+		const struct run_call call = { first, is_source };
+		if (first->run.is_sent) continue;
+		CALL_FOREACH(f, call) f->run.is_sent = true;
+		scratch_clear(out);
+		put(out, call);
+		leader->run.open_calls++;
+		flow_ask(&first->base, server_of(first, is_source),
+			 &resp_command_at(RESP_READ_RUN)->op, scratch_slice(out),
+			 (struct frame){ .reply = fn, .owner = first });
+	}
+}
+
+static void answer(struct redis_flow *f)
+{
+	struct answer a = f->held;
+	struct reply_resume resume = { 0 };
+	struct reply reply = { .kind = REPLY_ERROR };
+	if (a.err == ERR_NONE && codec_resp.parse_reply(f->info, (struct slice){ 0 }, a.bytes.p,
+							a.bytes.n, &resume, &reply) != PARSE_OK)
+		a = (struct answer){ .err = ERR_DESYNC, .server = a.server };
+	a.kind = reply.kind;
+	a.hits = reply.hits;
+	if (f->run.state == MEMBER_ABSENT) imports_remember(f, false, f->run.owner_breaks);
+	if (f->rule == REDIS_IMPORT && a.kind == REPLY_HIT)
+		dual_count(f->base.pool, f->base.core,
+			   f->run.is_from_source || f->brought ? POOL_moving_misses
+							       : POOL_moving_hits);
+	flow_answer(&f->base, &a);
+}
+
+/* The first member that cannot be answered, or the first part of its MGET; or NULL. */
+static struct redis_flow *first_to_repeat(struct redis_flow *leader)
+{
+	struct redis_flow *first_part = leader;
+	MEMBERS_FOREACH(f, leader)
+	{
+		if (!flow_is_sibling(&first_part->base, &f->base)) first_part = f;
+		if (f->run.state >= MEMBER_REPEATS) return first_part;
+	}
+	return NULL;
+}
+
+static void finish(struct redis_flow *leader)
+{
+	struct redis_flow *const rest = first_to_repeat(leader), *next = NULL;
+	MEMBERS_FOREACH(f, rest)
+	{
+		const bool imports = f->run.state == MEMBER_IMPORTS;
+		f->peeks &= !imports;
+		if (f == leader) flow_sleep(&f->base, 0);
+		else flow_await_turn(&f->base);
+		if (imports && f->rule == REDIS_IMPORT) flow_begin_early(&f->base);
+	}
+	for (struct redis_flow *f = leader; f != rest; f = next) {
+		next = f->run.next;
+		answer(f);
+	}
+}
+
+static void go_on(struct redis_flow *leader)
+{
+	leader->run.trip_us = core_now(leader->base.core);
+	for (; leader->run.trip != TRIP_NONE; leader->run.trip++) {
+		const enum run_trip trip = leader->run.trip;
+		MEMBERS_FOREACH(f, leader) f->run.is_asked = f->run.state == (uint8_t)trip;
+		if (trip != TRIP_SOURCES) ask_servers(leader, false, put_for_owner, on_owner);
+		if (trip == TRIP_SOURCES) ask_servers(leader, true, put_for_source, on_source);
+		if (trip == TRIP_ABSENT) ask_servers(leader, true, put_for_absent, on_absent);
+		if (leader->run.open_calls > 0) return;
+	}
+	finish(leader);
+}
