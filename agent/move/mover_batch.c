@@ -44,11 +44,13 @@ static void batch_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_batch *b = ctx;
 	struct resp_cursor rest;
 	if (!a->why && resp_enter(a->bytes, &rest) && rest.left > 0 && rest.left <= b->sent) {
+		mover_request_done(b, (uint32_t)rest.left, clock_now_us());
 		while (rest.left > 0)
 			answer_first(b, &(struct server_answer){ .bytes = resp_next(&rest) });
 	} else {
 		const struct server_answer wrong = { .why = "the answer does not fit the keys" };
 		const bool is_array = !a->why && a->bytes.p[0] == '*';
+		if (!a->why && a->bytes.p[0] == ':') mover_request_done(b, b->sent, clock_now_us());
 		for (uint64_t left = b->sent; left > 0; left--)
 			answer_first(b, is_array ? &wrong : a);
 	}
@@ -56,10 +58,9 @@ static void batch_on_answer(void *ctx, const struct server_answer *a)
 	mover_send_soon(b->node->m);
 }
 
-static uint32_t batch_size(const struct mover_batch *b, uint64_t now_us)
+static uint32_t batch_key_count(const struct mover_batch *b, uint64_t now_us)
 {
-	const struct request_sizes *sizes = mover_request_sizes(b->node, now_us);
-	const uint32_t most = b->step == BATCH_RELEASE ? sizes->release_keys : sizes->batch_keys;
+	const uint32_t most = mover_request_keys(b, now_us);
 	const struct mover_key *k = NULL;
 	uint32_t count = 0;
 	size_t bytes = 0;
@@ -79,7 +80,8 @@ static void batch_send(struct mover_batch *b, uint64_t now_us)
 	struct redis_import im = mover_import(n->m);
 	im.records_id = STAILQ_FIRST(&b->keys)->records_id;
 	struct scratch request = { 0 };
-	b->sent = batch_size(b, now_us);
+	b->sent = batch_key_count(b, now_us);
+	b->sent_us = clock_now_us();
 	n->has_listed_last = false;
 	if (!c || !server_conn_up(c)) {
 		batch_on_answer(b, &(struct server_answer){ .why = "not connected" });

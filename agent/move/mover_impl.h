@@ -194,6 +194,8 @@ struct mover_batch {
 	enum redis_batch_step step;
 	STAILQ_HEAD(, mover_key) keys;
 	uint32_t sent; /* so many of the first are in the script that is under way */
+	uint64_t sent_us;
+	struct batch_size size; /* see mover_request_keys() */
 };
 
 /* A server's state in mover_latency.c. */
@@ -201,6 +203,7 @@ struct mover_latency {
 	uint64_t pinged_us; /* when the PING was sent; 0: none is under way */
 	uint64_t ping_at_us, count_at_us;
 	uint64_t fastest_ping_us; /* 0: not known */
+	uint64_t last_ping_us[2];
 	bool is_counting;	  /* its statistics were asked for ... */
 	uint64_t answered_bytes;  /* ... when it had answered so much of the job's requests */
 	uint64_t busy_count, network_us; /* round trips so far, and their time on the network */

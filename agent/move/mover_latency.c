@@ -68,9 +68,13 @@ static void ping_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	struct mover_latency *l = &n->latency;
 	const uint64_t now_us = clock_now_us(), took_us = now_us - l->pinged_us;
-	if (!a->why) note_ping(n, now_us);
-	if (!a->why && (l->fastest_ping_us == 0 || took_us < l->fastest_ping_us))
-		l->fastest_ping_us = took_us;
+	if (!a->why) {
+		note_ping(n, now_us);
+		if (l->fastest_ping_us == 0 || took_us < l->fastest_ping_us)
+			l->fastest_ping_us = took_us;
+		l->last_ping_us[1] = l->last_ping_us[0];
+		l->last_ping_us[0] = took_us;
+	}
 	l->pinged_us = 0;
 }
 
@@ -133,15 +137,12 @@ static void count(struct mover_node *n, uint64_t now_us)
 {
 	struct mover_latency *l = &n->latency;
 	const bool redis = n->m->protocol == PROTOCOL_REDIS;
-	/* The second sample comes soon: until then the server is spared. One that refuses the
-	 * question is asked seldom. */
-	const uint64_t wait_us = l->count_at_us == 0		? PING_US
-				 : l->clients.sample_count == 0 ? 50 * COUNT_US
-								: COUNT_US;
-	l->count_at_us = now_us + wait_us;
+	/* A server that refuses the question is asked seldom. */
+	const bool refuses = l->count_at_us > 0 && l->clients.sample_count == 0;
+	l->count_at_us = now_us + (refuses ? 50 * COUNT_US : COUNT_US);
 	l->is_counting = true;
 	l->answered_bytes = load_of(n).answered_bytes + ack_bytes(n);
-	if (redis && l->clients.sample_count > 0 && mover_node_is_shared(n, now_us))
+	if (redis && !refuses && mover_node_is_shared(n, now_us))
 		server_conn_command(n->ping, cpu_on_answer, n, "INFO", "cpu");
 	if (redis) server_conn_command(n->ping, count_on_answer, n, "INFO", "stats");
 	else server_conn_ask(n->ping, SERVER_LINES, SLICE("stats\r\n"), count_on_answer, n);

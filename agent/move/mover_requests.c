@@ -11,8 +11,7 @@ static bool is_one_at_a_time(const struct mover_node *n, uint64_t now_us)
 
 const struct request_sizes *mover_request_sizes(const struct mover_node *n, uint64_t now_us)
 {
-	/* With small keys, each request of the first row takes a server about 0.3 ms. Shorter ones
-	 * cost more CPU time, and did not lower the clients' p99. */
+	/* With small keys, each request of the first row takes a server about BATCH_US. */
 	static const struct request_sizes one_at_a_time = { 48, 96, 250, 200, 512 };
 	static const struct request_sizes with_clients = { 64, 64, 500, 1000, 1024 };
 	static const struct request_sizes fixed_pace = { 256, 256, 500, 1000, 1024 };
@@ -20,6 +19,30 @@ const struct request_sizes *mover_request_sizes(const struct mover_node *n, uint
 	if (is_one_at_a_time(n, now_us)) return &one_at_a_time;
 	if (mover_node_has_clients(n, now_us)) return &with_clients;
 	return n->m->limits.keys_per_s > 0 ? &fixed_pace : &full_speed;
+}
+
+static uint32_t most_keys(const struct mover_batch *b, uint64_t now_us)
+{
+	const struct request_sizes *sizes = mover_request_sizes(b->node, now_us);
+	return b->step == BATCH_RELEASE ? sizes->release_keys : sizes->batch_keys;
+}
+
+uint32_t mover_request_keys(const struct mover_batch *b, uint64_t now_us)
+{
+	const uint32_t most = most_keys(b, now_us);
+	return is_one_at_a_time(b->node, now_us) ? batch_size_get(&b->size, most) : most;
+}
+
+/* A PING shows the time on the network, and behind the requests of clients. One of two PINGs may
+ * have waited for a batch. */
+void mover_request_done(struct mover_batch *b, uint32_t keys, uint64_t now_us)
+{
+	if (!is_one_at_a_time(b->node, now_us)) return;
+	const uint64_t *pings_us = b->node->latency.last_ping_us;
+	const uint64_t ping_us = pings_us[0] < pings_us[1] ? pings_us[0] : pings_us[1];
+	const uint64_t took_us = now_us - b->sent_us;
+	batch_size_note(&b->size, keys, took_us > ping_us ? took_us - ping_us : 0,
+			most_keys(b, now_us));
 }
 
 static bool has_request_under_way(const struct mover_node *n)

@@ -15,12 +15,16 @@
 #include "agent/move/mover_impl.h"
 
 struct request_sizes {
-	uint32_t batch_keys, release_keys; /* of one script */
+	uint32_t batch_keys, release_keys; /* of one script, at most */
 	uint32_t list_count, drop_count;   /* COUNT of a SCAN for keys, and for kept copies */
 	uint32_t window; /* keys of this source under way: at least a batch for each step */
 };
 
 const struct request_sizes *mover_request_sizes(const struct mover_node *n, uint64_t now_us);
+/* The most keys for the next script of `b`. */
+uint32_t mover_request_keys(const struct mover_batch *b, uint64_t now_us);
+/* The script of `b` has done `keys` keys. */
+void mover_request_done(struct mover_batch *b, uint32_t keys, uint64_t now_us);
 /* False: not now. An answer, mover.share_timer or the next turn makes the job try again. */
 bool mover_may_send(struct mover_node *n, uint64_t now_us);
 /* As mover_may_send(), for a SCAN that lists keys. Scans and batches alternate. */

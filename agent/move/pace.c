@@ -64,13 +64,14 @@ void clients_sample(struct client_traffic *w, uint64_t now_us, const struct clie
 	    others > CLIENTS_SLACK_BYTES + (int64_t)age_us * CLIENTS_BYTES_PER_S / SECOND_US;
 	if (seen) w->until_us = now_us + CLIENTS_STAY_US;
 	if (!is_first && !seen && age_us < CLIENTS_WINDOW_US) return;
+	w->is_known |= !is_first;
 	w->first_us = now_us;
 	w->first_bytes = (int64_t)(s->read_bytes - s->ours_least);
 }
 
 bool clients_present(const struct client_traffic *w, uint64_t now_us)
 {
-	return w->sample_count < 2 || now_us < w->until_us;
+	return !w->is_known || now_us < w->until_us;
 }
 
 /* --- a share of the server's time ---------------------------------------------------------- */
@@ -103,4 +104,29 @@ bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us)
 uint64_t share_wait_us(const struct time_share *s)
 {
 	return s->credit_us > 0 ? 0 : (uint64_t)(1 - s->credit_us) * 100 / share_percent(s) + 1;
+}
+
+/* --- keys of one batch --------------------------------------------------------------------- */
+
+/* Other work of the server or of this host delays some batches, but speeds none up. So the fastest
+ * of the last three counts. */
+void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most)
+{
+	const uint32_t now = batch_size_get(s, most);
+	/* A batch that is not full spends much of its time on the script itself. */
+	if (keys < now && took_us <= BATCH_US) return;
+	const uint32_t fits = (uint32_t)((uint64_t)keys * BATCH_US / (took_us + 1));
+	uint32_t best = fits;
+	for (int i = 0; i < 2; i++)
+		if (s->fits[i] > best) best = s->fits[i];
+	s->fits[1] = s->fits[0];
+	s->fits[0] = fits;
+	if (best > 2 * now) best = 2 * now;
+	s->keys = best < BATCH_MIN_KEYS ? BATCH_MIN_KEYS : best;
+}
+
+uint32_t batch_size_get(const struct batch_size *s, uint32_t most)
+{
+	const uint32_t keys = s->keys > 0 ? s->keys : BATCH_FIRST_KEYS;
+	return keys < most ? keys : most;
 }

@@ -1,7 +1,7 @@
 /* pace.h - how fast a job may go at one server.
  *
- * Three parts: a rate of keys, a guess whether the server has clients, and a share of the server's
- * time. mover_latency.h says how they work together.
+ * Four parts: a rate of keys, a guess whether the server has clients, a share of the server's time,
+ * and the size of a batch. mover_latency.h says how they work together.
  *
  * Threads:   one. Pure: time is an input.
  * Ownership: plain data.
@@ -43,8 +43,8 @@ void rate_take(struct mover_rate *r);
 /* --- does the server have clients? --------------------------------------------------------- */
 
 /* A server counts the bytes that it reads. Those that the job has not sent come from clients, if
- * they are more than probes and replicas send. A server counts as having clients until two samples
- * have shown otherwise. */
+ * they are more than probes and replicas send. A server counts as having clients until the samples
+ * of two seconds have shown otherwise: a few clients do not show sooner. */
 
 enum {
 	CLIENTS_BYTES_PER_S = 3000, /* about 100 small requests */
@@ -53,6 +53,7 @@ enum {
 
 struct client_traffic {
 	uint32_t sample_count;
+	bool is_known;	     /* the server was watched for long enough */
 	uint64_t first_us;   /* of the sample that later ones are compared with */
 	int64_t first_bytes; /* others had sent at most so much by then */
 	uint64_t until_us;
@@ -93,5 +94,24 @@ uint32_t share_percent(const struct time_share *s);
 bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us);
 /* How long after the last share_allows() the job may ask again. */
 uint64_t share_wait_us(const struct time_share *s);
+
+/* --- keys of one batch --------------------------------------------------------------------- */
+
+/* A client waits for the whole batch that the server runs. A sorted set can take a hundred times as
+ * long as a short string, so the size of a batch follows the time of the last ones. Shorter batches
+ * than BATCH_US cost more CPU time, and did not lower the clients' p99. */
+
+enum { BATCH_US = 300, BATCH_FIRST_KEYS = 8, BATCH_MIN_KEYS = 4 };
+
+/* Zeroed: no batch has run yet. */
+struct batch_size {
+	uint32_t keys;
+	uint32_t fits[2]; /* so many keys would have taken BATCH_US, by the last two batches */
+};
+
+/* `keys` have taken the server `took_us`. `most`: as for batch_size_get(). */
+void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most);
+/* The keys for the next batch: `most` or fewer. */
+uint32_t batch_size_get(const struct batch_size *s, uint32_t most);
 
 #endif

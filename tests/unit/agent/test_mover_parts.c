@@ -196,7 +196,7 @@ static uint64_t sample_clients(struct client_traffic *w, uint64_t others_per_s, 
 		const struct client_sample s = { ours + others_per_s * now / 1000000, ours - 10000,
 						 ours + 10000 };
 		clients_sample(w, now, &s);
-		if (!seen_us && w->sample_count > 1 && clients_present(w, now)) seen_us = now;
+		if (!seen_us && w->is_known && clients_present(w, now)) seen_us = now;
 	}
 	return seen_us;
 }
@@ -210,6 +210,18 @@ START_TEST(clients_are_told_from_the_job_and_from_probes)
 	ck_assert_uint_gt(sample_clients(&few, 20000, 10), 0);
 	ck_assert(clients_present(&few, 10000000));
 	ck_assert(!clients_present(&few, 10000000 + CLIENTS_STAY_US));
+}
+END_TEST
+
+/* _i: the kB that clients send in a second. */
+START_TEST(a_few_clients_are_never_overlooked)
+{
+	struct client_traffic w = { 0 };
+	for (uint64_t now = 1000000; now < 20000000; now += 200000) {
+		const struct client_sample s = { .read_bytes = (uint64_t)_i * now / 1000 };
+		clients_sample(&w, now, &s);
+		ck_assert(clients_present(&w, now));
+	}
 }
 END_TEST
 
@@ -271,6 +283,7 @@ int main(void)
 	suite_add_tcase(s, t);
 	t = tcase_create("rate");
 	tcase_add_test(t, late_pings_halve_the_pace_that_was_reached);
+	tcase_add_loop_test(t, a_few_clients_are_never_overlooked, 4, 10);
 	tcase_add_test(t, clients_are_told_from_the_job_and_from_probes);
 	tcase_add_loop_test(t, the_job_takes_its_share_of_the_time, 0, 3);
 	tcase_add_test(t, keys_per_second);

@@ -57,11 +57,39 @@ START_TEST(other_servers_get_several_and_larger_ones)
 	ck_assert(mover_may_send(&node, now_us));
 	ck_assert_uint_eq(batch_keys(), 64);
 
-	node.latency.clients.sample_count = 2; /* no clients */
+	node.latency.clients.is_known = true; /* no clients */
 	ck_assert_uint_eq(batch_keys(), 256);
 	job.limits.keys_per_s = 0;
 	ck_assert(mover_may_send(&node, now_us));
 	ck_assert_uint_eq(batch_keys(), 512);
+}
+END_TEST
+
+/* Runs a batch whose keys take `key_us` each, and returns the size of the next one. */
+static uint32_t run_batch(uint64_t key_us, uint64_t delay_us)
+{
+	struct mover_batch *b = &node.batches[BATCH_RESTORE];
+	const uint32_t keys = mover_request_keys(b, now_us);
+	b->sent_us = now_us;
+	now_us += node.latency.last_ping_us[0] + keys * key_us + delay_us;
+	mover_request_done(b, keys, now_us);
+	return mover_request_keys(b, now_us);
+}
+
+/* _i: the time of a PING, in units of 400 us. */
+START_TEST(a_batch_is_sized_by_its_time)
+{
+	node.latency.last_ping_us[0] = node.latency.last_ping_us[1] = 400 * (uint64_t)_i;
+	ck_assert_uint_eq(run_batch(2, 0), 2 * BATCH_FIRST_KEYS);
+	for (int i = 0; i < 5; i++) run_batch(2, 0);
+	ck_assert_uint_eq(run_batch(2, 20000), 48); /* two late answers prove nothing */
+	ck_assert_uint_eq(run_batch(2, 20000), 48);
+	for (int i = 0; i < 2; i++) run_batch(28, 0);
+	ck_assert_uint_eq(run_batch(28, 0), BATCH_US / 28);
+	for (int i = 0; i < 2; i++) run_batch(5000, 0);
+	ck_assert_uint_eq(run_batch(5000, 0), BATCH_MIN_KEYS);
+	for (int i = 0; i < 3; i++) run_batch(2, 0);
+	ck_assert_uint_eq(run_batch(2, 0), 48);
 }
 END_TEST
 
@@ -121,6 +149,7 @@ int main(void)
 	tcase_add_loop_test(t, a_server_with_clients_gets_one_request_at_a_time, 0,
 			    BATCH_STEPS + 1);
 	tcase_add_test(t, other_servers_get_several_and_larger_ones);
+	tcase_add_loop_test(t, a_batch_is_sized_by_its_time, 0, 2);
 	tcase_add_test(t, scans_and_batches_alternate);
 	tcase_add_loop_test(t, the_job_wakes_when_it_has_time_again, 0, 2);
 	tcase_add_test(t, a_server_is_idle_if_it_works_at_most_half_of_the_time);
