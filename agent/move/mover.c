@@ -28,7 +28,6 @@ enum {
 static const char *const kind_names[MOVER_KIND_MAX] = {
 	[MOVER_SCRUB_TARGETS] = "scrub-targets",
 	[MOVER_MOVE] = "move",
-	[MOVER_CHECK_EMPTY] = "check-empty",
 	[MOVER_SCRUB_SOURCES] = "scrub-sources",
 };
 
@@ -88,16 +87,11 @@ static void turn_after_keys(struct mover *m, uint64_t now)
 
 static void job_ended(struct mover *m)
 {
-	uint64_t bigs = mover_big_count(m), found = 0;
-	for (uint32_t i = 0; i < m->node_count; i++) {
-		found += m->nodes[i].round_found;
+	const uint64_t bigs = mover_big_count(m);
+	for (uint32_t i = 0; i < m->node_count; i++)
 		if (m->nodes[i].round_leftover) mover_fail_by_leftovers(m, &m->nodes[i]);
-	}
 	if (m->over) return;
-	if (m->kind == MOVER_CHECK_EMPTY && found)
-		mover_fail(m, NULL, "%llu moving keys are left at their sources",
-			   (unsigned long long)found);
-	else if (m->kind == MOVER_MOVE && bigs && m->protocol == PROTOCOL_REDIS)
+	if (m->kind == MOVER_MOVE && bigs && m->protocol == PROTOCOL_REDIS)
 		mover_fail_by_big(m, bigs);
 	else if (mover_replicas_begin_all(m)) m->stage = STAGE_COPY;
 	else keys_are_safe(m);
@@ -260,8 +254,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	io_timer_init(&m->share_timer, l, mover_on_send_timer, m);
 	io_timer_set(&m->timer, 0);
 	if (!mover_nodes_build(m, plan)) mover_fail(m, NULL, "the rings cannot be built");
-	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && m->kind != MOVER_CHECK_EMPTY &&
-		 !m->strays && !plan->only_sets_up)
+	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && !m->strays && !plan->only_sets_up)
 		mover_fail(m, NULL, "no mark was given");
 	else if (!m->over) job_begin(m, plan);
 	return m;

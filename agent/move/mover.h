@@ -40,11 +40,9 @@ enum mover_kind {
 	/* Take every moving key to its target, as proxies do at the same time: only during DUAL
 	 * (back: DUAL-R). Done after one pass over each source in which no key has failed. The
 	 * targets of a store then save their data to disk, and only then the sources delete the
-	 * copies that they kept. A target that was restarted first gets again what
-	 * MOVER_SCRUB_TARGETS gives besides keys. */
+	 * copies that they kept; the job fails if that scan finds a moving key. A target that was
+	 * restarted first gets again what MOVER_SCRUB_TARGETS gives besides keys. */
 	MOVER_MOVE,
-	/* Fails when a source holds any moving key. Changes nothing. */
-	MOVER_CHECK_EMPTY,
 	/* Delete what the sources still have of the moved keys: when the transition is over. A
 	 * Redis that writes snapshots then writes one without them. */
 	MOVER_SCRUB_SOURCES,
@@ -55,12 +53,11 @@ enum { MOVER_BYTES_MAX = 64 << 20, MOVER_BIG_KEYS_MAX = 100 };
 
 /* 0: no such limit. */
 struct mover_limits {
-	uint32_t keys_per_s;	 /* of each server that is scanned                           */
-	uint64_t bytes_per_s;	 /* of values, for the whole job                             */
-	uint64_t bytes_held_max; /* values between source and target; 0: MOVER_BYTES_MAX        */
-	uint32_t latency_max_ms; /* 0: clients are not spared at all: see mover_latency.h */
-	uint32_t
-	    next_keys_per_s; /* MOVER_MOVE: of the job that follows it; only for the estimate */
+	uint32_t keys_per_s;	  /* of each server that is scanned                           */
+	uint64_t bytes_per_s;	  /* of values, for the whole job                             */
+	uint64_t bytes_held_max;  /* values between source and target; 0: MOVER_BYTES_MAX        */
+	uint32_t latency_max_ms;  /* 0: clients are not spared at all: see mover_latency.h */
+	uint32_t next_keys_per_s; /* MOVER_MOVE: of a cache's sweep; only for the estimate */
 	bool accepts_unprotected; /* keys also move to a primary that has no replica in step */
 };
 
@@ -68,8 +65,8 @@ struct mover_plan {
 	enum mover_kind kind;
 	const struct pool_spec *from, *to; /* the pool by the ring, and by the next one        */
 	bool back;			   /* roles swapped                                    */
-	const char *mark; /* Redis: the value of twinring:epoch; only CHECK_EMPTY needs none */
-	bool storage;	  /* nothing may be lost; else a cache                          */
+	const char *mark;		   /* Redis: the value of twinring:epoch */
+	bool storage; /* nothing may be lost; else a cache                          */
 	/* SCRUB_TARGETS: an operator says that keys which their sources do not have are of no use:
 	 * delete them, too. Ring names of targets: see names_apply_to(). */
 	const json_t *discard;

@@ -60,11 +60,12 @@ static double drop_seconds(const struct mover_node *n)
 	return scan_seconds(n, keys, mover_node_pace(n) * MOVER_DROP_PER_KEY);
 }
 
-/* The job after a move: the check of a store, or the sweep of a cache. */
+/* The job after a move: the sweep of a cache. */
 static double next_job_seconds(const struct mover_node *n, double left, double keys_per_s)
 {
 	const struct mover *m = n->m;
 	const double limit = m->limits.next_keys_per_s;
+	if (m->storage) return 0;
 	if (m->protocol == PROTOCOL_REDIS)
 		return scan_seconds(n, (double)n->total, limit * MOVER_SCAN_PER_KEY);
 	const double all = (double)m->tally.ended + left;

@@ -120,7 +120,7 @@ enum save_step {
 	SAVE_BLIND_WAIT, /* ... which is written when it accepts BGSAVE again         */
 	SAVE_DONE,
 	DROP_ANY,   /* ask: does it keep copies?              */
-	DROP_SCAN,  /* find and delete them                   */
+	DROP_SCAN,  /* delete them, and look for moving keys  */
 	DROP_MARKS, /* delete the sets that name their marks  */
 	DROP_DONE,
 };
@@ -204,8 +204,8 @@ struct mover_latency {
 	uint64_t ping_at_us, count_at_us;
 	uint64_t fastest_ping_us; /* 0: not known */
 	uint64_t last_ping_us[2];
-	bool is_counting;	  /* its statistics were asked for ... */
-	uint64_t answered_bytes;  /* ... when it had answered so much of the job's requests */
+	bool is_counting;	 /* its statistics were asked for ... */
+	uint64_t answered_bytes; /* ... when it had answered so much of the job's requests */
 	uint64_t busy_count, network_us; /* round trips so far, and their time on the network */
 	struct client_traffic clients;
 	struct server_cpu cpu;
@@ -278,6 +278,7 @@ struct mover_node {
 	uint32_t scan_count;   /* its COUNT */
 	double fastest_scan_s; /* for each key of a SCAN; 0: not known */
 	uint64_t drop_scanned; /* keys, in STAGE_DROP */
+	uint64_t stayed;       /* ... those of them that should have moved */
 	char *kept_marks;      /* Redis: " 7.3 7.5 ": it keeps copies of keys under these marks */
 	enum save_step save;
 	bool save_asked; /* ... and a question of that step is not answered     */

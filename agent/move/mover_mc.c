@@ -205,7 +205,6 @@ static void list_impossible(struct mover_node *n, const char *why)
 		skip = n->gives_keys || m->strays;
 		break;
 	case MOVER_MOVE: skip = n->gives_keys; break;
-	case MOVER_CHECK_EMPTY:
 	case MOVER_KIND_MAX: mover_fail(m, n, "cannot list its keys: %s", why); return;
 	}
 	if (empty && (!server_conn_up(n->conn) || mover_flush_must_wait(n, "has to be emptied")))
@@ -477,8 +476,7 @@ static void mc_work(struct mover_key *k)
  * write after a pass that promotes are promoted by proxies. */
 static bool mc_again(const struct mover_node *n)
 {
-	return n->m->kind != MOVER_MOVE && n->m->kind != MOVER_CHECK_EMPTY && n->round_found > 0 &&
-	       !n->no_list;
+	return n->m->kind != MOVER_MOVE && n->round_found > 0 && !n->no_list;
 }
 
 const struct mover_ops mover_mc_ops = {

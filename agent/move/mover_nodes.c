@@ -187,8 +187,7 @@ void mover_nodes_find_handovers(struct mover *m)
 bool mover_node_may_have_keys(const struct mover_node *n)
 {
 	struct mover *m = n->m;
-	/* The last check of a store relies on nothing that the move has relied on. */
-	if (m->kind == MOVER_CHECK_EMPTY || m->strays || !n->in[0] || !n->in[1] ||
+	if (m->strays || !n->in[0] || !n->in[1] ||
 	    !ring_handover_is_exact(m->rings[0], m->rings[1]))
 		return true;
 	mover_nodes_find_handovers(m);

@@ -69,7 +69,6 @@ void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint
 	m->tally.found++;
 	n->pass_found++;
 	n->round_found++;
-	if (m->kind == MOVER_CHECK_EMPTY) return;
 	spool_put(&n->spool, &e, key);
 }
 

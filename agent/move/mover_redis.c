@@ -449,12 +449,12 @@ static void redis_work(struct mover_key *k)
 		mover_batch_add(k, BATCH_DUMP, on_dumped);
 }
 
-/* Old copies are deleted until a scan finds none. A move needs no second scan: the next job, which
- * checks a store or sweeps a cache, scans the sources anyway. */
+/* Old copies are deleted until a scan finds none. A move needs no second scan: a store scans its
+ * sources for their kept copies anyway, and a cache sweeps them. */
 static bool redis_again(const struct mover_node *n)
 {
 	if (lists_given(n)) return true;
-	return n->m->kind != MOVER_CHECK_EMPTY && n->m->kind != MOVER_MOVE &&
+	return n->m->kind != MOVER_MOVE &&
 	       n->round_found > n->round_big + n->round_leftover + n->round_others;
 }
 

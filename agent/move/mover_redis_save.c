@@ -19,8 +19,9 @@
 #include "common/proto/redis/redis_tags.h"
 
 /* The sources of a store keep a copy of each moved key (common/proto/redis/redis_import.h) until
- * the targets have written it to disk. Then the sources are scanned for these copies, which are
- * deleted.
+ * the targets have written it to disk. Then each source is scanned once more. The scan finds these
+ * copies, which are deleted, and any moving key that has stayed, for which the job fails. It relies
+ * on nothing that the move has relied on: also a source that gives no keys away is scanned.
  *
  * A target that writes an AOF has its data on disk after two seconds at most. One that writes only
  * snapshots is told to write one. One that writes neither is left alone: its operator has chosen
@@ -211,9 +212,9 @@ static void save_on_wait(struct mover_node *n, struct slice answer)
 static void drop_on_any(struct mover_node *n, struct slice answer)
 {
 	int64_t sets;
-	n->cursor = n->drop_scanned = 0;
+	n->cursor = n->drop_scanned = n->stayed = 0;
 	if (!resp_integer(answer, &sets)) save_step(n, DROP_ANY, SECOND_US);
-	else save_step(n, sets > 0 ? DROP_SCAN : DROP_DONE, 0);
+	else save_step(n, sets > 0 || mover_node_is_listed(n) ? DROP_SCAN : DROP_DONE, 0);
 }
 
 static void dropped_on_answer(void *ctx, const struct server_answer *a)
@@ -221,6 +222,7 @@ static void dropped_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	int64_t revived;
 	n->dropping--;
+	mover_send_soon(n->m);
 	if (a->why) return; /* with the next connection it begins anew */
 	if (says(a->bytes, "-EPOCH ")) {
 		mover_mark_gone(n);
@@ -243,45 +245,64 @@ static bool copy_is_home(const struct mover_node *n, struct slice mark, struct s
 	       mover_key_moves(n->m, key, &src, &dst) && dst == n;
 }
 
-/* Delete the copies among `keys` by one script, which checks the mark once more. */
-static uint32_t drop_copies(struct mover_node *n, struct redis_texts keys)
+/* The kept copies of one page of a scan, as bulk strings. */
+struct found_copies {
+	struct scratch home, keys; /* those for which copy_is_home(), and their keys */
+	struct scratch others;
+	uint32_t count, home_count;
+};
+
+/* One script, which checks the mark once more. */
+static void drop_copies(struct mover_node *n, const struct found_copies *found)
 {
-	struct redis_import im = mover_import(n->m);
-	struct scratch names = { 0 }, of = { 0 }, request = { 0 }, word = { 0 };
+	const struct redis_import im = mover_import(n->m);
+	struct scratch request = { 0 }, records = { 0 };
+	redis_import_put_name(&records, REDIS_MOVED_PREFIX, &im);
+	resp_put_head(&request, '*', 6ULL + found->count + found->home_count);
+	resp_put_bulk(&request, SLICE("EVAL"));
+	resp_put_bulk(&request, slice_of(lua_drop_kept));
+	redis_import_put_number(&request, found->count + 2);
+	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
+	resp_put_bulk(&request, scratch_slice(&records));
+	if (found->home_count > 0) scratch_puts(&request, scratch_slice(&found->home));
+	if (found->others.n > 0) scratch_puts(&request, scratch_slice(&found->others));
+	resp_put_bulk(&request, slice_of(n->m->mark));
+	if (found->home_count > 0) scratch_puts(&request, scratch_slice(&found->keys));
+	n->dropping++;
+	mover_script_ask(n, n->conn, &request, dropped_on_answer, n);
+	scratch_fini(&records);
+}
+
+static bool has_stayed(const struct mover_node *n, struct slice key)
+{
+	struct mover_node *src, *dst;
+	return mover_node_is_listed(n) && !redis_import_is_ours(key) &&
+	       mover_key_moves(n->m, key, &src, &dst) && src == n;
+}
+
+/* Returns the number of copies. */
+static uint32_t drop_page(struct mover_node *n, struct redis_texts names)
+{
+	struct found_copies found = { 0 };
 	struct slice mark, key;
-	uint32_t copies = 0;
-	char digits[12];
-	for (; keys.count > 0; keys.count--) {
-		struct slice value = resp_next_value(&keys.bytes);
-		if (!redis_import_is_kept(resp_text(value), &mark, &key)) continue;
-		scratch_puts(&names, value);
-		scratch_clear(&word);
-		scratch_puts(&word, copy_is_home(n, mark, key) ? SLICE("1") : SLICE("0"));
-		if (word.p[0] == '1') scratch_puts(&word, key);
-		resp_put_bulk(&of, scratch_slice(&word));
-		copies++;
+	n->m->tally.checked += names.count;
+	for (; names.count > 0; names.count--) {
+		const struct slice name = resp_next_value(&names.bytes);
+		if (!redis_import_is_kept(resp_text(name), &mark, &key)) {
+			n->stayed += has_stayed(n, resp_text(name));
+			continue;
+		}
+		const bool is_home = copy_is_home(n, mark, key);
+		scratch_puts(is_home ? &found.home : &found.others, name);
+		if (is_home) resp_put_bulk(&found.keys, key);
+		found.home_count += is_home;
+		found.count++;
 	}
-	if (copies) {
-		snprintf(digits, sizeof(digits), "%u", copies + 2);
-		resp_put_head(&request, '*', 6 + 2ull * copies);
-		resp_put_bulk(&request, SLICE("EVAL"));
-		resp_put_bulk(&request, slice_of(lua_drop_kept));
-		resp_put_bulk(&request, slice_of(digits));
-		resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
-		scratch_clear(&word);
-		redis_import_put_name(&word, REDIS_MOVED_PREFIX, &im);
-		resp_put_bulk(&request, scratch_slice(&word));
-		scratch_puts(&request, scratch_slice(&names));
-		resp_put_bulk(&request, slice_of(n->m->mark));
-		scratch_puts(&request, scratch_slice(&of));
-		n->dropping++;
-		mover_script_ask(n, n->conn, &request, dropped_on_answer, n);
-	}
-	scratch_fini(&names);
-	scratch_fini(&of);
-	scratch_fini(&word);
-	scratch_fini(&request);
-	return copies;
+	if (found.count > 0) drop_copies(n, &found);
+	scratch_fini(&found.home);
+	scratch_fini(&found.keys);
+	scratch_fini(&found.others);
+	return found.count;
 }
 
 static void drop_more(struct mover_node *n);
@@ -289,17 +310,14 @@ static void drop_more(struct mover_node *n);
 static void drop_on_scan(struct mover_node *n, struct slice answer)
 {
 	struct redis_scan scan;
-	uint64_t copies = 0;
-	if (n->m->back && redis_tags_read_scan(answer, &scan)) {
-		n->cursor = strtoull(scan.cursor, NULL, 10);
-		copies = drop_copies(n, scan.names);
-	} else if (n->m->back || !redis_batch_read_drop(answer, &n->cursor, &copies)) {
+	if (!redis_tags_read_scan(answer, &scan)) {
 		const struct slice text = mover_text(answer);
-		if (says(text, "-EPOCH ")) mover_mark_gone(n);
-		else mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
+		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
 		save_step(n, DROP_ANY, SECOND_US);
 		return;
 	}
+	n->cursor = strtoull(scan.cursor, NULL, 10);
+	const uint32_t copies = drop_page(n, scan.names);
 	n->drop_scanned += n->scan_count;
 	n->save_at_us =
 	    mover_next_at(n, n->save_at_us, (double)(n->scan_count + copies) / MOVER_DROP_PER_KEY);
@@ -370,25 +388,15 @@ static void save_ask_got(struct mover_node *n)
 	scratch_fini(&command);
 }
 
-/* On the way forward the server finds and deletes the copies by itself. On the way back some may
- * take the place of lost keys, and only the rings tell which. */
 static void drop_more(struct mover_node *n)
 {
-	const struct redis_import im = mover_import(n->m);
 	const uint64_t now_us = clock_now_us();
-	struct scratch request = { 0 };
+	char command[64];
 	if (n->m->paused || now_us < n->save_at_us || !mover_may_send(n, now_us)) return;
 	n->scan_count = mover_request_sizes(n, now_us)->drop_count;
-	n->save_asked = true;
-	if (n->m->back) {
-		scratch_printf(&request, "SCAN %llu MATCH " REDIS_KEPT_PREFIX "* COUNT %u\r\n",
-			       (unsigned long long)n->cursor, n->scan_count);
-		server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), save_on_answer, n);
-	} else {
-		redis_batch_put_drop(&request, &im, n->cursor, n->scan_count);
-		mover_script_ask(n, n->conn, &request, save_on_answer, n);
-	}
-	scratch_fini(&request);
+	snprintf(command, sizeof(command), "SCAN %llu COUNT %u", (unsigned long long)n->cursor,
+		 n->scan_count);
+	save_ask(n, command);
 }
 
 void mover_save_drop_more(struct mover_node *n)
@@ -437,6 +445,15 @@ static bool all_at(const struct mover *m, enum save_step step)
 	return true;
 }
 
+/* False: the job has failed. Its next try moves these keys. */
+static bool sources_are_empty(struct mover *m)
+{
+	unsigned long long stayed = 0;
+	for (uint32_t i = 0; i < m->node_count; i++) stayed += m->nodes[i].stayed;
+	if (stayed > 0) mover_fail(m, NULL, "%llu moving keys are left at their sources", stayed);
+	return stayed == 0;
+}
+
 bool mover_save_turn(struct mover *m, uint64_t now_us)
 {
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
@@ -447,7 +464,8 @@ bool mover_save_turn(struct mover *m, uint64_t now_us)
 		save_go_on(n);
 	}
 	if (m->stage == STAGE_DROP) {
-		if (!all_at(m, DROP_DONE) || !m->revived) return all_at(m, DROP_DONE);
+		if (!all_at(m, DROP_DONE)) return false;
+		if (!m->revived) return sources_are_empty(m);
 		m->revived = false; /* save them, too */
 		m->stage = STAGE_SAVE;
 		for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].save = SAVE_HOW;

@@ -1,5 +1,5 @@
 /* mover_redis_save.h - Redis targets save the moved keys to disk, and then the sources delete
- * their copies.
+ * their copies, and show that no moving key has stayed.
  *
  * Threads:   the loop's.
  * Ownership: the job owns all state (mover_impl.h).

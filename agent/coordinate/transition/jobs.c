@@ -176,8 +176,6 @@ static void job_end(struct job *b, bool ok, const char *why)
 	b->retry_us = clock_now_us() + job_retry_ms(b) * 1000ull;
 	if (!ok) log_warn("%s: %s", transition_job_name(b->kind), b->why);
 	if (!ok) note_returned(j, b->why);
-	/* Keys are left at the sources: the mover has to run once more. */
-	if (!ok && b->kind == JOB_EMPTY) j->job[JOB_MOVE].state = JOB_IDLE;
 	/* After the return to PREPARE the check tells operators which server it was, and why. */
 	if (!ok && b->kind == JOB_MARK) j->job[JOB_CHECK].state = JOB_IDLE;
 	j->events.on_change(j->events.ctx, NULL);
@@ -199,7 +197,6 @@ static const struct {
 } mover_jobs[TRANSITION_JOB_MAX] = {
 	[JOB_SCRUB] = { MOVER_SCRUB_TARGETS, "scrub begins", NULL, "scrub done" },
 	[JOB_MOVE] = { MOVER_MOVE, "mover begins", "mover runs", "mover done" },
-	[JOB_EMPTY] = { MOVER_CHECK_EMPTY, NULL, NULL, "empty done" },
 	[JOB_SWEEP] = { MOVER_SCRUB_SOURCES, "sweep begins", NULL, "sweep done" },
 };
 
@@ -240,7 +237,7 @@ static void mover_on_big_key(void *ctx, const struct mover_big_key *big)
 static void mover_on_done(void *ctx, bool ok, const char *why)
 {
 	struct job *b = ctx;
-	if (ok && mover_jobs[b->kind].done) failpoint(mover_jobs[b->kind].done);
+	if (ok) failpoint(mover_jobs[b->kind].done);
 	job_end(b, ok, why);
 }
 
@@ -339,8 +336,8 @@ static void mover_begin(struct job *b, const char *mark)
 {
 	struct jobs *j = b->jobs;
 	struct mover_plan plan = jobs_mover_plan(j, mover_jobs[b->kind].kind);
-	if (mark && plan.kind != MOVER_CHECK_EMPTY) plan.mark = mark;
-	if (mover_jobs[b->kind].begun) failpoint(mover_jobs[b->kind].begun);
+	if (mark) plan.mark = mark;
+	failpoint(mover_jobs[b->kind].begun);
 	b->met_big = false;
 	const char **lost = jobs_lost(j, &plan.lost_count);
 	plan.lost = lost;
@@ -564,8 +561,7 @@ static void begin_fence(struct job *b)
 
 static void (*const begin[TRANSITION_JOB_MAX])(struct job *b) = {
 	[JOB_CHECK] = begin_check, [JOB_FENCE] = begin_fence, [JOB_SCRUB] = begin_scrub,
-	[JOB_MARK] = begin_mark,   [JOB_MOVE] = begin_mover,  [JOB_EMPTY] = begin_mover,
-	[JOB_SWEEP] = begin_mover,
+	[JOB_MARK] = begin_mark,   [JOB_MOVE] = begin_mover,  [JOB_SWEEP] = begin_mover,
 };
 
 /* A timer may fire a little too early: then set it again. */
@@ -732,7 +728,6 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 		 out, r->lost_count, json_object_size(j->abandoned),
 		 (unsigned long long)r->move_max_bytes);
 	job_set(&j->job[JOB_MOVE], about);
-	job_set(&j->job[JOB_EMPTY], about);
 	job_set(&j->job[JOB_SWEEP], about);
 	if (mark_stays(r)) snprintf(j->mark, sizeof(j->mark), "%s", mark);
 	else snprintf(j->mark, sizeof(j->mark), "%llu.%u", epoch, plan->state->step + 1);

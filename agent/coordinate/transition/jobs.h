@@ -1,5 +1,4 @@
-/* jobs.h - what one transition has to do at its servers: check, scrub, mark, move, and look whether
- * anything is left.
+/* jobs.h - what one transition has to do at its servers: check, scrub, mark, move and sweep.
  *
  * transition.h decides which jobs run. A successor of the coordinator begins them again, and finds
  * what is done already.

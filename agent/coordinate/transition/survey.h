@@ -41,7 +41,7 @@ struct surveyed {
 	struct replication_position written; /* when the restart watch last reached it       */
 	enum persistence persistence;
 	int64_t clock_ms; /* its clock is so much ahead of ours */
-	uint64_t keys;	  /* without those that begin with "twinring:" */
+	uint64_t keys;	  /* about, and without those that begin with "twinring:" */
 	struct redis_lacks lacks;
 	bool modules_known;
 	char modules[200];	   /* their names, with a blank before and behind each */

@@ -280,8 +280,7 @@ static bool imports_are_stopped(const struct transition_facts *f, struct transit
 static bool moved(const struct transition_facts *f, struct transition_choice *c)
 {
 	if (MUTATED(EARLYDRAIN)) return true;
-	if (f->storage)
-		return job_done(f, c, JOB_MOVE, WAIT_MOVE) && job_done(f, c, JOB_EMPTY, WAIT_EMPTY);
+	if (f->storage) return job_done(f, c, JOB_MOVE, WAIT_MOVE);
 	/* Proxies then read with classic commands, to which a mover's lease is an empty value. */
 	if (f->cold) return true;
 	bool done = f->jobs[JOB_MOVE] == JOB_DONE;
@@ -580,7 +579,6 @@ const char *transition_wait_text(enum transition_wait w)
 		[WAIT_RETRY] = "some seconds, as the last hold took too long",
 		[WAIT_MARK] = "the servers to take the new mark",
 		[WAIT_MOVE] = "keys to be moved",
-		[WAIT_EMPTY] = "proof that no keys are left at the sources",
 		[WAIT_DRAIN] = "about 5 s until the old ring is released",
 		[WAIT_TAGS] = "one scan of the servers, which lists the keys by hash tag",
 		[WAIT_SWEEP] = "copies left at the sources to be deleted",
@@ -592,8 +590,7 @@ const char *transition_job_name(enum transition_job j)
 {
 	static const char *const names[TRANSITION_JOB_MAX] = {
 		[JOB_CHECK] = "check", [JOB_FENCE] = "fence", [JOB_SCRUB] = "scrub",
-		[JOB_MARK] = "mark",   [JOB_MOVE] = "move",   [JOB_EMPTY] = "empty",
-		[JOB_SWEEP] = "sweep",
+		[JOB_MARK] = "mark",   [JOB_MOVE] = "move",   [JOB_SWEEP] = "sweep",
 	};
 	return j < TRANSITION_JOB_MAX ? names[j] : NULL;
 }

@@ -123,7 +123,6 @@ enum transition_job {
 	JOB_SCRUB, /* delete old copies of moving keys at the targets              */
 	JOB_MARK,  /* Redis: write a new mark; close connections of dead proxies   */
 	JOB_MOVE,  /* carry keys from source to target                             */
-	JOB_EMPTY, /* is there nothing left at the sources that moves?             */
 	JOB_SWEEP, /* a cache: delete what has been left at the sources            */
 	TRANSITION_JOB_MAX
 };
@@ -194,7 +193,6 @@ enum transition_wait {
 	WAIT_RETRY,
 	WAIT_MARK,
 	WAIT_MOVE,
-	WAIT_EMPTY,
 	WAIT_DRAIN,
 	WAIT_SWEEP,
 	WAIT_TAGS,

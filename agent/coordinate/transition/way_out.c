@@ -153,7 +153,6 @@ json_t *way_out_list(const struct way_out_facts *f)
 		break;
 	case WAIT_SCRUB: add_pace(f, out); break;
 	case WAIT_MOVE:
-	case WAIT_EMPTY:
 		if (add_for_missing_replica(f, out)) break;
 		add_for_dead_server(f, out);
 		add_pace(f, out);

@@ -46,24 +46,13 @@ void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, u
 	scratch_puts(out, dump->value);
 }
 
-void redis_batch_put_drop(struct scratch *out, const struct redis_import *im, uint64_t cursor,
-			  uint32_t count)
-{
-	struct scratch digits = { 0 };
-	scratch_put_u64(&digits, cursor);
-	redis_import_put_eval(out, lua_batch_drop, SLICE(REDIS_EPOCH_KEY), im, 2);
-	resp_put_bulk(out, scratch_slice(&digits));
-	redis_import_put_number(out, count);
-	scratch_fini(&digits);
-}
-
-bool redis_batch_read_drop(struct slice reply, uint64_t *cursor_out, uint64_t *copies_out)
+bool redis_batch_read_drop(struct slice reply, uint64_t *cursor_out, uint64_t *epoch_out)
 {
 	struct resp_cursor rest;
-	int64_t copies = 0;
+	int64_t epoch = 0;
 	if (!resp_enter(reply, &rest) || rest.left != 2) return false;
 	if (!slice_number(resp_text(resp_next(&rest)), cursor_out)) return false;
-	if (!resp_integer(resp_next(&rest), &copies) || copies < 0) return false;
-	*copies_out = (uint64_t)copies;
+	if (!resp_integer(resp_next(&rest), &epoch) || epoch < 0) return false;
+	*epoch_out = (uint64_t)epoch;
 	return true;
 }

@@ -35,11 +35,7 @@ enum redis_import_result redis_batch_read_dump(struct slice reply, struct redis_
 /* A key's value for BATCH_RESTORE. `read_ms`: as in struct redis_import. */
 void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, uint64_t read_ms);
 
-/* Delete the copies that a source has kept, among the next `count` keys of a SCAN from `cursor`.
- * The answer is an array: the next cursor, and the number of copies. */
-void redis_batch_put_drop(struct scratch *out, const struct redis_import *im, uint64_t cursor,
-			  uint32_t count);
-/* False: `reply` is an error. */
-bool redis_batch_read_drop(struct slice reply, uint64_t *cursor_out, uint64_t *copies_out);
+/* The answer of lua/drop_leftovers.lua: the next cursor, and an epoch. False: it is an error. */
+bool redis_batch_read_drop(struct slice reply, uint64_t *cursor_out, uint64_t *epoch_out);
 
 #endif

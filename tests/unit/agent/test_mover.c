@@ -316,7 +316,7 @@ START_TEST(mc_moves)
 	/* again: nothing is left to do */
 	ck_assert_int_eq(run_job(MOVER_MOVE), 0);
 	ck_assert_int_eq(run_job(MOVER_SCRUB_SOURCES), moving);
-	ck_assert_int_eq(run_job(MOVER_CHECK_EMPTY), 0);
+	ck_assert_int_eq(run_job(MOVER_SCRUB_SOURCES), 0);
 }
 END_TEST
 
@@ -819,13 +819,9 @@ START_TEST(redis_moves)
 	const int KEYS = many_keys();
 	redis_fill(KEYS);
 	int moving = moving_count(KEYS);
-	struct mover_plan check = plan_of(MOVER_CHECK_EMPTY);
-	char why[100];
-	snprintf(why, sizeof(why), "%d moving keys are left at their sources", moving);
-	run_fails(&check, why);
 	ck_assert_int_eq(run_job(MOVER_MOVE), moving);
 	redis_check(KEYS, 11);
-	run_job(MOVER_CHECK_EMPTY);
+	ck_assert_int_eq(run_job(MOVER_SCRUB_SOURCES), 0);
 	ck_assert_int_eq(run_job(MOVER_MOVE), 0);
 	/* and back */
 	put_marks("7.5");
@@ -1095,6 +1091,30 @@ START_TEST(store_moves_and_leaves_nothing)
 	for (int i = 0; i < 2; i++)
 		ck_assert_int_eq(redis_number(&clients[i], "DBSIZE", ""),
 				 redis_users_keys(&clients[i]) + 2);
+}
+END_TEST
+
+/* Somebody writes a key at its source after the move has listed that server. */
+START_TEST(store_finds_a_key_that_has_stayed)
+{
+	struct mover_plan plan = plan_of(MOVER_MOVE);
+	const char *key = moving_key();
+	plan.storage = true;
+	redis_say(&clients[2], "ACL SETUSER default -hlen"); /* keeps the job from going on */
+	redis_sync();
+	struct mover *m = begin(&plan);
+	for (int turns = 0; turns < 6000 && strcmp(text(m, "state"), "saving") != 0; turns++)
+		run_ms(10, true);
+	redis_say(source_of(key), "SET %s late", key);
+	redis_sync();
+	redis_say(&clients[2], "ACL SETUSER default +hlen");
+	redis_sync();
+	run_ms(100000, true);
+	ck_assert_str_eq(job.why, "1 moving keys are left at their sources");
+	mover_free(&m);
+	ck_assert_int_eq(run_plan(&plan), 1);
+	ck_assert_msg(job.ok, "%s", job.why);
+	ck_assert_str_eq(redis_get(target_of(key), "GET", key, ""), "late");
 }
 END_TEST
 
@@ -1390,7 +1410,7 @@ START_TEST(redis_of_another_database_with_a_password)
 	redis_fill(1000);
 	ck_assert_int_eq(run_job(MOVER_MOVE), moving_count(1000));
 	redis_check(1000, 1);
-	struct mover_plan plan = plan_of(MOVER_CHECK_EMPTY);
+	struct mover_plan plan = plan_of(MOVER_MOVE);
 	from.spec.auth_password = "wrong";
 	struct mover *m = begin(&plan);
 	run_ms(300, true);
@@ -1494,7 +1514,9 @@ START_TEST(redis_moves_while_proxies_work)
 		for (int i = 0; i < WRITERS; i++) writer_start(&writers[i], redis_writer);
 		moved += run_plan(&plan);
 		ck_assert_msg(job.ok, "%s", job.why);
-		run_job(MOVER_CHECK_EMPTY);
+		plan.kind = MOVER_SCRUB_SOURCES;
+		ck_assert_int_eq(run_plan(&plan), 0);
+		plan.kind = MOVER_MOVE;
 		for (int i = 0; i < WRITERS; i++) writer_stop(&writers[i]);
 		for (int i = 0; i < WRITERS; i++) ck_assert_str_eq(writers[i].wrong, "");
 	}
@@ -1671,7 +1693,7 @@ START_TEST(another_name_moves_nothing)
 	plan.kind = MOVER_MOVE;
 	ck_assert_int_eq(run_plan(&plan), moving);
 	ck_assert_msg(job.ok, "%s", job.why);
-	run_job(MOVER_CHECK_EMPTY);
+	ck_assert_int_eq(run_job(MOVER_SCRUB_SOURCES), 0);
 	for (int i = 0; i < 500; i++)
 		ck_assert_int_eq(redis_number(target_of(name_of(i)), "EXISTS", name_of(i)), 1);
 }
@@ -1697,7 +1719,7 @@ END_TEST
 
 START_TEST(a_server_that_is_down_is_waited_for)
 {
-	struct mover_plan plan = plan_of(MOVER_CHECK_EMPTY);
+	struct mover_plan plan = plan_of(MOVER_MOVE);
 	real_stop(&servers[0]);
 	struct mover *m = begin(&plan);
 	run_ms(200, true);
@@ -1747,6 +1769,7 @@ int main(void)
 	tcase_add_test(t, store_scrub_waits_for_an_owner);
 	tcase_add_test(t, scrub_forgets_an_earlier_transition);
 	tcase_add_test(t, store_moves_and_leaves_nothing);
+	tcase_add_test(t, store_finds_a_key_that_has_stayed);
 	tcase_add_test(t, store_target_has_all_on_disk);
 	tcase_add_test(t, store_target_that_lost_keys_gets_them_again);
 	tcase_add_test(t, store_target_that_was_started_anew_is_noticed);

@@ -121,9 +121,9 @@ static void check_slice(const struct world *w, const struct transition_facts *f,
 		      (to == PHASE_DUAL_R && from == PHASE_HOLD_R);
 	if (enters && f->redis && !c->hold_failed) FINE(f->jobs[JOB_MARK] == JOB_DONE);
 	if (to == PHASE_DRAIN && from == PHASE_DUAL && f->storage)
-		FINE(f->jobs[JOB_MOVE] == JOB_DONE && f->jobs[JOB_EMPTY] == JOB_DONE);
+		FINE(f->jobs[JOB_MOVE] == JOB_DONE);
 	if (to == PHASE_DRAIN_R && from == PHASE_DUAL_R && f->storage)
-		FINE(f->jobs[JOB_MOVE] == JOB_DONE && f->jobs[JOB_EMPTY] == JOB_DONE);
+		FINE(f->jobs[JOB_MOVE] == JOB_DONE);
 	if (from == PHASE_PREPARE && to == PHASE_HOLD) FINE(!f->paused && !f->retry_ms);
 }
 
@@ -467,10 +467,6 @@ START_TEST(storage_leaves_dual_only_when_nothing_is_left)
 	f.jobs[JOB_MOVE] = JOB_FAILED;
 	ck_assert_int_eq(decide(&f).wait, WAIT_MOVE);
 	f.jobs[JOB_MOVE] = JOB_DONE;
-	ck_assert_int_eq(decide(&f).wait, WAIT_EMPTY);
-	f.jobs[JOB_EMPTY] = JOB_FAILED;
-	ck_assert_int_eq(decide(&f).wait, WAIT_EMPTY);
-	f.jobs[JOB_EMPTY] = JOB_DONE;
 	ck_assert_int_eq(decide(&f).phases[0], PHASE_DRAIN);
 }
 END_TEST

@@ -4,7 +4,7 @@ local epoch_key = KEYS[1]
 local records = KEYS[2] -- hash of the keys that have come back
 local first_copy = 3 -- its place in KEYS
 local mark = ARGV[1]
--- Then ARGV has for each copy '0'; or '1' and the name of its key, if that belongs here.
+-- The copies whose keys belong here come first, and the rest of ARGV has the names of these keys.
 
 --wrap parts/quietly.lua
 --include parts/wrong_mark.lua
@@ -15,16 +15,15 @@ if refusal then
 	return refusal
 end
 local put_back = 0
-for i = first_copy, #KEYS do
-	local copy = KEYS[i]
-	local belongs_here = ARGV[i - 1] ~= '0'
-	local key = ARGV[i - 1]:sub(2)
-	local lost = belongs_here and redis.call('HEXISTS', records, key) == 0 and not exists(key)
-	if lost and exists(copy) then
+for i = 2, #ARGV do
+	local key, copy = ARGV[i], KEYS[first_copy + i - 2]
+	if redis.call('HEXISTS', records, key) == 0 and not exists(key) and exists(copy) then
 		redis.call('RENAME', copy, key)
 		put_back = put_back + 1
-	else
-		redis.call('UNLINK', copy)
 	end
+end
+-- SCAN may return more names than unpack() takes.
+for i = first_copy, #KEYS, 1000 do
+	redis.call('UNLINK', unpack(KEYS, i, math.min(i + 999, #KEYS)))
 end
 return put_back
