@@ -293,7 +293,8 @@ struct mover_node {
 	struct node_events events;
 	struct events_copy *events_copies; /* one for each listed copy of a new server, or NULL */
 	bool functions_known;
-	bool busy_lister;	     /* memcached: it is listing for another client */
+	bool is_crawling;	     /* memcached: its crawler runs */
+	int64_t lister_count;	     /* ... for so many other clients */
 	bool no_list;		     /* memcached: it gives keys away, and cannot list them */
 	bool gives_keys, takes_keys; /* see mover_nodes_find_handovers() */
 	bool list_all;		     /* memcached: LRU by LRU, not by the hash table */

@@ -136,7 +136,10 @@ static void key_give_up(struct mover_key *k, const char *doing, const struct ser
  * OK.
  *
  * A server lists for one client at a time. A second one that asks has to wait, together with all
- * other clients of the same thread of the server. So we first ask whether it is listing already. */
+ * other clients of the same thread of the server. So we first ask whether it is listing already.
+ *
+ * The same crawler also frees expired items, on some servers without a break. Then we do ask: the
+ * server answers BUSY at once, and begins no crawl of its own for a minute. */
 
 enum { KEY_LINE_MAX = MC_KEY_MAX * 3 };
 
@@ -242,7 +245,7 @@ static void list_on_end(struct mover_node *n, struct slice line)
 	const bool ended = end == METADUMP_COMPLETE;
 	snprintf(why, sizeof(why), "lru_crawler: %.*s", (int)(text.n < 80 ? text.n : 80), text.p);
 	if (end == METADUMP_BUSY) {
-		mover_error(n, "it is listing its keys for another client");
+		mover_error(n, "its crawler is busy: it lists its keys when this crawl is over");
 		mover_node_restart(n);
 	} else if (!ended && (n->pass_listed > 0 || end == METADUMP_DELAYED)) {
 		mover_error(n, "%s", why);
@@ -281,20 +284,35 @@ static void stats_on_line(struct mover_node *n, struct slice line)
 	const struct slice version = SLICE("STAT version ");
 	uint64_t v;
 	if (slice_number_after(line, "STAT curr_items ", &v)) n->total = v;
-	if (slice_number_after(line, "STAT lru_crawler_running ", &v)) n->busy_lister = v != 0;
+	if (slice_number_after(line, "STAT lru_crawler_running ", &v)) n->is_crawling = v != 0;
+	if (slice_number_after(line, "STAT log_watchers ", &v)) n->lister_count = -(int64_t)v;
 	if (line.n > version.n && memcmp(line.p, version.p, version.n) == 0)
 		n->has_meta =
 		    mc_version_has_meta((struct slice){ line.p + version.n, line.n - version.n });
+}
+
+/* A connection that gets a list of keys is in the same state as one that watches the log. */
+static void conns_on_line(void *ctx, const struct server_answer *a)
+{
+	static const char state[] = ":state conn_watch";
+	struct mover_node *n = ctx;
+	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
+	if (a->more) {
+		n->lister_count += memmem(a->bytes.p, a->bytes.n, state, strlen(state)) != NULL;
+	} else if (n->lister_count > 0) {
+		mover_error(n, "it is listing its keys for another client");
+		mover_node_restart(n);
+	} else {
+		list_ask(n);
+	}
 }
 
 static void stats_on_end(struct mover_node *n)
 {
 	if (n->total == 0) mover_node_listed(n);
 	else if (!n->has_meta) list_impossible(n, "it is older than memcached 1.6.10");
-	else if (n->busy_lister) {
-		mover_error(n, "it is listing its keys for another client");
-		mover_node_restart(n);
-	} else list_ask(n);
+	else if (!n->is_crawling) list_ask(n);
+	else server_conn_ask(n->conn, SERVER_LINES, SLICE("stats conns\r\n"), conns_on_line, n);
 }
 
 static void stats_on_answer(void *ctx, const struct server_answer *a)
@@ -316,7 +334,8 @@ static void stats_on_answer(void *ctx, const struct server_answer *a)
 static void mc_list(struct mover_node *n)
 {
 	n->total = 0;
-	n->busy_lister = n->no_list = n->list_all = n->has_meta = false;
+	n->lister_count = 0;
+	n->is_crawling = n->no_list = n->list_all = n->has_meta = false;
 	server_conn_ask(n->conn, SERVER_LINES, SLICE("stats\r\n"), stats_on_answer, n);
 }
 
