@@ -79,6 +79,7 @@ static void batch_send(struct mover_batch *b, uint64_t now_us)
 	struct server_conn *c = is_at_target(b->step) ? n->sink : n->conn;
 	struct redis_import im = mover_import(n->m);
 	im.records_id = STAILQ_FIRST(&b->keys)->records_id;
+	im.usage = n->usage;
 	struct scratch request = { 0 };
 	b->sent = batch_key_count(b, now_us);
 	b->sent_us = clock_now_us();

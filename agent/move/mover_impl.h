@@ -158,7 +158,9 @@ struct mover_key {
 	double charged; /* taken from mover.byte_tokens for a value of unknown size */
 	size_t held;	/* bytes of its value under way to dst: counted in mover.held */
 	struct mover_pieces pieces;
-	uint64_t records_id; /* of dst, as known before the dump: see redis_import.h */
+	uint64_t records_id;	/* of dst, as known before the dump: see redis_import.h */
+	enum redis_usage usage; /* as the first dump has told it: see struct redis_dump */
+	uint32_t usage_value;
 	LIST_ENTRY(mover_key) replica_link; /* of a list in a node's `copies` */
 	void (*on_copied)(struct mover_key *k);
 	STAILQ_ENTRY(mover_key) batch_link; /* of a node's `batches` */
@@ -230,6 +232,7 @@ struct mover_node {
 	bool was_down;			   /* its connection has failed at least once */
 	bool abandoned;			   /* lost as a target, too */
 	uint64_t records_id;		   /* Redis: what it has told as a target; 0: nothing */
+	enum redis_usage usage;		   /* Redis: what it evicts by */
 	struct redis_clock clock;	   /* Redis, as a target */
 	char identity[MOVER_IDENTITY_MAX]; /* Redis: its run id; "": not known */
 	bool run_known;			   /* ... a real one, not a substitute */

@@ -131,10 +131,23 @@ static void check_mark(struct mover_node *n)
 	server_conn_command(n->conn, mark_on_answer, n, "GET", REDIS_EPOCH_KEY);
 }
 
+static void policy_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	char policy[32] = "";
+	if (a->why) return;
+	redis_info_copy(a->bytes, "maxmemory_policy", policy, sizeof(policy));
+	n->usage = strstr(policy, "-lru")   ? USAGE_IDLE_TIME
+		   : strstr(policy, "-lfu") ? USAGE_FREQUENCY
+					    : USAGE_NONE;
+}
+
 static void redis_identify(struct mover_node *n)
 {
 	if (n->m->kind == MOVER_SCRUB_TARGETS && n->m->mark[0]) forget_moved(n);
 	if (n->m->kind == MOVER_MOVE && n->m->storage && mover_node_is_listed(n)) check_mark(n);
+	if (n->m->kind == MOVER_MOVE && mover_node_is_listed(n))
+		server_conn_command(n->conn, policy_on_answer, n, "INFO", "memory");
 	server_conn_command(n->conn, info_on_answer, n, "INFO", "server");
 }
 
@@ -375,12 +388,24 @@ static void on_restored(void *ctx, const struct server_answer *a)
 	else if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
 }
 
+/* A dump counts as a use of the key, so only the first one tells how clients have used it. */
+static void keep_first_usage(struct mover_key *k, struct redis_dump *dump)
+{
+	if (k->usage == USAGE_NONE) {
+		k->usage = dump->usage;
+		k->usage_value = dump->usage_value;
+	} else if (dump->usage == k->usage) {
+		dump->usage_value = k->usage_value;
+	}
+}
+
 static void on_dumped(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct redis_dump dump = { .left_ms = -1 };
 	uint64_t read_ms = 0;
 	if (!redis_key_goes_on(k, a, IMPORT_DUMP, k->src, &dump)) return;
+	keep_first_usage(k, &dump);
 	if (!key_can_ask(k, k->dst, k->dst->sink)) return;
 	if (dump.left_ms >= 0 && !mover_clock_stamp(k, redis_work, &read_ms)) return;
 	mover_key_hold(k, dump.value.n);

@@ -63,6 +63,7 @@ static const struct row {
 	{ "XDEL", KEY("stream") " 1-1", NEED_STREAMS, IN_SCRIPT },
 	{ "XTRIM", KEY("stream") " MAXLEN 0", NEED_STREAMS, IN_SCRIPT },
 	{ "MEMORY", " USAGE" KEY("string"), NEED_DUMPS, IN_SCRIPT },
+	{ "OBJECT", " IDLETIME" KEY("none"), NEED_USAGE, IN_SCRIPT },
 	{ "DUMP", KEY("string"), NEED_DUMPS, IN_SCRIPT },
 	{ "RESTORE", KEY("string") " 0 x", NEED_DUMPS, IN_SCRIPT }, /* allowed: BUSYKEY */
 	{ "HPTTL", KEY("hash") " FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },

@@ -32,6 +32,7 @@ enum redis_need {
 	NEED_SNAPSHOTS,
 	NEED_FUNCTIONS,
 	NEED_QUIET, /* to keep the move from subscribers */
+	NEED_USAGE, /* to keep the idle times or frequencies of keys */
 	NEED_MAX
 };
 

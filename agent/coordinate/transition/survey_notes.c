@@ -120,6 +120,15 @@ static void note_events(const struct note_text *n)
 	}
 }
 
+static void note_usage(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!strstr(f->policy, "-lru") && !strstr(f->policy, "-lfu")) continue;
+		note_lack(n, NEED_USAGE, "the keys that leave it count as just used");
+		return;
+	}
+}
+
 static void note_snapshots(const struct note_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
@@ -143,6 +152,7 @@ void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 	note_differences(&n);
 	note_lack(&n, NEED_TRACKING, "a script may wait for one scan of the server");
 	note_events(&n);
+	note_usage(&n);
 	note_settings(&n);
 	if (!store) return;
 	note_lack(&n, NEED_KILL, "stop proxies that run without their agent");

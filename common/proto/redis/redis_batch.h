@@ -8,6 +8,9 @@
  *
  * Dump has shorter answers for a key that has no lifetime and is not `given`: the text of a short
  * string, or else an array with only the dump. Restore writes all such strings with one command.
+ * And it has a longer answer, with a fourth element: "p" for the text of a short string with a
+ * lifetime; or, if `usage` of struct redis_import asks for that, "i" and the key's idle time, or
+ * "f" and its frequency. Restore gives the key the same.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.

@@ -22,7 +22,8 @@
  *
  * A cache may evict these records, and a late restore would then bring a deleted key back. So its
  * records have an id. Whoever moves a key names the id that it knew before the dump. The target
- * refuses another id, and tells the right one; the key is then dumped again.
+ * refuses another id, and tells the right one; the key is then dumped again. So restore itself may
+ * evict the records of a cache that is nearly full: lua/parts/bound_records.lua.
  *
  * On the way back, after an abort, the servers that were the targets are the sources. Of a key that
  * they were given their word counts until it has moved back, also that they have deleted it:
@@ -98,13 +99,17 @@ static inline bool redis_import_is_ours(struct slice key)
 /* Is `name` the copy of a key that a source keeps? Both parts point into `name`. */
 bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slice *key_out);
 
+/* What a server that evicts knows about the use of each key. */
+enum redis_usage { USAGE_NONE, USAGE_IDLE_TIME, USAGE_FREQUENCY };
+
 /* What all imports have in common that go the same way at the same time. */
 struct redis_import {
-	const char *mark;    /* "EPOCH.STEP"                                              */
-	bool back;	     /* to the old ring again: the transition was aborted         */
-	bool keep;	     /* a store: the source keeps a copy                          */
-	uint64_t records_id; /* redis_import_records_id(); 0: no value goes to a cache */
-	uint64_t read_ms;    /* when lifetimes were read, by the target's clock; 0: on arrival */
+	const char *mark;	/* "EPOCH.STEP"                                              */
+	bool back;		/* to the old ring again: the transition was aborted         */
+	bool keep;		/* a store: the source keeps a copy                          */
+	uint64_t records_id;	/* redis_import_records_id(); 0: no value goes to a cache */
+	uint64_t read_ms;	/* when lifetimes were read, by the target's clock; 0: on arrival */
+	enum redis_usage usage; /* only for BATCH_DUMP: what the source is to tell of each key */
 };
 
 /* The id for `struct redis_import`. `learnt`: what the target has told last; 0: nothing yet. */
@@ -128,6 +133,8 @@ struct redis_dump {
 	bool dropped;	    /* the source has a value, but it is given up */
 	bool absent;	    /* the source has said that it has no value: restore also releases */
 	bool is_plain;	    /* only in a batch: `value` is the text of a string, and no dump */
+	enum redis_usage usage; /* only in a batch, too */
+	uint32_t usage_value;	/* seconds, or the logarithmic counter of Redis */
 };
 
 /* No value. */

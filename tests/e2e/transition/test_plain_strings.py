@@ -1,4 +1,4 @@
-"""The mover takes a short string without a lifetime as its text, and every other key as a dump.
+"""The mover takes a short string as its text, and every other key as a dump.
 With SERVERS, the tests run on each Redis program that it names."""
 
 import re
@@ -67,6 +67,30 @@ def test_strings_arrive_as_they_were(world: Any, servers: Any, mode: str,
     assert (calls(new, "restore") < 50) == (refused != "getrange")
     if not refused:
         assert 0 < calls(new, "mset") < 250
+
+
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+def test_strings_keep_their_lifetimes_there_and_back(world: Any, servers: Any, mode: str) -> None:
+    old, new = servers
+    values = {f"k{i}": SHORT[i % len(SHORT)] for i in range(300)}
+    lifetimes = {key: 5000 + 1000 * i if i % 3 else -1 for i, key in enumerate(values)}
+    pool = filled_pool(world, old, values, mode, keys_per_s=50)
+    for key in (key for key in values if lifetimes[key] > 0):
+        assert old.call("EXPIRE", key, lifetimes[key]) == b":1\r\n"
+
+    def check(server: Any, keys: Any) -> None:
+        assert held_by(server, keys) == {key: values[key] for key in keys}
+        for key in keys:
+            assert max(-1, lifetimes[key] - 900) <= decode(server.call("TTL", key)) <= lifetimes[key]
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: len(decode(new.call("KEYS", "k*"))) >= 50, "some keys to move")
+    pool.ctl("transition", "pause", "p")
+    check(new, [key.decode() for key in decode(new.call("KEYS", "k*"))])
+    assert calls(new, "restore") < 10
+    pool.abort()
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest("undone")
+    check(old, list(values))
 
 
 def test_a_string_at_both_servers_is_a_conflict_only_if_it_differs(world: Any,

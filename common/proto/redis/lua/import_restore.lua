@@ -13,6 +13,7 @@ local value = ARGV[6]
 --include parts/restore.lua
 --include parts/room_for_record.lua
 --include parts/report_deletion.lua
+--include parts/bound_records.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
 refusal = refusal or value ~= '' and wrong_records(move)
@@ -34,4 +35,5 @@ end
 if drops and not failed(reply) then
 	report_deletion(key)
 end
+bound_records(move, 1, key)
 return drops and 1 or reply

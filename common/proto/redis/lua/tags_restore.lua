@@ -5,6 +5,7 @@ local first_key = 5 -- its place in ARGV
 --include parts/move.lua
 --include parts/wrong_records.lua
 --include parts/restore.lua
+--include parts/bound_records.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
 refusal = refusal or wrong_records(move)
@@ -18,4 +19,5 @@ for i = first_key, #ARGV, 4 do
 		table.insert(done, key)
 	end
 end
+bound_records(move, #done, done[1])
 return done

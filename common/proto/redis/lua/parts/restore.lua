@@ -3,7 +3,8 @@
 
 -- At the target. `value` is a dump, or '' if the source has no such key. `left_ms` is negative for
 -- a key without a lifetime. Returns 1 if it has put the value there, 0 if there was no need, or an
--- error reply. With move.is_plain `value` is the text of a string without a lifetime.
+-- error reply. With move.is_plain `value` is the text of a string. move.usage may have more
+-- arguments for RESTORE.
 local function restore(move, key, left_ms, given, value)
 	if redis.call('HEXISTS', move.records, key) == 1 then
 		return 0
@@ -17,7 +18,8 @@ local function restore(move, key, left_ms, given, value)
 		end
 		return settle(move, key, nil, given)
 	end
-	local name = (move.forward_id or here) and part_name(move.id, key) or key
+	-- On its way back the key of a store may have a kept copy here.
+	local name = (move.forward_id and move.store or here) and part_name(move.id, key) or key
 	-- RESTORE gets a date: it takes 0 ms for "no expiry", and older servers write a relative time
 	-- to their AOF, which then begins anew with each restart.
 	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms, move.read_ms)
@@ -25,13 +27,17 @@ local function restore(move, key, left_ms, given, value)
 	if move.is_plain then
 		reply = first_write(move, 'SET', name, value)
 	else
-		reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE')
+		local usage = move.usage or {}
+		reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
 	end
 	if is_oom(reply) then
 		return reply
 	end
 	if failed(reply) then
 		return redis.error_reply('UNREADABLE ' .. reply.err)
+	end
+	if move.is_plain and date ~= '0' then
+		redis.call('PEXPIREAT', name, date)
 	end
 	if name ~= key then
 		return settle(move, key, name, given)

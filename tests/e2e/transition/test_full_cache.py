@@ -1,0 +1,89 @@
+"""A Redis cache that is full keeps its keys in a change, or at least those that clients use."""
+
+import re
+
+import pytest
+
+from harness.operated import OperatedPool
+from harness.wire import decode
+
+OK = b"+OK\r\n"
+RECORDS = "return redis.call('HLEN', redis.call('KEYS', 'twinring:moved:*')[1])"
+
+
+def info(server, name):
+    return int(re.search(rf"\n{name}:(\d+)".encode(), server.call("INFO", "all"))[1])
+
+
+def evicting_servers(world, policy):
+    servers = world.redis(2)
+    for server in servers:
+        assert server.call("CONFIG", "SET", "maxmemory-policy", policy) == OK
+        server.call("CONFIG", "SET", "latency-tracking", "no")  # 24 kB for each command
+    return servers
+
+
+def test_the_records_of_a_move_evict_no_keys(world):
+    old, new = evicting_servers(world, "allkeys-lru")
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 20000})
+    keys = 60000
+    old.call("EVAL", f"for i = 1, {keys} do redis.call('SET', 'k' .. i, ARGV[1]) end", 0, "v" * 200)
+    assert new.call("CONFIG", "SET", "maxmemory", info(old, "used_memory") * 100 // 92) == OK
+    cache.begin("replace", "p", "s0", new.text)
+    cache.wait_at_rest()
+    assert info(new, "evicted_keys") < keys // 100
+    assert decode(new.call("DBSIZE")) > keys * 0.99
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+def test_clients_writes_leave_few_records_only_at_a_full_cache(world, is_full):
+    old, new = evicting_servers(world, "allkeys-lru")
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 1})
+    client = world.add(cache.proxies[0].raw(timeout=60))
+    keys = [b"k%d" % i for i in range(4000)]
+    assert set(client.resp_all([("SET", key, "old") for key in keys])) == {OK}
+    assert new.call("CONFIG", "SET", "maxmemory", "40mb") == OK
+    cache.begin("replace", "p", "s0", new.text)
+    cache.wait_phase("dual")
+    if is_full:  # to 92 %, with a key that the server does not evict
+        assert new.call("CONFIG", "SET", "maxmemory-policy", "volatile-lru") == OK
+        new.call("EVAL", "for i = 1, 360 do redis.call('SET', 'ballast' .. i, ARGV[1]) end", 0,
+                 "x" * 90000)
+        assert new.call("CONFIG", "SET", "maxmemory", info(new, "used_memory") * 100 // 92) == OK
+    absent = [b"absent%d" % i for i in range(2000)]
+    for first in range(0, 6000, 200):
+        part = (keys + absent)[first:first + 200]
+        assert client.resp_all([("DEL", key) for key in part]) == [b":%d\r\n" % (first < 4000)] * 200
+    assert (decode(new.call("EVAL", RECORDS, 0)) < 5000) == is_full
+    assert client.resp("EXISTS", *keys[::10]) == b":0\r\n"
+
+
+@pytest.mark.parametrize("policy, word, values", [("allkeys-lru", "IDLETIME", (100000, 300000)),
+                                                  ("volatile-lfu", "FREQ", (100, 200))])
+def test_moved_keys_keep_their_idle_time_or_frequency(world, policy, word, values):
+    """Also the first keys, which the mover reads twice, and also on the way back."""
+    old, new = evicting_servers(world, policy)
+    for server in old, new:
+        assert server.call("CONFIG", "SET", "lfu-decay-time", 0) == OK
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 50})
+    old.call("SET", "string", "v")
+    old.call("HSET", "hash", "f", "v")
+    dumps = [decode(old.call("DUMP", key)) for key in ("string", "hash")]
+    old.call("DEL", "string", "hash")
+    usage = {b"k%d" % i: values[i % 2] for i in range(400)}
+    for i, key in enumerate(usage):
+        assert old.call("RESTORE", key, 9000000 * (i % 3), dumps[i // 2 % 2], word, usage[key]) == OK
+
+    def check(server):
+        for key in decode(server.call("KEYS", "k*")):
+            assert 1 <= decode(server.call("OBJECT", word, key)) / (usage[key] - 1) < 1.05, key
+    cache.begin("replace", "p", "s0", new.text)
+    cache.wait(lambda: len(decode(new.call("KEYS", "k*"))) >= 50, "some keys to move")
+    cache.ctl("transition", "pause", "p")
+    cache.wait(lambda: cache.transition().get("paused"), "the pause")
+    check(new)
+    cache.abort()
+    cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    cache.wait_at_rest("undone")
+    assert len(decode(old.call("KEYS", "k*"))) == len(usage)
+    check(old)
