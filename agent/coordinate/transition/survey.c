@@ -191,6 +191,7 @@ static void ask_facts(struct asked_server *a)
 	if (a->is_settings_sample || !a->facts.is_source)
 		server_conn_command(a->conn, on_settings, a, "CONFIG", "GET", "*");
 	redis_trial_begin(&a->trial, a->conn);
+	redis_memory_ask(&a->facts.memory, a->conn);
 	server_conn_command(a->conn, on_facts, a, "EVAL", lua_survey_facts, "1", REDIS_LABEL_KEY);
 }
 
@@ -452,6 +453,8 @@ struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 	if (!s->asked || !s->result) abort();
 	survey_add(s, next, true, ring, rules, watch);
 	survey_add(s, ring, false, ring, rules, watch);
+	for (uint32_t i = 0; i < s->count; i++)
+		redis_memory_init(&s->asked[i].facts.memory, ring, next);
 	io_timer_init(&s->timer, l, survey_on_timer, s);
 	io_timer_set(&s->timer, s->count > 0 ? TIMEOUT_MS * 1000ull : 0);
 	return s;

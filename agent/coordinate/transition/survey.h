@@ -19,6 +19,7 @@
 #include "agent/coordinate/transition/restart_watch.h"
 #include "agent/server/primary_watch.h"
 #include "agent/server/probe.h"
+#include "agent/server/redis_memory.h"
 #include "agent/server/redis_needs.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_state.h"
@@ -42,6 +43,7 @@ struct surveyed {
 	enum persistence persistence;
 	int64_t clock_ms; /* its clock is so much ahead of ours */
 	uint64_t keys;	  /* about, and without those that begin with "twinring:" */
+	struct redis_memory memory;
 	struct redis_lacks lacks;
 	bool modules_known;
 	char modules[200];	   /* their names, with a blank before and behind each */

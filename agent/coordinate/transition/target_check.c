@@ -5,6 +5,7 @@
 
 #include "agent/coordinate/transition/transition.h"
 #include "agent/view/cost.h"
+#include "agent/view/peaks.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
@@ -292,6 +293,48 @@ static void check_copies(const struct target_question *q, const struct surveyed 
 		       f->name);
 }
 
+/* --- memory -------------------------------------------------------------------------------- */
+
+struct memory_facts {
+	const struct target_question *question;
+	const json_t *has_data;
+};
+
+static const struct redis_memory *memory_of(void *ctx, const struct server_spec *s, bool is_source)
+{
+	const struct memory_facts *m = ctx;
+	const struct surveyed *f = facts_of(m->question, s);
+	return f && !(is_source && names_have(m->has_data, s->ring_name)) ? &f->memory : NULL;
+}
+
+/* Of the servers for which the change does not wait, the notes name the first. */
+static void check_memory(const struct target_question *q, struct target_answer *out)
+{
+	bool has_limit = false;
+	for (uint32_t i = 0; i < q->count; i++) has_limit |= q->servers[i].memory.limit_bytes > 0;
+	if (!has_limit) return;
+	struct memory_facts facts = { q, out->has_data };
+	struct scratch text = { 0 };
+	struct peaks peaks;
+	peaks_find(
+	    &(struct peak_question){ q->ring, q->next, is_store(q), false, memory_of, &facts },
+	    &peaks);
+	for (const struct peak *p = peaks.items; p < peaks.items + peaks.count; p++) {
+		if (p->verdict == PEAK_FITS) continue;
+		scratch_clear(&text);
+		peak_text(p, &text);
+		if (p->verdict == PEAK_LACKS_ROOM && !q->accept_worse)
+			refuse(out,
+			       "%.*s. This waits for that; to go on without: moving: "
+			       "{accept_worse: true}",
+			       (int)text.n, text.p);
+		else if (!out->notes[0])
+			snprintf(out->notes, sizeof(out->notes), "%.*s", (int)text.n, text.p);
+	}
+	scratch_fini(&text);
+	peaks_fini(&peaks);
+}
+
 void target_check(const struct target_question *q, struct target_answer *out)
 {
 	*out = (struct target_answer){ .ok = true, .has_data = json_array() };
@@ -306,7 +349,9 @@ void target_check(const struct target_question *q, struct target_answer *out)
 	}
 	for (uint32_t i = 0; i < q->ring->server_count; i++)
 		check_source(q, &q->ring->servers[i], out);
+	check_memory(q, out);
 	const char *script_risk = cost_script_risk(q->ring, q->next);
-	if (script_risk) strlcpy(out->notes, script_risk, sizeof(out->notes));
+	if (script_risk && out->notes[0]) strlcat(out->notes, "; ", sizeof(out->notes));
+	if (script_risk) strlcat(out->notes, script_risk, sizeof(out->notes));
 	survey_notes(q->servers, q->count, is_store(q), out->notes);
 }

@@ -12,6 +12,8 @@
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
+#include "agent/view/peak_look.h"
+#include "agent/ctl/spec/peak_notes.h"
 #include "agent/view/status_json.h"
 #include "agent/view/status_text.h"
 #include "agent/view/view.h"
@@ -108,6 +110,20 @@ static void abort_tell_memcached(const struct pool_view *v)
 	memcached_cost_fini(&cost);
 }
 
+/* Say which Redis servers lack the memory for the way back. */
+static void abort_tell_peaks(const struct ctl *c, const struct pool_view *v)
+{
+	const struct peak_question q = { .from = view_goal(v),
+					 .to = view_pool(v),
+					 .is_store = v->state.transition->rules.storage,
+					 .is_abort = true };
+	struct peaks peaks;
+	if (!v->state.transition->dirty || !q.from || !q.to) return;
+	peak_look(q, NULL, &peaks);
+	peak_notes(c, v->name, v->spec, &peaks);
+	peaks_fini(&peaks);
+}
+
 /* Say what scripts can lose while keys move between these rings; either may be NULL. */
 static void tell_script_risk(const struct pool_view *v, const struct pool_spec *from,
 			     const struct pool_spec *to)
@@ -167,6 +183,7 @@ static enum ctl_exit abort_view(struct ctl *c, const struct args *a, const struc
 	}
 	abort_tell(v);
 	abort_tell_memcached(v);
+	abort_tell_peaks(c, v);
 	if (v->state.transition->dirty) tell_script_risk(v, next, ring);
 	/* A script knows what it wants. A person may have an earlier change in mind. */
 	if (args_option(a, "yes") != NULL || c->dry_run || !isatty(STDIN_FILENO))

@@ -16,6 +16,7 @@
 #include "agent/ctl/spec/edit.h"
 #include "agent/ctl/spec/neighbour_guard.h"
 #include "agent/ctl/spec/new_settings.h"
+#include "agent/ctl/spec/peak_notes.h"
 #include "agent/ctl/spec/reach_guard.h"
 #include "agent/ctl/spec/replica_guard.h"
 #include "agent/ctl/spec/replica_watch.h"
@@ -23,6 +24,7 @@
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
+#include "agent/view/peak_look.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
@@ -396,9 +398,24 @@ struct draft {
 	const struct spec_change *change;
 	const struct pool_view *now;
 	struct scratch text;
+	json_t *peaks; /* see peaks_json(); NULL: no keys move */
 	struct cost cost;
 	int64_t written; /* modification id of the spec that is there now */
 };
+
+static void draft_tell_peaks(const struct ctl *c, struct draft *d, const struct spec *wanted,
+			     const json_t *doc)
+{
+	const struct peak_question q = { .from = view_goal(d->now),
+					 .to = wanted->pool,
+					 .is_store = d->cost.store };
+	struct peaks peaks;
+	peak_look(q, json_object_get(doc, "has_data"), &peaks);
+	peak_notes(c, d->now->name, wanted, &peaks);
+	json_decref(d->peaks);
+	d->peaks = peaks_json(&peaks);
+	peaks_fini(&peaks);
+}
 
 /* A change of servers: what `diff` prints; what it costs has been said already. Other changes: the
  * whole text. */
@@ -410,9 +427,9 @@ static void draft_show(struct ctl *c, const struct draft *d, const char *path,
 	json_t *diff = compare_pools(from, wanted->pool);
 	json_t *servers = from != NULL ? compare_servers(from, wanted->pool) : NULL;
 	if (c->json)
-		out_json(json_pack("{s:s, s:o, s:b, s:o, s:O}", "path", path, "text",
+		out_json(json_pack("{s:s, s:o, s:b, s:o, s:O, s:O*}", "path", path, "text",
 				   spec_show_json(c, scratch_slice(&d->text)), "written", 0, "cost",
-				   cost_json(&d->cost), "diff", diff));
+				   cost_json(&d->cost), "diff", diff, "peaks", d->peaks));
 	else if (compare_differs(servers)) compare_print(diff, NULL);
 	else spec_show_dry(c, path, scratch_slice(&d->text));
 	json_decref(servers);
@@ -546,13 +563,14 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 	    json_is_integer(word) && (uint64_t)json_integer_value(word) == d->now->state.epoch;
 	bool lose = d->change->lose_keys;
 	cost_find(d->now, wanted, doc, lose || confirmed, &d->cost);
-	json_decref(doc);
 	if (d->cost.kind != COST_NONE) {
 		struct scratch text = { 0 };
 		cost_text(&d->cost, &text);
 		out_note("%s: %.*s", d->now->name, (int)text.n, text.p);
 		scratch_fini(&text);
 	}
+	if (d->cost.kind == COST_CARRIED) draft_tell_peaks(c, d, wanted, doc);
+	json_decref(doc);
 	if (d->cost.kind != COST_NONE) tell_keys_by_chance(c, d->now->name, wanted->pool);
 	const struct scratch *single = &d->cost.single_server;
 	if (single->n > 0) out_note("%s: %.*s", d->now->name, (int)single->n, single->p);
@@ -669,6 +687,7 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 	if (wanted == NULL && now->spec != NULL && ring_is_undone(now, now->spec)) hint_retry(now);
 	spec_free(&wanted);
 	cost_fini(&d.cost);
+	json_decref(d.peaks);
 	scratch_fini(&d.text);
 	*written_out = d.written;
 	return e;

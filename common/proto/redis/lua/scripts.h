@@ -21,7 +21,7 @@ extern const char lua_mutated_restore[]; /* only with MODE=mutations */
 
 /* Checking and preparing servers */
 extern const char lua_survey_facts[], lua_survey_restore[], lua_survey_look[], lua_survey_sample[];
-extern const char lua_try_commands[], lua_label_put[], lua_empty_cache[];
+extern const char lua_survey_names[], lua_try_commands[], lua_label_put[], lua_empty_cache[];
 
 /* Primaries */
 extern const char lua_primary_count[], lua_primary_mark[], lua_progress_incr[];

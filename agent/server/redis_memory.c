@@ -1,0 +1,66 @@
+#include "agent/server/redis_memory.h"
+
+#include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_replies.h"
+#include "common/proto/redis/redis_tags.h"
+
+static uint64_t number_of(struct slice info, const char *name)
+{
+	uint64_t number;
+	return slice_number(redis_info_field(info, slice_of(name)), &number) ? number : 0;
+}
+
+static uint64_t less(uint64_t bytes, uint64_t part)
+{
+	return bytes > part ? bytes - part : 0;
+}
+
+static void memory_on_info(void *ctx, const struct server_answer *a)
+{
+	struct redis_memory *m = ctx;
+	if (a->why) return;
+	struct slice info = resp_text(a->bytes);
+	m->used_bytes =
+	    less(number_of(info, "used_memory"), number_of(info, "mem_not_counted_for_evict"));
+	m->is_known = m->used_bytes > 0;
+	m->limit_bytes = number_of(info, "maxmemory");
+	redis_info_copy(info, "run_id", m->run_id, sizeof(m->run_id));
+	const uint64_t own_bytes = number_of(info, "used_memory_startup") +
+				   number_of(info, "mem_clients_normal") +
+				   number_of(info, "mem_replication_backlog");
+	double all_keys = 0;
+	m->keys = 0;
+	for (struct info_database db; redis_info_next_database(&info, &db);) {
+		all_keys += (double)db.keys;
+		if (db.number == m->database) m->keys = db.keys;
+	}
+	const double part = m->keys > 0 ? (double)m->keys / all_keys : 0;
+	m->data_bytes = (uint64_t)((double)less(m->used_bytes, own_bytes) * part);
+}
+
+static void memory_on_names(void *ctx, const struct server_answer *a)
+{
+	struct redis_memory *m = ctx;
+	struct resp_cursor rest;
+	int64_t count, bytes, tagged;
+	if (a->why || !resp_enter(a->bytes, &rest) || rest.left != 3) return;
+	if (!resp_integer(resp_next(&rest), &count) || !resp_integer(resp_next(&rest), &bytes) ||
+	    !resp_integer(resp_next(&rest), &tagged) || count <= 0 || tagged < 0 || tagged > count)
+		return;
+	m->name_bytes = (uint32_t)(bytes / count);
+	m->tagged_part = (double)tagged / (double)count;
+}
+
+void redis_memory_init(struct redis_memory *m, const struct pool_spec *ring,
+		       const struct pool_spec *next)
+{
+	const struct hash_cut *cut = redis_tags_cut(ring, next);
+	*m = (struct redis_memory){ .database = ring->redis_db };
+	if (cut) m->tag_opener[0] = cut->tag[0] ? cut->tag[0] : cut->stop[0];
+}
+
+void redis_memory_ask(struct redis_memory *m, struct server_conn *c)
+{
+	server_conn_command(c, memory_on_info, m, "INFO");
+	server_conn_command(c, memory_on_names, m, "EVAL", lua_survey_names, "0", m->tag_opener);
+}

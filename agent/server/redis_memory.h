@@ -1,0 +1,36 @@
+/* redis_memory.h - how much memory a Redis server has, and how much of it the keys of a pool take.
+ *
+ * Redis does not tell the memory of one database. So each key of the server counts alike.
+ *
+ * Threads:   the loop's.
+ * Ownership: plain data, which must last until the answers have come or the connection is freed.
+ * Errors:    `is_known` stays false.
+ */
+#ifndef TWINRING_AGENT_SERVER_REDIS_MEMORY_H
+#define TWINRING_AGENT_SERVER_REDIS_MEMORY_H
+
+#include "common/client/server_conn.h"
+#include "common/model/pool/topology.h"
+
+struct redis_memory {
+	bool is_known;
+	char run_id[48];
+	uint64_t used_bytes;  /* as it counts them against maxmemory */
+	uint64_t limit_bytes; /* maxmemory; 0: none */
+	/* Of the pool's database. */
+	uint64_t keys, data_bytes;
+	uint32_t name_bytes; /* of a key, on average */
+	double tagged_part;  /* of the keys, 0..1: a change lists them by their hash tags */
+
+	/* Private. */
+	uint32_t database;
+	char tag_opener[2];
+};
+
+/* Prepare `m` for a server of the change from `ring` to `next`. */
+void redis_memory_init(struct redis_memory *m, const struct pool_spec *ring,
+		       const struct pool_spec *next);
+/* `m` is complete when a request that is sent after this call is answered. */
+void redis_memory_ask(struct redis_memory *m, struct server_conn *c);
+
+#endif

@@ -1,0 +1,58 @@
+/* peaks.h - the most memory that each Redis server will use while keys move, and whether it fits.
+ *
+ * A target needs room for its new keys, and for a record of each. A store's source frees nothing
+ * until the end, and the names of its kept copies are longer. These are estimates: they take the
+ * keys of a source to be of one size and evenly spread, and clients to add none.
+ *
+ * Threads:   any. Pure.
+ * Ownership: the result points into the pools; peaks_fini() frees it.
+ * Errors:    a server whose memory is not known has no peak, and its keys count nowhere.
+ */
+#ifndef TWINRING_AGENT_VIEW_PEAKS_H
+#define TWINRING_AGENT_VIEW_PEAKS_H
+
+#include <jansson.h>
+
+#include "agent/server/redis_memory.h"
+#include "common/base/scratch.h"
+
+enum peak_verdict {
+	PEAK_FITS,
+	PEAK_LACKS_ROOM, /* a store's server gets more than it gives away: the change waits */
+	PEAK_FULL,	 /* any other server of a store: the change is its cure, and goes on */
+	PEAK_EVICTS,	 /* a cache */
+};
+
+struct peak {
+	const struct server_spec *server;
+	uint64_t used_bytes, peak_bytes, limit_bytes;
+	uint64_t needed_bytes; /* the maxmemory that is enough */
+	enum peak_verdict verdict;
+};
+
+struct peaks {
+	struct peak *items; /* the servers that give or get keys */
+	uint32_t count;
+};
+
+struct peak_question {
+	const struct pool_spec *from, *to; /* in an abort: the next ring, and the one in force */
+	bool is_store, is_abort;
+	/* `server` is of `from` or `to`. NULL: not known; or it is a source that nobody will read.
+	 */
+	const struct redis_memory *(*memory_of)(void *ctx, const struct server_spec *server,
+						bool is_source);
+	void *ctx;
+};
+
+void peaks_find(const struct peak_question *q, struct peaks *out);
+void peaks_fini(struct peaks *p);
+/* Append what is wrong with a server that does not fit: a sentence without its full stop. */
+void peak_text(const struct peak *p, struct scratch *out);
+/* Append "s0 12.5 MiB of 16.0, s1 20.1 MiB". */
+void peaks_text(const struct peaks *p, struct scratch *out);
+/* [{"server", "address", "used_bytes", "peak_bytes", "maxmemory", "needed_maxmemory", "fits"}]: a
+ * new reference. */
+json_t *peaks_json(const struct peaks *p);
+
+#endif
