@@ -587,7 +587,7 @@ def on_its_way_back(walk, make):
     make(moving)
     for phase in ("hold", "dual"):
         walk.push(phase)
-    assert walk.client.resp("TYPE", moving) != b"+none\r\n" and walk.where(moving) == [3]
+    assert walk.client.resp("PERSIST", moving) == b":0\r\n" and walk.where(moving) == [3]
     for phase in ("hold-r", "dual-r"):
         walk.push(phase)
     home = walk.owners(moving)[0]
