@@ -16,10 +16,14 @@ from typing import Any
 from procs import Procs
 from resharding_systems import OLD_SERVERS, Cluster, Twinring, cpu_seconds, peak_mib, wait_until
 
-PARTS = ("store", "cluster", "steady", "cache", "clients", "busy")
+PARTS = ("store", "cluster", "steady", "cache", "clients", "busy", "servers")
 PATIENCE_S = 3600
 STEADY_RATE, STEADY_REST_S = 2000, 10
 LOADS = [(workload, depth) for depth in (1, 16) for workload in ("get", "set")]
+# Name, options of the load generator, and keys of a request. Writes move keys, so they are last.
+SERVER_LOADS = [("GET", ("--workload", "get"), 1),
+                ("MGET of 20", ("--workload", "mget", "--keys-per", "20"), 20),
+                ("10 % writes", ("--workload", "mix"), 1)]
 Row = dict[str, Any]
 
 
@@ -113,8 +117,7 @@ def clients(build: Path, keys: int, seconds: float) -> list[Row]:
             return (job.get("kind") == "move" and job["moved"] > 0 and job["left"] is not None
                     and pool.servers[-1].keys() >= 0.89 * (job["moved"] + job["left"]))
         wait_until(is_near_the_end, PATIENCE_S, "nine tenths of the keys to move")
-        pool.ctl("transition", "pause", "p")
-        wait_until(lambda: pool.transition().get("paused"), 60, "the pause")
+        pool.pause()
         moved = pool.servers[-1].keys()
         during = run_loads(pool, seconds)
         pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
@@ -146,6 +149,40 @@ def busy(build: Path, keys: int, seconds: float) -> Row:
         return {"ratio": during["req_s"] / rest["req_s"], "p99_rest_us": rest["p99_us"],
                 "p99_us": during["p99_us"],
                 "keys_per_s": (pool.servers[-1].keys() - moved) / (time.monotonic() - began)}
+
+
+def cpu_of_loads(pool: Twinring) -> list[tuple[list[float], int]]:
+    """For each load: every server's CPU time for a request, and the keys that the new server has
+    afterwards. All loads together name less than a tenth of the keys."""
+    found = []
+    for _, options, keys_per_request in SERVER_LOADS:
+        requests = max(1, pool.key_count // 32 // keys_per_request)
+        before = [cpu_seconds(s.pid) for s in pool.servers]
+        pool.load(*options, "--warmup", "0", "--requests", str(requests))
+        found.append(([(cpu_seconds(s.pid) - was) * 1e6 / requests
+                       for s, was in zip(pool.servers, before)], pool.servers[-1].keys()))
+    return found
+
+
+def servers(build: Path, keys: int, change: str) -> list[Row]:
+    """The CPU time of a store's servers for the same requests: at rest, and at the start of dual
+    with the mover paused."""
+    with processes() as procs:
+        pool = Twinring(procs, build, "redis", keys)
+        sources = OLD_SERVERS if change == "expand" else 1
+        moving = keys / (OLD_SERVERS + 1) if change == "expand" else pool.servers[0].keys()
+        rounds = [cpu_of_loads(pool) for _ in range(3)]
+        pool.ctl("pool", "set", "p", "moving.keys_per_s=1")
+        (pool.expand if change == "expand" else pool.replace)()
+        wait_until(lambda: pool.transition().get("phase") == "dual", PATIENCE_S, "keys to move")
+        pool.pause()
+        rows = []
+        for i, (used_us, moved) in enumerate(cpu_of_loads(pool)):
+            rest_us = statistics.median(statistics.mean(r[i][0][:sources]) for r in rounds)
+            rows.append({"change": change, "load": SERVER_LOADS[i][0], "rest_us": rest_us,
+                         "source": statistics.mean(used_us[:sources]) / rest_us,
+                         "target": used_us[-1] / rest_us, "moved_part": moved / moving})
+        return rows
 
 
 def print_table(columns: dict[str, str], rows: list[Row]) -> None:
@@ -184,6 +221,8 @@ def targets(result: dict[str, list[Row]], small: int, large: int) -> list[Row]:
                 found.append((f"{part}, large / small: {name}", ratio, "at most", most))
     found += [(f"{row['load']}: nine tenths moved / at rest", row["ratio"], "at least", 0.8)
               for row in result["clients"]]
+    found += [(f"{row['load']}: a source's CPU as dual begins / at rest", row["source"],
+               "at most", 1.5) for row in result["servers"] if row["change"] == "expand"]
     return [{"what": what, "value": value, "target": f"{side} {bound}",
              "met": "yes" if (value <= bound if side == "at most" else value >= bound) else "NO"}
             for what, value, side, bound in found]
@@ -202,6 +241,10 @@ def report(result: dict[str, list[Row]], sizes: list[int]) -> None:
                  "ratio": "ratio", "moved_part": "part moved"}, result["clients"])
     print_table({"ratio": "GET as the move begins / at rest", "p99_rest_us": "p99 at rest, µs",
                  "p99_us": "p99, µs", "keys_per_s": "keys/s moved"}, result["busy"])
+    print_table({"change": "as dual begins", "load": "requests",
+                 "rest_us": "a source at rest, µs of CPU for each request to the pool",
+                 "source": "a source / that", "target": "the new server / that",
+                 "moved_part": "part moved"}, result["servers"])
     print_table({"what": "target", "value": "measured", "target": "wanted", "met": "met"},
                 targets(result, sizes[0], sizes[-1]))
 
@@ -210,8 +253,8 @@ def main() -> None:
     p = argparse.ArgumentParser(description=__doc__)
     p.add_argument("--build", default="build/release", help="where the programs are")
     p.add_argument("--keys", default="200000,2000000", help="sizes of the pool")
-    p.add_argument("--parts", default=",".join(PARTS), help="cluster, steady, clients and busy run "
-                   "at the largest size only")
+    p.add_argument("--parts", default=",".join(PARTS), help="all but store and cache run at the "
+                   "largest size only")
     p.add_argument("--seconds", type=float, default=0.7, help="length of one run of clients")
     p.add_argument("--out", default="build/bench", help="folder of the results")
     args = p.parse_args()
@@ -221,7 +264,8 @@ def main() -> None:
     if not set(parts) <= set(PARTS):
         p.error(f"--parts takes some of {', '.join(PARTS)}")
     sizes = sorted(map(int, args.keys.split(",")))
-    result: dict[str, list[Row]] = {"moves": [], "steady": [], "clients": [], "busy": []}
+    result: dict[str, list[Row]] = {"moves": [], "steady": [], "clients": [], "busy": [],
+                                    "servers": []}
     for part in parts:
         for keys in sizes if part in ("store", "cache") else sizes[-1:]:
             print(f"{part}: {keys} keys", file=sys.stderr, flush=True)
@@ -229,6 +273,8 @@ def main() -> None:
                 result[part] = clients(build, keys, args.seconds)
             elif part == "steady":
                 result[part] = [steady(build, keys)]
+            elif part == "servers":
+                result[part] = servers(build, keys, "expand") + servers(build, keys, "replace")
             elif part == "busy":
                 result[part] = [busy(build, keys, 3 * args.seconds)]
             else:

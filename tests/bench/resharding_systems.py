@@ -141,8 +141,18 @@ class Twinring:
         return status.get("state") == "ok" and not status.get("transition")
 
     def expand(self) -> None:
+        self.change("expand", "p", self.servers[-1].address, "s3")
+
+    def replace(self) -> None:
+        self.change("replace", "p", "s0", self.servers[-1].address)
+
+    def pause(self) -> None:
+        self.ctl("transition", "pause", "p")
+        wait_until(lambda: self.transition().get("paused"), 60, "the pause")
+
+    def change(self, *words: str) -> None:
         epoch = self.status()["epoch"]
-        self.ctl("expand", "p", self.servers[-1].address, "s3")
+        self.ctl(*words)
         wait_until(lambda: self.status()["epoch"] > epoch, 60, "the change to begin")
 
     def generator(self, *options: str) -> list[str]:

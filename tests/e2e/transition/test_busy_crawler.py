@@ -1,4 +1,4 @@
-"""memcached has one crawler. It lists keys for one client at a time, and also frees expired items."""
+"""memcached has one crawler. It lists keys for one client at a time, and frees expired items."""
 
 import socket
 

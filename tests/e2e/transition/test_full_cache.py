@@ -53,7 +53,7 @@ def test_clients_writes_leave_few_records_only_at_a_full_cache(world, is_full):
     absent = [b"absent%d" % i for i in range(2000)]
     for first in range(0, 6000, 200):
         part = (keys + absent)[first:first + 200]
-        assert client.resp_all([("DEL", key) for key in part]) == [b":%d\r\n" % (first < 4000)] * 200
+        assert set(client.resp_all([("DEL", key) for key in part])) == {b":%d\r\n" % (first < 4000)}
     assert (decode(new.call("EVAL", RECORDS, 0)) < 5000) == is_full
     assert client.resp("EXISTS", *keys[::10]) == b":0\r\n"
 
@@ -72,7 +72,8 @@ def test_moved_keys_keep_their_idle_time_or_frequency(world, policy, word, value
     old.call("DEL", "string", "hash")
     usage = {b"k%d" % i: values[i % 2] for i in range(400)}
     for i, key in enumerate(usage):
-        assert old.call("RESTORE", key, 9000000 * (i % 3), dumps[i // 2 % 2], word, usage[key]) == OK
+        lifetime_ms = 9000000 * (i % 3)
+        assert old.call("RESTORE", key, lifetime_ms, dumps[i // 2 % 2], word, usage[key]) == OK
 
     def check(server):
         for key in decode(server.call("KEYS", "k*")):

@@ -81,7 +81,8 @@ def test_strings_keep_their_lifetimes_there_and_back(world: Any, servers: Any, m
     def check(server: Any, keys: Any) -> None:
         assert held_by(server, keys) == {key: values[key] for key in keys}
         for key in keys:
-            assert max(-1, lifetimes[key] - 900) <= decode(server.call("TTL", key)) <= lifetimes[key]
+            left_s = decode(server.call("TTL", key))
+            assert max(-1, lifetimes[key] - 900) <= left_s <= lifetimes[key]
     pool.begin("replace", "p", "s0", new.text)
     pool.wait(lambda: len(decode(new.call("KEYS", "k*"))) >= 50, "some keys to move")
     pool.ctl("transition", "pause", "p")

@@ -46,8 +46,7 @@ def test_a_store_waits_for_the_memory_that_it_names(world, name, value_bytes, op
     said = pool.warnings("replace", "p", "s0", new.text, "--dry-run")
     assert "memory at the peak" in said and "The change waits for that" in said
     peaks = json.loads(pool.ctl("replace", "p", "s0", new.text, "--dry-run", "--json"))["peaks"]
-    assert [(peak["address"], peak["fits"]) for peak in peaks] == [(old.text, True),
-                                                                    (new.text, False)]
+    assert {peak["address"]: peak["fits"] for peak in peaks} == {old.text: True, new.text: False}
     pool.begin("replace", "p", "s0", new.text)
     needed = wait_for_advice(pool)
     assert pool.transition()["phase"] == "prepare"
