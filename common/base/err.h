@@ -62,6 +62,7 @@
 	X(ERR_SLOT_UNSERVED,  "no node of the Cluster serves the slot of these keys") \
 	X(ERR_CLUSTER_DOWN,   "the Cluster is down")                             \
 	X(ERR_SLOTS_UNKNOWN,  "no seed has told the Cluster's slots; see the proxy's log") \
+	X(ERR_NO_COPY,        "no replica has confirmed earlier writes")         \
 	X(ERR_NO_REPLICAS,    "no replica is in step, so the primary refuses writes") \
 	/* a pool with replicas: err_is_unconfirmed() */                         \
 	X(ERR_UNCONFIRMED,         "written to 1 of 2 copies")                   \
@@ -71,6 +72,7 @@
 	X(ERR_UNCONFIRMED_LOST,    "the connection was lost, and the request may have run") \
 	X(ERR_UNCONFIRMED_SCRIPT,  "the server refused a write of the script, which may have run in part") \
 	X(ERR_UNCONFIRMED_NOMEM,   "the request has run, but the proxy has no memory for its reply") \
+	X(ERR_UNCONFIRMED_PUT_BACK,"the pop has run, but its client has closed, so it is undone") \
 	X(ERR_UNCONFIRMED_PART,    "the request may have run in part")
 /* clang-format on */
 

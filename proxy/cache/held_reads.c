@@ -1,6 +1,6 @@
 #include "proxy/cache/held_reads.h"
 
-#include "proxy/server/slot_queue.h"
+#include "proxy/retry/intake.h"
 #include "proxy/shared/write_stamps.h"
 
 struct held_read {
@@ -83,8 +83,8 @@ static bool read_is_current(const struct held_read *r, const struct cache_table 
  * That script still waits in the queue of its slot, or has changed STAMP_OF_ALL. */
 static bool read_may_pass_script(const struct held_read *r, const struct dest *d)
 {
-	return r->entry_count > 0 &&
-	       (r->stamp_of_all != stamp_read(STAMP_OF_ALL) || slot_queues_hold(d, r->req));
+	return r->entry_count > 0 && (r->stamp_of_all != stamp_read(STAMP_OF_ALL) ||
+				      (d->pool->slots && retry_holds_client(d, r->req)));
 }
 
 /* --- a queue ------------------------------------------------------------------------------- */

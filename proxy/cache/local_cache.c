@@ -4,7 +4,7 @@
 #include "proxy/cache/held_reads.h"
 #include "proxy/cache/sent_requests.h"
 #include "proxy/cache/stale_items.h"
-#include "proxy/server/backlog.h"
+#include "proxy/retry/intake.h"
 #include "proxy/server/open_writes.h"
 #include "proxy/shared/flush_times.h"
 #include "proxy/shared/write_stamps.h"
@@ -57,15 +57,17 @@ static bool is_in_force(const struct pool_cache *cache)
 	       __atomic_load_n(&progress->drained, __ATOMIC_ACQUIRE) >= cache->table.pool->serial;
 }
 
-/* `keeps_dest` marks the questions of blocking commands. A backlog has writes without a stamp. */
-static bool may_take(const struct server_cache *s, const struct request *req)
+/* `keeps_dest` marks the questions of blocking commands. A retry queue has writes without a stamp.
+ */
+static bool may_take(const struct server_cache *s, struct request *req)
 {
 	const struct dest *d = s->at.dest;
 	struct core *core = d->core;
 	if (req->view != core->view || req->via.kind != LANE_SHARED || req->keeps_dest ||
 	    req->unheard_bytes > 0 || req->sent_buf || !req->key.p)
 		return false;
-	if (d->state != DEST_READY || (core->backlogs.all && backlog_exists(d, req))) return false;
+	if (d->state != DEST_READY || (core->retry.queues && retry_holds_client(d, req)))
+		return false;
 	return is_in_force(s->cache) && !s->cache->all->is_watching(core, req->lane);
 }
 

@@ -81,10 +81,10 @@ struct core {
 	struct core_multi multi;
 	struct core_routes routes;
 	struct core_flows flows;
-	struct core_backlogs backlogs;
+	struct core_retry retry;
 	struct core_sites sites;
 	struct core_heal heal;
-	struct core_slots slots;
+	struct departure *departures; /* departures.c: a hash table, or NULL */
 
 	struct garbage *garbage;
 };

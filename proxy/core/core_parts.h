@@ -78,7 +78,7 @@ struct core_servers {
 	void (*on_meta)(struct core *core);
 	/* A Redis server has told whether it speaks RESP3. NULL: no client waits for that. */
 	void (*on_resp3)(struct core *core);
-	struct replica_readers *readers; /* server/replica_reads.c; NULL: no pool reads replicas */
+	struct replica_readers *readers; /* retry/replica_reads.c; NULL: no pool reads replicas */
 };
 
 /* server/site_link.c */
@@ -100,21 +100,15 @@ struct core_heal {
 	struct io_timer tick;
 };
 
-/* server/backlog.c */
+/* retry/queue.c */
 struct stray_pop;
-struct core_backlogs {
-	struct backlog *all;  /* a hash table; NULL: no request waits for a primary */
-	uint32_t stray_count; /* pops whose elements may have to be put back */
-	bool is_closing;
+struct core_retry {
+	struct retry_queue *queues;	    /* a hash table; NULL: all requests are loose */
+	struct retry_queue *due, *last_due; /* act at the end of this turn */
+	uint32_t entry_count;		    /* requests in all queues */
+	bool awaits_turn_end, has_departure, is_closing;
+	const struct retry_hooks *hooks; /* server/retry_hooks.h */
 	void (*on_stray_pop)(struct core *core, const struct stray_pop *pop);
-};
-
-/* server/slot_queue.c */
-struct core_slots {
-	struct slot_queue *queues;	   /* a hash table; NULL: all requests are loose */
-	struct slot_queue *due, *last_due; /* act at the end of this turn */
-	uint32_t held_count;		   /* requests in all queues */
-	bool is_closing;
 };
 
 /* routes/multi.c */

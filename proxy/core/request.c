@@ -5,6 +5,8 @@
 #include <stdio.h>
 
 #include "common/base/log.h"
+#include "common/model/pool/replication.h"
+#include "proxy/core/departures.h"
 
 void requests_init(struct core *core)
 {
@@ -25,6 +27,7 @@ struct request *request_new_own(struct core *core, const struct op_info *info, s
 	req->start_us = core_now(core);
 	req->head = head;
 	req->via = lane_shared(2);
+	req->outlives_client = true;
 	return req;
 }
 
@@ -91,6 +94,22 @@ void request_keep_bytes(struct core *core, struct request *req)
 	if (before) buf_unref(before);
 }
 
+/* In doubt it is a store: a late delete would lose data there. */
+static bool pool_is_known_cache(const struct server_pool *pool)
+{
+	const struct transition *t = pool->label_spec->transition;
+	if (t != NULL) return !t->rules.storage;
+	return pool->checks_labels && !pool->is_labelled && !pool_is_coordinated(pool->spec);
+}
+
+bool request_outlives_client(const struct request *req)
+{
+	if (req->outlives_client || req->unheard_bytes > 0 || req->patience == PATIENCE_NONE)
+		return true;
+	return req->pool->codec->group(req->info) == OP_DELETE_LIKE &&
+	       pool_is_known_cache(req->pool);
+}
+
 void request_drop(struct core *core, struct request *req)
 {
 	assert(req->flags & REQ_AWAITED);
@@ -110,7 +129,9 @@ void request_unqueue(struct core *core, struct request *req)
 {
 	assert(req->flags & REQ_QUEUED);
 	req->flags &= (uint8_t)~REQ_QUEUED;
-	if (!(req->flags & REQ_AWAITED)) request_free(core, req);
+	if (req->flags & REQ_AWAITED) return;
+	if (req->holds_departure) departure_unref(core, req->lane);
+	request_free(core, req);
 }
 
 struct request *request_stand_in(struct core *core, struct request *req)

@@ -97,8 +97,9 @@ enum lane_kind {
 	/* memcached: for requests that a server may need long for (op_info.slow). No other request
 	 * waits behind them, and they get SLOW_REQUEST_MS instead of the pool's `timeout_ms`. */
 	LANE_SLOW,
-	LANE_OWN,  /* Redis: for one client at a time */
-	LANE_SITE, /* for a rack of another site: server/site_link.h */
+	LANE_OWN,    /* Redis: for one client at a time */
+	LANE_BYPASS, /* Redis: past an open WAIT of the shared lane: retry/gate.h */
+	LANE_SITE,   /* for a rack of another site: server/site_link.h */
 };
 
 enum { SLOW_REQUEST_MS = 600000 };
@@ -118,7 +119,12 @@ static inline struct lane_choice lane_shared(uint8_t dialect)
 	return (struct lane_choice){ .dialect = dialect, .kind = LANE_SHARED };
 }
 
-/* What a request does while its server with replicas is in trouble: server/backlog.h. */
+static inline struct lane_choice lane_bypass(uint8_t dialect)
+{
+	return (struct lane_choice){ .dialect = dialect, .kind = LANE_BYPASS };
+}
+
+/* What a request does while its server with replicas is in trouble: retry/README.md. */
 enum patience {
 	PATIENCE_FULL,	  /* it waits for a primary */
 	PATIENCE_ONE_TRY, /* it fails if it has not run, because its sender can ask elsewhere */
@@ -156,7 +162,7 @@ struct request {
 	uint8_t short_reply_n;
 	/* After a timeout was answered, the reply is passed on as well. The frame that sets this
 	 * becomes the request's bottom frame, and drops the request later. */
-	bool wants_late;
+	bool wants_late : 1;
 	uint8_t patience : 2; /* enum patience */
 	bool keeps_dest : 1;  /* it is a read that must not be sent to another copy of its server */
 	bool is_sample : 1;   /* its answer names the server of its key: sample.h */
@@ -164,6 +170,12 @@ struct request {
 
 	bool prefers_primary : 1; /* a replica gets this read only if the primary fails */
 	bool asks : 1;		  /* a node of a Cluster gets ASKING before it */
+
+	bool outlives_client : 1; /* request_outlives_client() */
+	bool holds_departure : 1; /* it has a reference to its client's record: departures.h */
+	bool is_retry : 1;	  /* proxy/retry has made it, so no retry queue takes it */
+	bool is_write_check : 1;  /* it always needs a check and a count: retry/write_check.h */
+	bool met_silence : 1;	  /* it has failed after its server had fallen silent */
 
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */
@@ -241,6 +253,7 @@ request_new_child_in(struct snapshot_view *view, const struct server_pool *pool,
 	child->flags |= parent->flags & REQ_TRACED;
 	child->is_extra = parent->is_extra;
 	child->patience = parent->patience;
+	child->outlives_client = parent->outlives_client;
 	return child;
 }
 
@@ -274,6 +287,10 @@ static inline void request_keep_key(struct request *req)
 
 /* Keep `head` and `body` in one piece in `sent`. That piece is the request's `head` from now on. */
 void request_keep_bytes(struct core *core, struct request *req);
+
+/* True if the request is carried out even if its client has left. Nobody would send it again: it
+ * wants no reply, is a delete in a cache, or is the proxy's own. */
+bool request_outlives_client(const struct request *req);
 
 /* The awaiting side lets go. */
 void request_drop(struct core *core, struct request *req);

@@ -40,6 +40,7 @@ struct server_copy {
 	char process[LABEL_PROCESS_MAX]; /* its run_id; in a Cluster its node id */
 	uint64_t search;		 /* for MAIN_DOUBT */
 	bool is_replica;
+	bool is_lost; /* no copy answers and no failover is coming, so requests fail at once */
 	/* Only of the primary: */
 	uint64_t term;
 	char history[LABEL_PROCESS_MAX]; /* its master_replid */
@@ -58,6 +59,7 @@ struct server_copy {
 struct pool_slots {
 	bool are_known;	     /* false: its servers are the seeds, and must get no request */
 	bool has_lost_owner; /* a primary with slots has no address, and is none of its servers */
+	bool has_lost_shard; /* a server with slots has `is_lost` */
 	bool is_rebalancing; /* slots are moving, or have moved in the last seconds */
 	uint32_t channels_slot;	     /* its owner has the channels: redis/pubsub/channel_home.h */
 	uint32_t moving_count;	     /* slots whose keys are on two nodes */
@@ -80,6 +82,7 @@ struct pool_server {
 	uint64_t id;		/* same id: same host and credentials; never reused          */
 	struct stats_server *stats;
 	uint32_t *late_count; /* atomic, one for each `id`: server/late_writes.h; or NULL */
+	uint32_t *lag_count;  /* the same: connections whose WAIT is slow, server/conn_confirm.h */
 	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
 	 * NULL. */
 	struct server_copy *copy;
@@ -131,6 +134,12 @@ static inline bool pool_tells_outcome(const struct server_pool *pool)
 	return pool->has_replicas || pool->slots != NULL;
 }
 
+/* True if a request may wait in the proxy: for a primary, or for the next phase of a transition. */
+static inline bool pool_makes_wait(const struct server_pool *pool)
+{
+	return pool_tells_outcome(pool) || pool->in_transition;
+}
+
 /* A topology does not name a pool's mode. False: the pool is known to be more than a cache. */
 static inline bool pool_may_be_cache(const struct server_pool *pool)
 {
@@ -162,6 +171,7 @@ struct snapshot_view {
 	struct dest **dests;
 	uint32_t dest_room;
 	bool has_cluster;	   /* some pool has `slots` */
+	bool has_waits;		   /* some pool is a pool_makes_wait() */
 	struct pool_dests **owned; /* worker/views.c: one for each pool of the snapshot */
 	uint32_t refs;
 	void (*on_unused)(struct snapshot_view *v);

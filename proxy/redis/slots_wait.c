@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/moving/dual.h"
-#include "proxy/server/slot_queue.h"
+#include "proxy/retry/queue.h"
 #include "proxy/session/replies.h"
 
 struct slots_wait {
@@ -65,7 +65,7 @@ bool client_awaits_slots(struct client_conn *c, const struct command *cmd)
 	wait = xcalloc(1, sizeof(*wait));
 	wait->client = c;
 	io_timer_init(&wait->time_left, &core->loop, on_time_over, c);
-	io_timer_set(&wait->time_left, slot_queues_patience_us(pool));
+	io_timer_set(&wait->time_left, retry_wait_us(pool));
 	HASH_ADD_PTR(c->worker->slots_waits, client, wait);
 	metric_add(&client_pool_slot(c, pool)->m[POOL_cluster_waits], 1);
 	return true;

@@ -1,6 +1,6 @@
 /* slots_wait.h - hold back a client's command until a Redis Cluster has told its slots.
  *
- * A request with keys waits in the queue of its slot: server/slot_queue.h. WATCH and the commands
+ * A request with keys waits in the queue of its slot: retry/slot_policy.h. WATCH and the commands
  * for all shards have no such queue, so their client is paused instead, and for as long.
  *
  * Threads:   the worker's own.

@@ -5,7 +5,8 @@
 #include "common/base/memory.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/multi.h"
-#include "proxy/server/slot_queue.h"
+#include "proxy/retry/intake.h"
+#include "proxy/server/destination.h"
 
 struct cluster_route {
 	struct route base;
@@ -31,7 +32,7 @@ static __attribute__((noinline)) void send_with_care(struct dest *d, struct requ
 	} else if (pool_slot_is_moving(d->pool->slots, req->slot - 1U)) {
 		req->prefers_primary = true; /* a replica may lack what the cache has shown */
 		dest_send(d, req);
-	} else if (slot_queues_hold(d, req) || !d->cache->take_read(d->cache, req)) {
+	} else if (!d->cache->take_read(d->cache, req)) {
 		dest_send(d, req);
 	}
 }
@@ -44,7 +45,7 @@ static inline void send_to_slot(const struct cluster_route *c, struct request *r
 	request_set_slot(req, slot);
 	if (c->is_plain && req->key_count == 1 && req->info->shape != REPLY_T_EXEC &&
 	    req->via.kind == LANE_SHARED && view == view->core->view)
-		slot_queues_send(d, req);
+		retry_send_to_slot(d, req);
 	else send_with_care(d, req);
 }
 

@@ -1,7 +1,7 @@
 /* cluster.h - ClusterRoute: the slot of a key decides which node of a Redis Cluster gets it.
  *
  * It takes the place of a pool's PoolRoute. Each slot has a handle of its own, so all that keeps
- * keys of one server together keeps those of one slot together. server/slot_queue.h follows the
+ * keys of one server together keeps those of one slot together. retry/slot_policy.h follows the
  * redirections.
  *
  * Threads:   any; a route never changes once it is built.

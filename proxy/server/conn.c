@@ -15,7 +15,6 @@
 #include "common/proto/redis/resp_constants.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
-#include "proxy/server/backlog.h"
 #include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_login.h"
 #include "proxy/server/conn_redis.h"
@@ -25,7 +24,7 @@
 #include "proxy/server/open_writes.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/redirection.h"
-#include "proxy/server/slot_queue.h"
+#include "proxy/server/retry_hooks.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -138,6 +137,7 @@ static void conn_greet(struct conn *c)
 	} else {
 		conn_set_state(c, CONN_READY);
 		c->deadline_us = 0;
+		c->is_responsive = true;
 		if (c->tag) conn_tag_queue(c);
 	}
 	conn_mark_dirty(c);
@@ -371,6 +371,7 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 {
 	const char *server = c->dest->server->spec->ring_name;
 	const bool was_sent = req->queued_at < c->sent_bytes;
+	req->met_silence = was_sent && !c->is_responsive;
 	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(c->dest->server->stats, c->core->index, e);
@@ -380,7 +381,7 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 	if (pool_tells_outcome(c->dest->pool) && req->view) {
 		e = in_doubt ? outcome_of_unanswered(req, e) : outcome_of_unsent(e);
 		/* A request that wants its late reply was counted when it timed out. */
-		if (err_is_unconfirmed(e) && !req->wants_late && conn_confirm_counts_failure(req))
+		if (err_is_unconfirmed(e) && !req->wants_late && !req->is_retry)
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
 	if (in_doubt) request_fail_in_doubt(req, e, server);
@@ -403,6 +404,20 @@ static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 		}
 		req = next;
 	}
+}
+
+void conn_on_trouble(struct conn *c)
+{
+	if (c->dest->server->copy) c->core->retry.hooks->on_trouble(c);
+}
+
+void conn_replace(struct conn *c, struct request **link, struct request *other)
+{
+	const struct request *req = *link;
+	*link = other;
+	if (c->cursor == req) c->cursor = other;
+	if (c->tail == &req->dest_next) c->tail = &other->dest_next;
+	if (c->confirm) conn_confirm_on_stand_in(c, req, other);
 }
 
 /* The server may have restarted. */
@@ -430,8 +445,7 @@ void conn_close(struct conn *c, enum err e)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
 	if (e != ERR_NONE) conn_count_break(c);
 	faults_note_close(d->server->stats, e);
-	if (c->confirm) conn_confirm_on_trouble(c);
-	slot_queues_on_trouble(c->dest);
+	conn_on_trouble(c);
 	conn_redis_abandon(c);
 	const bool has_lost_write = late_writes_on_close(c, e);
 	conn_set_state(c, CONN_CLOSED);
@@ -464,8 +478,7 @@ void conn_retire(struct conn *c, uint64_t grace_us)
 		conn_close(c, c->count ? ERR_TIMEOUT : ERR_NONE);
 		return;
 	}
-	if (c->confirm) conn_confirm_on_trouble(c);
-	slot_queues_on_trouble(c->dest);
+	conn_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_QUARANTINE);
 	if (c->was_late) c->cursor = c->head; /* its writes wait no longer than reads now */
@@ -491,6 +504,7 @@ static bool conn_move_queue(struct conn *c)
 	fresh->tail = c->tail;
 	fresh->cursor = c->cursor;
 	fresh->was_late = c->was_late;
+	fresh->has_loose = c->has_loose;
 	fresh->late_write = c->late_write;
 	c->late_write.since_us = 0;
 	fresh->count = c->count;
@@ -636,15 +650,17 @@ static void conn_queue_asking(struct conn *c, const struct request *req)
 	conn_queue(c, asking);
 }
 
-/* A backlog, or the queue of a slot, may have to send the request again: it keeps all its bytes. */
+/* A retry queue may have to send the request again: it keeps all its bytes. */
 static __attribute__((noinline)) void conn_queue_inspected(struct conn *c, struct request *req)
 {
 	if (c->owes_login) conn_login_before(c, req);
 	if (c->label_due_us) conn_redis_reread_label(c, req);
 	if (c->confirm) conn_confirm_on_queue(c, req);
 	if (req->asks) conn_queue_asking(c, req);
-	const bool may_repeat =
-	    backlog_may_need(c->dest, req) || (c->dest->pool->slots && req->slot);
+	const bool may_repeat = c->dest->pool->slots
+				    ? req->slot != 0
+				    : c->dest->server->copy && req->view && !req->unheard_bytes;
+	c->has_loose |= may_repeat && !req->is_retry;
 	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
 	struct buf *before = may_repeat ? req->sent_buf : NULL;
 	conn_append(c, req, may_repeat || req->info->keep_sent);
@@ -661,6 +677,7 @@ void conn_queue(struct conn *c, struct request *req)
 
 void conn_queue_kept(struct conn *c, struct request *req)
 {
+	c->has_loose = true;
 	if (c->owes_login || c->dest->pool->has_local_cache || req->sent_buf || req->body.n > 0)
 		conn_queue_inspected(c, req);
 	else conn_append(c, req, true);
@@ -947,8 +964,8 @@ conn_on_error_reply(struct conn *c, struct request *req, struct slice error)
 				   redirection_of_request(req, error).kind != REDIRECTION_NONE;
 	if (!is_redirected) conn_note_error(c, req, error);
 	const bool may_not_have_run =
-	    is_redirected || (d->pool->slots && slot_queues_refusal(req, error) != ERR_NONE);
-	return may_not_have_run ? slot_queues_on_redirection(d, req) : req;
+	    is_redirected || (d->pool->slots && outcome_of_node_refusal(req, error) != ERR_NONE);
+	return may_not_have_run ? c->core->retry.hooks->on_refusal(c, req) : req;
 }
 
 static inline __attribute__((always_inline)) void
@@ -992,9 +1009,17 @@ conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct r
 	request_reply(req, &a);
 }
 
-void conn_deliver_oldest(struct conn *c, struct slice bytes, struct buf *buf,
-			 const struct reply *reply)
+void conn_deliver_at(struct conn *c, struct request **link, struct slice bytes, struct buf *buf,
+		     const struct reply *reply)
 {
+	struct request *req = *link;
+	if (link != &c->head) { /* it becomes the oldest */
+		*link = req->dest_next;
+		if (c->cursor == req) c->cursor = req->dest_next;
+		if (c->tail == &req->dest_next) c->tail = link;
+		req->dest_next = c->head;
+		c->head = req;
+	}
 	conn_deliver(c, bytes, buf, reply);
 	if (c->writes) open_writes_settle(c->writes, c->head);
 }
@@ -1155,6 +1180,7 @@ static size_t conn_read(struct conn *c, bool *full_out)
 	if (c->state != CONN_GREETING) {
 		conn_count(c, SERVER_response_bytes, (uint64_t)got);
 		c->read_us = core_now(c->core);
+		c->is_responsive = true;
 	}
 	const size_t at =
 	    c->confirm ? conn_parse_all_to_confirm(c, b) : conn_parse_all(c, b, false);
@@ -1221,9 +1247,7 @@ void conn_shorten(struct conn *c, uint64_t deadline_us)
 static struct request **conn_release(struct conn *c, struct request **link, struct request *req)
 {
 	while (*link != req) link = &(*link)->dest_next;
-	*link = request_stand_in(c->core, req);
-	if (c->confirm) conn_confirm_on_stand_in(c, req, *link);
-	if (c->tail == &req->dest_next) c->tail = &(*link)->dest_next;
+	conn_replace(c, link, request_stand_in(c->core, req));
 	return link;
 }
 
@@ -1249,8 +1273,20 @@ static bool conn_is_saturated(const struct conn *c, uint64_t now_us)
 	return c->head->info->access == OP_READ && !(conn_must_wait(c) && conn_redis_has_writes(c));
 }
 
+/* The server does not owe the reply to a WAIT before that has run out. */
+static void conn_look_for_silence(struct conn *c, uint64_t now_us)
+{
+	const struct request *req = c->confirm ? conn_confirm_next(c) : c->head;
+	if (!req) return;
+	const uint64_t since_us = req->start_us > c->read_us ? req->start_us : c->read_us;
+	if (now_us < since_us + CONN_SILENT_US) return;
+	const uint64_t allowed_us = c->confirm ? conn_confirm_on_slow(c) : 0;
+	if (now_us >= since_us + allowed_us + CONN_SILENT_US) c->is_responsive = false;
+}
+
 static void conn_expire(struct conn *c, uint64_t now_us)
 {
+	if (c->is_responsive && c->dest->server->copy) conn_look_for_silence(c, now_us);
 	if (conn_is_too_late(c, now_us) || late_writes_are_overdue(c, now_us))
 		dest_give_up(c->dest, c);
 	if (c->state == CONN_CLOSED) return;
@@ -1262,9 +1298,9 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		else if (!conn_must_wait(c)) conn_close(c, ERR_NONE);
 		return;
 	}
-	/* A backlog puts the elements of a pop back, also if its reply comes too late. */
+	/* A write whose reply is held may still be confirmed. */
 	if (c->confirm && c->cursor && c->cursor->deadline_us && c->cursor->deadline_us <= now_us)
-		conn_confirm_on_trouble(c);
+		conn_on_trouble(c);
 	const bool is_patient = c->state != CONN_QUARANTINE && dest_write_extra_us(c->dest) > 0;
 	const bool is_saturated = conn_is_saturated(c, now_us);
 	uint32_t expired = 0, late_writes = 0;

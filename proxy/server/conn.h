@@ -45,6 +45,10 @@ struct conn {
 	LIST_ENTRY(conn) quarantine; /* dest.quarantine                               */
 	struct conn *dirty_next;
 	bool dirty, is_active;
+	/* It is open, and has not owed a reply for CONN_SILENT_US. The sweep looks for that only at
+	 * servers with replicas and in Clusters. */
+	bool is_responsive;
+	bool has_loose;		/* a retry queue may have to take requests over */
 	bool carried;		/* it has answered something in time */
 	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
@@ -103,7 +107,10 @@ struct conn {
 	} late_write; /* late_writes.h */
 };
 
-enum { CONN_OWED_US = 10000000 /* how long a connection may owe replies that nobody awaits */ };
+enum {
+	CONN_OWED_US = 10000000, /* how long a connection may owe replies that nobody awaits */
+	CONN_SILENT_US = 200000, /* shorter than the timeouts of most clients */
+};
 
 /* NULL: the attempt failed at once; *err_out says how. The destination is not told. */
 struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out);
@@ -122,9 +129,13 @@ static inline void conn_mark_dirty(struct conn *c)
 	c->dirty_next = c->core->conns.dirty;
 	c->core->conns.dirty = c;
 }
-/* For conn_confirm.c: take the oldest request out of the queue, and give it this reply. */
-void conn_deliver_oldest(struct conn *c, struct slice bytes, struct buf *buf,
-			 const struct reply *reply);
+/* For conn_confirm.c: take the request at `link` out of the queue, and give it this reply. */
+void conn_deliver_at(struct conn *c, struct request **link, struct slice bytes, struct buf *buf,
+		     const struct reply *reply);
+/* Requests in the queue may fail now: retry_hooks.on_trouble. Answers no request. */
+void conn_on_trouble(struct conn *c);
+/* `other` takes the place of the request at `link`, whose `dest_next` it has. */
+void conn_replace(struct conn *c, struct request **link, struct request *other);
 /* Send what is queued: once per turn. */
 void conn_flush(struct conn *c);
 /* Fail what is unanswered with `e` and close. The destination learns of it when `e` is a failure

@@ -7,15 +7,14 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
-#include "proxy/server/backlog.h"
-#include "proxy/server/inquest.h"
 #include "proxy/server/outcome.h"
-#include "proxy/server/replica_reads.h"
 #include "proxy/stats/faults.h"
 
 enum {
 	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
 	WAIT_PART_MS = 1000,	  /* then the proxy asks whether one copy has become enough */
+	WAIT_LAGGING_MS = 100,	  /* the same while the connection lags */
+	RECHECK_US = 10000000,	  /* far longer than a coordinator needs to give a replica up */
 	LARGE_REPLY_BYTES = 8192, /* smaller replies are held even when memory is short */
 	ALL_QUARTERS = 4,	  /* of `memory_max`: core_is_short() */
 	REFUSAL_LOG_US = 10000000,
@@ -32,21 +31,25 @@ struct held_reply {
 };
 
 struct conn_confirm {
-	/* The replies to the oldest requests of the queue. The first one needs a check. */
+	/* The replies to the oldest requests of the queue. All need a check. */
 	struct held_reply *held;
 	uint32_t held_count, held_cap;
 	struct request *last_held; /* the request of the last of them; NULL: none is held */
 
-	uint32_t copies;	  /* how many were needed at the last check */
-	uint32_t check_replies;	  /* replies that the open check is owed; 0: none is open */
-	uint64_t wait_left_ms;	  /* how long the held replies may wait after the open WAIT */
-	bool waits_again;	  /* the next WAIT goes on with that time */
-	bool has_unchecked_queue; /* a request that needs a check was queued since the last one */
+	uint32_t copies;	    /* how many were needed at the last check */
+	uint32_t check_replies;	    /* replies that the open check is owed; 0: none is open */
+	const struct request *wait; /* the open WAIT; or NULL */
+	uint64_t wait_ms;	    /* its timeout */
+	bool has_work_behind_wait;  /* a request of a client was queued behind it */
+	bool is_lagging;	    /* it counts in pool_server.lag_count */
+	uint64_t recheck_until_us;  /* it goes on lagging after failed WAITs until then */
+	uint64_t wait_left_ms;	    /* how long the held replies may wait after the open WAIT */
+	bool waits_again;	    /* the next WAIT goes on with that time */
+	bool has_unchecked_queue;   /* a request that needs a check was queued since the last one */
 	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
 	 * connection for long, so the next check is sent only when a reply needs it. */
 	bool is_failing;
-	bool is_dismissed;    /* conn_confirm_is_dismissed() */
-	uint64_t troubled_at; /* `queued_bytes` at the last conn_confirm_on_trouble() */
+	bool is_dismissed; /* conn_confirm_is_dismissed() */
 
 	/* The progress counter. */
 	bool has_uncounted_queue; /* a write that needs a check was queued since the last count */
@@ -62,6 +65,16 @@ void conn_confirm_begin(struct conn *c)
 	c->confirm = xcalloc(1, sizeof(*c->confirm));
 	c->confirm->copies = 1;
 	c->inspects_requests = true;
+}
+
+static void set_lagging(const struct conn *c, bool lags)
+{
+	uint32_t *count = c->dest->server->lag_count;
+	lags &= c->state == CONN_READY && c->dest->server->copy != NULL && count != NULL;
+	if (c->confirm->is_lagging == lags) return;
+	c->confirm->is_lagging = lags;
+	if (lags) __atomic_add_fetch(count, 1, __ATOMIC_RELAXED);
+	else __atomic_sub_fetch(count, 1, __ATOMIC_RELAXED);
 }
 
 /* Takes the held replies away from the connection. The caller frees the array. */
@@ -80,6 +93,7 @@ void conn_confirm_end(struct conn *c)
 {
 	uint32_t count = 0;
 	struct held_reply *held = take_held(c->confirm, &count);
+	set_lagging(c, false);
 	for (uint32_t i = 0; i < count; i++)
 		if (held[i].buf) buf_unref(held[i].buf);
 	free(held);
@@ -95,48 +109,44 @@ struct request *conn_confirm_next(const struct conn *c)
 	return c->confirm->last_held ? c->confirm->last_held->dest_next : c->head;
 }
 
-/* --- trouble ------------------------------------------------------------------------------- */
-
-static void share_reply(const struct request *req, const struct held_reply *h)
+enum wait_progress conn_confirm_wait(const struct conn *c)
 {
-	if (!backlog_is_try(req) || !(req->flags & REQ_AWAITED)) return;
-	struct early_reply early = { .kind = h->reply.kind,
-				     .hits = h->reply.hits,
-				     .needs_check = h->needs_check,
-				     .has_not_written = h->has_not_written };
-	if (err_is_not_run(h->err)) early.refusal = h->err;
-	if (h->err == ERR_NONE) {
-		early.bytes = h->bytes;
-		early.buf = h->buf;
-	}
-	backlog_note_reply(req, &early);
+	if (c == NULL || c->confirm == NULL || c->confirm->wait == NULL) return WAIT_NONE;
+	const bool is_reached = conn_confirm_next(c) == c->confirm->wait;
+	return is_reached && !c->confirm->has_work_behind_wait ? WAIT_REACHED : WAIT_SENT;
 }
 
-void conn_confirm_on_trouble(struct conn *c)
+/* --- trouble ------------------------------------------------------------------------------- */
+
+static void share_reply(const struct conn *c, const struct request *req, const struct held_reply *h)
 {
-	struct conn_confirm *state = c->confirm;
-	uint32_t place = 0;
-	if (state->troubled_at == c->queued_bytes) return;
-	state->troubled_at = c->queued_bytes;
-	for (struct request **link = &c->head; *link; link = &(*link)->dest_next, place++) {
-		struct request *req = *link;
-		*link = backlog_take_queued(c->dest, req);
-		if (*link == req) continue;
-		if (c->cursor == req) c->cursor = *link;
-		if (c->tail == &req->dest_next) c->tail = &(*link)->dest_next;
-		conn_confirm_on_stand_in(c, req, *link);
-		if (place < state->held_count) share_reply(*link, &state->held[place]);
-	}
+	if (!req->is_retry || !(req->flags & REQ_AWAITED) || h->err != ERR_NONE) return;
+	const struct early_reply early = { .bytes = h->bytes,
+					   .buf = h->buf,
+					   .kind = h->reply.kind,
+					   .hits = h->reply.hits,
+					   .has_not_written = h->has_not_written };
+	c->core->retry.hooks->on_held(req, &early);
+}
+
+void conn_confirm_share_held(const struct conn *c)
+{
+	const struct request *req = c->head;
+	for (uint32_t i = 0; i < c->confirm->held_count; i++, req = req->dest_next)
+		share_reply(c, req, &c->confirm->held[i]);
+}
+
+uint64_t conn_confirm_on_slow(struct conn *c)
+{
+	const struct conn_confirm *state = c->confirm;
+	if (conn_confirm_next(c) != state->wait) return 0;
+	if (state->held_count > 0) set_lagging(c, true);
+	return state->wait_ms * 1000;
 }
 
 bool conn_confirm_is_dismissed(const struct conn *c)
 {
 	return c->confirm->is_dismissed;
-}
-
-bool conn_confirm_counts_failure(const struct request *req)
-{
-	return !backlog_is_try(req) && !inquest_owns(req);
 }
 
 /* --- which requests need a check ----------------------------------------------------------- */
@@ -156,12 +166,12 @@ static bool confirms_reads(const struct dest *d)
 }
 
 /* Requests without a view are the connection's own, such as probes and checks. */
-static bool request_needs_check(const struct dest *d, const struct request *req)
+bool conn_confirm_needs_check(const struct dest *d, const struct request *req)
 {
 	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
 	if (is_import(req->info))
 		return server_moves_wait_for_replica(d->pool->spec, d->server->spec);
-	if (req->info->id == RESP_LABEL) return inquest_owns(req);
+	if (req->info->id == RESP_LABEL) return req->is_write_check;
 	if (confirms_reads(d)) return req->info->access != OP_ADMIN || req->info->id == RESP_LEARNT;
 	return pool_write_copies(d->pool->spec) > 1 && outcome_effect(req) == EFFECT_WRITE;
 }
@@ -175,12 +185,14 @@ static bool request_is_counted(const struct dest *d, const struct request *req)
 void conn_confirm_on_queue(struct conn *c, const struct request *req)
 {
 	struct conn_confirm *state = c->confirm;
+	if (state->wait && req->view && !req->is_write_check && req->info->id != RESP_PING)
+		state->has_work_behind_wait = true;
 	/* Most polls find nothing, and then need no check. */
 	if (req->via.is_poll) return;
 	if (state->has_unchecked_queue &&
 	    (state->has_uncounted_queue || !progress_is_kept(c->dest)))
 		return;
-	if (request_needs_check(c->dest, req)) {
+	if (conn_confirm_needs_check(c->dest, req)) {
 		state->has_unchecked_queue = true;
 		state->has_uncounted_queue |= request_is_counted(c->dest, req);
 	} else if (!state->has_uncounted_loose) {
@@ -203,19 +215,20 @@ static void on_loose_count_answer(struct frame *f, struct request *req, const st
 	on_check_answer(f, req, a);
 }
 
-static void queue_own_request(struct conn *c, struct frame bottom, enum resp_id id,
-			      struct slice head)
+static struct request *queue_own_request(struct conn *c, struct frame bottom, enum resp_id id,
+					 struct slice head)
 {
 	bottom.owner = c->core;
 	struct request *req = request_new_own(c->core, &resp_command_at(id)->op, bottom, head);
 	req->via.dialect = c->resp;
 	conn_queue(c, req);
+	return req;
 }
 
-static void queue_check_request(struct conn *c, enum resp_id id, struct slice head)
+static struct request *queue_check_request(struct conn *c, enum resp_id id, struct slice head)
 {
 	c->confirm->check_replies++;
-	queue_own_request(c, (struct frame){ .reply = on_check_answer }, id, head);
+	return queue_own_request(c, (struct frame){ .reply = on_check_answer }, id, head);
 }
 
 static enum resp_id count_command(enum progress_way way)
@@ -242,15 +255,18 @@ static void queue_wait(struct conn *c)
 	struct conn_confirm *state = c->confirm;
 	struct scratch head = { 0 };
 	const uint64_t left_ms = state->waits_again ? state->wait_left_ms : wait_ms(c);
-	const bool is_split = left_ms > WAIT_PART_MS && pool_is_coordinated(c->dest->pool->spec);
-	const uint64_t ms = is_split ? WAIT_PART_MS : left_ms;
+	const uint64_t part_ms = state->is_lagging ? WAIT_LAGGING_MS : WAIT_PART_MS;
+	const bool is_split = left_ms > part_ms && pool_is_coordinated(c->dest->pool->spec);
+	const uint64_t ms = is_split ? part_ms : left_ms;
 	state->waits_again = false;
 	state->wait_left_ms = left_ms - ms;
 	resp_put_head(&head, '*', 3);
 	resp_put_bulk(&head, SLICE("WAIT"));
 	resp_put_bulk(&head, SLICE("1"));
 	redis_import_put_number(&head, (int64_t)ms);
-	queue_check_request(c, RESP_WAIT, scratch_slice(&head));
+	state->wait = queue_check_request(c, RESP_WAIT, scratch_slice(&head));
+	state->wait_ms = ms;
+	state->has_work_behind_wait = false;
 	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
 	scratch_fini(&head);
 }
@@ -296,13 +312,16 @@ static void queue_loose_count(struct conn *c)
 static bool check_is_due(const struct conn_confirm *state)
 {
 	if (state->check_replies > 0) return false;
-	return state->held_count > 0 || (state->has_unchecked_queue && !state->is_failing);
+	return state->held_count > 0 || state->is_lagging ||
+	       (state->has_unchecked_queue && !state->is_failing);
 }
 
 void conn_confirm_on_flush(struct conn *c)
 {
 	const bool is_open = c->state == CONN_READY || c->state == CONN_QUARANTINE;
-	if (is_open && c->count > 0 && check_is_due(c->confirm)) queue_check(c);
+	if (c->state != CONN_READY) set_lagging(c, false);
+	if (is_open && (c->count > 0 || c->confirm->is_lagging) && check_is_due(c->confirm))
+		queue_check(c);
 	if (is_open && c->confirm->has_uncounted_loose) queue_loose_count(c);
 }
 
@@ -325,10 +344,13 @@ static void replace_answer(struct frame *f, struct request *req, const struct an
 	request_reply(req, &failure);
 }
 
+/* `h` is the reply to the first request that has none held. */
 static void deliver(struct conn *c, struct held_reply *h)
 {
-	if (h->err) conn_confirm_on_trouble(c);
-	struct request *req = c->head;
+	if (h->err) conn_on_trouble(c);
+	struct request *last_held = c->confirm->last_held;
+	struct request **link = last_held ? &last_held->dest_next : &c->head;
+	struct request *req = *link;
 	struct frame frame = { .next = req->top, .reply = replace_answer, .owner = &h->err };
 	if (h->err && is_awaited(req)) {
 		req->top = &frame;
@@ -336,22 +358,20 @@ static void deliver(struct conn *c, struct held_reply *h)
 			faults_count_server(c->dest->server->stats, c->core->index,
 					    FAULT_UNCONFIRMED);
 		/* A request that has timed out was counted then. */
-		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) &&
-		    conn_confirm_counts_failure(req))
+		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) && !req->is_retry)
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
-	if (c->dest->pool->reads_replicas) replica_reads_on_reply(c->core, req);
-	conn_deliver_oldest(c, h->bytes, h->buf, &h->reply);
+	conn_deliver_at(c, link, h->bytes, h->buf, &h->reply);
 }
 
-/* Deliver all held replies. Those that need a check fail with `e`, unless it is ERR_NONE. */
+/* Deliver all held replies. They fail with `e`, unless it is ERR_NONE. */
 static void release(struct conn *c, enum err e)
 {
 	uint32_t count = 0;
-	if (e && c->confirm->held_count > 0) conn_confirm_on_trouble(c);
+	if (e && c->confirm->held_count > 0) conn_on_trouble(c);
 	struct held_reply *held = take_held(c->confirm, &count);
 	for (struct held_reply *h = held; h < held + count; h++) {
-		if (e && h->needs_check) h->err = h->has_not_written ? ERR_UNCONFIRMED_READ : e;
+		if (e) h->err = h->has_not_written ? ERR_UNCONFIRMED_READ : e;
 		if (c->state != CONN_CLOSED) deliver(c, h);
 		if (h->buf) buf_unref(h->buf);
 	}
@@ -363,6 +383,7 @@ static void release(struct conn *c, enum err e)
 static void check_fail(struct conn *c, enum err e)
 {
 	c->confirm->is_failing = true;
+	if (e != ERR_UNCONFIRMED) set_lagging(c, false);
 	dest_doubt_address(c->dest);
 	release(c, e);
 }
@@ -384,6 +405,8 @@ static void check_on_refusal(struct conn *c, const char *command, struct slice r
 static void check_succeed(struct conn *c)
 {
 	c->confirm->is_failing = false;
+	c->confirm->recheck_until_us = 0;
+	set_lagging(c, false);
 	if (!c->confirm->has_uncounted_held) release(c, ERR_NONE);
 }
 
@@ -426,20 +449,36 @@ static void check_on_count(struct conn *c, enum resp_id id, struct slice reply)
 	}
 }
 
+/* No replica has the writes yet. If one copy has become enough meanwhile, nothing is held. */
+static void check_on_no_replica(struct conn *c)
+{
+	struct conn_confirm *state = c->confirm;
+	const struct dest *d = c->dest;
+	const bool has_held = state->held_count > 0;
+	state->waits_again = has_held && state->wait_left_ms > 0;
+	const bool fails = has_held && !state->waits_again;
+	if (fails && pool_is_coordinated(d->pool->spec) && !dest_lane_is_own(d, c->lane))
+		state->recheck_until_us = core_now(c->core) + RECHECK_US;
+	set_lagging(c, state->waits_again || core_now(c->core) < state->recheck_until_us);
+	if (fails) check_fail(c, ERR_UNCONFIRMED);
+}
+
 static void check_on_wait(struct conn *c, struct slice reply)
 {
 	int64_t replicas = 0;
-	if (!resp_integer(reply, &replicas)) {
+	const bool is_number = resp_integer(reply, &replicas);
+	c->confirm->wait = NULL;
+	if (is_number && replicas < 1) {
+		check_on_no_replica(c);
+		return;
+	}
+	set_lagging(c, false);
+	if (!is_number) {
 		/* A master that becomes a replica ends a WAIT so, and closes the connection. */
 		c->confirm->is_dismissed |= slice_begins(
 		    reply,
 		    SLICE("-UNBLOCKED force unblock from blocking operation, instance state"));
 		check_on_refusal(c, "WAIT", reply);
-	} else if (replicas < 1) {
-		/* If one copy has become enough meanwhile, nothing is held. */
-		if (c->confirm->held_count == 0) return;
-		c->confirm->waits_again = c->confirm->wait_left_ms > 0;
-		if (!c->confirm->waits_again) check_fail(c, ERR_UNCONFIRMED);
 	} else if (!c->confirm->check_is_void) {
 		check_succeed(c);
 	}
@@ -485,7 +524,7 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 		return;
 	}
 	if (may_have_changed(d, req, kind)) c->confirm->has_uncounted_loose = true;
-	if (!request_needs_check(d, req)) {
+	if (!conn_confirm_needs_check(d, req)) {
 		if (req->via.is_poll && kind == REPLY_HIT && request_is_counted(d, req))
 			c->confirm->has_uncounted_loose = true;
 		return;
@@ -493,9 +532,9 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 	h->has_not_written = (req->via.is_poll && kind == REPLY_MISS && !is_import(req->info)) ||
 			     outcome_is_unchanged(req, h->bytes, kind);
 	h->needs_check = !h->has_not_written || confirms_reads(d);
-	/* An inquest needs a count, for the writes that it is to confirm. */
+	/* A write check needs a count, for the writes that it is to confirm. */
 	h->has_not_written |=
-	    confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE && !inquest_owns(req);
+	    confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE && !req->is_write_check;
 	if (!h->has_not_written && !c->confirm->has_uncounted_held)
 		c->confirm->has_uncounted_held = progress_is_kept(d);
 }
@@ -527,7 +566,7 @@ static void hold(struct conn *c, struct request *req, struct held_reply *h)
 	}
 	state->held[state->held_count++] = *h;
 	state->last_held = req;
-	share_reply(req, h);
+	share_reply(c, req, h);
 }
 
 void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
@@ -541,8 +580,12 @@ void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
 		loose_count_on_reply(c, req->info->id, bytes);
 	else if (is_awaited(req)) judge(c, req, &h);
 	if (c->state == CONN_CLOSED) return;
-	if (h.needs_check || state->held_count > 0) hold(c, req, &h);
+	if (h.needs_check) hold(c, req, &h);
 	else deliver(c, &h);
-	if (c->state != CONN_CLOSED && (check_is_due(state) || state->has_uncounted_loose))
-		conn_mark_dirty(c);
+	if (c->state == CONN_CLOSED) return;
+	if (check_is_due(state) || state->has_uncounted_loose) conn_mark_dirty(c);
+	const enum wait_progress progress = conn_confirm_wait(c);
+	if (progress != WAIT_SENT && !TAILQ_EMPTY(&c->dest->gated) &&
+	    (progress == WAIT_REACHED || state->check_replies == 0))
+		c->core->retry.hooks->on_wait(c->dest, progress);
 }

@@ -18,19 +18,24 @@
  * for which no reply waits.
  *
  * A request whose reply is held stays in the connection's queue. So it times out, and fails with
- * its connection, like any other request. Replies behind a held one are held too, to keep their
- * order.
+ * its connection, like any other request. Replies that need no check pass the held ones.
+ *
+ * A connection *lags* while its WAIT is slow. Then no worker sends writes to that server
+ * (retry/gate.h): they would run, and their clients might give up and send them again. After a
+ * WAIT has failed, a coordinator will soon give the replica up. Until then the connection lags, and
+ * goes on checking by itself.
  *
  * Threads:   the worker's own.
  * Ownership: the connection owns the state. Held replies lie in the worker's buffers, and count
  *            for `memory_max`.
- * Errors:    a reply that is not confirmed is replaced by an error: outcome.h. A backlog may
+ * Errors:    a reply that is not confirmed is replaced by an error: outcome.h. A retry queue may
  *            still get it confirmed.
  */
 #ifndef TWINRING_PROXY_SERVER_CONN_CONFIRM_H
 #define TWINRING_PROXY_SERVER_CONN_CONFIRM_H
 
 #include "proxy/server/conn.h"
+#include "proxy/server/retry_hooks.h"
 
 /* Give the connection this state, if its pool has replicas and it has no state yet. The other
  * functions are only for connections that have the state. */
@@ -42,15 +47,20 @@ void conn_confirm_end(struct conn *c);
 void conn_confirm_on_queue(struct conn *c, const struct request *req);
 /* Before the connection sends: queue a check if one is due. */
 void conn_confirm_on_flush(struct conn *c);
-/* Requests in the queue may fail now: the backlogs of their clients take them over (backlog.h).
- * Other requests then stand in their places. Answers no request. */
-void conn_confirm_on_trouble(struct conn *c);
 /* True if the server has said that it runs nothing more of this connection. */
 bool conn_confirm_is_dismissed(const struct conn *c);
-/* True if a failure of `req` counts in `unconfirmed`. A backlog counts for its own requests. */
-bool conn_confirm_counts_failure(const struct request *req);
+/* The next reply has taken CONN_SILENT_US. Returns how much longer it may take, if it is a WAIT's.
+ */
+uint64_t conn_confirm_on_slow(struct conn *c);
 /* `stand_in` has taken the place of `req` in the queue. */
 void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in);
+
+/* WAIT_NONE also for NULL, and for a connection without the state. */
+enum wait_progress conn_confirm_wait(const struct conn *c);
+/* Tries have taken the places of requests: tell retry_hooks.on_held of their held replies. */
+void conn_confirm_share_held(const struct conn *c);
+/* True if the reply to `req` has to wait for a check. */
+bool conn_confirm_needs_check(const struct dest *d, const struct request *req);
 
 /* The request that the next reply belongs to, or NULL. */
 struct request *conn_confirm_next(const struct conn *c);

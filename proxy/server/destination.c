@@ -6,7 +6,6 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "proxy/server/backlog.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_login.h"
@@ -14,9 +13,8 @@
 #include "proxy/server/host_name.h"
 #include "proxy/server/late_writes.h"
 #include "proxy/server/outcome.h"
-#include "proxy/server/replica_reads.h"
+#include "proxy/server/retry_hooks.h"
 #include "proxy/server/site_link.h"
-#include "proxy/server/slot_queue.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -47,6 +45,7 @@ struct dest *dest_new(struct core *core, const struct server_pool *pool,
 	d->lanes = d->first_lanes;
 	d->lane_count = pool->lanes;
 	LIST_INIT(&d->quarantine);
+	TAILQ_INIT(&d->gated);
 	io_timer_init(&d->probe_timer, &core->loop, dest_on_probe_timer, d);
 	dest_update(d, pool, server);
 	return d;
@@ -189,8 +188,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	const bool is_replica = server->copy && server->copy->is_replica;
 	d->detour = pool->reads_replicas && !is_replica ? DETOUR_READS : DETOUR_NONE;
 	if (d->detour || server->copy) d->fast_count_max = 0;
-	if (d->detour) replica_reads_begin(d->core);
-	else if (pool->slots) d->detour = DETOUR_SLOTS;
+	if (!d->detour && pool->slots) d->detour = DETOUR_SLOTS;
 	if (server->name) dest_follow_name(d);
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
@@ -201,14 +199,19 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	if (e != ERR_NONE && d->state == DEST_READY) dest_fence(d, e);
 }
 
+void dest_on_trouble(struct dest *d)
+{
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i]) conn_on_trouble(d->lanes[i]);
+	if (d->probe) conn_on_trouble(d->probe);
+}
+
 void dest_retire(struct dest *d, struct snapshot_life *last_snapshot)
 {
 	snapshot_life_ref(last_snapshot);
 	d->last_snapshot = last_snapshot;
 	/* New requests must not overtake these at the next primary. */
-	for (uint32_t i = 0; i < d->lane_count; i++)
-		if (d->lanes[i] && d->lanes[i]->confirm) conn_confirm_on_trouble(d->lanes[i]);
-	if (d->probe && d->probe->confirm) conn_confirm_on_trouble(d->probe);
+	dest_on_trouble(d);
 }
 
 static void dest_free(struct garbage *g)
@@ -782,16 +785,17 @@ void dest_look_again(struct dest *d)
 
 static uint32_t dest_own_lane(const struct dest *d, struct lane_choice via)
 {
-	return 2 * (d->pool->spec->server_connections + via.own) + (via.dialect & 1);
+	return 2 * (d->pool->spec->server_connections + 1 + via.own) + (via.dialect & 1);
 }
 
-static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
-							   const struct request *req)
+static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d, uint32_t client,
+							   struct lane_choice via)
 {
 	uint32_t n = d->pool->spec->server_connections;
-	if (req->via.kind == LANE_OWN) return dest_own_lane(d, req->via);
-	if (req->via.kind == LANE_SLOW) return d->pool->lanes - 1;
-	return req->lane % n + (req->via.dialect == 3 ? n : 0);
+	if (via.kind == LANE_OWN) return dest_own_lane(d, via);
+	if (via.kind == LANE_SLOW) return d->pool->lanes - 1;
+	if (via.kind == LANE_BYPASS) return 2 * n + (via.dialect & 1);
+	return client % n + (via.dialect == 3 ? n : 0);
 }
 
 static inline bool dest_has_one_lane_for(const struct dest *d, const struct request *req)
@@ -804,12 +808,13 @@ static inline bool dest_has_one_lane_for(const struct dest *d, const struct requ
  * other. */
 static inline uint32_t dest_lane(const struct dest *d, const struct request *req)
 {
-	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req);
+	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req->lane, req->via);
 }
 
-struct conn *dest_chosen_conn(const struct dest *d, const struct request *req)
+struct conn *dest_conn(const struct dest *d, uint32_t client, struct lane_choice via)
 {
-	return d->lanes[dest_choose_lane(d, req)];
+	const uint32_t lane = dest_choose_lane(d, client, via);
+	return lane < d->lane_count ? d->lanes[lane] : NULL;
 }
 
 struct conn *dest_own_conn(const struct dest *d, struct lane_choice via)
@@ -838,14 +843,8 @@ static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *
 {
 	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(d->server->stats, d->core->index, e);
-	if (d->pool->slots && req->view) {
-		e = outcome_of_unsent(e);
-		dest_doubt_role(d);
-	} else if (d->pool->has_replicas && req->view) {
-		e = outcome_of_unsent(e);
-		if (d->probe && d->probe->confirm) conn_confirm_on_trouble(d->probe);
-		if (backlog_take_unsent(d, req, e)) return;
-	}
+	if (pool_tells_outcome(d->pool) && req->view) e = outcome_of_unsent(e);
+	if (d->pool->slots && req->view) dest_doubt_role(d);
 	request_fail_later(d->core, req, e, d->server->spec->ring_name);
 }
 
@@ -945,30 +944,11 @@ void dest_send_direct(struct dest *d, struct request *req)
 	else dest_fail(d, req, ERR_QUEUE_FULL);
 }
 
-static bool dest_send_in_cluster(struct dest *d, struct request *req)
-{
-	if (d->detour == DETOUR_READS &&
-	    !(req->info->access == OP_READ && slot_queues_hold(d, req)) &&
-	    replica_reads_take(d, req))
-		return true;
-	return slot_queues_take(d, req);
-}
-
-/* A read must not go to a replica while earlier requests of its client wait for the primary. */
-static __attribute__((noinline)) bool dest_send_to_copies(struct dest *d, struct request *req)
-{
-	if (d->pool->slots) return dest_send_in_cluster(d, req);
-	if (d->detour == DETOUR_READS &&
-	    !(req->info->access == OP_READ && backlog_exists(d, req)) && replica_reads_take(d, req))
-		return true;
-	return d->core->backlogs.all && backlog_take(d, req);
-}
-
 static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
 {
 	if (d->cache) d->cache->keep_order(d->cache, req);
 	if (req->via.kind == LANE_SITE && site_link_take(d, req)) return;
-	if ((d->detour || d->core->backlogs.all) && dest_send_to_copies(d, req)) return;
+	if ((d->detour || d->server->copy) && d->core->retry.hooks->take(d, req)) return;
 	dest_send_direct(d, req);
 }
 

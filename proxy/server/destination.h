@@ -52,8 +52,8 @@ enum dest_meta {
 /* Why requests do not go straight to a connection. */
 enum dest_detour {
 	DETOUR_NONE,
-	DETOUR_READS,	/* replicas may answer them: replica_reads.h */
-	DETOUR_SLOTS,	/* a node of a Redis Cluster: slot_queue.h */
+	DETOUR_READS,	/* replicas may answer them: retry/replica_reads.h */
+	DETOUR_SLOTS,	/* a node of a Redis Cluster */
 	DETOUR_DEPOSED, /* dest_depose() */
 };
 
@@ -116,9 +116,9 @@ struct dest {
 	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
 	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
 	bool is_connected;
-	bool has_loose;	  /* its lanes may have loose requests: slot_queue.h */
+	TAILQ_HEAD(, retry_queue) gated; /* wait for the end of a WAIT: retry/queue.h */
 	bool is_refusing; /* it has last said -CLUSTERDOWN or -LOADING: no request is loose */
-	bool has_had_try; /* slot_queue.c has sent it a request, perhaps after a redirection */
+	bool has_had_try; /* a retry queue has sent it a request, perhaps after a redirection */
 	struct garbage garbage;
 	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */
 };
@@ -137,13 +137,24 @@ static inline void dest_ref(struct dest *d)
 void dest_unref(struct dest *d);
 /* This address is not the primary any more, or not a replica that may be read. Requests under way
  * get a short time to finish, also without a timeout and while keys move. New ones fail, or wait
- * for the next primary: backlog.h. */
+ * for the next primary: retry/README.md. */
 void dest_depose(struct dest *d);
 
-/* Lanes are numbered so: those that clients share, the same for RESP3, and for each own lane one of
- * both kinds. An own lane is for one client at a time, whose server has to remember something of it
- * (WATCH). Requests with via = dest_own_choice() go there, and to no other connection if that one
- * is closed before they are sent. redis/transaction/own_lanes.h lends them. */
+/* Requests on the connections of `d` may have to be sent again: retry_hooks.on_trouble. */
+void dest_on_trouble(struct dest *d);
+
+/* True while a WAIT of any worker at this server is slow: conn_confirm.h. */
+static inline bool dest_replica_lags(const struct dest *d)
+{
+	const uint32_t *count = d->server->lag_count;
+	return count != NULL && __atomic_load_n(count, __ATOMIC_RELAXED) > 0;
+}
+
+/* Lanes are numbered so: those that clients share, the same for RESP3, and for the bypass and each
+ * own lane one of both kinds. An own lane is for one client at a time, whose server has to remember
+ * something of it (WATCH). Requests with via = dest_own_choice() go there, and to no other
+ * connection if that one is closed before they are sent. redis/transaction/own_lanes.h lends them.
+ */
 static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dialect)
 {
 	return (
@@ -152,12 +163,17 @@ static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dial
 
 static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
 {
-	return lane >= 2 * d->pool->spec->server_connections;
+	return lane >= 2 * (d->pool->spec->server_connections + 1);
+}
+
+static inline bool dest_lane_is_bypass(const struct dest *d, uint32_t lane)
+{
+	return lane / 2 == d->pool->spec->server_connections;
 }
 
 static inline uint8_t dest_lane_dialect(const struct dest *d, uint32_t lane)
 {
-	if (dest_lane_is_own(d, lane)) return 2 + (lane & 1);
+	if (lane >= 2 * d->pool->spec->server_connections) return 2 + (lane & 1);
 	return lane < d->pool->spec->server_connections ? 2 : 3;
 }
 
@@ -177,16 +193,16 @@ void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_r
  * Copies or references what it needs of key, head and body. */
 void dest_send(struct dest *d, struct request *req);
 
-/* The same past the client's backlog and past the replicas. If `req->err` is set afterwards, the
- * request has reached no connection. */
+/* The same past the client's retry queue and past the replicas. If `req->err` is set afterwards,
+ * the request has reached no connection. */
 void dest_send_direct(struct dest *d, struct request *req);
-/* For dest_shared_conn(). */
-struct conn *dest_chosen_conn(const struct dest *d, const struct request *req);
+/* The connection that this client takes with `via`; NULL: there is none. */
+struct conn *dest_conn(const struct dest *d, uint32_t client, struct lane_choice via);
 /* The connection that a request for LANE_SHARED takes; NULL: it is not open. */
 static inline struct conn *dest_shared_conn(const struct dest *d, const struct request *req)
 {
 	const bool has_one = req->via.dialect == 2 && d->pool->spec->server_connections == 1;
-	return has_one ? d->lanes[0] : dest_chosen_conn(d, req);
+	return has_one ? d->lanes[0] : dest_conn(d, req->lane, req->via);
 }
 /* True if the shared RESP2 connection of this client takes `count` more requests. */
 bool dest_has_room(const struct dest *d, uint32_t lane, uint32_t count);

@@ -174,6 +174,14 @@ enum err outcome_of_refusal(const struct request *req, struct slice reply, struc
 	return refusal_of_script(reply);
 }
 
+enum err outcome_of_node_refusal(const struct request *req, struct slice reply)
+{
+	if (req->view == NULL) return ERR_NONE;
+	const enum err e = outcome_of_refusal(req, reply, req->view->core->scripts);
+	/* A replica redirects only requests with keys. */
+	return e == ERR_LOADING || e == ERR_READONLY ? e : ERR_NONE;
+}
+
 bool outcome_is_unchanged(const struct request *req, struct slice reply, enum reply_kind kind)
 {
 	if (is_transaction(req->info)) return was_discarded(req, reply);

@@ -36,6 +36,8 @@ enum err outcome_of_unanswered(const struct request *req, enum err cause);
 /* The error that replaces `reply` if the server refused the request because of its role or its
  * replicas. ERR_NONE: `reply` is something else. */
 enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts);
+/* The same for the error of a Cluster's node that is no redirection. */
+enum err outcome_of_node_refusal(const struct request *req, struct slice reply);
 /* True if `reply` proves that the request has changed nothing: the error of a plain command, or a
  * transaction that was discarded. A script can write first and fail later. */
 bool outcome_is_unchanged(const struct request *req, struct slice reply, enum reply_kind kind);

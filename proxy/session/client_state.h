@@ -78,6 +78,7 @@ struct client_conn {
 	bool reads_much : 1;   /* it sends more than INBUF_HEAD at once: use full reads */
 	bool is_monitor : 1;   /* it has sent MONITOR */
 	bool gets_results : 1; /* of EXEC, one by one, until HOLD_STEPS ends */
+	bool has_left : 1;     /* its stream has ended, and it has a record: core/departures.h */
 	uint8_t lane_turn : 2; /* enum lane_turn */
 };
 

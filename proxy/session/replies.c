@@ -5,9 +5,12 @@
 #include "common/net/net.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"
+#include "proxy/core/departures.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/sample.h"
 #include "proxy/core/trace.h"
+#include "proxy/retry/queue.h"
+#include "proxy/routes/moving/flow.h"
 #include "proxy/stats/error_counts.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/refusals.h"
@@ -17,17 +20,47 @@ enum {
 	REPLY_BITS_UNSURE = 13,	  /* a larger guess is given up after a few smaller replies  */
 	CLIENT_CHUNK = 4096 - 64, /* bytes of replies gathered in one piece, once there are many */
 	CLIENT_BIG_CHUNK = 16384 - 64,
-	SMALL_REPLY = 8192, /* bytes; smaller ones are let pass when memory is short */
+	SMALL_REPLY = 8192,	     /* bytes; smaller ones are let pass when memory is short */
+	AHEAD_AT_ONCE = 1024 * 1024, /* bytes that are read in search of the end of a stream */
 };
+
+static struct request *client_oldest(const struct client_conn *c)
+{
+	return c->last ? c->last->client_next : NULL;
+}
+
+static uint64_t client_waited_us(const struct client_conn *c)
+{
+	return c->last ? core_now(&c->worker->core) - client_oldest(c)->start_us : 0;
+}
+
+/* Its requests may wait in the proxy, and must not run after it has given up. */
+static bool client_end_matters(const struct client_conn *c)
+{
+	const struct snapshot_view *view = c->worker->core.view;
+	if (!view || !view->has_waits || c->has_left || (!c->last && !(c->flags & CLIENT_PAUSED)))
+		return false;
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	return entry && (pool_makes_wait(entry->pool) || entry->pool->failover ||
+			 entry != entry->pool->root);
+}
+
+/* The end of a stream arrives only when the kernel has room for all that was sent before it. */
+static bool client_may_hide_end(const struct client_conn *c)
+{
+	if (!client_end_matters(c) || core_is_low(&c->worker->core)) return false;
+	return !c->ahead || c->ahead->bytes < AHEAD_AT_ONCE ||
+	       client_waited_us(c) >= GAVE_UP_AFTER_US;
+}
 
 /* The client does not read its replies. It may want to send all its requests first. */
 bool client_sends_ahead(const struct client_conn *c)
 {
-	const int both = CLIENT_PAUSED | CLIENT_BLOCKED;
+	if ((c->flags & (CLIENT_PAUSED | CLIENT_CLOSING | CLIENT_DEAD)) != CLIENT_PAUSED)
+		return false;
 	/* The end of its stream lies behind all that it has sent. */
-	if (c->waiter)
-		return (c->flags & (CLIENT_PAUSED | CLIENT_CLOSING | CLIENT_DEAD)) == CLIENT_PAUSED;
-	if ((c->flags & (both | CLIENT_CLOSING | CLIENT_DEAD)) != both) return false;
+	if (c->waiter) return true;
+	if (!(c->flags & CLIENT_BLOCKED) && !client_may_hide_end(c)) return false;
 	return !c->ahead || c->ahead->bytes < worker_limits(c->worker)->client_input_max_bytes;
 }
 
@@ -35,17 +68,12 @@ bool client_sends_ahead(const struct client_conn *c)
 void client_watch(struct client_conn *c)
 {
 	bool read = !(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING)) || (c->flags & CLIENT_LINGER) ||
-		    client_sends_ahead(c) || c->waiter; /* which may go at any time: IO_END */
+		    client_sends_ahead(c) || c->waiter || client_end_matters(c); /* IO_END */
 	short want = c->flags & CLIENT_BLOCKED ? IO_WRITE : IO_NONE;
 	io_watch_set(&c->watch, read ? want | IO_READ | IO_EDGE : want);
 }
 
 /* --- the order of requests ----------------------------------------------------------------- */
-
-static struct request *client_oldest(const struct client_conn *c)
-{
-	return c->last ? c->last->client_next : NULL;
-}
 
 static void client_pop(struct client_conn *c)
 {
@@ -390,8 +418,11 @@ static void client_forget_requests(struct client_conn *c)
 	while (c->last) {
 		struct request *req = client_oldest(c);
 		client_pop(c);
+		req->holds_departure = c->has_left && (req->flags & REQ_QUEUED);
+		if (req->holds_departure) departure_ref(&c->worker->core, c->id);
 		request_drop(&c->worker->core, req);
 	}
+	if (c->has_left) departure_unref(&c->worker->core, c->id);
 }
 
 static void client_forget_input(struct client_conn *c)
@@ -401,10 +432,21 @@ static void client_forget_input(struct client_conn *c)
 	ahead_drop(&c->worker->core, &c->ahead);
 }
 
+void client_depart(struct client_conn *c)
+{
+	struct core *core = &c->worker->core;
+	if (!client_end_matters(c)) return;
+	departure_begin(core, c->id, client_waited_us(c));
+	c->has_left = true;
+	retry_queues_on_departure(core);
+	flows_on_departure(core);
+}
+
 void client_close(struct client_conn *c)
 {
 	if (c->flags & CLIENT_DEAD) return;
 	struct worker *w = c->worker;
+	client_depart(c);
 	c->flags |= CLIENT_DEAD;
 	LIST_REMOVE(c, all);
 	io_watch_stop(&c->watch);
@@ -492,6 +534,7 @@ __attribute__((cold)) void client_refuse(struct client_conn *c, const struct rou
 	if (entry && cmd->head.n > 0) {
 		struct request *req = client_request(c, entry, cmd, NULL);
 		req->flags |= REQ_NOREPLY;
+		req->outlives_client = true;
 		route_send(entry, req);
 	}
 	if (!(cmd->flags & CMD_NOREPLY)) client_say(c, cmd->info, cmd->error);

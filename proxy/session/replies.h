@@ -37,6 +37,8 @@ void client_enter(struct client_conn *c, uint16_t listener);
 void client_pause(struct client_conn *c);
 /* Take no more requests, and close when all is answered. */
 void client_stop_reading(struct client_conn *c);
+/* The client's stream has ended, or is about to: its waiting requests may be dropped. */
+void client_depart(struct client_conn *c);
 /* Close now; what is in flight is answered to nobody. */
 void client_close(struct client_conn *c);
 /* Check at the end of this turn whether the client can be read again. */
@@ -46,7 +48,7 @@ void worker_look_at_paused(struct worker *w);
 /* Watches the socket for what the client's flags allow. */
 void client_watch(struct client_conn *c);
 /* True if the client reads no replies and may want to send all its requests first; or if it waits
- * for an element, and may close its connection behind further requests. */
+ * for an element or a primary, and may close its connection behind further requests. */
 bool client_sends_ahead(const struct client_conn *c);
 /* For client_request(): samples or traces the request, or notes its size. */
 void client_inspect(struct client_conn *c, const struct route *entry, struct request *req)
@@ -93,6 +95,8 @@ client_request(struct client_conn *c, const struct route *entry, const struct co
 	req->via.dialect = c->session.resp;
 	if (cmd->flags | c->session.muted) {
 		if (cmd->flags & CMD_NOREPLY || c->session.muted & MUTED) req->flags |= REQ_NOREPLY;
+		req->outlives_client = (req->flags & REQ_NOREPLY) ||
+				       ((cmd->flags & CMD_QUIET) && cmd->info->access != OP_READ);
 		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
 		if (cmd->flags & CMD_ECHOES) c->worker->hooks->keep_miss(c, req);
 	}

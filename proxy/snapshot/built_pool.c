@@ -204,6 +204,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		b->has_names |= server->name != NULL;
 		server->id = identity_of(in->identities, p, server, b->cluster);
 		server->late_count = identity_late_count(in->identities, server->id);
+		server->lag_count = identity_lag_count(in->identities, server->id);
 		server->stats = is_in_force ? stats_server_get(p->stats, server->spec->ring_name)
 					    : next_server_stats(&b->rings[0], p, server);
 		/* While keys move only primaries are read: a replica may lack a key that has come.

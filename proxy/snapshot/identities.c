@@ -9,7 +9,7 @@ struct server_identity {
 	char *key;
 	uint64_t id;
 	uint32_t refs;
-	uint32_t late_count;
+	uint32_t late_count, lag_count;
 	UT_hash_handle hh, id_hh;
 };
 
@@ -101,6 +101,13 @@ uint32_t *identity_late_count(struct identities *ids, uint64_t id)
 	struct server_identity *i;
 	HASH_FIND(id_hh, ids->by_id, &id, sizeof(id), i);
 	return i ? &i->late_count : NULL;
+}
+
+uint32_t *identity_lag_count(struct identities *ids, uint64_t id)
+{
+	struct server_identity *i;
+	HASH_FIND(id_hh, ids->by_id, &id, sizeof(id), i);
+	return i ? &i->lag_count : NULL;
 }
 
 void identity_release(struct identities *ids, uint64_t id)

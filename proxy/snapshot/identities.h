@@ -24,6 +24,8 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		     const struct pool_server *server, const char *lineage);
 /* For pool_server.late_count. It lives as long as the number. */
 uint32_t *identity_late_count(struct identities *ids, uint64_t id);
+/* The same for pool_server.lag_count. */
+uint32_t *identity_lag_count(struct identities *ids, uint64_t id);
 /* Once for each identity_of(). The last call forgets the server. */
 void identity_release(struct identities *ids, uint64_t id);
 

@@ -8,6 +8,7 @@
 #include "common/net/net.h"
 #include "common/proto/memcached/codec_mc_binary.h"
 #include "common/proto/redis/resp_prefix.h"
+#include "proxy/core/departures.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/sample.h"
 #include "proxy/core/trace.h"
@@ -355,6 +356,7 @@ static void client_unpause(struct client_conn *c)
 {
 	const int no_reading = CLIENT_DEAD | CLIENT_PAUSED | CLIENT_CLOSING;
 	c->flags &= (uint8_t)~CLIENT_PAUSED;
+	if (c->has_left) departure_note_progress(&c->worker->core, c->id);
 	bool again = c->ahead || (c->watch.want & IO_READ);
 	for (bool first = true; (c->in || c->ahead) && !(c->flags & no_reading); first = false) {
 		struct parse_resume resume = client_resume(c);
@@ -384,6 +386,7 @@ static void client_on_end(struct client_conn *c, ssize_t got)
 	client_count(c, got == 0 ? POOL_client_eof : POOL_client_err, 1);
 	/* A client that only shut down its side still gets its answers, but no element that it may
 	 * never read. */
+	client_depart(c);
 	client_end_wait(c);
 	if (got < 0 || (!c->last && c->out.bytes == 0)) client_close(c);
 	else client_stop_reading(c);
@@ -449,6 +452,7 @@ static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
 		}
 		ssize_t got = ahead_read(&c->worker->core, io_watch_fd(&c->watch), &c->ahead);
 		if (got < 0 || (got == 0 && c->waiter)) client_on_end(c, got);
+		else if (got == 0) client_depart(c);
 		if (got <= 0 || client_waiter_sends_too_much(c)) return;
 		c->active_s = client_now_s(c);
 		client_count(c, POOL_client_request_bytes, (uint64_t)got);
@@ -621,6 +625,7 @@ static void client_on_event(int fd, short what, void *owner)
 	if (c->flags & CLIENT_DEAD) return;
 	if (what & IO_WRITE) client_on_writable(c);
 	if (!(what & IO_READ)) return;
+	if ((what & IO_END) && (c->flags & (CLIENT_PAUSED | CLIENT_CLOSING))) client_depart(c);
 	if (client_sends_ahead(c)) client_read_ahead(c);
 	else if (c->waiter && (c->flags & CLIENT_PAUSED) && (what & IO_END)) client_on_end(c, 0);
 	else if ((what & IO_END) && side_route_is_given_up(c)) client_close(c);
@@ -686,4 +691,5 @@ void client_check(struct client_conn *c, uint32_t now_s)
 	if (client_is_overdue(c, now_s)) client_close(c);
 	else if ((c->flags & CLIENT_PAUSED) && !client_is_full(c, worker_limits(c->worker)))
 		client_mark_dirty(c); /* memory may have become free */
+	if (c->ahead && client_sends_ahead(c)) client_read_ahead(c); /* it may have waited long */
 }

@@ -8,7 +8,7 @@
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/tracking/tracking.h"
 #include "proxy/server/conn.h"
-#include "proxy/server/replica_reads.h"
+#include "proxy/retry/replica_reads.h"
 #include "proxy/session/replies.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/login.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/retry/replica_reads.h"
 
 /* The destinations of one ring. It has one reference to each. */
 struct pool_dests {
@@ -86,6 +87,7 @@ static struct pool_dests *view_add_pool(struct snapshot_view *v, struct dest_ind
 	    xcalloc(1, sizeof(*owned) + pool->dest_count * sizeof(owned->dests[0]));
 	owned->refs = 1;
 	owned->count = pool->dest_count;
+	if (pool->reads_replicas) replica_reads_begin(v->core);
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		struct dest *d = view_add_server(v, index, pool, &pool->servers[i]);
 		owned->dests[i] = d;
@@ -185,6 +187,7 @@ struct snapshot_view *worker_new_view(struct worker *w, struct snapshot *s)
 	dest_index_init(&index, old, v);
 	for (uint32_t p = 0; p < s->pool_count; p++) {
 		v->has_cluster |= s->pools[p]->slots != NULL;
+		v->has_waits |= pool_makes_wait(s->pools[p]);
 		if (!v->owned[p]) v->owned[p] = view_add_pool(v, &index, s->pools[p]);
 		memcpy(v->dests + s->pools[p]->dest_base, v->owned[p]->dests,
 		       v->owned[p]->count * sizeof(*v->dests));

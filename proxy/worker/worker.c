@@ -32,11 +32,11 @@
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/latency.h"
-#include "proxy/server/backlog.h"
+#include "proxy/retry/intake.h"
+#include "proxy/retry/queue.h"
 #include "proxy/server/conn.h"
-#include "proxy/server/replica_reads.h"
+#include "proxy/retry/replica_reads.h"
 #include "proxy/server/site_link.h"
-#include "proxy/server/slot_queue.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
@@ -107,7 +107,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	worker_set_codecs(w, s);
 	struct snapshot_view *old = w->core.view;
 	w->core.view = worker_new_view(w, s);
-	if (old) slot_queues_adopt(&w->core, old);
+	if (old) retry_adopt(&w->core, old);
 	for (uint16_t i = 0; i < LISTENERS_MAX; i++) {
 		const struct route *entry = worker_entry(w, i);
 		w->slots[i] = entry ? &entry->pool->stats->slots[w->core.index] : NULL;
@@ -131,7 +131,6 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		slots_waits_adopt(w);
 		view_depose_old_copies(old, s);
 		worker_give_up_held(w->core.view);
-		backlogs_adopt(&w->core);
 		if (w->core.index == 0) worker_offer_scripts(w->core.view, old->snapshot);
 		view_unref(old);
 	}
@@ -158,8 +157,7 @@ static void worker_drain(struct worker *w, bool leaving, uint32_t timeout_ms)
 /* Once: main counts the workers that say so. */
 static void worker_tell_drained(struct worker *w)
 {
-	if (w->drained || w->waits.takes > 0 || backlogs_have_strays(&w->core) ||
-	    w->core.slots.held_count > 0 ||
+	if (w->drained || w->waits.takes > 0 || w->core.retry.entry_count > 0 ||
 	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 ||
 	    conns_have_unheard(&w->core) || site_links_hold_writes(&w->core) ||
 	    heal_has_notes(&w->core))
@@ -326,8 +324,8 @@ void worker_close(struct worker *w)
 	/* Requests that nobody awaits any more keep views, and views keep destinations. */
 	worker_end_turn(w);
 	heal_stop(&w->core);
-	slot_queues_close(&w->core);
-	backlogs_close(&w->core);
+	retry_queues_close(&w->core);
+	requests_tell_deferred(&w->core); /* stray pops need the view */
 	pubsub_close(w);
 	latency_close(&w->core);
 	flows_close(&w->core);
@@ -336,7 +334,6 @@ void worker_close(struct worker *w)
 	if (w->core.view) view_close(w->core.view);
 	w->core.view = NULL;
 	worker_end_turn(w);
-	backlogs_close(&w->core);
 	waits_close(w); /* after the last answers */
 	heal_free(&w->core);
 }
@@ -384,7 +381,8 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	w->core.scripts = stats_scripts(shared->stats);
 	w->core.lease_until_us = &shared->lease_until_us;
 	w->core.servers.on_meta = meta_on_change;
-	w->core.backlogs.on_stray_pop = put_back_stray;
+	w->core.retry.hooks = &retry_hooks;
+	w->core.retry.on_stray_pop = put_back_stray;
 	w->trackers.guard_caches = true;
 	w->caches = (struct local_caches){ .trackers = &w->trackers,
 					   .progress = &shared->snapshots,

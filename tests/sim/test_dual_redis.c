@@ -1973,7 +1973,7 @@ START_TEST(every_request_is_answered_once)
 	sim.w->core.flows.reads_per_import = 1 + (uint32_t)_i % 4;
 	chaos.clients[1] = sim_client();
 	chaos.clients[2] = sim_client();
-	for (uint32_t round = 0; round < 1500; round++) chaos_round(round);
+	for (uint32_t round = 0; round < 1600; round++) chaos_round(round);
 	phase(RULES("drain"));
 	for (int i = 0; i < 60; i++) {
 		chaos_serve(OLD);

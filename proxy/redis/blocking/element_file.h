@@ -13,12 +13,13 @@
 #include <jansson.h>
 
 #include "proxy/redis/blocking/wait_command.h"
-#include "proxy/server/inquest.h"
+#include "proxy/retry/write_check.h"
 
 /* The undoing of one pop. */
 struct kept_elements {
 	const char *pool;
-	/* The server that must first prove that it has the pop (inquest.h); NULL: that is known. */
+	/* The server that must first prove that it has the pop (write_check.h); NULL: that is
+	 * known. */
 	const char *server;
 	struct write_origin origin;
 	struct wait_question undo;

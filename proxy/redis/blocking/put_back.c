@@ -9,12 +9,12 @@
 #include "common/base/memory.h"
 #include "proxy/redis/blocking/element_file.h"
 #include "proxy/redis/blocking/pop_undo.h"
-#include "proxy/server/backlog.h"
+#include "proxy/retry/failover_policy.h"
 
 enum {
 	PUT_BACK_US = 100000,
 	PUT_BACK_TRIES = 600, /* a minute */
-	INQUEST_US = 500000,
+	WRITE_CHECK_US = 500000,
 	KEY_SHOWN_MAX = 100, /* bytes of a key in the log */
 };
 
@@ -25,7 +25,7 @@ static int key_shown(struct slice key)
 
 /* Elements on their way back. */
 struct put_back {
-	struct inquest inquest; /* must be first */
+	struct write_check check; /* must be first */
 	LIST_ENTRY(put_back) entry;
 	struct wait_sender by;
 	struct io_timer timer;
@@ -120,16 +120,16 @@ static bool pool_has_primary(const struct server_pool *pool, uint64_t id)
 
 static void put_back_send(struct put_back *b);
 
-static void put_back_on_inquest(struct inquest *q, const struct inquest_findings *found)
+static void put_back_on_write_check(struct write_check *q, const struct write_findings *found)
 {
 	struct put_back *b = (struct put_back *)q;
 	struct worker *w = b->by.worker;
 	if (!found || w->stopping) {
-		io_timer_set(&b->timer, INQUEST_US);
+		io_timer_set(&b->timer, WRITE_CHECK_US);
 		return;
 	}
 	w->waits.takes--;
-	if (!inquest_proves(found, &b->origin)) {
+	if (!write_check_proves(found, &b->origin)) {
 		put_back_lose(b, "its server has another primary");
 		return;
 	}
@@ -157,10 +157,10 @@ static void put_back_ask_proof(struct put_back *b)
 		put_back_lose(b, "its server is gone");
 		return;
 	}
-	w->waits.takes++; /* until the inquest has findings */
-	b->inquest.on_end = put_back_on_inquest;
-	if (d->server->addr.len > 0) inquest_begin(&b->inquest, d, b->by.lane);
-	else io_timer_set(&b->timer, INQUEST_US);
+	w->waits.takes++; /* until the write check has findings */
+	b->check.on_end = put_back_on_write_check;
+	if (d->server->addr.len > 0) write_check_begin(&b->check, d, b->by.lane);
+	else io_timer_set(&b->timer, WRITE_CHECK_US);
 }
 
 static void put_back_send(struct put_back *b)

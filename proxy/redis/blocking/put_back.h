@@ -25,7 +25,7 @@ void put_back(const struct wait_sender *by, const struct wait_command *command,
 void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *command,
 		       const struct request *req, const struct answer *a);
 
-/* For core.backlogs.on_stray_pop: any plain pop, at a server with replicas. */
+/* For core.retry.on_stray_pop: any plain pop, at a server with replicas. */
 void put_back_stray(struct core *core, const struct stray_pop *stray);
 
 /* At the end of the turn. The element that was taken last leaves first, so a list gets its order

@@ -40,6 +40,7 @@ struct wait_question {
 	const struct slice *argv;
 	uint32_t argc, first_key, key_count;
 	uint32_t popped_count; /* it takes elements from so many of its first keys */
+	bool ends_with_client; /* it is dropped if its client leaves while it waits */
 	uint8_t patience;      /* enum patience */
 };
 

@@ -52,6 +52,7 @@ bool wait_request_send_to(const struct wait_sender *by, const struct route *entr
 	req->patience = q->patience & 3;
 	req->via.dialect = by->resp;
 	req->via.is_poll = q->popped_count > 0;
+	req->outlives_client = !req->via.is_poll && !q->ends_with_client;
 	request_keep_key(req);
 	by->worker->waits.takes++;
 	const char *owing = server_owing_pop(entry->pool, &q->argv[q->first_key], q->popped_count);

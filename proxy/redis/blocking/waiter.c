@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/core/departures.h"
 #include "proxy/redis/blocking/put_back.h"
 #include "proxy/redis/prefix.h"
 #include "proxy/session/replies.h"
@@ -74,6 +75,7 @@ static void waiter_unref(struct waiter *x)
 {
 	if (--x->refs > 0) return;
 	for (uint32_t i = 0; i < x->place_count; i++) wait_line_unref(x->places[i].line);
+	if (x->holds_departure) departure_unref(&x->sender.worker->core, x->sender.lane);
 	free(x->command);
 	free(x);
 }
@@ -84,6 +86,8 @@ void waiter_end(struct waiter *x)
 	waiter_set_pending(x, false);
 	waiter_set_blocked(x, false);
 	io_timer_stop(&x->timer);
+	x->holds_departure = x->client->has_left;
+	if (x->holds_departure) departure_ref(&x->sender.worker->core, x->sender.lane);
 	x->client->waiter = NULL;
 	x->client->holds &= (uint8_t)~HOLD_BLOCKED;
 	x->client = NULL;

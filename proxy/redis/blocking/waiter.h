@@ -40,6 +40,7 @@ struct waiter {
 	bool is_blocked;
 	bool has_waited; /* all its keys have been empty: it does not mind another type any more */
 	bool is_overdue;
+	bool holds_departure;  /* of its client: core/departures.h */
 	bool is_at_last_try;   /* it is overdue, and its pops wait for a primary */
 	bool follows_requests; /* earlier requests of its client were under way when it came */
 	uint32_t place_count;  /* 0: it has not joined its lines yet */

@@ -3,7 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/clients/select.h"
 #include "proxy/redis/tracking/notices.h"
-#include "proxy/server/replica_reads.h"
+#include "proxy/retry/replica_reads.h"
 
 static void invalidate_in_database(const struct client_conn *c, const struct route *entry,
 				   struct slice prefix, void *ctx)

@@ -275,9 +275,13 @@ static void rename_send(struct rename *r)
 	struct slice argv[7] = { slice_of(at_target ? lua_rename_target : lua_rename_source),
 				 SLICE("1") };
 	const uint32_t argc = 2 + put_arguments(r, argv + 2);
-	const struct wait_question q = {
-		.id = RESP_EVAL, .argv = argv, .argc = argc, .first_key = 2, .key_count = 1
-	};
+	const struct wait_question q = { .id = RESP_EVAL,
+					 .argv = argv,
+					 .argc = argc,
+					 .first_key = 2,
+					 .key_count = 1,
+					 .ends_with_client =
+					     !r->has_written && r->step != RENAME_UNLOCK };
 	const struct route *root = view_pool_root(r->sender.worker->core.view, r->pool);
 	if (!wait_request_send_to(&r->sender, root, &q,
 				  (struct frame){ .reply = rename_on_answer, .owner = r }))

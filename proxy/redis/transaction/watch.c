@@ -5,7 +5,7 @@
 #include "proxy/routes/multi.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/redirection.h"
-#include "proxy/server/replica_reads.h"
+#include "proxy/retry/replica_reads.h"
 #include "proxy/session/replies.h"
 
 const struct slice guard_denied =

@@ -5,6 +5,7 @@
 #include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/transaction/results.h"
 #include "proxy/redis/transaction/watch.h"
+#include "proxy/retry/replica_reads.h"
 #include "proxy/routes/late_parts.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi_all.h"
@@ -125,6 +126,7 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	struct slice result = { 0 };
 	struct scratch why = { 0 };
 	struct resp_cursor values;
+	replica_reads_on_reply(core, req);
 	if (!a->err) result = resp_exec_result(req->sent, a->bytes);
 	/* The keys may change at the next primary, where nobody watches them. */
 	if ((a->err == ERR_READONLY || guard_is_turned_away(req, a)) && p->watched && !x->has_run) {
@@ -187,6 +189,7 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 	const struct transition *t = p->leaf->pool->label_spec->transition;
 	request_enter_view(req, x->pool, x->view);
 	req->lane = x->lane;
+	req->outlives_client = x->has_run;
 	req->via = p->watched ? by->via : lane_shared(by->via.dialect);
 	/* The route that would refuse it is above this one. */
 	if (t && core_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);

@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/core/departures.h"
 #include "proxy/routes/fan.h"
 #include "proxy/routes/multi.h"
 #include "common/base/memory.h"
@@ -368,6 +369,7 @@ static void flow_send(struct flow *f, struct dest *d, struct request *req)
 {
 	req->key = f->key;
 	req->key_count = 1;
+	req->outlives_client |= req->info != f->parent->info; /* a step of moving the key */
 	request_trace(req, "flow_call", "%s to server %s, a step of %p", req->info->name,
 		      d->server->spec->ring_name, (const void *)f->parent);
 	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
@@ -433,6 +435,25 @@ static void flows_wake_by(struct flows *all, uint64_t at_us)
 	io_timer_set(&all->timer, at_us > now ? at_us - now : 0);
 }
 
+/* True if the flow has to fail, because nobody waits for it and its client may have written anew.
+ * That holds at once for a flow that waits for a phase. */
+static bool flow_is_abandoned(const struct flow *f)
+{
+	const struct request *req = f->parent;
+	if (!departure_exists(f->core, req->lane) || request_outlives_client(req)) return false;
+	if (req->via.is_poll) return true;
+	if (!f->is_parked || f->sleeps)
+		return req->info->access != OP_READ && departure_has_given_up(f->core, req->lane);
+	departure_give_up(f->core, req->lane);
+	return true;
+}
+
+void flows_on_departure(struct core *core)
+{
+	struct flows *all = core->flows.all;
+	if (all && !TAILQ_EMPTY(&all->parked)) flows_wake_by(all, core_now(core));
+}
+
 static bool flow_may_pin(const struct flows *all, const struct flow *f)
 {
 	return lanes_may_have(all->pinning_lanes, f->parent->lane) &&
@@ -475,7 +496,7 @@ void flow_park(struct flow *f, uint32_t ms)
 	if (flow_may_pin(all, f) && all->pinning_until_us < f->until_us)
 		f->until_us = all->pinning_until_us;
 	TAILQ_INSERT_TAIL(&all->parked, f, parked);
-	flows_wake_by(all, f->until_us);
+	flows_wake_by(all, flow_is_abandoned(f) ? 0 : f->until_us);
 }
 
 void flow_sleep(struct flow *f, uint32_t ms)
@@ -500,6 +521,10 @@ static void flows_on_timer(int fd, short what, void *owner)
 	struct flow *f, *next;
 	uint64_t now = core_now(all->core);
 	TAILQ_FOREACH_SAFE (f, &all->parked, parked, next) {
+		if (flow_is_abandoned(f)) {
+			flow_fail(f, ERR_MOVING, NULL);
+			continue;
+		}
 		if (f->until_us <= now && flow_waits_on(all, f, now))
 			f->until_us = now + UNHEARD_LOOK_US;
 		if (f->until_us > now) {
@@ -550,8 +575,9 @@ static void flow_reroute(struct flow *f)
 	struct snapshot_view *view = core->view, *old = req->view;
 	const struct route *entry = view_pool_root(view, req->pool->spec->name);
 	const struct route *way = view_pool_root(view, f->pool->spec->name);
-	if (!entry || !way || entry->pool->codec != req->pool->codec) {
-		request_fail_later(core, req, ERR_NO_POOL, NULL);
+	const bool has_pool = entry && way && entry->pool->codec == req->pool->codec;
+	if (!has_pool || flow_is_abandoned(f)) {
+		request_fail_later(core, req, has_pool ? ERR_MOVING : ERR_NO_POOL, NULL);
 		flow_free(f);
 		return;
 	}
@@ -624,6 +650,8 @@ void flows_run(struct core *core)
 			flow_fail(f, ERR_SHUTDOWN, NULL);
 		} else if (core->view && core->view != f->parent->view) {
 			flows_reroute(f);
+		} else if (!f->is_early && flow_is_abandoned(f)) {
+			flow_fail(f, ERR_MOVING, NULL);
 		} else {
 			f->started_us = core_now(core);
 			f->type->start(f);

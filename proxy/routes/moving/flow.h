@@ -17,8 +17,8 @@
  *            delays the transition. That client's flows are then parked for a short time only.
  * Time:      FLOW_MAX_US after its start, a flow sends nothing more and fails. With the pool's
  *            timeout this limits how long a request can change a server's data.
- * Closing:   a client that closes its connection ends no flow: what it has sent is still carried
- *            out.
+ * Closing:   when a client's stream ends, its parked flows fail, and so do all its later writes:
+ *            core/departures.h. Requests that outlive their client go on.
  *
  * Threads:   the worker's own.
  * Ownership: a flow frees itself when it ends.
@@ -146,6 +146,8 @@ void flow_fail(struct flow *f, enum err e, const char *server);
 void flows_run(struct core *core);
 /* core.view is that of a newer snapshot now. */
 void flows_adopt(struct core *core);
+/* A client's stream has ended. */
+void flows_on_departure(struct core *core);
 /* Fail all that are parked, and from here on whatever a flow tries. */
 void flows_close(struct core *core);
 void flows_free(struct core *core);

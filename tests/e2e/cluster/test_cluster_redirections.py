@@ -128,12 +128,14 @@ def test_a_command_that_waits_too_long_fails_and_never_runs(world, cluster, move
 def test_a_refused_write_never_runs_behind_a_later_one(world, cluster, move):
     """The node begins to serve the key between two writes that it has got together."""
     proxy, c = start(world, cluster, timeout_ms=60000)
+    c.resp("GET", move.a)  # writes go together only on an open connection
+    before = proxy.metric("twinring_server_responses_total")
     move.begin()
     move.source.ask("CLIENT", "PAUSE", 60000, "WRITE")
     try:
         c.send(command("SET", move.a, "first") + command("SET", key_in(move.source.slots()[-1]), 1)
                + command("SET", move.a, "last"))
-        wait_for(lambda: proxy.metric("twinring_server_responses_total") >= 2, 30, "the ASK")
+        wait_for(lambda: proxy.metric("twinring_server_responses_total") > before, 30, "the ASK")
         for node in (move.source, move.target):
             node.ask("CLUSTER", "SETSLOT", move.slot, "STABLE")
     finally:

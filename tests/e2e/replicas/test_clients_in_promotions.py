@@ -169,7 +169,7 @@ def test_requests_wait_in_their_order_for_the_next_primary(world, plane):
 @pytest.mark.parametrize("resp", [2, pytest.param(3, marks=pytest.mark.slow)])
 def test_every_kind_of_pop_is_delivered_or_put_back(world, plane, resp):
     fleet = Fleet(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2)
-    c = client_of(world, fleet.start())
+    c = client_of(world, fleet.start(proxy_options={"threads": 1}))
     pops = [("LPOP", "l0"), ("RPOP", "l1", 2), ("LMPOP", 2, "none", "l2", "RIGHT", "COUNT", 2),
             ("LMOVE", "l3", "to", "LEFT", "RIGHT"), ("RPOPLPUSH", "l4", "to"), ("SPOP", "s", 2),
             ("ZPOPMIN", "z0"), ("ZPOPMAX", "z1", 2), ("ZMPOP", 1, "z2", "MIN", "COUNT", 2),
@@ -185,9 +185,12 @@ def test_every_kind_of_pop_is_delivered_or_put_back(world, plane, resp):
     poppers = [world.add(fleet.proxy.raw()) for _ in pops]
     for popper in poppers:
         assert not popper.resp("HELLO", resp).startswith(b"-")
+        assert popper.resp("EXISTS", "s") == b":1\r\n"
     replica.pause()
+    fleet.proxy.pause()  # all pops leave in one turn; later ones would wait for the first WAIT
     for popper, words in zip(poppers, pops):
         popper.send(command(*words))
+    fleet.proxy.resume()
     for popper, words in zip(poppers, pops):
         assert popper.resp_raw().startswith(b"-UNCONFIRMED "), words
     replica.resume()

@@ -1,4 +1,4 @@
-#include "proxy/server/replica_reads.h"
+#include "proxy/retry/replica_reads.h"
 
 #include <stdlib.h>
 

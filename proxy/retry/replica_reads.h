@@ -15,11 +15,11 @@
  *
  * Threads:   the worker's own.
  * Ownership: the worker has the table of clients from its first such pool on. While copies are
- *            asked, this module holds the client's request as a connection would (REQ_QUEUED).
+ *            asked, this module holds the client's request (request_hold()).
  * Errors:    if all copies fail, the read gets the last error.
  */
-#ifndef TWINRING_PROXY_SERVER_REPLICA_READS_H
-#define TWINRING_PROXY_SERVER_REPLICA_READS_H
+#ifndef TWINRING_PROXY_RETRY_REPLICA_READS_H
+#define TWINRING_PROXY_RETRY_REPLICA_READS_H
 
 #include "proxy/server/destination.h"
 

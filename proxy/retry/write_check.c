@@ -1,4 +1,4 @@
-#include "proxy/server/inquest.h"
+#include "proxy/retry/write_check.h"
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_replies.h"
@@ -18,7 +18,7 @@ static bool is_text(const struct answer *a)
 
 static void on_replication(struct frame *f, struct request *req, const struct answer *a)
 {
-	struct inquest *q = f->owner;
+	struct write_check *q = f->owner;
 	struct core *core = req->view->core;
 	if (is_text(a) && q->is_open && q->replication == NULL)
 		q->replication = buf_hold(&core->bufs, a->buf, a->bytes, &q->text);
@@ -27,9 +27,9 @@ static void on_replication(struct frame *f, struct request *req, const struct an
 
 static void on_label(struct frame *f, struct request *req, const struct answer *a)
 {
-	struct inquest *q = f->owner;
+	struct write_check *q = f->owner;
 	struct buf *replication = q->replication;
-	struct inquest_findings found = { .replication = q->text, .has_run_id = q->asks_run_id };
+	struct write_findings found = { .replication = q->text, .has_run_id = q->asks_run_id };
 	const bool has_found =
 	    replication != NULL && is_text(a) && label_parse(resp_text(a->bytes), &found.label);
 	q->replication = NULL;
@@ -37,11 +37,6 @@ static void on_label(struct frame *f, struct request *req, const struct answer *
 	q->on_end(q, has_found ? &found : NULL);
 	if (replication != NULL) buf_unref(replication);
 	request_drop(req->view->core, req);
-}
-
-bool inquest_owns(const struct request *req)
-{
-	return req->bottom.reply == on_label || req->bottom.reply == on_replication;
 }
 
 /* False: the request has reached no connection. */
@@ -52,12 +47,13 @@ static bool ask(struct dest *d, uint32_t lane, struct frame bottom, struct slice
 	    request_new_own(d->core, &resp_command_at(RESP_LABEL)->op, bottom, head);
 	request_enter_view(req, d->pool, d->core->view);
 	req->lane = lane;
+	req->is_retry = req->is_write_check = true;
 	dest_send_direct(d, req);
 	return req->err == ERR_NONE;
 }
 
-/* The two requests are answered in their order, so the label ends the inquest. */
-void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
+/* The two requests are answered in their order, so the label ends the write check. */
+void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane)
 {
 	const struct frame last = { .reply = on_label, .owner = q };
 	struct scratch get = { 0 };
@@ -80,8 +76,7 @@ void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
 
 /* Another primary in between would have taken a term, and the return one more. A process that was
  * only cut off, and is a master again, still names its old history as master_replid2. */
-static bool has_stayed_primary(const struct inquest_findings *found,
-			       const struct write_origin *write)
+static bool has_stayed_primary(const struct write_findings *found, const struct write_origin *write)
 {
 	if (found->label.term <= write->term + 1) return true;
 	return write->history[0] != '\0' &&
@@ -89,7 +84,7 @@ static bool has_stayed_primary(const struct inquest_findings *found,
 		redis_info_is(found->replication, "master_replid2", write->history));
 }
 
-bool inquest_proves(const struct inquest_findings *found, const struct write_origin *write)
+bool write_check_proves(const struct write_findings *found, const struct write_origin *write)
 {
 	const struct label *label = &found->label;
 	if (write->process[0] == '\0' || label->term < write->term) return false;

@@ -214,7 +214,7 @@ static void stop_now(void)
 static void stop(void)
 {
 	pass_ms(5);
-	ck_assert_ptr_null(sim.w->core.backlogs.all);
+	ck_assert_ptr_null(sim.w->core.retry.queues);
 	stop_now();
 }
 
@@ -420,7 +420,7 @@ START_TEST(the_worker_ends_while_requests_wait_and_are_held)
 	serve(0);
 	sim_pass_ms(1);
 	sim_send(other, "GET k\r\n");
-	ck_assert_ptr_nonnull(sim.w->core.backlogs.all);
+	ck_assert_ptr_nonnull(sim.w->core.retry.queues);
 	stop_now();
 }
 END_TEST
@@ -628,7 +628,7 @@ END_TEST
 
 int main(void)
 {
-	TCase *t = tcase_create("backlog");
+	TCase *t = tcase_create("retry");
 	tcase_add_loop_test(t, requests_wait_for_the_next_primary_in_their_order, 0, 2);
 	tcase_add_loop_test(t, a_request_waits_as_long_as_the_timeout_allows, 0, 2);
 	tcase_add_test(t, a_read_behind_a_refused_write_runs_again);
@@ -653,5 +653,5 @@ int main(void)
 	tcase_add_loop_test(t, without_a_coordinator_an_element_goes_back_to_the_same_primary_only,
 			    0, 2);
 	tcase_add_test(t, a_blocking_pop_whose_time_ends_in_a_promotion_gets_no_error);
-	return sim_run("backlog", t);
+	return sim_run("retry", t);
 }

@@ -1,6 +1,6 @@
-/* inquest.h - ask the primary whether it has a write whose check has failed.
+/* write_check.h - ask the primary whether it has a write whose check has failed.
  *
- * The inquest sends INFO replication and GET twinring:label, and a check confirms both replies
+ * The write check sends INFO replication and GET twinring:label, and a check confirms both replies
  * (conn_confirm.h). So all that this primary has is counted and on enough copies. It has the write
  * if it is
  *
@@ -8,14 +8,14 @@
  *   - the heir of that process, by a planned promotion: common/model/pool/label.h.
  *
  * Only for pools with a coordinator. Where the server has no replica any more, the label may name
- * an earlier process, so the inquest reads the run_id too.
+ * an earlier process, so the write check reads the run_id too.
  *
  * Threads:   the worker's own.
  * Ownership: the caller keeps the struct until `on_end` was called.
- * Errors:    an inquest that fails has no findings.
+ * Errors:    a write check that fails has no findings.
  */
-#ifndef TWINRING_PROXY_SERVER_INQUEST_H
-#define TWINRING_PROXY_SERVER_INQUEST_H
+#ifndef TWINRING_PROXY_RETRY_WRITE_CHECK_H
+#define TWINRING_PROXY_RETRY_WRITE_CHECK_H
 
 #include "proxy/server/destination.h"
 
@@ -27,15 +27,15 @@ struct write_origin {
 };
 
 /* Valid during `on_end`. */
-struct inquest_findings {
+struct write_findings {
 	struct label label;
 	struct slice replication; /* the text of INFO */
 	bool has_run_id;	  /* in that text */
 };
 
-struct inquest {
-	/* `found` NULL: the inquest has failed. */
-	void (*on_end)(struct inquest *q, const struct inquest_findings *found);
+struct write_check {
+	/* `found` NULL: the write check has failed. */
+	void (*on_end)(struct write_check *q, const struct write_findings *found);
 	bool is_open, asks_run_id;
 	struct buf *replication; /* the first reply; or NULL */
 	struct slice text;	 /* in it */
@@ -44,11 +44,8 @@ struct inquest {
 struct write_origin write_origin_of(const struct server_copy *primary);
 
 /* `d` is a primary in the newest view. `on_end` is called later, once. */
-void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane);
-/* The write must have run before the inquest began. */
-bool inquest_proves(const struct inquest_findings *found, const struct write_origin *write);
-
-/* True for the requests of an inquest. They always need a check and a count. */
-bool inquest_owns(const struct request *req);
+void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane);
+/* The write must have run before the write check began. */
+bool write_check_proves(const struct write_findings *found, const struct write_origin *write);
 
 #endif

@@ -1,0 +1,71 @@
+#include "proxy/core/departures.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/list.h"
+
+struct departure {
+	uint32_t client;
+	uint32_t refs;
+	uint64_t given_up_us; /* the client has given up from this time on */
+	UT_hash_handle hh;
+};
+
+static struct departure *departure_find(const struct core *core, uint32_t client)
+{
+	struct departure *d = NULL;
+	HASH_FIND(hh, core->departures, &client, sizeof(client), d);
+	return d;
+}
+
+static struct departure *departure_get(const struct core *core, uint32_t client)
+{
+	struct departure *d = departure_find(core, client);
+	assert(d != NULL);
+	return d;
+}
+
+void departure_begin(struct core *core, uint32_t client, uint64_t waited_us)
+{
+	struct departure *d = xcalloc(1, sizeof(*d));
+	d->client = client;
+	d->refs = 1;
+	d->given_up_us = waited_us >= GAVE_UP_AFTER_US ? 0 : core_now(core) + HALF_CLOSED_US;
+	HASH_ADD(hh, core->departures, client, sizeof(d->client), d);
+}
+
+void departure_ref(struct core *core, uint32_t client)
+{
+	departure_get(core, client)->refs++;
+}
+
+void departure_unref(struct core *core, uint32_t client)
+{
+	struct departure *d = departure_get(core, client);
+	if (--d->refs > 0) return;
+	HASH_DEL(core->departures, d);
+	free(d);
+}
+
+void departure_note_progress(struct core *core, uint32_t client)
+{
+	struct departure *d = departure_get(core, client);
+	if (d->given_up_us > core_now(core)) d->given_up_us = core_now(core) + HALF_CLOSED_US;
+}
+
+void departure_give_up(struct core *core, uint32_t client)
+{
+	departure_get(core, client)->given_up_us = 0;
+}
+
+bool departure_is_listed(const struct core *core, uint32_t client)
+{
+	return departure_find(core, client) != NULL;
+}
+
+bool departure_has_given_up(struct core *core, uint32_t client)
+{
+	const struct departure *d = departure_find(core, client);
+	return d != NULL && d->given_up_us <= core_now(core);
+}

@@ -1,0 +1,38 @@
+/* departures.h - the clients whose stream has ended while they had open requests.
+ *
+ * TCP does not tell a client that has closed from one that has only shut its sending side, as `nc`
+ * does. Time does. A client has *given up* if it had waited for GAVE_UP_AFTER_US when its stream
+ * ended. Any other client still gets its answers while they keep coming: it counts as having given
+ * up when it has made no progress for HALF_CLOSED_US.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a record lives while it has references: of the client, and of what outlives the
+ * client. Errors:    none. `client` is the client's id, which is request.lane.
+ */
+#ifndef TWINRING_PROXY_CORE_DEPARTURES_H
+#define TWINRING_PROXY_CORE_DEPARTURES_H
+
+#include "proxy/core/core.h"
+
+enum { GAVE_UP_AFTER_US = 200000, HALF_CLOSED_US = 1000000 };
+
+/* Makes the record, with one reference. `waited_us`: the age of the client's oldest open request.
+ */
+void departure_begin(struct core *core, uint32_t client, uint64_t waited_us);
+/* These four need the record. */
+void departure_ref(struct core *core, uint32_t client);
+void departure_unref(struct core *core, uint32_t client);
+/* The proxy goes on with the client's input: HALF_CLOSED_US begins anew, unless it is over. */
+void departure_note_progress(struct core *core, uint32_t client);
+/* A request of the client is dropped, so its later writes must not run either. */
+void departure_give_up(struct core *core, uint32_t client);
+
+bool departure_is_listed(const struct core *core, uint32_t client);
+bool departure_has_given_up(struct core *core, uint32_t client);
+
+static inline bool departure_exists(const struct core *core, uint32_t client)
+{
+	return core->departures != NULL && departure_is_listed(core, client);
+}
+
+#endif

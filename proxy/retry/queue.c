@@ -1,0 +1,763 @@
+#include "proxy/retry/queue.h"
+
+#include <stdlib.h>
+
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/core/departures.h"
+#include "proxy/retry/gate.h"
+#include "proxy/retry/replica_reads.h"
+#include "proxy/server/outcome.h"
+#include "proxy/shared/pending_writes.h"
+
+enum {
+	UNTIMED_US = 5000000, /* in a pool without `timeout_ms` */
+	PAUSE_MIN_US = 2000,
+	PAUSE_MAX_US = 50000,
+	REVIEW_US = 25000, /* other workers do not tell when they stop holding a write up */
+};
+
+uint64_t retry_wait_us(const struct server_pool *pool)
+{
+	return pool->spec->timeout_ms > 0 ? pool->spec->timeout_ms * UINT64_C(1000) : UNTIMED_US;
+}
+
+/* --- when a queue acts --------------------------------------------------------------------- */
+
+static void queues_on_turn_end(struct frame *f, struct request *req, const struct answer *a);
+
+/* Answers come in the middle of a connection's work, and sending can close connections. So queues
+ * act at the end of the turn. A deferred request is the hook: other turns test nothing more. */
+static void queues_await_turn_end(struct core *core)
+{
+	if (core->retry.awaits_turn_end) return;
+	const struct frame bottom = { .reply = queues_on_turn_end, .owner = core };
+	core->retry.awaits_turn_end = true;
+	request_fail_later(
+	    core, request_new_own(core, &resp_command_at(RESP_PING)->op, bottom, SLICE("")),
+	    ERR_NO_SERVER, NULL);
+}
+
+static void queue_mark_due(struct retry_queue *q)
+{
+	struct core_retry *all = &q->core->retry;
+	if (q->is_due) return;
+	if (all->due == NULL) all->due = q;
+	else all->last_due->next_due = q;
+	all->last_due = q;
+	q->is_due = true;
+	q->next_due = NULL;
+	queues_await_turn_end(q->core);
+}
+
+void retry_queue_wake(struct retry_queue *q)
+{
+	q->needs_review = true;
+	queue_mark_due(q);
+}
+
+static void queue_on_timer(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	retry_queue_wake(owner);
+}
+
+static void queue_set_timer(struct retry_queue *q)
+{
+	if (q->counts[RETRY_WAITING] + q->counts[RETRY_HELD] + q->counts[RETRY_STRAY] == 0) return;
+	const uint64_t now_us = core_now(q->core);
+	uint64_t at_us = now_us + REVIEW_US;
+	if (q->next_try_us > now_us && q->next_try_us < at_us) at_us = q->next_try_us;
+	if (q->next_end_us > now_us && q->next_end_us < at_us) at_us = q->next_end_us;
+	if (!io_timer_armed(&q->timer) || at_us < q->timer.due_us)
+		io_timer_set(&q->timer, at_us - now_us);
+}
+
+bool retry_queue_is_paused(const struct retry_queue *q)
+{
+	return q->next_try_us > core_now(q->core);
+}
+
+void retry_queue_pause(struct retry_queue *q)
+{
+	if (retry_queue_is_paused(q)) return;
+	q->pause_us = q->pause_us == 0 ? PAUSE_MIN_US : 2 * q->pause_us;
+	if (q->pause_us > PAUSE_MAX_US) q->pause_us = PAUSE_MAX_US;
+	q->next_try_us = core_now(q->core) + q->pause_us;
+}
+
+static void queue_leave_gate(struct retry_queue *q)
+{
+	if (q->is_gated) TAILQ_REMOVE(&q->dest->gated, q, at_gate);
+	q->is_gated = false;
+}
+
+void retry_queues_on_wait(struct dest *d, enum wait_progress progress)
+{
+	struct retry_queue *q = NULL, *next = NULL;
+	TAILQ_FOREACH_SAFE (q, &d->gated, at_gate, next) {
+		if (progress == WAIT_REACHED && !q->awaits_reach) continue;
+		queue_leave_gate(q);
+		queue_mark_due(q);
+	}
+}
+
+/* --- queues -------------------------------------------------------------------------------- */
+
+struct retry_queue *retry_queue_find(const struct core *core, struct retry_key key)
+{
+	struct retry_queue *q = NULL;
+	HASH_FIND(hh, core->retry.queues, &key, sizeof(key), q);
+	return q;
+}
+
+static struct retry_queue *queue_get(const struct retry_policy *policy, struct retry_key key,
+				     struct dest *d)
+{
+	struct retry_queue *q = retry_queue_find(d->core, key);
+	if (q != NULL) return q;
+	q = xcalloc(1, policy->queue_size);
+	q->key = key;
+	q->policy = policy;
+	q->core = d->core;
+	q->dest = d;
+	q->delay = ERR_NO_ANSWER;
+	dest_ref(d);
+	TAILQ_INIT(&q->entries);
+	io_timer_init(&q->timer, &d->core->loop, queue_on_timer, q);
+	HASH_ADD(hh, d->core->retry.queues, key, sizeof(q->key), q);
+	policy->init_queue(q, d);
+	return q;
+}
+
+/* `d` NULL: the queue ends. */
+static void queue_set_dest(struct retry_queue *q, struct dest *d)
+{
+	struct dest *was = q->dest;
+	if (d == was) return;
+	queue_leave_gate(q);
+	if (q->ping != NULL) q->ping->bottom = request_unheeded(q->core);
+	q->ping = NULL;
+	q->dest = d;
+	if (d != NULL) dest_ref(d);
+	dest_unref(was);
+}
+
+static void queue_free(struct retry_queue *q)
+{
+	io_timer_stop(&q->timer);
+	HASH_DELETE(hh, q->core->retry.queues, q);
+	if (q->policy->fini_queue != NULL) q->policy->fini_queue(q);
+	queue_set_dest(q, NULL);
+	free(q);
+}
+
+/* --- entries ------------------------------------------------------------------------------- */
+
+static void entry_tally(const struct retry_entry *e, uint32_t step)
+{
+	struct retry_queue *q = e->queue;
+	q->counts[e->state] += step;
+	if (e->state == RETRY_WAITING && e->err != ERR_NONE) q->troubled_count += step;
+	if (e->state == RETRY_SENT && e->is_wide) q->wide_count += step;
+}
+
+static void entry_change(struct retry_entry *e, enum retry_state state, enum err err)
+{
+	entry_tally(e, UINT32_MAX);
+	e->state = state;
+	e->err = err;
+	entry_tally(e, 1);
+}
+
+void retry_entry_set_state(struct retry_entry *e, enum retry_state state)
+{
+	entry_change(e, state, e->err);
+}
+
+/* `req` has its bytes in `sent`. The caller puts the entry into the list. */
+static struct retry_entry *entry_new(struct retry_queue *q, struct dest *d, struct request *req)
+{
+	struct buf *memory = buf_get(&q->core->bufs, q->policy->entry_size);
+	struct retry_entry *e = memset(memory->data, 0, q->policy->entry_size);
+	e->queue = q;
+	e->memory = memory;
+	e->req = req;
+	e->state = RETRY_WAITING;
+	e->writes = outcome_effect(req) != EFFECT_NONE;
+	e->until_us =
+	    req->deadline_us != 0 ? req->deadline_us : core_now(q->core) + retry_wait_us(d->pool);
+	request_hold(req);
+	/* A reply that broke off may have begun to fill them in. */
+	if (req->ends != NULL)
+		*req->ends = (struct value_ends){ .at = req->ends->at, .count = req->ends->count };
+	q->policy->init_entry(e, d);
+	entry_tally(e, 1);
+	q->core->retry.entry_count++;
+	return e;
+}
+
+static void entry_keep_reply(struct retry_entry *e, struct early_reply reply)
+{
+	if (e->reply.buf != NULL) buf_unref(e->reply.buf);
+	e->reply = reply;
+}
+
+static void try_on_answer(struct frame *f, struct request *try, const struct answer *a);
+
+void retry_try_on_held(const struct request *try, const struct early_reply *reply)
+{
+	if (try->bottom.reply != try_on_answer) return;
+	if (reply->buf != NULL) buf_ref(reply->buf);
+	entry_keep_reply(try->bottom.owner, *reply);
+}
+
+struct answer retry_entry_failure(const struct retry_entry *e, enum err err)
+{
+	const bool has_server = err != ERR_SLOT_UNSERVED && err != ERR_SLOTS_UNKNOWN &&
+				err != ERR_NO_POOL && err != ERR_SHUTDOWN;
+	return (struct answer){ .kind = REPLY_ERROR,
+				.err = err,
+				.server =
+				    has_server ? e->queue->dest->server->spec->ring_name : NULL };
+}
+
+struct answer retry_entry_early_answer(const struct retry_entry *e)
+{
+	return (struct answer){ .bytes = e->reply.bytes,
+				.buf = e->reply.buf,
+				.kind = e->reply.kind,
+				.hits = e->reply.hits,
+				.tag = e->reply.tag,
+				.server = e->queue->dest->server->spec->ring_name };
+}
+
+void retry_entry_answer(struct retry_entry *e, const struct answer *a)
+{
+	struct retry_queue *q = e->queue;
+	struct request *req = e->req;
+	if (req == NULL) return;
+	e->req = NULL;
+	pending_write_free(&e->pending);
+	if (e->writes) replica_reads_on_reply(q->core, req);
+	if (!request_release(q->core, req)) return;
+	if (err_is_unconfirmed(a->err)) metric_add(&q->dest->stats->m[SERVER_unconfirmed], 1);
+	if (a->err != ERR_NONE && a->in_doubt == NULL) request_fail(req, a->err, a->server);
+	else request_reply(req, a);
+}
+
+/* The entry leaves the list first: the answer may bring the client's next request. */
+void retry_entry_end(struct retry_entry *e, const struct answer *a)
+{
+	struct retry_queue *q = e->queue;
+	entry_tally(e, UINT32_MAX);
+	if (q->unsent == e) q->unsent = TAILQ_NEXT(e, link);
+	TAILQ_REMOVE(&q->entries, e, link);
+	q->core->retry.entry_count--;
+	retry_entry_answer(e, a);
+	q->policy->fini_entry(e);
+	entry_keep_reply(e, (struct early_reply){ 0 });
+	request_keys_fini(&e->keys);
+	buf_unref(e->memory);
+}
+
+/* --- order --------------------------------------------------------------------------------- */
+
+/* A request whose keys cannot be read any more may have any of them. */
+bool retry_entries_conflict(struct retry_entry *a, struct retry_entry *b)
+{
+	if (a->queue->policy->order == ORDER_OF_ALL) return true;
+	request_keys_read(&a->keys, a->req);
+	request_keys_read(&b->keys, b->req);
+	if (a->keys.count == 0 || b->keys.count == 0)
+		return a->req->key_count > 0 && b->req->key_count > 0;
+	return request_keys_overlap(&a->keys, &b->keys);
+}
+
+/* The first request in front of `e` that has to be sent again, and that `e` must not pass. */
+static const struct retry_entry *entry_find_passed(struct retry_entry *e)
+{
+	struct retry_entry *earlier = TAILQ_FIRST(&e->queue->entries);
+	if (e->queue->troubled_count == 0) return NULL;
+	for (; earlier != e; earlier = TAILQ_NEXT(earlier, link))
+		if (earlier->state == RETRY_WAITING && retry_entries_conflict(earlier, e))
+			return earlier;
+	return NULL;
+}
+
+void retry_entry_note_run(struct retry_entry *e)
+{
+	struct retry_entry *earlier = TAILQ_FIRST(&e->queue->entries);
+	for (; e->writes && earlier != e; earlier = TAILQ_NEXT(earlier, link)) {
+		if (earlier->is_over || !retry_entries_conflict(earlier, e)) continue;
+		earlier->is_over = true;
+		if (earlier->state == RETRY_WAITING) retry_queue_wake(e->queue);
+	}
+}
+
+/* The read has run too early, and is sent again. Its reply stays good if the earlier requests never
+ * run. */
+static void entry_repeat_read(struct retry_entry *e, const struct answer *a, enum err why)
+{
+	struct retry_queue *q = e->queue;
+	struct early_reply kept = { .kind = a->kind, .hits = a->hits, .tag = a->tag };
+	if (!core_is_low(q->core))
+		kept.buf = buf_hold(&q->core->bufs, a->buf, a->bytes, &kept.bytes);
+	entry_keep_reply(e, kept);
+	entry_change(e, RETRY_WAITING, why);
+	q->has_early_reads = true;
+}
+
+static void queue_forget_early_reads(struct retry_queue *q)
+{
+	struct retry_entry *e = NULL;
+	q->has_early_reads = false;
+	TAILQ_FOREACH (e, &q->entries, link)
+		if (e->state == RETRY_WAITING) entry_keep_reply(e, (struct early_reply){ 0 });
+}
+
+void retry_entry_done(struct retry_entry *e, const struct answer *a)
+{
+	struct retry_queue *q = e->queue;
+	const struct retry_entry *passed = entry_find_passed(e);
+	if (a->err == ERR_NONE && !e->writes && passed != NULL) {
+		entry_repeat_read(e, a, passed->err);
+		return;
+	}
+	if (a->err == ERR_NONE || a->in_doubt != NULL) retry_entry_note_run(e);
+	/* A request that has passed others says nothing about their trouble. */
+	if (a->err == ERR_NONE && e->req != NULL &&
+	    (q->troubled_count == 0 || e == TAILQ_FIRST(&q->entries))) {
+		q->is_cautious = q->counts_waits = false;
+		q->served_us = core_now(q->core);
+		q->pause_us = 0;
+		q->delay = ERR_NO_ANSWER;
+	}
+	retry_entry_end(e, a);
+}
+
+static struct write_ticket entry_ticket(struct retry_entry *e)
+{
+	request_keys_read(&e->keys, e->req);
+	return (struct write_ticket){ .keys = e->keys.digests,
+				      .key_count = e->keys.count,
+				      .client =
+					  (uint64_t)e->queue->core->index << 32 | e->req->lane,
+				      .came_us = e->req->start_us };
+}
+
+/* Later writes of other clients wait for this one, if nobody will send it again. */
+static void entry_claim_order(struct retry_entry *e)
+{
+	if (!e->writes || e->pending != NULL) return;
+	const bool is_delayed =
+	    e->queue->is_cautious || e->queue->ping != NULL || dest_replica_lags(e->queue->dest);
+	if (!departure_exists(e->queue->core, e->req->lane) &&
+	    !(is_delayed && request_outlives_client(e->req)))
+		return;
+	const struct write_ticket ticket = entry_ticket(e);
+	e->pending = pending_write_new(&ticket);
+}
+
+static bool entry_follows_pending_write(struct retry_entry *e)
+{
+	if (!e->writes || !pending_writes_exist() || e->req->patience == PATIENCE_NONE)
+		return false;
+	const struct write_ticket ticket = entry_ticket(e);
+	return pending_writes_precede(&ticket);
+}
+
+/* --- how long a request waits -------------------------------------------------------------- */
+
+/* The other troubles end by themselves in a healthy Cluster. */
+static bool err_is_outage(enum err e)
+{
+	return e != ERR_NONE && e != ERR_SLOT_MOVING && e != ERR_SLOTS_UNKNOWN;
+}
+
+static bool entry_may_wait(const struct retry_entry *e, enum err why)
+{
+	const struct retry_queue *q = e->queue;
+	if (!err_is_not_run(why) || q->core->retry.entry_count > q->dest->pool->spec->inflight_max)
+		return false;
+	return !err_is_outage(why) ||
+	       (e->req->patience == PATIENCE_FULL && e->req->unheard_bytes == 0);
+}
+
+static void entry_count_wait(struct retry_entry *e)
+{
+	if (!e->is_counted) e->queue->policy->count_wait(e->queue);
+	e->is_counted = true;
+}
+
+static void entry_set_trouble(struct retry_entry *e, enum err why)
+{
+	entry_change(e, RETRY_WAITING, why);
+	/* A server that begins to serve in the middle of a batch would run only its later part. */
+	e->queue->is_cautious = true;
+	if (err_is_not_run(why)) e->queue->delay = why;
+}
+
+void retry_entry_again(struct retry_entry *e, enum err why, enum retry_pace pace)
+{
+	struct retry_queue *q = e->queue;
+	entry_keep_reply(e, (struct early_reply){ 0 });
+	if (e->req == NULL || e->is_over ||
+	    (pace == RETRY_AFTER_PAUSE && !entry_may_wait(e, why))) {
+		const struct answer failure = retry_entry_failure(e, why);
+		q->is_cautious = true;
+		retry_entry_end(e, &failure);
+		return;
+	}
+	entry_set_trouble(e, why);
+	if (pace == RETRY_AT_ONCE) return;
+	q->counts_waits = true;
+	entry_count_wait(e);
+	retry_queue_pause(q);
+	retry_queue_wake(q);
+}
+
+static bool entry_is_abandoned(const struct retry_entry *e)
+{
+	struct core *core = e->queue->core;
+	const struct request *req = e->req;
+	if (!e->writes && !(req->flags & REQ_AWAITED)) return true;
+	if (!departure_exists(core, req->lane) || request_outlives_client(req)) return false;
+	/* A blocking command ends with its client's stream, in a healthy pool too. */
+	if (req->via.is_poll) return true;
+	if (!err_is_outage(e->err)) return e->writes && departure_has_given_up(core, req->lane);
+	departure_give_up(core, req->lane);
+	return true;
+}
+
+/* UINT64_MAX: it has none now. The timeouts of open tries bound the wait of those behind them. */
+static uint64_t entry_deadline_us(const struct retry_entry *e)
+{
+	const struct retry_queue *q = e->queue;
+	const struct server_pool *pool = q->dest->pool;
+	if (e->err == ERR_NONE && (pool->spec->timeout_ms == 0 || q->counts[RETRY_SENT] > 0))
+		return UINT64_MAX;
+	const uint64_t renewed_us = q->served_us != 0 ? q->served_us + retry_wait_us(pool) : 0;
+	return renewed_us > e->until_us ? renewed_us : e->until_us;
+}
+
+/* For a waiting entry: where it goes; NULL: nowhere now. Sets `is_over` if it has to end. */
+static struct dest *entry_locate(struct retry_entry *e)
+{
+	struct retry_queue *q = e->queue;
+	enum err why = ERR_SHUTDOWN;
+	if (e->is_over) return NULL;
+	struct dest *d = q->core->retry.is_closing ? NULL : q->policy->locate(e, &why);
+	if (d != NULL && d->server->copy != NULL && d->server->copy->is_lost) {
+		why = ERR_UNREACHABLE;
+		e->is_over = true;
+		d = NULL;
+	}
+	if (d == NULL) {
+		entry_set_trouble(e, why);
+		e->is_over |= !entry_may_wait(e, why);
+		q->counts_waits = true;
+	}
+	e->is_over |= entry_is_abandoned(e) || entry_deadline_us(e) <= core_now(q->core);
+	if (q->counts_waits && !e->is_over) entry_count_wait(e);
+	return e->is_over ? NULL : d;
+}
+
+/* `is_first`: no earlier request may still run. */
+static void entry_give_up(struct retry_entry *e, bool is_first)
+{
+	const enum err why = e->err != ERR_NONE ? e->err : e->queue->delay;
+	const struct answer a = is_first && e->reply.buf != NULL ? retry_entry_early_answer(e)
+								 : retry_entry_failure(e, why);
+	retry_entry_end(e, &a);
+}
+
+static void queue_review(struct retry_queue *q)
+{
+	bool is_first = true;
+	q->needs_review = false;
+	q->next_end_us = UINT64_MAX;
+	q->unsent = TAILQ_FIRST(&q->entries);
+	while (q->unsent != NULL) {
+		struct retry_entry *e = q->unsent;
+		q->unsent = TAILQ_NEXT(e, link);
+		if (e->state == RETRY_HELD && e->until_us < q->next_end_us)
+			q->next_end_us = e->until_us;
+		if (e->state != RETRY_WAITING) continue;
+		entry_locate(e);
+		if (e->is_over) {
+			entry_give_up(e, is_first);
+			continue;
+		}
+		is_first = false;
+		entry_claim_order(e);
+		if (entry_deadline_us(e) < q->next_end_us) q->next_end_us = entry_deadline_us(e);
+	}
+}
+
+/* --- tries --------------------------------------------------------------------------------- */
+
+/* Such a read can keep a server busy for seconds, even with few keys. */
+static bool may_run_long(const struct op_info *info)
+{
+	return info->id == RESP_LEARNT || info->id == RESP_KEYS || info->id == RESP_SORT_RO ||
+	       info->id == RESP_LCS || resp_command_of(info)->rule == RULE_SCRIPT;
+}
+
+static void try_on_answer(struct frame *f, struct request *try, const struct answer *a)
+{
+	struct retry_entry *e = f->owner;
+	struct retry_queue *q = e->queue;
+	try->wants_late = false;
+	if (e->state == RETRY_SENT) {
+		retry_entry_set_state(e, RETRY_WAITING);
+		e->req->waited_us = (uint32_t)(try->start_us - e->req->start_us) + try->waited_us;
+		e->req->was_down = a->was_down;
+	}
+	/* A try that has timed out is still at its server. */
+	e->is_over |= (try->flags & REQ_EXPIRED) != 0;
+	/* The read may be what silenced its server, and would silence the successor too. */
+	if (try->met_silence) e->is_over |= e->has_met_silence || may_run_long(try->info);
+	e->has_met_silence |= try->met_silence;
+	if (q->counts[RETRY_SENT] == 0) queue_mark_due(q);
+	q->policy->judge(e, try, a);
+	/* The sender of a pop that has timed out may take the try over, for its late reply. */
+	if (!try->wants_late) request_drop(q->core, try);
+}
+
+/* A request to q->dest on behalf of `e`. */
+static struct request *child_new(const struct retry_entry *e, const struct op_info *info,
+				 struct frame bottom, struct lane_choice via)
+{
+	const struct dest *d = e->queue->dest;
+	struct snapshot_view *view = d->last_snapshot == NULL ? d->core->view : e->req->view;
+	const uint64_t timeout_us = d->pool->spec->timeout_ms * UINT64_C(1000);
+	struct request *child = request_new_child_in(
+	    view, view == e->req->view ? e->req->pool : d->pool, e->req, info, bottom);
+	child->via.kind = via.kind;
+	child->is_retry = true;
+	if (timeout_us == 0) return child;
+	/* A try that left too late would time out for certain, and be in doubt. */
+	child->deadline_us = child->start_us + timeout_us / 2;
+	if (child->deadline_us < entry_deadline_us(e))
+		child->deadline_us = entry_deadline_us(e) < child->start_us + timeout_us
+					 ? entry_deadline_us(e)
+					 : child->start_us + timeout_us;
+	return child;
+}
+
+static void entry_begin_try(struct retry_entry *e, struct request *try)
+{
+	const struct request *req = e->req;
+	try->is_retry = true;
+	try->head = req->sent;
+	try->in = req->sent_buf;
+	try->key_count = req->key_count;
+	try->slot = req->slot;
+	try->unheard_bytes = req->unheard_bytes;
+	try->asks = e->queue->open_asks = e->asks;
+	entry_change(e, RETRY_SENT, ERR_NONE);
+}
+
+static void entry_send(struct retry_entry *e, struct lane_choice via)
+{
+	struct retry_queue *q = e->queue;
+	const struct frame bottom = { .reply = try_on_answer, .owner = e };
+	struct request *try = child_new(e, e->req->info, bottom, via);
+	entry_begin_try(e, try);
+	q->policy->prepare(e, try);
+	dest_send_direct(q->dest, try);
+	q->conn = dest_conn(q->dest, q->key.client, via);
+}
+
+static struct retry_entry *queue_first_waiting(const struct retry_queue *q)
+{
+	struct retry_entry *e = q->counts[RETRY_WAITING] > 0 ? TAILQ_FIRST(&q->entries) : NULL;
+	while (e != NULL && e->state != RETRY_WAITING) e = TAILQ_NEXT(e, link);
+	return e;
+}
+
+/* The request that the PING stood for would have failed in the same way. */
+static void ping_on_answer(struct frame *f, struct request *ping, const struct answer *a)
+{
+	struct retry_queue *q = f->owner;
+	struct retry_entry *e = queue_first_waiting(q);
+	q->ping = NULL;
+	queue_mark_due(q);
+	if (a->err != ERR_NONE && e != NULL) {
+		const struct answer failure = retry_entry_failure(e, a->err);
+		e->req->was_down = a->was_down;
+		q->policy->judge(e, ping, &failure);
+	}
+	request_drop(q->core, ping);
+}
+
+static void entry_send_ping(struct retry_entry *e, struct lane_choice via)
+{
+	struct retry_queue *q = e->queue;
+	const struct frame bottom = { .reply = ping_on_answer, .owner = q };
+	q->ping = child_new(e, &resp_command_at(RESP_PING)->op, bottom, via);
+	q->ping->head = SLICE("*1\r\n$4\r\nPING\r\n");
+	q->ping->via = via;
+	q->delay = q->is_cautious ? q->delay : ERR_NO_ANSWER;
+	dest_send_direct(q->dest, q->ping);
+}
+
+static bool entry_may_join_tries(const struct retry_entry *e, const struct dest *d)
+{
+	const struct retry_queue *q = e->queue;
+	return !q->is_cautious && e->err == ERR_NONE && d == q->dest && e->asks == q->open_asks &&
+	       !(e->writes && q->wide_count > 0);
+}
+
+/* `e` is the first waiting entry, and goes to `d`. True: it has been sent. */
+static bool entry_advance(struct retry_entry *e, struct dest *d)
+{
+	struct retry_queue *q = e->queue;
+	const bool has_open = q->counts[RETRY_SENT] > 0;
+	if (q->counts[RETRY_HELD] > 0 || retry_queue_is_paused(q) ||
+	    (has_open && !entry_may_join_tries(e, d)))
+		return false;
+	queue_set_dest(q, d);
+	if (q->ping != NULL || entry_follows_pending_write(e)) return false;
+	const bool is_in_use =
+	    has_open && q->conn != NULL &&
+	    q->conn == dest_conn(d, q->key.client, lane_bypass(e->req->via.dialect));
+	const struct gate gate = gate_for(d, e->req, e->writes, is_in_use ? q->conn : NULL);
+	if (has_open && (gate.conn == NULL || gate.conn != q->conn)) return false;
+	if (q->has_early_reads) queue_forget_early_reads(q);
+	queue_leave_gate(q);
+	switch (gate.action) {
+	case GATE_GO: entry_send(e, gate.via); return true;
+	case GATE_PING:
+		if (!has_open) entry_send_ping(e, gate.via);
+		break;
+	case GATE_AWAIT_REACH:
+	case GATE_AWAIT_COPY:
+		q->awaits_reach = gate.action == GATE_AWAIT_REACH;
+		q->delay = q->awaits_reach ? ERR_NO_ANSWER : ERR_NO_COPY;
+		q->is_gated = true;
+		TAILQ_INSERT_TAIL(&d->gated, q, at_gate);
+		break;
+	}
+	return false;
+}
+
+/* Sends the waiting requests in their order, as far as they may go. */
+static void queue_send(struct retry_queue *q)
+{
+	q->unsent = queue_first_waiting(q);
+	while (q->unsent != NULL && q->unsent->state == RETRY_WAITING && !q->is_due) {
+		struct retry_entry *e = q->unsent;
+		struct dest *d = entry_locate(e);
+		q->unsent = TAILQ_NEXT(e, link);
+		if (e->is_over) entry_give_up(e, true);
+		else if (d == NULL || !entry_advance(e, d)) break;
+	}
+	q->unsent = NULL;
+}
+
+static void queue_run(struct retry_queue *q)
+{
+	if (q->needs_review) queue_review(q);
+	if (q->counts[RETRY_HELD] + q->counts[RETRY_STRAY] > 0) q->policy->tend(q);
+	queue_send(q);
+	queue_set_timer(q);
+	if (TAILQ_EMPTY(&q->entries) && !q->is_due && !q->is_busy) queue_free(q);
+}
+
+static void queues_wake_departed(struct core *core)
+{
+	core->retry.has_departure = false;
+	for (struct retry_queue *q = core->retry.queues; q != NULL; q = q->hh.next)
+		if (departure_exists(core, q->key.client)) retry_queue_wake(q);
+}
+
+static void queues_on_turn_end(struct frame *f, struct request *req, const struct answer *a)
+{
+	(void)a;
+	struct core *core = f->owner;
+	request_drop(core, req);
+	if (core->retry.has_departure) queues_wake_departed(core);
+	struct retry_queue *due = core->retry.due;
+	core->retry.due = NULL;
+	core->retry.awaits_turn_end = false;
+	/* All claim their order first. */
+	for (struct retry_queue *q = due; q != NULL; q = q->next_due)
+		if (q->needs_review) queue_review(q);
+	while (due != NULL) {
+		struct retry_queue *q = due;
+		due = q->next_due;
+		q->is_due = false;
+		queue_run(q);
+	}
+}
+
+/* --- taking requests ----------------------------------------------------------------------- */
+
+void retry_queue_join(const struct retry_policy *policy, struct retry_key key, struct dest *d,
+		      struct request *req)
+{
+	struct core *core = d->core;
+	struct retry_queue *q = queue_get(policy, key, d);
+	/* Requests for a dead server must not take the room of those that can go at once. */
+	if (q->troubled_count > 0 && core->retry.entry_count >= d->pool->spec->inflight_max) {
+		request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
+		return;
+	}
+	request_keep_bytes(core, req);
+	struct retry_entry *e = entry_new(q, d, req);
+	TAILQ_INSERT_TAIL(&q->entries, e, link);
+	struct dest *to = entry_locate(e);
+	if (e->is_over) retry_queue_wake(q);
+	else if (to != NULL && q->counts[RETRY_WAITING] == 1 && entry_advance(e, to)) return;
+	else entry_claim_order(e);
+	queue_set_timer(q);
+}
+
+struct request *retry_queue_adopt(const struct retry_policy *policy, struct retry_key key,
+				  const struct conn *c, struct request *req)
+{
+	struct retry_queue *q = queue_get(policy, key, c->dest);
+	q->conn = q->counts[RETRY_SENT] == 0 || q->conn == c ? c : NULL;
+	queue_set_dest(q, c->dest);
+	struct retry_entry *e = entry_new(q, c->dest, req);
+	TAILQ_INSERT_HEAD(&q->entries, e, link);
+	const struct frame bottom = { .reply = try_on_answer, .owner = e };
+	struct request *try = request_new_child(req, req->info, bottom);
+	entry_begin_try(e, try);
+	request_hold(try);
+	try->flags |= req->flags & REQ_TAGGED;
+	try->dest_next = req->dest_next;
+	try->start_us = req->start_us;
+	try->deadline_us = req->deadline_us;
+	try->queued_at = req->queued_at;
+	try->sent = req->sent;
+	try->sent_buf = buf_ref(req->sent_buf);
+	req->flags &= (uint8_t)~REQ_TAGGED;
+	return try;
+}
+
+/* --- all queues of a worker ---------------------------------------------------------------- */
+
+void retry_queues_on_departure(struct core *core)
+{
+	if (core->retry.queues == NULL) return;
+	core->retry.has_departure = true;
+	queues_await_turn_end(core);
+}
+
+void retry_queues_adopt(struct core *core)
+{
+	for (struct retry_queue *q = core->retry.queues; q != NULL; q = q->hh.next) {
+		if (q->policy->adopt != NULL) q->policy->adopt(q);
+		q->next_try_us = 0;
+		retry_queue_wake(q);
+	}
+}
+
+void retry_queues_close(struct core *core)
+{
+	core->retry.is_closing = true;
+	for (struct retry_queue *q = core->retry.queues; q != NULL; q = q->hh.next)
+		retry_queue_wake(q);
+}

@@ -1,0 +1,301 @@
+#include "proxy/retry/slot_policy.h"
+
+#include <stdlib.h>
+
+#include "proxy/core/route.h"
+#include "proxy/server/outcome.h"
+#include "proxy/server/redirection.h"
+
+enum {
+	HOPS_MAX = 5, /* redirections that are followed at once; nodes may disagree for a while */
+	/* A request that was told to ask another node goes to the owner again after this time. The
+	 * slot may be in another move by then, with the key at its source. */
+	TARGET_US = 1000000,
+};
+
+/* A script has been turned away, or it has run and has returned the same words. */
+struct doubt {
+	struct scratch reply, check;
+	uint64_t node; /* pool_server.id */
+};
+
+struct slot_entry {
+	struct retry_entry base;
+	uint64_t target; /* pool_server.id that a redirection has named; 0: the owner */
+	uint64_t target_us;
+	struct doubt *doubt; /* not NULL: its next try is the check */
+	uint8_t hops;
+};
+
+struct slot_queue {
+	struct retry_queue base;
+	const struct server_pool *pool; /* of the newest view; NULL: it is gone */
+	uint64_t refuser; /* the node that has last refused a try, and has not served since */
+	uint32_t doubt_count;
+};
+
+static struct slot_entry *entry_of(struct retry_entry *e)
+{
+	return (struct slot_entry *)e;
+}
+
+static struct slot_queue *queue_of(const struct slot_entry *e)
+{
+	return (struct slot_queue *)e->base.queue;
+}
+
+static void count_in_pool(const struct retry_queue *q, enum pool_metric m)
+{
+	metric_add(&q->dest->pool->stats->slots[q->core->index].m[m], 1);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+const struct server_pool *slot_pool_now(const struct core *core, const struct server_pool *was)
+{
+	if (core->view == NULL) return NULL;
+	const struct route *root = view_pool_root(core->view, was->spec->name);
+	return root != NULL && root->pool->slots != NULL ? root->pool : NULL;
+}
+
+static void init_queue(struct retry_queue *base, struct dest *d)
+{
+	struct slot_queue *q = (struct slot_queue *)base;
+	q->pool = d->last_snapshot == NULL ? d->pool : slot_pool_now(d->core, d->pool);
+	base->is_cautious = d->is_refusing;
+}
+
+static void adopt(struct retry_queue *base)
+{
+	struct slot_queue *q = (struct slot_queue *)base;
+	if (q->pool != NULL) q->pool = slot_pool_now(base->core, q->pool);
+}
+
+static void init_entry(struct retry_entry *e, struct dest *d)
+{
+	e->is_wide = slot_request_is_wide(e->req);
+	d->has_had_try = true;
+}
+
+static void doubt_free(struct doubt *doubt)
+{
+	if (doubt == NULL) return;
+	scratch_fini(&doubt->reply);
+	scratch_fini(&doubt->check);
+	free(doubt);
+}
+
+/* The caller frees the result, which may be NULL. */
+static struct doubt *entry_take_doubt(struct slot_entry *e)
+{
+	struct doubt *doubt = e->doubt;
+	queue_of(e)->doubt_count -= doubt != NULL;
+	e->doubt = NULL;
+	return doubt;
+}
+
+static void fini_entry(struct retry_entry *e)
+{
+	doubt_free(entry_take_doubt(entry_of(e)));
+}
+
+static void count_wait(const struct retry_queue *q)
+{
+	count_in_pool(q, POOL_cluster_waits);
+}
+
+/* --- where a try goes ---------------------------------------------------------------------- */
+
+static struct dest *queue_find_dest(const struct slot_queue *q, uint64_t id)
+{
+	for (uint32_t i = 0; i < q->pool->spec->server_count; i++)
+		if (q->pool->servers[i].id == id)
+			return q->base.core->view->dests[q->pool->dest_base + i];
+	return NULL;
+}
+
+static struct dest *locate(struct retry_entry *base, enum err *why_out)
+{
+	struct slot_entry *e = entry_of(base);
+	const struct slot_queue *q = queue_of(e);
+	struct core *core = q->base.core;
+	*why_out = q->pool == NULL ? ERR_NO_POOL : ERR_SLOTS_UNKNOWN;
+	if (q->pool == NULL || !q->pool->slots->are_known) return NULL;
+	struct dest *d = e->doubt != NULL ? queue_find_dest(q, e->doubt->node) : NULL;
+	if (d != NULL) return d;
+	doubt_free(entry_take_doubt(e));
+	if (e->target != 0 && core_now(core) < e->target_us + TARGET_US)
+		d = queue_find_dest(q, e->target);
+	if (d != NULL) return d;
+	e->target = 0;
+	base->asks = false;
+	return core->view->dests[q->pool->dest_base + q->pool->slots->owners[q->base.key.slot - 1]];
+}
+
+static void prepare(struct retry_entry *e, struct request *try)
+{
+	const struct doubt *doubt = entry_of(e)->doubt;
+	e->queue->dest->has_had_try = true;
+	if (doubt == NULL) return;
+	try->info = &resp_command_at(RESP_EXISTS)->op;
+	try->head = scratch_slice(&doubt->check);
+}
+
+/* --- a try that has not run ---------------------------------------------------------------- */
+
+/* Why the try has not run, if it may be sent again; else ERR_NONE. */
+static enum err trouble_of(const struct request *try, const struct answer *a,
+			   struct redirection *r_out)
+{
+	if (a->err != ERR_NONE) return err_is_not_run(a->err) ? a->err : ERR_NONE;
+	if (a->kind != REPLY_ERROR) return ERR_NONE;
+	*r_out = redirection_of_request(try, a->bytes);
+	if (r_out->kind != REDIRECTION_NONE) return redirection_error(r_out->kind);
+	return outcome_of_node_refusal(try, a->bytes);
+}
+
+/* True: the request goes to the node that was named, without a pause. */
+static bool entry_follow(struct slot_entry *e, const struct redirection *r)
+{
+	const struct slot_queue *q = queue_of(e);
+	if (q->pool == NULL || r->kind == REDIRECTION_NONE || r->kind > REDIRECTION_ASK)
+		return false;
+	count_in_pool(&q->base,
+		      r->kind == REDIRECTION_ASK ? POOL_cluster_asked : POOL_cluster_moved);
+	const struct pool_server *target = redirection_target(r, q->pool, q->base.dest->server);
+	if (target == NULL || ++e->hops > HOPS_MAX) {
+		e->hops = 0;
+		return false;
+	}
+	e->target = target->id;
+	e->target_us = core_now(q->base.core);
+	e->base.asks = r->kind == REDIRECTION_ASK;
+	return true;
+}
+
+/* The node has really refused a try. So the waiting scripts need no check. */
+static void queue_believe_node(struct slot_queue *q)
+{
+	q->refuser = q->base.dest->id;
+	for (struct retry_entry *e = TAILQ_FIRST(&q->base.entries); e != NULL && q->doubt_count > 0;
+	     e = TAILQ_NEXT(e, link))
+		if (e->state == RETRY_WAITING) doubt_free(entry_take_doubt(entry_of(e)));
+}
+
+static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struct redirection *r)
+{
+	struct slot_queue *q = queue_of(e);
+	const struct request *req = e->base.req;
+	queue_believe_node(q);
+	if (trouble == ERR_CLUSTER_DOWN || trouble == ERR_LOADING) q->base.dest->is_refusing = true;
+	/* A write that only this primary may get: redis/blocking/put_back.c. */
+	e->base.is_over |= req->patience == PATIENCE_NONE && req->info->access == OP_WRITE &&
+			   r->kind == REDIRECTION_MOVED;
+	/* No failover will bring the Cluster up again. */
+	e->base.is_over |=
+	    trouble == ERR_CLUSTER_DOWN && q->pool != NULL && q->pool->slots->has_lost_shard;
+	const bool is_followed = !e->base.is_over && entry_follow(e, r);
+	if (!is_followed) e->target = 0;
+	retry_entry_again(&e->base, trouble, is_followed ? RETRY_AT_ONCE : RETRY_AFTER_PAUSE);
+}
+
+/* --- scripts that may have made a redirection up -------------------------------------------- */
+
+/* A node that is known to refuse may begin to serve between a script and its check. That also holds
+ * for the target of a move, and for two nodes that name each other. */
+static bool queue_expects_refusal(const struct slot_queue *q, const struct redirection *r)
+{
+	const struct dest *d = q->base.dest;
+	if (q->pool == NULL || d->last_snapshot != NULL || d->is_refusing || q->base.open_asks ||
+	    q->refuser == d->id)
+		return true;
+	const struct pool_server *named =
+	    r->kind == REDIRECTION_MOVED ? redirection_target(r, q->pool, d->server) : NULL;
+	return named != NULL && named->id == q->refuser;
+}
+
+/* True: the same node gets a check before the script is sent again. */
+static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const struct redirection *r)
+{
+	struct slot_queue *q = queue_of(e);
+	struct scratch check = { 0 };
+	if (r->kind == REDIRECTION_NONE || queue_expects_refusal(q, r) ||
+	    !redirection_put_check(e->base.req, reply, &check))
+		return false;
+	e->doubt = xmalloc(sizeof(*e->doubt));
+	*e->doubt = (struct doubt){ .check = check, .node = q->base.dest->id };
+	scratch_puts(&e->doubt->reply, reply);
+	q->doubt_count++;
+	retry_entry_again(&e->base, redirection_error(r->kind), RETRY_AT_ONCE);
+	return true;
+}
+
+/* The node serves the script's keys. So the script has run, and the error is its result. */
+static void entry_answer_as_run(struct slot_entry *e, const char *server)
+{
+	struct doubt *doubt = entry_take_doubt(e);
+	retry_entry_end(&e->base, &(struct answer){ .kind = REPLY_ERROR,
+						    .bytes = scratch_slice(&doubt->reply),
+						    .server = server });
+	doubt_free(doubt);
+}
+
+static void entry_on_check(struct slot_entry *e, const struct answer *a)
+{
+	if (a->err == ERR_NONE && a->kind != REPLY_ERROR) {
+		entry_answer_as_run(e, a->server);
+		return;
+	}
+	struct doubt *doubt = entry_take_doubt(e);
+	const struct redirection r = redirection_read(scratch_slice(&doubt->reply));
+	entry_on_trouble(e, redirection_error(r.kind), &r);
+	doubt_free(doubt);
+}
+
+/* The node has run the write `e`, so it has served earlier scripts with the same keys too. */
+static void entry_settle_doubts(struct slot_entry *e, const char *server)
+{
+	struct retry_entry *earlier = TAILQ_FIRST(&e->base.queue->entries), *next = NULL;
+	for (; queue_of(e)->doubt_count > 0 && earlier != &e->base; earlier = next) {
+		next = TAILQ_NEXT(earlier, link);
+		if (entry_of(earlier)->doubt != NULL && retry_entries_conflict(earlier, &e->base))
+			entry_answer_as_run(entry_of(earlier), server);
+	}
+}
+
+/* --- answers ------------------------------------------------------------------------------- */
+
+/* The try has run, may have, or has failed for good. */
+static void entry_on_outcome(struct slot_entry *e, const struct answer *a)
+{
+	struct slot_queue *q = queue_of(e);
+	if (a->err == ERR_NONE && e->base.writes) entry_settle_doubts(e, a->server);
+	if (a->err == ERR_NONE && q->base.is_cautious &&
+	    &e->base == TAILQ_FIRST(&q->base.entries)) {
+		q->refuser = 0;
+		q->base.dest->is_refusing = false;
+	}
+	retry_entry_done(&e->base, a);
+}
+
+static void judge(struct retry_entry *base, struct request *try, const struct answer *a)
+{
+	struct slot_entry *e = entry_of(base);
+	struct redirection r = { 0 };
+	const enum err trouble = trouble_of(try, a, &r);
+	if (e->doubt != NULL) entry_on_check(e, a);
+	else if (trouble == ERR_NONE) entry_on_outcome(e, a);
+	else if (!entry_begin_doubt(e, a->bytes, &r)) entry_on_trouble(e, trouble, &r);
+}
+
+const struct retry_policy slot_policy = { .queue_size = sizeof(struct slot_queue),
+					  .entry_size = sizeof(struct slot_entry),
+					  .order = ORDER_BY_KEY,
+					  .init_queue = init_queue,
+					  .init_entry = init_entry,
+					  .fini_entry = fini_entry,
+					  .adopt = adopt,
+					  .locate = locate,
+					  .prepare = prepare,
+					  .judge = judge,
+					  .count_wait = count_wait };
