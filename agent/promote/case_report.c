@@ -34,6 +34,10 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 		if (copy->notes.is_slow && v->role.is_linked && !out->problem[0])
 			SAY(out->problem, "it confirms too slowly: later than %u ms",
 			    c->settings.confirm_ms);
+		else if (copy->notes.is_sluggish && is_in_step && !out->problem[0] &&
+			 c->settings.confirm_ms > LAG_WARNING_MS)
+			SAY(out->problem, "it needs more than %d ms to confirm a write",
+			    LAG_WARNING_MS);
 		if (!primary || strcmp(v->role.history, primary->view.role.history) != 0) return;
 		const uint64_t all = primary->view.role.offset;
 		out->lag_bytes = all > v->role.offset ? (int64_t)(all - v->role.offset) : 0;

@@ -135,25 +135,46 @@ static const struct replica_ack *ack_of(const struct server_case *c, const struc
 	return found;
 }
 
-static void note_confirmation(struct copy_notes *n, bool is_late)
+static void note_confirmation(uint32_t *late_bits, bool *is_slow, bool is_late)
 {
-	n->late_bits = (n->late_bits << 1 | is_late) & SLOW_WINDOW_BITS;
-	if (is_late && __builtin_popcount(n->late_bits) >= SLOW_AFTER_LATE) n->is_slow = true;
-	if ((n->late_bits & QUICK_AFTER_BITS) == 0) n->is_slow = false;
+	*late_bits = (*late_bits << 1 | is_late) & SLOW_WINDOW_BITS;
+	if (is_late && __builtin_popcount(*late_bits) >= SLOW_AFTER_LATE) *is_slow = true;
+	if ((*late_bits & QUICK_AFTER_BITS) == 0) *is_slow = false;
+}
+
+static bool test_counts(const struct server_case *c, const struct replica_view *after)
+{
+	uint32_t limit_ms = 0;
+	return lag_plan_test(c, &limit_ms) > 0 && after->ack_count > 0 &&
+	       strcmp(after->role.history, c->notes.history) == 0;
+}
+
+static bool was_late(const struct server_case *c, const struct copy *copy, uint64_t goal,
+		     const struct replica_view *after)
+{
+	const struct replica_ack *ack = ack_of(c, copy, after);
+	if (ack) return ack->offset < goal;
+	for (uint32_t i = 0; i < after->ack_count; i++)
+		if (after->acks[i].offset >= goal) return false;
+	return true;
 }
 
 void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after)
 {
-	uint32_t late_count = 0, limit_ms = 0;
-	if (lag_plan_test(c, &limit_ms) == 0 || after->ack_count == 0 ||
-	    strcmp(after->role.history, c->notes.history) != 0)
-		return;
-	for (uint32_t i = 0; i < after->ack_count; i++) late_count += after->acks[i].offset < goal;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
+	for (uint32_t i = 0; i < c->copy_count && test_counts(c, after); i++) {
 		struct copy *copy = c->copies[i];
-		if (!is_tested(c, copy)) continue;
-		const struct replica_ack *ack = ack_of(c, copy, after);
-		note_confirmation(&copy->notes,
-				  ack ? ack->offset < goal : late_count == after->ack_count);
+		if (is_tested(c, copy))
+			note_confirmation(&copy->notes.late_bits, &copy->notes.is_slow,
+					  was_late(c, copy, goal, after));
+	}
+}
+
+void lag_note_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early)
+{
+	for (uint32_t i = 0; i < c->copy_count && test_counts(c, early); i++) {
+		struct copy *copy = c->copies[i];
+		if (is_tested(c, copy))
+			note_confirmation(&copy->notes.sluggish_bits, &copy->notes.is_sluggish,
+					  was_late(c, copy, goal, early));
 	}
 }

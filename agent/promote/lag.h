@@ -9,6 +9,8 @@
 
 /* A follower that lags by less than this can be waited for, and can take over. */
 enum { IN_STEP_US = 500000 };
+/* The screens warn of a follower that takes longer to confirm a write. */
+enum { LAG_WARNING_MS = 500 };
 
 /* Note how far each follower has come. The recorded primary answers. */
 void lag_measure(struct server_case *c);
@@ -25,5 +27,7 @@ bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
 uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out);
 /* The test has waited for the offset `goal`, and `after` has the primary's INFO from then. */
 void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after);
+/* The same with the INFO from LAG_WARNING_MS after the beginning of the test. */
+void lag_note_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early);
 
 #endif

@@ -48,6 +48,8 @@ struct copy_notes {
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */
 	bool is_slow;
+	uint32_t sluggish_bits; /* the same for LAG_WARNING_MS; writes still wait for it */
+	bool is_sluggish;
 
 	/* The id of its connection in the primary's last view; 0: it has none. */
 	uint64_t connection_id;

@@ -262,11 +262,13 @@ static void on_judge(int fd, short what, void *owner)
 	s->events.on_judged(s->events.ctx, s);
 }
 
-static void on_tested(void *ctx, uint64_t goal, const struct replica_view *after)
+static void on_tested(void *ctx, uint64_t goal, const struct replica_view *early,
+		      const struct replica_view *after)
 {
 	struct server_driver *s = ctx;
 	s->c.now_us = clock_now_us();
 	lag_note_test(&s->c, goal, after);
+	lag_note_early_test(&s->c, goal, early);
 	judge_soon(s);
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/promote/lag.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
@@ -12,6 +13,8 @@ struct side_link {
 	void *ctx;
 	uint64_t goal;
 	bool has_failed;
+	bool has_early;
+	struct replica_view early;
 };
 
 static void on_reply(void *ctx, const struct server_answer *a)
@@ -29,6 +32,14 @@ static void on_goal(void *ctx, const struct server_answer *a)
 	t->goal = role.offset + 1; /* the message follows */
 }
 
+static void on_early_acks(void *ctx, const struct server_answer *a)
+{
+	struct side_link *t = ctx;
+	on_reply(t, a);
+	t->early = (struct replica_view){ 0 };
+	if (!t->has_failed) replica_view_read_info(&t->early, a->bytes);
+}
+
 static void on_acks(void *ctx, const struct server_answer *a)
 {
 	struct side_link *t = ctx;
@@ -36,7 +47,7 @@ static void on_acks(void *ctx, const struct server_answer *a)
 	on_reply(t, a);
 	if (t->has_failed) return;
 	replica_view_read_info(&after, a->bytes);
-	t->done(t->ctx, t->goal, &after);
+	t->done(t->ctx, t->goal, t->has_early ? &t->early : &after, &after);
 }
 
 bool side_link_is_idle(const struct side_link *t)
@@ -57,16 +68,26 @@ void side_link_send(struct side_link *t, const struct batch *commands)
 				t);
 }
 
+static void ask_wait(struct side_link *t, uint32_t replicas, uint32_t ms)
+{
+	char wait[48];
+	snprintf(wait, sizeof(wait), "WAIT %u %u\r\n", replicas, ms);
+	server_conn_ask(t->conn, SERVER_RESP, slice_of(wait), on_reply, t);
+}
+
 void side_link_test(struct side_link *t, uint32_t replicas, uint32_t limit_ms)
 {
 	const struct slice info = SLICE("INFO replication\r\n");
-	char wait[48];
 	t->has_failed = false;
-	snprintf(wait, sizeof(wait), "WAIT %u %u\r\n", replicas, limit_ms);
+	t->has_early = limit_ms > LAG_WARNING_MS;
 	server_conn_ask(t->conn, SERVER_RESP, info, on_goal, t);
 	server_conn_ask(t->conn, SERVER_RESP, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n"),
 			on_reply, t);
-	server_conn_ask(t->conn, SERVER_RESP, slice_of(wait), on_reply, t);
+	if (t->has_early) {
+		ask_wait(t, replicas, LAG_WARNING_MS);
+		server_conn_ask(t->conn, SERVER_RESP, info, on_early_acks, t);
+	}
+	ask_wait(t, replicas, t->has_early ? limit_ms - LAG_WARNING_MS : limit_ms);
 	server_conn_ask(t->conn, SERVER_RESP, info, on_acks, t);
 }
 

@@ -13,8 +13,10 @@
 #include "agent/promote/orders.h"
 #include "common/client/server_conn.h"
 
-/* `goal`: the offset that replicas had to confirm. `after`: INFO replication after the wait. */
-typedef void (*side_link_test_fn)(void *ctx, uint64_t goal, const struct replica_view *after);
+/* `goal`: the offset that replicas had to confirm. `early` and `after`: INFO replication after
+ * LAG_WARNING_MS at most, and after the whole wait. */
+typedef void (*side_link_test_fn)(void *ctx, uint64_t goal, const struct replica_view *early,
+				  const struct replica_view *after);
 
 struct side_link;
 

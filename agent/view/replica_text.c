@@ -28,7 +28,9 @@ static void add_copy_lines(const char *name, const json_t *server, const char *b
 	json_array_foreach (json_object_get(server, "copies"), i, copy) {
 		const char *role = out_string(copy, "role"), *problem = out_string(copy, "problem");
 		const char *rack = out_string(copy, "rack");
-		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0) continue;
+		const bool is_in_step = strcmp(role, "replica") == 0;
+		if (strcmp(role, "primary") == 0 || (is_in_step && *problem == '\0')) continue;
+		if (is_in_step) role = "slow";
 		if (strstr(why, out_string(copy, "address")) != NULL &&
 		    strstr(why, problem) != NULL)
 			continue; /* the line before has said it */

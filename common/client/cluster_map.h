@@ -24,6 +24,7 @@ struct cluster_node {
 
 	/* cluster_watch.h sets these. */
 	char *rack;	  /* NULL: not known */
+	bool is_silent;	  /* it does not answer the watch */
 	bool is_readable; /* a replica that answers, and is connected to its primary */
 };
 

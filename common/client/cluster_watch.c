@@ -279,6 +279,7 @@ static void watch_annotate(const struct cluster_watch *w)
 		free(node->rack);
 		node->rack = xstrdup(rack_of(w, node, l));
 		node->is_readable = is_readable(node, l);
+		node->is_silent = l != NULL && l->has_failed && !server_conn_answers(l->conn);
 		/* What a dead target has said stays for ever. The source knows the move, too. */
 		for (uint32_t k = 0; l != NULL && node->is_primary && k < l->move_count; k++)
 			if (!l->has_failed || strcmp(l->moves[k].from, node->id) == 0)

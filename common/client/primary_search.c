@@ -55,7 +55,8 @@ struct primary_search {
 	struct net_addr last_primary;	 /* len 0: there never was one */
 	char history[LABEL_PROCESS_MAX]; /* of that primary */
 	uint64_t began_us, asked_us, hurry_until_us;
-	uint64_t told; /* hash of the result at the last on_change */
+	uint64_t alive_us; /* when a copy last answered, or had not been asked yet */
+	uint64_t told;	   /* hash of the result at the last on_change */
 	struct io_timer tick, judge;
 };
 
@@ -376,9 +377,20 @@ static bool all_are_tried(const struct primary_search *s)
 	return true;
 }
 
+/* Without listed replicas, a Sentinel or a managed service may have copies that nobody has asked.
+ */
+static bool is_lost(struct primary_search *s)
+{
+	bool has_hope = s->source_count == 1 || s->alive_us == 0;
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+		has_hope |= !c->probe.is_tried || replica_probe_is_alive(&c->probe);
+	if (has_hope) s->alive_us = clock_now_us();
+	return clock_now_us() - s->alive_us >= SEARCH_LOST_MS * 1000ULL;
+}
+
 static uint64_t result_hash(const struct primary_search *s)
 {
-	uint64_t hash = s->result.term + 1;
+	uint64_t hash = 2 * s->result.term + 1 + s->result.is_lost;
 	for (const struct found_copy *c = s->copies; c != NULL; c = c->next) {
 		hash = XXH3_64bits_withSeed(&c->addr.ss, c->addr.len, hash + c->role);
 		hash = hash_text(hash_text(hash, c->probe.facts.role.process), c->spec.rack);
@@ -397,6 +409,7 @@ static void on_judge(int fd, short what, void *owner)
 				clock_now_us() - s->began_us > s->timeout_ms * 1500ULL;
 	if (!s->result.is_settled) return;
 	s->result.primary = s->primary = choose(s);
+	s->result.is_lost = is_lost(s);
 	if (s->primary != NULL) {
 		s->result.why[0] = '\0';
 		s->last_primary = s->primary->addr;

@@ -21,7 +21,7 @@
 #include "common/client/replica_probe.h"
 #include "common/net/resolver.h"
 
-enum { SEARCH_HURRY_MS = 100, SEARCH_INTERVAL_MS = 1000 };
+enum { SEARCH_HURRY_MS = 100, SEARCH_INTERVAL_MS = 1000, SEARCH_LOST_MS = 10000 };
 
 enum found_role {
 	FOUND_AWAY,    /* it does not answer, or is no copy of the primary */
@@ -42,6 +42,8 @@ struct found_copy {
 
 struct search_result {
 	bool is_settled; /* every address has answered or failed once; no primary before that */
+	/* The pool lists replicas, and no copy has answered for SEARCH_LOST_MS. */
+	bool is_lost;
 	const struct found_copy *primary; /* NULL: there is none */
 	const struct found_copy *copies;  /* a list, with the primary */
 	uint64_t term;			  /* the highest that was seen; 0 with `other` */
@@ -53,7 +55,7 @@ struct search_options {
 	struct resolver *resolver; /* borrowed; NULL: the search makes its own */
 	uint32_t interval_ms;	   /* 0: SEARCH_INTERVAL_MS */
 	/* After each round of answers. `has_changed`: the search has just settled, or the primary,
-	 * the term, or a copy's role or process is another one. */
+	 * the term, `is_lost`, or a copy's role or process is another one. */
 	void (*on_change)(void *ctx, bool has_changed);
 	void *ctx;
 };

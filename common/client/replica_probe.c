@@ -116,6 +116,11 @@ void replica_probe_open(struct replica_probe *probe, struct io_loop *loop,
 	probe->conn = server_conn_new(loop, peer, &events, probe);
 }
 
+bool replica_probe_is_alive(const struct replica_probe *probe)
+{
+	return probe->is_answering || server_conn_answers(probe->conn);
+}
+
 void replica_probe_fini(struct replica_probe *probe)
 {
 	server_conn_free(&probe->conn);

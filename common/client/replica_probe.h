@@ -44,6 +44,8 @@ void replica_probe_open(struct replica_probe *probe, struct io_loop *loop,
 			void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);
 /* Ask now, unless a question is open. Without a connection, try to connect now. */
 void replica_probe_ask(struct replica_probe *probe);
+/* True if the address answers anything, be it only an error. */
+bool replica_probe_is_alive(const struct replica_probe *probe);
 void replica_probe_fini(struct replica_probe *probe);
 
 #endif

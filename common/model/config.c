@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
 #include "common/model/routes/topology_routes.h"
@@ -153,6 +154,17 @@ static void config_read_proxy(struct config *c, const struct node *proxy, struct
 			       "'stats_interval_ms' has no effect: statistics are always current");
 }
 
+/* The option's own default cannot change, because stored pools rely on it. */
+static void config_outlast_failovers(const struct config *c, const struct node *pools)
+{
+	NODE_FOREACH (child, pools) {
+		struct pool_spec *p = &c->topology->pools[child->index];
+		const uint32_t ms = pool_failover_timeout_ms(p);
+		if (ms > 0 && child->kind == NODE_MAP && node_get(child, "timeout_ms") == NULL)
+			p->timeout_ms = ms;
+	}
+}
+
 void config_read_native(struct config *c, const struct node *doc, struct report *r)
 {
 	if (!settings_expect(doc, NODE_MAP, "the file", r)) return;
@@ -171,6 +183,7 @@ void config_read_native(struct config *c, const struct node *doc, struct report 
 	const struct node *pools = node_get(doc, "pools");
 	if (pools != NULL || c->proxy.control == NULL)
 		topology_read_pools(c->topology, doc, pools, &dns_pool_settings, r);
+	if (c->topology->pool_count > 0) config_outlast_failovers(c, pools);
 	dns_pools_read(&c->dns_pools, c->topology, pools, r);
 	if (c->topology->pool_count > 0)
 		NODE_FOREACH (pool, pools)

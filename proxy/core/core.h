@@ -84,7 +84,7 @@ struct core {
 	struct core_retry retry;
 	struct core_sites sites;
 	struct core_heal heal;
-	struct departure *departures; /* departures.c: a hash table, or NULL */
+	struct departed_client *departures; /* departures.c: a hash table, or NULL */
 
 	struct garbage *garbage;
 };

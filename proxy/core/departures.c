@@ -5,30 +5,30 @@
 
 #include "common/base/list.h"
 
-struct departure {
+struct departed_client {
 	uint32_t client;
 	uint32_t refs;
 	uint64_t given_up_us; /* the client has given up from this time on */
 	UT_hash_handle hh;
 };
 
-static struct departure *departure_find(const struct core *core, uint32_t client)
+static struct departed_client *departure_find(const struct core *core, uint32_t client)
 {
-	struct departure *d = NULL;
+	struct departed_client *d = NULL;
 	HASH_FIND(hh, core->departures, &client, sizeof(client), d);
 	return d;
 }
 
-static struct departure *departure_get(const struct core *core, uint32_t client)
+static struct departed_client *departure_get(const struct core *core, uint32_t client)
 {
-	struct departure *d = departure_find(core, client);
+	struct departed_client *d = departure_find(core, client);
 	assert(d != NULL);
 	return d;
 }
 
 void departure_begin(struct core *core, uint32_t client, uint64_t waited_us)
 {
-	struct departure *d = xcalloc(1, sizeof(*d));
+	struct departed_client *d = xcalloc(1, sizeof(*d));
 	d->client = client;
 	d->refs = 1;
 	d->given_up_us = waited_us >= GAVE_UP_AFTER_US ? 0 : core_now(core) + HALF_CLOSED_US;
@@ -42,7 +42,7 @@ void departure_ref(struct core *core, uint32_t client)
 
 void departure_unref(struct core *core, uint32_t client)
 {
-	struct departure *d = departure_get(core, client);
+	struct departed_client *d = departure_get(core, client);
 	if (--d->refs > 0) return;
 	HASH_DEL(core->departures, d);
 	free(d);
@@ -50,7 +50,7 @@ void departure_unref(struct core *core, uint32_t client)
 
 void departure_note_progress(struct core *core, uint32_t client)
 {
-	struct departure *d = departure_get(core, client);
+	struct departed_client *d = departure_get(core, client);
 	if (d->given_up_us > core_now(core)) d->given_up_us = core_now(core) + HALF_CLOSED_US;
 }
 
@@ -66,6 +66,6 @@ bool departure_is_listed(const struct core *core, uint32_t client)
 
 bool departure_has_given_up(struct core *core, uint32_t client)
 {
-	const struct departure *d = departure_find(core, client);
+	const struct departed_client *d = departure_find(core, client);
 	return d != NULL && d->given_up_us <= core_now(core);
 }

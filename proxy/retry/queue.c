@@ -63,13 +63,15 @@ static void queue_on_timer(int fd, short what, void *owner)
 
 static void queue_set_timer(struct retry_queue *q)
 {
-	if (q->counts[RETRY_WAITING] + q->counts[RETRY_HELD] + q->counts[RETRY_STRAY] == 0) return;
+	const bool has_client = q->counts[RETRY_WAITING] + q->counts[RETRY_HELD] > 0;
+	if (!has_client && (q->counts[RETRY_STRAY] == 0 || !retry_queue_is_paused(q))) return;
 	const uint64_t now_us = core_now(q->core);
-	uint64_t at_us = now_us + REVIEW_US;
+	uint64_t at_us = has_client ? now_us + REVIEW_US : q->next_try_us;
 	if (q->next_try_us > now_us && q->next_try_us < at_us) at_us = q->next_try_us;
 	if (q->next_end_us > now_us && q->next_end_us < at_us) at_us = q->next_end_us;
-	if (!io_timer_armed(&q->timer) || at_us < q->timer.due_us)
-		io_timer_set(&q->timer, at_us - now_us);
+	if (io_timer_armed(&q->timer) && q->timer_us <= at_us) return;
+	q->timer_us = at_us;
+	io_timer_set(&q->timer, at_us - now_us);
 }
 
 bool retry_queue_is_paused(const struct retry_queue *q)

@@ -71,7 +71,7 @@ struct retry_queue {
 	uint32_t wide_count;	    /* sent entries with `is_wide` */
 	enum err delay;		    /* for entries without an `err` of their own */
 	uint64_t served_us;	    /* when a server last served the queue */
-	uint64_t pause_us, next_try_us, next_end_us;
+	uint64_t pause_us, next_try_us, next_end_us, timer_us;
 	struct io_timer timer;
 	TAILQ_ENTRY(retry_queue) at_gate; /* in dest.gated, if `is_gated` */
 	struct retry_queue *next_due;

@@ -503,7 +503,8 @@ void client_pause(struct client_conn *c)
 	c->flags |= CLIENT_PAUSED;
 	client_count(c, POOL_paused, 1);
 	client_watch(c);
-	if (c->waiter) io_watch_again(&c->watch); /* its end may have been told already */
+	/* Its end may have been told already. */
+	if (c->waiter || client_end_matters(c)) io_watch_again(&c->watch);
 }
 
 void client_enter(struct client_conn *c, uint16_t listener)

@@ -57,6 +57,13 @@ static bool shard_lives(const struct cluster_map *map, const struct cluster_node
 	return !primary->has_failed;
 }
 
+/* A node that is back stays marked for a while, and may serve meanwhile. */
+static bool shard_is_lost(const struct cluster_map *map, const struct cluster_node *node)
+{
+	return node->slot_count > 0 && node->is_condemned && node->is_silent &&
+	       !shard_lives(map, node);
+}
+
 /* The last slot of a shard that works, or will after a failover. `redis-cli --cluster rebalance`
  * takes a node's lowest slots, so this one seldom moves. */
 static uint32_t channels_slot(const struct cluster_map *map)
@@ -78,9 +85,11 @@ uint64_t cluster_plan_digest(const struct pool_spec *seeds, const struct cluster
 	if (map == NULL) return 0;
 	uint64_t digest =
 	    owners_digest(map) + 2 * (uint64_t)channels_slot(map) + map->has_lost_owner;
-	for (uint32_t i = 0; i < map->node_count; i++)
-		if (is_server(&map->nodes[i]) || !map->nodes[i].has_failed)
-			digest = add_node(digest + is_read(seeds, &map->nodes[i]), &map->nodes[i]);
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		const struct cluster_node *node = &map->nodes[i];
+		if (!is_server(node) && node->has_failed) continue;
+		digest = add_node(digest + is_read(seeds, node), node) + shard_is_lost(map, node);
+	}
 	for (uint32_t i = 0; i < map->move_count; i++)
 		digest = add_text(digest + map->moves[i].slot, map->moves[i].to);
 	return digest;
@@ -132,6 +141,8 @@ static void plan_servers(struct cluster_plan *plan, const struct cluster_map *ma
 		if (!is_server(node) || has_address(servers, node, &server_of[i])) continue;
 		server_of[i] = (uint16_t)servers.count;
 		plan->nodes[servers.count] = planned(node, servers.count);
+		plan->nodes[servers.count].is_lost = shard_is_lost(map, node);
+		plan->slots.has_lost_shard |= plan->nodes[servers.count].is_lost;
 		add_server(&servers, node);
 	}
 	server_set_give(servers, &plan->spec);

@@ -19,7 +19,7 @@ struct planned_node {
 	char *ip, *hostname;
 	uint32_t server; /* the index of its shard among the pool's servers */
 	uint32_t slot_count, last_slot;
-	bool has_failed;
+	bool has_failed, is_lost;
 };
 
 struct cluster_plan {

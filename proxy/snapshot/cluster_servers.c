@@ -16,6 +16,7 @@ static struct server_copy *copy_new(const struct server_pool *pool, const struct
 	copy->slot_count = node->slot_count;
 	copy->last_slot = node->last_slot;
 	copy->has_failed = node->has_failed;
+	copy->is_lost = node->is_lost;
 	strlcpy(copy->process, node->id, sizeof(copy->process));
 	return copy;
 }

@@ -111,7 +111,7 @@ static void on_search(void *ctx, bool has_changed)
 	struct server_search *e = ctx;
 	if (!has_changed) return;
 	log_primary(e);
-	const uint64_t primary = primary_hash(e->state.result);
+	const uint64_t primary = primary_hash(e->state.result) + e->state.result->is_lost;
 	if (e->has_told && primary == e->told_primary && !e->reads_replicas) return;
 	e->has_told = true;
 	e->told_primary = primary;

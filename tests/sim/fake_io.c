@@ -419,7 +419,7 @@ void io_watch_set(struct io_watch *w, short want)
 	struct fake_event *e = (struct fake_event *)w->loop;
 	assert(e->fd < FAKE_FD || !fake_sock(e->fd)->closed);
 	if (e->want != want) io_watch_again(w);
-	e->want = want;
+	w->want = e->want = want;
 	fake_link(e, &fake.watches, want != IO_NONE);
 }
 

@@ -82,9 +82,11 @@ static void give_coordinator(struct pool_spec *pool)
 
 static struct sock *start_coordinated(const char *options)
 {
+	char all[256];
+	snprintf(all, sizeof(all), "    timeout_ms: 1000\n%s", options);
 	sim_start("redis", 1, "", "");
 	sim.edit_pool = give_coordinator;
-	sim_swap("redis", 1, options, "");
+	sim_swap("redis", 1, all, "");
 	return sim_client();
 }
 

@@ -22,6 +22,7 @@ struct copy {
 	const char *process, *history;
 	struct label label;
 	bool is_replica, lacks_replica, ends_wait;
+	bool holds_wait, is_alone, is_silent;
 	struct scratch log; /* the commands of clients, with '|' behind each */
 	const char *replies[COMMANDS_MAX];
 	uint32_t next_reply;
@@ -30,7 +31,7 @@ struct copy {
 static struct copy copies[2];
 static int primary;
 static const char *options;
-static bool is_coordinated;
+static bool is_coordinated, is_lost;
 
 static void edit_pool(struct pool_spec *pool)
 {
@@ -46,6 +47,7 @@ static void edit_server(struct pool_server *server)
 {
 	struct server_copy *copy = server->copy = xcalloc(1, sizeof(*copy));
 	copy->search = 1;
+	copy->is_lost = is_lost;
 	if (primary == NOBODY) {
 		server->addr.len = 0;
 		return;
@@ -74,13 +76,13 @@ static bool put_own_reply(struct copy *c, const char *line, struct scratch *out)
 		label_print(&c->label, &text);
 		resp_put_bulk(out, scratch_slice(&text));
 	} else if (strcmp(line, "GET twinring:copies") == 0) {
-		scratch_puts(out, SLICE("$1\r\n2\r\n"));
+		scratch_puts(out, slice_of(c->is_alone ? "$1\r\n1\r\n" : "$1\r\n2\r\n"));
 	} else if (strcmp(line, "INCR twinring:progress") == 0) {
 		scratch_puts(out, slice_of(c->is_replica ? READONLY : ":7\r\n"));
 	} else if (strncmp(line, "WAIT", 4) == 0) {
 		const char *count = c->lacks_replica ? ":0\r\n" : ":1\r\n";
 		if (c->is_replica) count = "-ERR WAIT cannot be used with replica instances.\r\n";
-		scratch_puts(out, slice_of(c->ends_wait ? UNBLOCKED : count));
+		if (!c->holds_wait) scratch_puts(out, slice_of(c->ends_wait ? UNBLOCKED : count));
 	} else if (strncmp(line, "CLIENT", 6) == 0 || strncmp(line, "PUBLISH", 7) == 0) {
 		scratch_puts(out, SLICE(":1\r\n"));
 	} else if (strcmp(line, "PING") == 0) {
@@ -92,12 +94,10 @@ static bool put_own_reply(struct copy *c, const char *line, struct scratch *out)
 	return true;
 }
 
-/* Answer what the newest connection has sent. It stops at a command for which no reply is ready. */
-static void serve(uint32_t index)
+/* Answer what the connection has sent. It stops at a command for which no reply is ready. */
+static void serve_connection(struct copy *c, struct sock *s)
 {
-	struct copy *c = &copies[index];
-	struct sock *s = sim_server(index);
-	while (s != NULL && !s->closed && s->out_n > 0) {
+	while (!s->closed && !c->is_silent && s->out_n > 0) {
 		struct scratch line = { 0 }, reply = { 0 };
 		struct slice rest = { s->out, s->out_n };
 		const struct slice command = resp_next_value(&rest);
@@ -114,13 +114,21 @@ static void serve(uint32_t index)
 			scratch_printf(&c->log, "%s|", line.p);
 			scratch_puts(&reply, slice_of(c->replies[c->next_reply++]));
 		}
-		const bool goes_on = reply.n > 0 && !(c->ends_wait && line.p[0] == 'W');
+		/* A WAIT that fails takes time. */
+		const bool goes_on =
+		    reply.n > 0 && !((c->ends_wait || c->lacks_replica) && line.p[0] == 'W');
 		if (reply.n > 0) sock_take(s, command.n);
 		if (reply.n > 0) sim_send_bytes(s, reply.p, reply.n);
 		scratch_fini(&line);
 		scratch_fini(&reply);
 		if (!goes_on) return;
 	}
+}
+
+static void serve(uint32_t index)
+{
+	for (uint32_t n = 0; n < fake_connection_count(SIM_PORT + index); n++)
+		serve_connection(&copies[index], fake_connection(SIM_PORT + index, n));
 }
 
 static void pass_ms(uint32_t ms)
@@ -185,6 +193,7 @@ static struct sock *start_with(const char *pool_options, bool has_coordinator)
 	set_label(0, 5);
 	options = pool_options;
 	is_coordinated = has_coordinator;
+	is_lost = false;
 	sim_start("redis", 1, "", "");
 	sim.checks_labels = true;
 	sim.edit_pool = edit_pool;
@@ -220,10 +229,28 @@ static void stop(void)
 
 static void kill_primary(void)
 {
-	struct sock *s = sim_server(0);
 	fake_set_accept(SIM_PORT, ACCEPT_REFUSE);
-	s->eof = true;
-	sim_send_bytes(s, "", 0);
+	for (uint32_t n = fake_connection_count(SIM_PORT); n > 0; n--) {
+		struct sock *s = fake_connection(SIM_PORT, n - 1);
+		s->eof = true;
+		if (!s->closed) sim_send_bytes(s, "", 0);
+	}
+}
+
+static void end_stream(struct sock *client)
+{
+	client->eof = true;
+	sim_send_bytes(client, "", 0);
+}
+
+/* `c` has written, and the replica does not confirm that. */
+static void stall_replica(struct sock *c)
+{
+	copies[0].holds_wait = true;
+	replies(0, "+OK\r\n");
+	sim_send(c, "SET first 1\r\n");
+	pass_ms(1);
+	answered(0, "SET first 1|");
 }
 
 /* --- requests that have not run ------------------------------------------------------------ */
@@ -626,6 +653,313 @@ START_TEST(a_blocking_pop_whose_time_ends_in_a_promotion_gets_no_error)
 }
 END_TEST
 
+/* --- the gate ------------------------------------------------------------------------------ */
+
+START_TEST(a_write_waits_in_the_proxy_while_a_wait_is_open)
+{
+	struct sock *c = start(TIMEOUT), *other = sim_client(), *shared = sim_server(0);
+	stall_replica(c);
+	const size_t sent = shared->out_n;
+	sim_send(other, "SET a 1\r\nSET b 1\r\n");
+	pass_ms(100);
+	ck_assert_uint_eq(shared->out_n, sent);
+	copies[0].holds_wait = false;
+	replies(0, "+OK\r\n", "+OK\r\n");
+	pass_ms(1);
+	answered(0, "SET a 1|SET b 1|");
+	sim_expect(other, "+OK\r\n+OK\r\n");
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_primary_waits), 0);
+	stop();
+}
+END_TEST
+
+START_TEST(reads_pass_the_wait_of_another_client)
+{
+	struct sock *c = start(TIMEOUT), *early = sim_client(), *late = sim_client();
+	copies[0].holds_wait = true;
+	replies(0, "+OK\r\n", ":1\r\n", ":2\r\n");
+	sim_feed(c, "SET k 1\r\n");
+	sim_send(early, "LLEN a\r\n");
+	pass_ms(1);
+	sim_expect(early, ":1\r\n");
+	sim_send(late, "LLEN b\r\n");
+	pass_ms(2);
+	answered(0, "SET k 1|LLEN a|LLEN b|");
+	sim_expect(late, ":2\r\n");
+	sim_expect(c, "%s", "");
+	copies[0].holds_wait = false;
+	stop();
+}
+END_TEST
+
+START_TEST(a_client_keeps_its_order_around_the_bypass)
+{
+	struct sock *c = start(TIMEOUT), *other = sim_client(), *shared = sim_server(0);
+	stall_replica(c);
+	sim_send(other, "LLEN a\r\nSET a 1\r\nSTRLEN a\r\n");
+	copies[0].holds_wait = false;
+	serve_connection(&copies[0], shared);
+	ck_assert_msg(shared->out_n == 0, "the write has passed the read");
+	replies(0, ":0\r\n", "+OK\r\n", ":1\r\n");
+	pass_ms(5);
+	answered(0, "LLEN a|SET a 1|STRLEN a|");
+	sim_expect(other, ":0\r\n+OK\r\n:1\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_confirmed_read_does_not_pass_a_wait)
+{
+	struct sock *c = start(TIMEOUT "    reads: confirmed\n    promoted_by: other\n");
+	struct sock *reader = sim_client();
+	stall_replica(c);
+	replies(0, ":1\r\n");
+	sim_send(reader, "LLEN a\r\n");
+	sim_pass_ms(100);
+	ck_assert_uint_eq(fake_connection_count(SIM_PORT), 1);
+	sim_expect(reader, "%s", "");
+	copies[0].holds_wait = false;
+	pass_ms(2);
+	sim_expect(reader, ":1\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(no_write_is_sent_until_a_silent_replica_is_given_up)
+{
+	struct sock *c = start(NO_TIMEOUT), *other = sim_client();
+	copies[0].lacks_replica = true;
+	replies(0, ":1\r\n", ":2\r\n");
+	sim_send(c, "INCR a\r\n");
+	pass_ms(10);
+	sim_send(other, "INCR b\r\n");
+	pass_ms(3000);
+	answered(0, "INCR a|");
+	copies[0].lacks_replica = false;
+	copies[0].is_alone = true;
+	pass_ms(100);
+	sim_expect(c, ":1\r\n");
+	sim_expect(other, ":2\r\n");
+	stop();
+}
+END_TEST
+
+/* _i 1: the connection is new, and its greeting gets no answer. */
+START_TEST(no_write_is_sent_to_a_silent_primary)
+{
+	struct sock *c = start(NO_TIMEOUT), *writer = sim_client();
+	copies[0].is_silent = true;
+	if (_i == 1) end_stream(sim_server(0));
+	sim_send(c, "LLEN a\r\n");
+	pass_ms(300);
+	sim_send(writer, "INCR n\r\n");
+	pass_ms(300);
+	end_stream(writer);
+	sim_take_line(writer, "-TRYAGAIN");
+	copies[0].is_silent = false;
+	replies(0, ":0\r\n", ":1\r\n");
+	pass_ms(100);
+	answered(0, "LLEN a|");
+	stop();
+}
+END_TEST
+
+static const struct {
+	const char *read, *at_successor;
+} silent_reads[] = {
+	{ "HGETALL h", "HGETALL h|" },
+	{ "LRANGE l 0 9", "LRANGE l 0 9|" },
+	{ "SINTER a b", "SINTER a b|" },
+	{ "EVAL_RO s 1 k", "" },
+	{ "SORT_RO l", "" },
+};
+
+START_TEST(a_read_that_may_run_long_does_not_follow_a_silent_primary)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	copies[0].is_silent = true;
+	sim_send(c, "%s\r\n", silent_reads[_i].read);
+	pass_ms(3000);
+	promote();
+	replies(1, "*0\r\n");
+	pass_ms(1100);
+	answered(1, silent_reads[_i].at_successor);
+	sim_take_line(c, silent_reads[_i].at_successor[0] != '\0' ? "*0" : "-TRYAGAIN");
+	stop();
+}
+END_TEST
+
+START_TEST(a_read_that_has_silenced_two_primaries_fails)
+{
+	struct sock *c = start("    timeout_ms: 30000\n");
+	copies[0].is_silent = true;
+	sim_send(c, "HGETALL h\r\n");
+	pass_ms(1000);
+	promote();
+	pass_ms(2000);
+	ck_assert_uint_gt(sim_server(1)->out_n, 0);
+	copies[0].is_silent = false;
+	set_label(0, 9);
+	find(0);
+	replies(0, "*0\r\n");
+	pass_ms(1100);
+	answered(0, "");
+	sim_take_line(c, "-TRYAGAIN");
+	stop();
+}
+END_TEST
+
+/* _i: 0 the primary is silent, 1 none is known. */
+START_TEST(no_request_waits_for_a_server_that_is_lost)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	copies[0].is_silent = is_lost = true;
+	find(_i ? NOBODY : 0);
+	sim_send(c, "GET k\r\nSET k 1\r\nWATCH k\r\n");
+	for (int i = 0; i < 3; i++) sim_take_line(c, "-TRYAGAIN");
+	copies[0].is_silent = is_lost = false;
+	find(0);
+	replies(0, "+OK\r\n");
+	sim_send(c, "SET k 2\r\n");
+	pass_ms(5);
+	answered(0, "SET k 2|");
+	stop();
+}
+END_TEST
+
+/* --- clients that leave -------------------------------------------------------------------- */
+
+static void feed_writes(struct sock *client, uint32_t count)
+{
+	struct scratch text = { 0 };
+	for (uint32_t i = 0; i < count; i++) scratch_puts(&text, SLICE("INCR n\r\n"));
+	sock_send(client, text.p, text.n);
+	scratch_fini(&text);
+}
+
+START_TEST(a_client_that_only_shuts_its_side_gets_all_answers)
+{
+	enum { WRITES = 5000 };
+	struct sock *c = start(TIMEOUT), *nc = sim_client();
+	stall_replica(c);
+	feed_writes(nc, WRITES);
+	end_stream(nc);
+	pass_ms(100);
+	copies[0].holds_wait = false;
+	for (int i = 0; i < WRITES && !nc->shut && !nc->closed; i++) {
+		replies(0, ":1\r\n", ":1\r\n", ":1\r\n");
+		pass_ms(i % 2); /* longer than HALF_CLOSED_US in all */
+		serve(0);
+	}
+	ck_assert_uint_eq(nc->out_n, WRITES * strlen(":1\r\n"));
+	stop();
+}
+END_TEST
+
+START_TEST(the_end_of_a_stream_fails_what_waits_for_a_primary)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	find(NOBODY);
+	sim_send(c, "SET k 1\r\nGET k\r\n");
+	end_stream(c);
+	sim_take_line(c, "-TRYAGAIN the server has no primary");
+	sim_take_line(c, "-TRYAGAIN the server has no primary");
+	promote();
+	replies(1, "+OK\r\n");
+	pass_ms(100);
+	answered(1, "");
+	stop();
+}
+END_TEST
+
+/* The first writes have left. The others lie in input that the proxy has not parsed. */
+START_TEST(the_rest_of_an_abandoned_pipeline_does_not_run)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	copies[0].is_silent = true;
+	feed_writes(c, 30000);
+	pass_ms(300);
+	ck_assert_msg(c->in_at == c->in_n, "the end of the stream could not arrive");
+	const uint64_t sent = sim_server_metric(0, SERVER_request_bytes);
+	end_stream(c);
+	copies[0].is_silent = false;
+	for (int i = 0; i < 100; i++) {
+		replies(0, ":1\r\n", ":1\r\n", ":1\r\n");
+		pass_ms(1);
+	}
+	ck_assert(c->shut || c->closed);
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_request_bytes), sent);
+	stop();
+}
+END_TEST
+
+START_TEST(a_blocking_command_takes_nothing_for_a_client_that_has_left)
+{
+	struct sock *c = start(NO_TIMEOUT), *worker = sim_client();
+	stall_replica(c);
+	sim_send(worker, _i ? "BLPOP q 0\r\n" : "XREADGROUP GROUP g c BLOCK 0 STREAMS s >\r\n");
+	pass_ms(10);
+	end_stream(worker);
+	copies[0].holds_wait = false;
+	replies(0, "*-1\r\n");
+	pass_ms(100);
+	answered(0, "");
+	stop();
+}
+END_TEST
+
+START_TEST(a_pop_is_put_back_if_its_client_gives_up)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	copies[0].holds_wait = true;
+	replies(0, "$3\r\njob\r\n");
+	sim_send(c, "LPOP q\r\n");
+	pass_ms(300);
+	end_stream(c);
+	copies[0].holds_wait = false;
+	replies(0, ":1\r\n");
+	pass_ms(10);
+	answered(0, "LPOP q|lpush q job|");
+	sim_take_line(c, "-UNCONFIRMED the pop has run");
+	stop();
+}
+END_TEST
+
+/* The later write's queue is the older one, so it would go first. */
+START_TEST(a_write_without_reply_outlives_its_client_and_keeps_its_place)
+{
+	struct sock *c = start(NO_TIMEOUT), *gone = sim_client();
+	find(NOBODY);
+	sim_send(c, "LLEN other\r\n");
+	sim_send(gone, "CLIENT REPLY OFF\r\nLLEN x\r\nLLEN y\r\nSET k old\r\n");
+	gone->error = ECONNRESET;
+	sim_send(gone, "x");
+	pass_ms(1);
+	sim_send(c, "SET k new\r\n");
+	promote();
+	replies(1, ":0\r\n", "+OK\r\n", "+OK\r\n");
+	pass_ms(100);
+	answered(1, "LLEN other|SET k old|SET k new|");
+	stop();
+}
+END_TEST
+
+/* _i 1: the pool has a coordinator, so it is a store. */
+START_TEST(a_delete_outlives_its_client_only_in_a_cache)
+{
+	struct sock *c = start_with(NO_TIMEOUT, _i == 1);
+	find(NOBODY);
+	sim_send(c, "DEL k\r\n");
+	pass_ms(300);
+	end_stream(c);
+	promote();
+	replies(1, ":1\r\n");
+	pass_ms(100);
+	answered(1, _i ? "" : "DEL k|");
+	stop();
+}
+END_TEST
+
 int main(void)
 {
 	TCase *t = tcase_create("retry");
@@ -653,5 +987,22 @@ int main(void)
 	tcase_add_loop_test(t, without_a_coordinator_an_element_goes_back_to_the_same_primary_only,
 			    0, 2);
 	tcase_add_test(t, a_blocking_pop_whose_time_ends_in_a_promotion_gets_no_error);
+	tcase_add_test(t, a_write_waits_in_the_proxy_while_a_wait_is_open);
+	tcase_add_test(t, reads_pass_the_wait_of_another_client);
+	tcase_add_test(t, a_client_keeps_its_order_around_the_bypass);
+	tcase_add_test(t, a_confirmed_read_does_not_pass_a_wait);
+	tcase_add_test(t, no_write_is_sent_until_a_silent_replica_is_given_up);
+	tcase_add_loop_test(t, no_write_is_sent_to_a_silent_primary, 0, 2);
+	tcase_add_loop_test(t, a_read_that_may_run_long_does_not_follow_a_silent_primary, 0,
+			    sizeof(silent_reads) / sizeof(silent_reads[0]));
+	tcase_add_test(t, a_read_that_has_silenced_two_primaries_fails);
+	tcase_add_loop_test(t, no_request_waits_for_a_server_that_is_lost, 0, 2);
+	tcase_add_test(t, a_client_that_only_shuts_its_side_gets_all_answers);
+	tcase_add_test(t, the_end_of_a_stream_fails_what_waits_for_a_primary);
+	tcase_add_test(t, the_rest_of_an_abandoned_pipeline_does_not_run);
+	tcase_add_loop_test(t, a_blocking_command_takes_nothing_for_a_client_that_has_left, 0, 2);
+	tcase_add_test(t, a_pop_is_put_back_if_its_client_gives_up);
+	tcase_add_test(t, a_write_without_reply_outlives_its_client_and_keeps_its_place);
+	tcase_add_loop_test(t, a_delete_outlives_its_client_only_in_a_cache, 0, 2);
 	return sim_run("retry", t);
 }

@@ -21,6 +21,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/secret_mask.h"
 
 enum { ASSIGNS_MAX = CTL_OPERANDS_MAX, REMOVE_ROUNDS = 10 };
@@ -58,6 +59,36 @@ static enum ctl_exit wanted_edit(const struct args *a, const struct pool_view *n
 	return e;
 }
 
+/* Steals `value`. */
+static enum ctl_exit set_unless_set(const char *pool, const char *key, json_t *value,
+				    struct scratch *text)
+{
+	json_t *doc = edit_document(scratch_slice(text));
+	enum ctl_exit e = CTL_OK;
+	if (json_is_object(doc) && json_object_get(doc, key) == NULL) {
+		struct scratch edited = { 0 };
+		const struct edit set = {
+			.op = EDIT_SET, .path = { { .key = key } }, .depth = 1, .value = value
+		};
+		e = spec_edit_text(scratch_slice(text), pool, &set, 1, &edited);
+		scratch_fini(text);
+		*text = edited;
+	}
+	json_decref(doc);
+	json_decref(value);
+	return e;
+}
+
+/* The file that `pool add` has read may come again, and does not name the timeout that was added.
+ */
+static enum ctl_exit keep_added_timeout(const struct pool_view *now, struct scratch *text)
+{
+	const struct pool_spec *p = now->spec != NULL ? now->spec->pool : NULL;
+	if (p == NULL || p->timeout_ms == 0 || p->timeout_ms != pool_failover_timeout_ms(p))
+		return CTL_OK;
+	return set_unless_set(now->name, "timeout_ms", json_integer(p->timeout_ms), text);
+}
+
 /* The version of the node, or the modification id that `status --verbose` shows. */
 static bool version_is(const struct pool_view *now, const char *text)
 {
@@ -76,7 +107,8 @@ static enum ctl_exit wanted_text(void *ctx, const struct pool_view *now, struct 
 		return CTL_CONFLICT;
 	}
 	bool whole = args_option(w->args, "from") != NULL;
-	return wanted_edit(w->args, now, whole ? &w->file : NULL, text_out);
+	const enum ctl_exit e = wanted_edit(w->args, now, whole ? &w->file : NULL, text_out);
+	return e == CTL_OK && whole ? keep_added_timeout(now, text_out) : e;
 }
 
 static enum ctl_exit wanted_read(struct wanted *w)
@@ -126,24 +158,17 @@ static void advise_on_hash(const char *pool, struct slice text)
 	json_decref(doc);
 }
 
-/* Some memcached clients give up the whole proxy after one error in place of a value. The option's
- * default cannot change, because stored and imported pools rely on it. */
-static enum ctl_exit add_on_error(const char *pool, struct scratch *text)
+/* Some memcached clients give up the whole proxy after one error in place of a value. And a request
+ * has to outlast a failover. The options' defaults cannot change, because stored and imported pools
+ * rely on them. */
+static enum ctl_exit add_better_defaults(const struct pool_spec *p, const char *pool,
+					 struct scratch *text)
 {
-	json_t *doc = edit_document(scratch_slice(text));
-	const bool is_set = json_object_get(doc, "on_error") != NULL;
-	json_decref(doc);
-	if (is_set) return CTL_OK;
-	struct scratch edited = { 0 };
-	const struct edit miss = { .op = EDIT_SET,
-				   .path = { { .key = "on_error" } },
-				   .depth = 1,
-				   .value = json_string("miss") };
-	const enum ctl_exit e = spec_edit_text(scratch_slice(text), pool, &miss, 1, &edited);
-	json_decref(miss.value);
-	scratch_fini(text);
-	*text = edited;
-	return e;
+	const uint32_t timeout_ms = pool_failover_timeout_ms(p);
+	if (p->protocol == PROTOCOL_MEMCACHED)
+		return set_unless_set(pool, "on_error", json_string("miss"), text);
+	if (timeout_ms == 0) return CTL_OK;
+	return set_unless_set(pool, "timeout_ms", json_integer(timeout_ms), text);
 }
 
 static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const struct pool_view *none)
@@ -159,9 +184,8 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 			       &spec, NULL);
 	if (spec != NULL) unlisted_replicas_warn(NULL, spec->pool);
 	/* A pool with a state is not new: only its spec was deleted. */
-	if (spec != NULL && spec->pool->protocol == PROTOCOL_MEMCACHED &&
-	    none->state_node.rc != STORE_OK)
-		e = add_on_error(none->name, &text);
+	if (spec != NULL && none->state_node.rc != STORE_OK)
+		e = add_better_defaults(spec->pool, none->name, &text);
 	spec_free(&spec);
 	if (e == CTL_OK)
 		e = pool_write_new(c, none->name, scratch_slice(&text), lose_keys_given(a));

@@ -20,6 +20,14 @@ uint32_t pool_write_copies(const struct pool_spec *p)
 	return pool_is_coordinated(p) || p->write_copies_min == 2 ? 2 : 1;
 }
 
+uint32_t pool_failover_timeout_ms(const struct pool_spec *p)
+{
+	/* Sentinel's `down-after-milliseconds` is 30000 by default. */
+	enum { PROMOTION_MS = 5000, SENTINEL_FAILOVER_MS = 45000 };
+	if (pool_promoted_by(p) == PROMOTED_BY_SENTINEL) return SENTINEL_FAILOVER_MS;
+	return pool_is_replicated(p) || !pool_is_coordinated(p) ? PROMOTION_MS : 0;
+}
+
 uint32_t pool_confirm_ms(const struct pool_spec *p)
 {
 	return p->timeout_ms == 0 ? 1000 : (p->timeout_ms + 1) / 2;

@@ -34,6 +34,10 @@ enum { COPIES_MAX = REPLICAS_MAX + 1 };
 enum promoted_by pool_promoted_by(const struct pool_spec *p);
 uint32_t pool_write_copies(const struct pool_spec *p);
 
+/* The `timeout_ms` that a new pool with replicas gets unless it is set: longer than a failover
+ * takes at default settings. 0: the pool has no replicas. */
+uint32_t pool_failover_timeout_ms(const struct pool_spec *p);
+
 /* A proxy waits so long for a replica to confirm a write. */
 uint32_t pool_confirm_ms(const struct pool_spec *p);
 

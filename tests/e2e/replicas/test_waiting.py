@@ -1,0 +1,181 @@
+"""What waits for a replica or a primary, for how long, and what happens when its client gives up."""
+
+import socket
+import time
+
+import pytest
+
+from harness.ctl import ctl
+from harness.env import patience, wait_for
+from harness.promotions import OK, QUICK, Fleet, info
+from harness.proxy import pool
+from harness.sentinels import Sentinel, copies, entry, wait_primary
+from harness.wire import command, decode
+
+GIVE_UP_S = 0.4
+
+
+def start(world, threads=1, **options):
+    """A primary, a replica, and a proxy whose writes wait for the replica as long as it takes."""
+    primary, replica = copies(world, 2)
+    spec = pool("redis", [], promoted_by="other", write_copies=2, timeout_ms=600000, **options)
+    proxy = world.proxy({"p": {**spec, "servers": [entry("s0", [primary, replica])]}},
+                        threads=threads)
+    wait_primary(proxy, primary)
+    return primary, replica, proxy
+
+
+def stall(world, primary, replica, proxy):
+    """Returns a client whose write has run, and waits for the replica."""
+    c = world.add(proxy.raw())
+    assert c.resp("SET", "up", 1) == OK
+    replica.pause()
+    c.send(command("INCR", "first"))
+    wait_for(lambda: info(primary, "clients")["blocked_clients"] == "1", 20, "the WAIT")
+    return c
+
+
+def give_up(proxy, *clients):
+    """Each has sent its requests. Returns when the proxy has seen them close."""
+    def ended():
+        return sum(proxy.stats()["p"][name] for name in ("client_eof", "client_err"))
+    goal = ended() + len(clients)
+    assert clients[-1].silent(GIVE_UP_S)
+    for c in clients:
+        c.close()
+    wait_for(lambda: ended() >= goal, 20, "the ends of their streams")
+
+
+def test_a_long_abandoned_pipeline_does_not_run(world):
+    """The client's FIN lies behind more input than the kernel holds for the proxy."""
+    primary, replica, proxy = start(world)
+    first = stall(world, primary, replica, proxy)
+    c = world.add(proxy.raw())
+    c.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
+    c.send(b"".join(command("SET", f"k{i % 20}", "old" * 30) for i in range(5000)))
+    give_up(proxy, c)
+    later = world.add(proxy.raw())
+    later.send(b"".join(command("SET", f"k{i}", "new") for i in range(20)))
+    replica.resume()
+    assert first.resp_raw() == b":1\r\n"
+    assert [later.resp_raw() for _ in range(20)] == [OK] * 20
+    assert info(primary, "commandstats")["cmdstat_set"].startswith("calls=21,")
+
+
+def test_a_client_that_shuts_its_sending_side_gets_all_answers(world):
+    _, _, proxy = start(world)
+    with proxy.raw() as c:
+        c.send(command("INCR", "n") * 3000).half_close()
+        assert c.to_eof() == b"".join(b":%d\r\n" % n for n in range(1, 3001))
+
+
+def test_clients_that_retry_while_the_replica_is_silent_write_once(world):
+    """In every thread, although only one has the WAIT."""
+    primary, replica, proxy = start(world, threads=4)
+    first = stall(world, primary, replica, proxy)
+    assert first.silent(GIVE_UP_S)
+    for _ in range(2):
+        give_up(proxy, *(proxy.raw().send(command("INCR", "n")) for _ in range(8)))
+    last = [world.add(proxy.raw()).send(command("INCR", "n")) for _ in range(8)]
+    replica.resume()
+    assert sorted(decode(c.resp_raw()) for c in last) == list(range(1, 9))
+
+
+def test_reads_and_watched_transactions_while_the_replica_is_silent(world):
+    primary, replica, proxy = start(world)
+    first = stall(world, primary, replica, proxy)
+    assert first.silent(GIVE_UP_S)
+    c = world.add(proxy.raw())
+    assert c.resp_all([("WATCH", "job"), ("GET", "up")]) == [OK, b"$1\r\n1\r\n"]
+    assert c.resp_all([("MULTI",), ("SET", "job", "done")]) == [OK, b"+QUEUED\r\n"]
+    assert c.send(command("EXEC")).silent(GIVE_UP_S)
+    replica.resume()
+    assert c.resp_raw() == b"*1\r\n" + OK
+
+
+def test_a_blocking_read_of_a_group_takes_nothing_for_a_client_that_has_left(world):
+    primary, replica, proxy = start(world)
+    with proxy.raw() as c:
+        c.resp_all([("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"), ("XADD", "s", "1-1", "a", 1)])
+    first = stall(world, primary, replica, proxy)
+    read = ("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">")
+    give_up(proxy, proxy.raw().send(command(*read)))
+    replica.resume()
+    assert first.resp_raw() == b":1\r\n"
+    assert b"1-1" in first.resp(*read)
+
+
+def test_a_job_goes_back_when_its_worker_gives_up(world):
+    primary, replica, proxy = start(world)
+    c = world.add(proxy.raw())
+    assert c.resp("RPUSH", "jobs", "a", "b") == b":2\r\n"
+    replica.pause()
+    worker = proxy.raw().send(command("LPOP", "jobs"))
+    wait_for(lambda: primary.call("LLEN", "jobs") == b":1\r\n", 20, "the pop")
+    give_up(proxy, worker)
+    replica.resume()
+    wait_for(lambda: proxy.stats()["p"]["put_back"] == 1, 20, "the put-back")
+    assert decode(c.resp("LRANGE", "jobs", 0, -1)) == [b"a", b"b"]
+
+
+@pytest.mark.parametrize("fault", ["kill", pytest.param("pause", marks=pytest.mark.slow)])
+def test_requests_stop_waiting_when_no_copy_answers(world, fault):
+    primary, replica, proxy = start(world)
+    c = world.add(proxy.raw(timeout=patience(60)))
+    for copy in primary, replica:
+        getattr(copy, fault)()
+    if fault == "kill":
+        assert c.resp("SET", "k", 1).startswith(b"-TRYAGAIN ")
+
+    def fails_at_once():
+        with proxy.raw() as other:
+            return not other.send(command("GET", "k")).silent(1) and other.resp_raw()
+    assert wait_for(fails_at_once, 60, "an error").startswith(b"-TRYAGAIN ")
+    primary.restart() if fault == "kill" else primary.resume()
+    wait_for(lambda: c.resp("GET", "k") == b"$-1\r\n", 20, "the primary")
+
+
+# --- the default of timeout_ms -------------------------------------------------------------------
+
+def test_a_proxy_takes_a_timeout_that_outlasts_a_failover(world):
+    servers = copies(world, 2)
+    sentinel = world.add(Sentinel(world, servers[0])).launch()
+    options = {"plain": {}, "other": {"promoted_by": "other"},
+               "set": {"promoted_by": "other", "timeout_ms": 1000},
+               "sentinel": {"sentinels": [sentinel.text]}}
+    proxy = world.proxy({name: {"protocol": "redis", "servers": [f"{servers[0].text}:1 s0"], **more}
+                         for name, more in options.items()})
+    with proxy.control() as control:
+        pools = control.call("topology.show")["pools"]
+    assert {name: p["timeout_ms"] for name, p in pools.items()} == {
+        "plain": 1000, "other": 5000, "set": 1000, "sentinel": 45000}
+
+
+def test_pool_add_takes_that_timeout_and_the_same_file_keeps_it(world, plane):
+    primary, replica, alone = world.redis(3)
+    path = world.dir / "spec.yml"
+
+    def stored_timeout(verb, name, server, more=""):
+        path.write_text(f"protocol: redis\nmode: storage\nservers:\n- {server}\n{more}")
+        ctl("--source", plane.source, "pool", verb, "--from", path, name)
+        lines = plane.raw(f"pools/{name}/spec").decode().splitlines()
+        return [line for line in lines if "timeout_ms" in line]
+    pair = f"{{name: s0, host: 127.0.0.1, port: {primary.port}, replicas: ['{replica.text}']}}"
+    assert stored_timeout("add", "plain", f"{alone.text}:1") == []
+    assert stored_timeout("add", "p", pair) == ["timeout_ms: 5000"]
+    assert stored_timeout("set", "p", pair, "allow_flush: true\n") == ["timeout_ms: 5000"]
+    assert stored_timeout("set", "p", pair, "timeout_ms: 700\n") == ["timeout_ms: 700"]
+
+
+def test_the_screens_warn_of_a_slow_replica_that_still_counts(world, plane):
+    fleet = Fleet(world, plane, timeout_ms=60000, health={**QUICK, "fall": 30}).start()
+    [replica] = fleet.replicas()
+
+    def warning():
+        assert replica.call("CLIENT", "PAUSE", 1200, "WRITE") == OK
+        time.sleep(1.35)  # the pause, and a moment in which the replica catches up
+        report = fleet.report()
+        problems = [copy["problem"] for copy in report["copies"] if copy["problem"]]
+        return report["protected"] and problems == ["it needs more than 500 ms to confirm a write"]
+    wait_for(warning, 30, "the warning")
+    assert "is slow: it needs more" in ctl("--source", plane.source, "status").stdout

@@ -1,0 +1,21 @@
+"""A client leaves while its writes wait for the end of the phase hold."""
+
+from harness.env import wait_for
+from harness.proxy_walk import Walk
+
+
+def test_a_set_is_dropped_but_a_delete_and_a_write_without_reply_run(world):
+    walk = Walk(world, "memcached")
+    walk.push("prepare")
+    dropped, deleted, unanswered = keys = walk.keys(True, 3)
+    c = world.add(walk.proxy.raw())
+    assert [c.mc_set(key, b"old") for key in keys] == [b"STORED\r\n"] * 3
+    walk.push("hold", hold_park_ms=60000)
+    with walk.proxy.raw() as gone:
+        gone.send(b"set %s 0 0 3\r\nnew\r\ndelete %s\r\nset %s 0 0 3 noreply\r\nnew\r\n"
+                  % (dropped, deleted, unanswered))
+        wait_for(lambda: walk.proxy.stats()["p"]["parked"] >= 2, 20, "the writes to wait")
+        gone.half_close()
+        assert gone.line().startswith(b"SERVER_ERROR ")
+    walk.push("dual")
+    wait_for(lambda: [c.mc_get(key) for key in keys] == [b"old", None, b"new"], 20, "the values")
