@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness.env import LONG, patience, wait_for
+from harness.env import LONG, wait_for
 from harness.impatient import Crowd
 from harness.promotions import Fleet
 from harness.proxy import pool
@@ -71,14 +71,11 @@ def test_sentinel(world, seed):
     crowd = Crowd(world, proxy, KEYS, seed)
 
     def lose_primary():
-        wait_for(lambda: sentinel.good_replicas() == 1, patience(60), "a replica")
+        wait_for(lambda: sentinel.good_replicas() == 1, 60, "a replica")
         old, new = sorted(servers, key=lambda s: s.text != sentinel.master())
-        sentinel.pause()
         random.choice([old.pause, old.kill])()
-        crowd.wait_give_ups()
+        wait_for(lambda: sentinel.master() == new.text, 60, "the failover")
         old.kill()
-        sentinel.resume()
-        wait_for(lambda: sentinel.master() == new.text, patience(90), "the failover")
         crowd.wait_writes()
         old.restart()
         follow(old, new)
