@@ -333,7 +333,10 @@ static void end_fill(const struct key_view *v, uint32_t source)
 				  : !(e->lacking & v->target) && v->has_replaced;
 	RACKS_FOREACH (rack, source != HEAL_NO_SOURCE ? rack_bit(source) : v->equal & ~v->target)
 		inherit_notes(v, rack);
-	if (e->seen & ~v->alike & ~(is_whole ? behind : 0) & ~(e->filling & v->absent))
+	/* A source that may hold a fragment must not get a copy that counts as whole. */
+	const uint32_t unsure = e->restarted | e->doubted | e->evicting;
+	const bool is_sure = is_whole && (source == HEAL_NO_SOURCE || !(unsure & rack_bit(source)));
+	if (e->seen & ~v->alike & ~(is_sure ? behind : 0) & ~(e->filling & v->absent))
 		report(v, v->target, is_whole ? NOTE_DOUBT : NOTE_OLD);
 }
 

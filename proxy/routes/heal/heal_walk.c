@@ -159,7 +159,7 @@ static void on_scan(void *ctx, const struct heal_reply *reply)
 	heal_keep_text(w->cursor, sizeof(w->cursor), cursor);
 	if (slice_eq(cursor, SLICE("0"))) seek(w, w->at, w->part + 1);
 	if (b != NULL) {
-		if (w->job == JOB_FILL) w->target->walked_ms = w->marked_ms;
+		if (w->job == JOB_FILL && w->full != 0) w->target->walked_ms = w->marked_ms;
 		w->batches++;
 		heal_batch_start(b, on_batch, w);
 	}

@@ -79,7 +79,7 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
-	uint64_t walked_ms; /* the time in the mark for which filling has begun */
+	uint64_t walked_ms; /* the time in the mark for which a whole rack has begun to fill it */
 	bool was_ready;
 };
 

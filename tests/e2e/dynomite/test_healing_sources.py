@@ -10,7 +10,7 @@ from harness.ctl import ctl
 from harness.dynomite import ONE, SAFE, started, wait_linked
 from harness.env import wait_for
 from harness.healing import (OK, allow_mends, calls, count_keys, each, empty, known_keys, mark_of,
-                             notes, refuse_mends, saving_stores, wait_equal, wait_healed,
+                             notes, pass_time, refuse_mends, saving_stores, wait_equal, wait_healed,
                              wait_polled, wait_reported, wait_whole)
 from harness.wire import bulk, decode
 
@@ -444,6 +444,25 @@ def test_a_note_of_a_failed_write_does_not_hide_what_a_store_has_lost(world):
     assert whole.store.call("SISMEMBER", "k", "lost") == b":1\r\n"
 
 
+def test_filling_makes_no_source_out_of_a_restarted_stores_fragment(world):
+    cluster = started(world, [1, 1, 1])
+    restarted, emptied, whole = cluster.nodes
+    restarted.store.call("SADD", "k", "failed")
+    whole.store.call("SADD", "k", "lost")
+    run = re.search(rb"run_id:(\w{8})", restarted.store.call("INFO", "server"))[1].decode()
+    # With this lease of another worker, the store keeps its mark.
+    restarted.store.call("HSET", "twinring:heal", "restart", "0 1", "lease/", f"other {2**50}")
+    restarted.store.call("HSET", f"twinring:lacks/{whole.pool}", "k", f"1:f-{run}-1")
+    emptied.proxy.stop()
+    empty(emptied)
+    emptied.store.call("SADD", "k", "failed")
+    emptied.start()
+    wait_for(lambda: mark_of(emptied), 60, "the mark")
+    wait_for(lambda: not mark_of(emptied), 60, "the filling")
+    assert notes(emptied, emptied) == 1
+    assert decode(whole.store.call("SMEMBERS", "k")) == [b"lost"]
+
+
 def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
     cluster = started(world, [1, 1, 1])
     knowing, target, source = cluster.nodes
@@ -482,7 +501,8 @@ def restart_all(cluster):
         empty(node)
 
 
-def test_emptied_stores_that_have_run_a_write_do_not_outvote_a_whole_one(world):
+@pytest.mark.parametrize("is_late", [False, True])
+def test_emptied_stores_that_have_run_a_write_do_not_outvote_a_whole_one(world, is_late):
     cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
     world.add(cluster.nodes[0].raw()).resp("RPUSH", "jobs", *range(100))
     wait_healed(cluster, ("LLEN", "jobs"), 100)
@@ -490,6 +510,9 @@ def test_emptied_stores_that_have_run_a_write_do_not_outvote_a_whole_one(world):
     restart_all(cluster)
     assert each(cluster, "RPUSH", "jobs", "x") == [1, 1, 101]
     for node in cluster.nodes:
+        if is_late and node is cluster.nodes[2]:
+            wait_for(lambda: all(calls(n.store, "dump") for n in cluster.nodes[:2]), 60, "looks")
+            pass_time(node.store, 1500)
         node.start()
     wait_for(lambda: each(cluster, "LLEN", "jobs") == [101] * 3, 60, "the elements")
     wait_whole(cluster)
