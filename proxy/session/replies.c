@@ -48,7 +48,9 @@ static bool client_end_matters(const struct client_conn *c)
 /* The end of a stream arrives only when the kernel has room for all that was sent before it. */
 static bool client_may_hide_end(const struct client_conn *c)
 {
-	if (!client_end_matters(c) || core_is_low(&c->worker->core)) return false;
+	/* A client with much input ahead cannot move to a new process. */
+	if (!client_end_matters(c) || c->worker->leaving || core_is_low(&c->worker->core))
+		return false;
 	return !c->ahead || c->ahead->bytes < AHEAD_AT_ONCE ||
 	       client_waited_us(c) >= GAVE_UP_AFTER_US;
 }
