@@ -364,6 +364,19 @@ static void flow_on_answer(struct frame *frame, struct request *req, const struc
 	if (!req->wants_late) request_drop(core, req);
 }
 
+/* True if the flow has to fail, because nobody waits for it and its client may have written anew.
+ * That holds at once for a flow that waits for a phase. */
+static bool flow_is_abandoned(const struct flow *f)
+{
+	const struct request *req = f->parent;
+	if (!departure_exists(f->core, req->lane) || request_outlives_client(req)) return false;
+	if (req->via.is_poll) return true;
+	if (!f->is_parked || f->sleeps)
+		return req->info->access != OP_READ && departure_has_given_up(f->core, req->lane);
+	departure_give_up(f->core, req->lane);
+	return true;
+}
+
 /* `req` has its bytes. */
 static void flow_send(struct flow *f, struct dest *d, struct request *req)
 {
@@ -375,6 +388,11 @@ static void flow_send(struct flow *f, struct dest *d, struct request *req)
 	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
 	else if (req->start_us - f->started_us > FLOW_MAX_US)
 		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);
+	/* The client may have given up while its key was moved. memcached's writes have several
+	 * steps, which belong together. */
+	else if (!req->outlives_client && f->pool->codec->protocol == PROTOCOL_REDIS &&
+		 flow_is_abandoned(f))
+		request_fail_later(f->core, req, ERR_MOVING, NULL);
 	else dest_send(d, req);
 }
 
@@ -433,19 +451,6 @@ static void flows_wake_by(struct flows *all, uint64_t at_us)
 	if (io_timer_armed(&all->timer) && all->timer_us <= at_us) return;
 	all->timer_us = at_us;
 	io_timer_set(&all->timer, at_us > now ? at_us - now : 0);
-}
-
-/* True if the flow has to fail, because nobody waits for it and its client may have written anew.
- * That holds at once for a flow that waits for a phase. */
-static bool flow_is_abandoned(const struct flow *f)
-{
-	const struct request *req = f->parent;
-	if (!departure_exists(f->core, req->lane) || request_outlives_client(req)) return false;
-	if (req->via.is_poll) return true;
-	if (!f->is_parked || f->sleeps)
-		return req->info->access != OP_READ && departure_has_given_up(f->core, req->lane);
-	departure_give_up(f->core, req->lane);
-	return true;
 }
 
 void flows_on_departure(struct core *core)

@@ -1,7 +1,7 @@
 """Clients with a timeout, as real libraries have one: they give up, connect again and write on.
 
-Each client owns one key, and appends rising numbers to it. So the key is the whole history: a number
-behind a higher one is a write that ran after a later one.
+Each client owns one key, and appends rising numbers to it. So the key is the whole history: a
+number behind a higher one is a write that ran after a later one.
 """
 
 import random

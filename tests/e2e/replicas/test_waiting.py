@@ -1,4 +1,4 @@
-"""What waits for a replica or a primary, for how long, and what happens when its client gives up."""
+"""What waits for a replica or a primary, for how long, and what if its client gives up."""
 
 import socket
 import time

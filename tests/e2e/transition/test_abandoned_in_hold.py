@@ -1,7 +1,9 @@
-"""A client leaves while its writes wait for the end of the phase hold."""
+"""A client leaves while its writes wait for the end of the phase hold, or for their key."""
 
 from harness.env import wait_for
 from harness.proxy_walk import Walk
+from harness.redis_walk import RedisWalk
+from harness.wire import command
 
 
 def test_a_set_is_dropped_but_a_delete_and_a_write_without_reply_run(world):
@@ -19,3 +21,20 @@ def test_a_set_is_dropped_but_a_delete_and_a_write_without_reply_run(world):
         assert gone.line().startswith(b"SERVER_ERROR ")
     walk.push("dual")
     wait_for(lambda: [c.mc_get(key) for key in keys] == [b"old", None, b"new"], 20, "the values")
+
+
+def test_a_write_is_dropped_if_its_client_gives_up_while_its_key_moves(world):
+    walk = RedisWalk(world)
+    key, = walk.keys(1)
+    proxy, source = walk.sides[0].proxy, walk.servers[walk.owners(key)[0]]
+    assert walk.client.resp("SET", key, "old") == b"+OK\r\n"
+    walk.push("hold")
+    walk.push("dual")
+    source.pause()
+    with proxy.raw() as gone:
+        assert gone.send(command("APPEND", key, "!")).silent(0.4)
+        gone.half_close()
+        wait_for(lambda: proxy.stats()["p"]["client_eof"] == 1, 20, "the end of its stream")
+        source.resume()
+        assert gone.resp_raw().startswith(b"-TRYAGAIN ")
+    assert walk.client.resp("GET", key) == b"$3\r\nold\r\n"
