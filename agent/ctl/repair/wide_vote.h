@@ -9,7 +9,7 @@
 #ifndef TWINRING_AGENT_CTL_REPAIR_WIDE_VOTE_H
 #define TWINRING_AGENT_CTL_REPAIR_WIDE_VOTE_H
 
-#include "agent/ctl/repair/verdict.h"
+#include "agent/ctl/repair/key_verdict.h"
 
 /* Sets the outcome in `v`. `rule` is not REPAIR_FROM_FIRST. */
 void wide_vote(const struct racks *r, enum repair_rule rule, uint32_t tolerance_ms,

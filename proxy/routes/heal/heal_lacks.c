@@ -27,7 +27,7 @@ void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *su
 {
 	const uint64_t digest = key_table_digest(key);
 	uint64_t bits = key_table_get(&h->noted[0], digest) | key_table_get(&h->noted[1], digest);
-	const struct heal_server *owners[HEAL_RACKS_MAX];
+	const struct heal_server *owners[HEAL_RACKS_MAX] = { 0 };
 	uint64_t polled_us = UINT64_MAX;
 	RACKS_FOREACH (rack, h->all) {
 		owners[rack] = heal_owner(h, rack, key);

@@ -1,0 +1,27 @@
+/* key_verdict.h - the question which rack has the right copy of a key, and its answer.
+ *
+ * Threads:   any.
+ * Ownership: a verdict borrows its key and its states.
+ * Errors:    none; this header has only types.
+ */
+#ifndef TWINRING_AGENT_CTL_REPAIR_KEY_VERDICT_H
+#define TWINRING_AGENT_CTL_REPAIR_KEY_VERDICT_H
+
+#include "agent/ctl/repair/repair_ops.h"
+
+enum repair_rule {
+	REPAIR_FROM_FIRST,     /* the first rack is right, whatever the others have */
+	REPAIR_SPARE_MAJORITY, /* the same, but not against a majority or a note */
+	REPAIR_BY_KEY,
+};
+
+struct key_verdict {
+	struct slice key;
+	const struct rack_state *states; /* for each rack */
+	bool is_changing;		 /* then a majority means nothing */
+	/* The outcome: */
+	uint32_t source;
+	const char *why_not; /* static; NULL: `source` is right */
+};
+
+#endif
