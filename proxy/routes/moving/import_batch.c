@@ -1,7 +1,6 @@
 #include "proxy/routes/moving/import_batch.h"
 
 #include "common/proto/redis/redis_batch.h"
-#include "proxy/routes/moving/dual.h"
 #include "proxy/routes/moving/import_clock.h"
 #include "proxy/routes/moving/import_record.h"
 #include "proxy/routes/moving/import_script.h"
@@ -48,11 +47,16 @@ static void end_all(struct redis_flow *flows, struct import_end end)
 {
 	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) {
 		if (end.brought) {
-			dual_count(f->base.pool, f->base.core, POOL_imported);
+			redis_flow_count(f, POOL_imported);
 			import_record_renew(f);
 		}
 		imports_end(&f->key.turn, &end);
 	}
+}
+
+static void fail_all(struct redis_flow *flows, const struct answer *a)
+{
+	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) imports_fail(&f->key.turn, a);
 }
 
 /* True: `*results_out` has the answers of the first keys. Else the batch is over. */
@@ -60,9 +64,8 @@ static bool has_results(struct redis_flow *flows, const struct answer *a,
 			struct resp_cursor *results_out)
 {
 	if (!a->err && resp_enter(a->bytes, results_out) && results_out->left > 0) return true;
-	if (!a->err) go_alone(flows);
-	for (struct redis_flow *f; a->err && (f = list_take(&flows)) != NULL;)
-		imports_fail(&f->key.turn, a);
+	if (a->err) fail_all(flows, a);
+	else go_alone(flows);
 	return false;
 }
 
@@ -133,7 +136,7 @@ static void on_time(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *flows = (struct redis_flow *)flow;
 	if (a->err) {
-		has_results(flows, a, NULL);
+		fail_all(flows, a);
 		return;
 	}
 	import_clock_learn(flows, a);

@@ -1,6 +1,5 @@
 #include "proxy/routes/moving/read_run.h"
 
-#include "proxy/routes/moving/dual.h"
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/multi.h"
 
@@ -112,7 +111,8 @@ bool read_run_begin(struct redis_flow *head)
 {
 	if (!needs_run(head)) return false;
 	struct redis_flow *f = head;
-	for (uint32_t count = 1; f != NULL; f = f->run.next, count++) {
+	head->run.trip = TRIP_OWNERS;
+	for (uint32_t count = 1;; f = f->run.next, count++) {
 		struct redis_flow *next = (struct redis_flow *)f->base.behind;
 		const bool goes_on =
 		    next != NULL && may_join(head, next) &&
@@ -124,8 +124,8 @@ bool read_run_begin(struct redis_flow *head)
 		f->run.source_breaks = f->peeks ? f->keys->source->breaks : 0;
 		f->run.is_from_source = false;
 		if (f != head) flow_enlist(&f->base);
+		if (!goes_on) break;
 	}
-	head->run.trip = TRIP_OWNERS;
 	go_on(head);
 	return true;
 }
@@ -504,9 +504,8 @@ static void answer(struct redis_flow *f)
 	a.hits = reply.hits;
 	if (f->run.state == MEMBER_ABSENT) imports_remember(f, false, f->run.owner_breaks);
 	if (f->rule == REDIS_IMPORT && a.kind == REPLY_HIT)
-		dual_count(f->base.pool, f->base.core,
-			   f->run.is_from_source || f->brought ? POOL_moving_misses
-							       : POOL_moving_hits);
+		redis_flow_count(f, f->run.is_from_source || f->brought ? POOL_moving_misses
+									: POOL_moving_hits);
 	flow_answer(&f->base, &a);
 }
 

@@ -178,6 +178,11 @@ static inline bool redis_flow_is_ready(const struct redis_flow *f)
 	       !core_is_fenced(f->base.core, f->transition);
 }
 
+static inline void redis_flow_count(const struct redis_flow *f, enum pool_metric m)
+{
+	metric_add(&f->base.pool->stats->slots[f->base.core->index].m[m], 1);
+}
+
 static inline struct redis_import redis_flow_import(const struct redis_flow *f,
 						    const struct redis_key *key)
 {

@@ -194,7 +194,7 @@ def test_an_empty_store_does_not_get_a_key_that_only_a_doubted_rack_has(world):
     world.add(doubted.raw()).resp("SET", "k", "v")
     wait_equal(cluster)
     run = re.search(rb"run_id:(\w{8})", doubted.store.call("INFO", "server"))[1].decode()
-    script = "for i = 1, 2000 do redis.call('SET', i, 1) redis.call('HSET', KEYS[1], i, ARGV[1]) end"
+    script = "for i=1,2000 do redis.call('SET', i, 1) redis.call('HSET', KEYS[1], i, ARGV[1]) end"
     doubted.store.call("EVAL", script, 1, f"twinring:differs/{doubted.pool}", f"1:c-{run}-1")
     wait_for(lambda: known_keys(doubted), 60, "the poll")
     empty(emptied)
