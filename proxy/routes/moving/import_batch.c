@@ -2,7 +2,6 @@
 
 #include "common/proto/redis/redis_batch.h"
 #include "proxy/routes/moving/import_clock.h"
-#include "proxy/routes/moving/import_record.h"
 #include "proxy/routes/moving/import_script.h"
 #include "proxy/routes/moving/imports.h"
 
@@ -48,7 +47,7 @@ static void end_all(struct redis_flow *flows, struct import_end end)
 	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) {
 		if (end.brought) {
 			redis_flow_count(f, POOL_imported);
-			import_record_renew(f);
+			imports_record_again(f);
 		}
 		imports_end(&f->key.turn, &end);
 	}

@@ -45,7 +45,7 @@ static void on_unlink(struct flow *flow, const struct answer *a)
 		imports_fail_by_server(&f->key.turn, a);
 	} else {
 		count(f, f->key.drops && !is_delete(f) ? POOL_import_drops : POOL_imported);
-		import_record_renew(f);
+		imports_record_again(f);
 		imports_end(&f->key.turn,
 			    &(struct import_end){ .how = IMPORT_MOVED, .brought = true });
 	}

@@ -69,20 +69,3 @@ void import_record_ask(struct redis_flow *f, record_done_fn done)
 		flow_after_others(&f->base, send_records);
 	}
 }
-
-void import_record_renew(struct redis_flow *f)
-{
-	const struct redis_import im = redis_flow_import(f, f->key.turn.key);
-	struct scratch *out = &f->base.core->text, name = { 0 };
-	if (im.keep) return;
-	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
-	scratch_clear(out);
-	resp_put_head(out, '*', 4);
-	resp_put_bulk(out, SLICE("HSET"));
-	resp_put_bulk(out, scratch_slice(&name));
-	resp_put_bulk(out, f->key.turn.key->name);
-	resp_put_bulk(out, SLICE("1"));
-	scratch_fini(&name);
-	flow_ask(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
-		 request_unheeded(f->base.core));
-}

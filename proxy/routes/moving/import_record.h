@@ -15,9 +15,4 @@
 /* `f` leads the import of a key. `done` is called later, unless the import fails. */
 void import_record_ask(struct redis_flow *f, record_done_fn done);
 
-/* After the source has let the flow's key go, and ahead of the client's command. A cache may have
- * lost the key's record since the restore, and somebody else may have dumped the key under the new
- * id of the records. Nobody waits for the answer. */
-void import_record_renew(struct redis_flow *f);
-
 #endif

@@ -169,6 +169,23 @@ void imports_end(struct import_turn *turn, const struct import_end *end)
 	}
 }
 
+void imports_record_again(struct redis_flow *f)
+{
+	const struct redis_import im = redis_flow_import(f, f->key.turn.key);
+	struct scratch *out = &f->base.core->text, name = { 0 };
+	if (im.keep) return;
+	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
+	scratch_clear(out);
+	resp_put_head(out, '*', 4);
+	resp_put_bulk(out, SLICE("HSET"));
+	resp_put_bulk(out, scratch_slice(&name));
+	resp_put_bulk(out, f->key.turn.key->name);
+	resp_put_bulk(out, SLICE("1"));
+	scratch_fini(&name);
+	flow_ask(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
+		 request_unheeded(f->base.core));
+}
+
 static void count_error(const struct flow *f)
 {
 	metric_add(&f->pool->stats->slots[f->core->index].m[POOL_import_errors], 1);

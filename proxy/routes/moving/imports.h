@@ -25,6 +25,10 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 		  import_done_fn done);
 /* Does the leader or one of its followers do more than read? */
 bool imports_has_writer(const struct import_turn *turn);
+/* After the source has let the flow's key go, and ahead of the client's command. A cache may have
+ * lost the key's record since the restore, and somebody else may have dumped the key under the new
+ * id of the records. Nobody waits for the answer. */
+void imports_record_again(struct redis_flow *f);
 /* The leader and its followers may be gone afterwards. */
 void imports_end(struct import_turn *turn, const struct import_end *end);
 /* End with an error of the proxy. */
