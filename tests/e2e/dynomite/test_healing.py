@@ -373,6 +373,7 @@ def test_a_copy_that_yields_always_gives_the_answers_of_the_same_rack(world):
     second.relay.down.stall_at(b"$1\r\na")
     c.send(b"LPOP jobs\r\n")
     wait_for(lambda: each(cluster, "LLEN", "jobs") == [0, 1, 1], 20, "the pop")
+    wait_for(lambda: not second.relay.down.flowing.is_set(), 20, "its reply at the relay")
     second.relay.down.flow()
     assert c.line() + c.line() == bulk(b"a")
     second.relay.down.stall()
