@@ -11,6 +11,7 @@
 #include "common/import/load.h"
 #include "common/model/topology_message.h"
 #include "proxy/snapshot/identities.h"
+#include "proxy/snapshot/server_replicas.h"
 
 struct sim sim;
 
@@ -73,6 +74,15 @@ static void sim_add_transition(struct config *c, const struct topology *next, co
 	scratch_fini(&text);
 }
 
+static void sim_add_replicas(struct snapshot *s)
+{
+	struct server_pool *p = (struct server_pool *)(uintptr_t)s->pools[0];
+	const uint32_t count = server_replicas_add(p, &p->servers[0], sim.found, NULL,
+						   p->dest_base + p->dest_count, sim.identities);
+	p->dest_count += count;
+	s->dest_count += count;
+}
+
 /* `listener`: NULL when there is none any more. */
 static void sim_publish(const struct config *c, const struct listener_spec *listener)
 {
@@ -92,6 +102,8 @@ static void sim_publish(const struct config *c, const struct listener_spec *list
 	if (sim.edit_pool && t->pools[0].transition) sim.edit_pool(t->pools[0].transition->next);
 	ck_assert_int_eq(snapshot_build(t, &in, &s, &at), ERR_NONE);
 	if (sim.edit_server) sim.edit_server(&s->pools[0]->servers[0]);
+	if (sim.found) sim_add_replicas(s);
+	sim.shared.snapshots.newest = s->serial;
 	s->life.on_unused = sim_on_snapshot_unused;
 	sim.snapshots_alive++;
 	snapshot_ref(s);
@@ -267,6 +279,7 @@ void sim_stop(void)
 
 void sim_turn(void)
 {
+	if (sim.snapshots_alive == 1) sim.shared.snapshots.drained = sim.snapshot->serial;
 	worker_turn(sim.w);
 	if (sim.notes_metrics) sim_note_metrics();
 }

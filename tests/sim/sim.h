@@ -11,6 +11,7 @@
 
 #include <check.h>
 
+#include "common/client/primary_search.h"
 #include "proxy/worker/client.h"
 #include "proxy/server/conn.h"
 #include "proxy/worker/worker.h"
@@ -33,6 +34,7 @@ struct sim {
 	void (*edit_pool)(struct pool_spec *pool); /* of the next snapshots; or NULL */
 	/* Gives the first server what a search would have found; or NULL. */
 	void (*edit_server)(struct pool_server *server);
+	const struct search_result *found; /* has its replicas that may be read; or NULL */
 	bool notes_metrics; /* TWINRING_MOVED is set: tests/moved.py */
 };
 extern struct sim sim;

@@ -1,6 +1,8 @@
 /* The rules of proxy/retry at random, against a model of one Redis. Two copies share their data, as
  * if every promotion were a planned one. Each client writes rising numbers to a key of its own, and
- * reads that key. SIM_SEED=n plays one round. */
+ * reads that key. A writer behind the proxy's back raises two more keys together, which all clients
+ * read. The rounds take turns with replica reads and the local cache. SIM_SEED=n plays one. */
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,18 +13,22 @@
 #include "tests/sim/sim.h"
 
 enum { CLIENTS = 4, STEPS = 2500, OPS_MAX = 8 * STEPS, OPEN_MAX = 40, NOBODY = -1 };
+enum { KEYS = CLIENTS + 2, LAG_US = 500000, LINKS_MAX = 512 };
+enum { READS_REPLICA = 1, HAS_CACHE = 2, SETUPS = 4 };
 
 enum outcome { OPEN, DONE, NOT_RUN, IN_DOUBT };
 
 struct op {
 	bool is_write;
+	bool is_shared; /* it reads a key of the other writer */
 	bool has_run;
 	bool is_forbidden; /* its client gave up before it had left the proxy */
 	bool has_left;
 	enum outcome outcome;
 	uint32_t seen; /* by a read: the number of a write, or 0 */
 	uint32_t session;
-	uint64_t asked_us;
+	uint32_t pipeline; /* the first operation that was sent with it */
+	uint64_t asked_us, ran_us;
 };
 
 struct model_client {
@@ -32,8 +38,20 @@ struct model_client {
 	struct op ops[OPS_MAX];
 };
 
+/* A connection with CLIENT TRACKING. Each has a bit for each key. */
+struct model_link {
+	struct sock *sock;
+	uint32_t tracked, changed;
+};
+
 static struct {
 	uint64_t rng;
+	uint32_t setup;
+	uint32_t shared_value;
+	struct model_link links[LINKS_MAX];
+	uint32_t link_count;
+	uint16_t replica_port;		      /* as the proxy is told; 0: it reads none */
+	bool is_to_replica[FAKE_SOCKS_MAX]; /* by connection */
 	struct model_client clients[CLIENTS];
 	int master; /* the copy that takes writes */
 	int found;  /* what the proxy is told; or NOBODY */
@@ -72,8 +90,25 @@ static void edit_server(struct pool_server *server)
 
 static void find(int copy)
 {
+	static const char *const options[SETUPS] = {
+		"", "    reads: replicas\n", "    local_cache: {memory: 1m}\n",
+		"    reads: replicas\n    local_cache: {memory: 1m}\n"
+	};
+	static struct found_copy replica = { .spec.endpoint.host = "127.0.0.1",
+					     .role = FOUND_REPLICA,
+					     .addr.len = sizeof(struct sockaddr_in) };
+	static const struct search_result result = { .copies = &replica };
+	const struct sockaddr_in at = { .sin_family = AF_INET,
+					.sin_port = htons((uint16_t)(SIM_PORT + 1 - model.master)),
+					.sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	char text[128];
+	memcpy(&replica.addr.ss, &at, sizeof(at));
+	snprintf(replica.probe.facts.role.process, LABEL_PROCESS_MAX, "copy%d", 1 - model.master);
+	snprintf(text, sizeof(text), "    timeout_ms: 0\n%s", options[model.setup]);
+	sim.found = model.setup & READS_REPLICA ? &result : NULL;
+	model.replica_port = sim.found != NULL ? ntohs(at.sin_port) : 0;
 	model.found = copy;
-	sim_swap("redis", 1, "    timeout_ms: 0\n", "");
+	sim_swap("redis", 1, text, "");
 }
 
 /* --- the server ---------------------------------------------------------------------------- */
@@ -87,7 +122,52 @@ static uint32_t number_at(struct slice command, uint32_t index)
 
 static bool word_is(struct slice command, uint32_t index, const char *word)
 {
-	return slice_eq(resp_text(resp_element(command, index)), slice_of(word));
+	const struct slice text = resp_text(resp_element(command, index));
+	return text.n == strlen(word) && strncasecmp(text.p, word, text.n) == 0;
+}
+
+static struct model_link *link_of(const struct sock *s)
+{
+	for (uint32_t i = 0; i < model.link_count; i++)
+		if (model.links[i].sock == s) return &model.links[i];
+	return NULL;
+}
+
+static void note_change(uint32_t key)
+{
+	for (uint32_t i = 0; i < model.link_count; i++) {
+		model.links[i].changed |= model.links[i].tracked & 1U << key;
+		model.links[i].tracked &= ~(1U << key);
+	}
+}
+
+/* Reports may be slow, but they come before the next reply on their connection. */
+static void send_reports(struct sock *s)
+{
+	struct model_link *link = link_of(s);
+	for (uint32_t key = 0; link != NULL && key < KEYS; key++)
+		if (link->changed & 1U << key)
+			sim_feed(s, ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\n%u\r\n", key);
+	if (link != NULL) link->changed = 0;
+}
+
+static void write_shared_keys(void)
+{
+	model.shared_value++;
+	for (uint32_t key = CLIENTS; key < KEYS; key++) note_change(key);
+}
+
+/* A replica may lack the writes of the last LAG_US. */
+static uint32_t value_at(const struct sock *s, uint32_t key)
+{
+	if (key >= CLIENTS) return model.shared_value;
+	const struct model_client *c = &model.clients[key];
+	uint32_t number = c->value;
+	if (!model.is_to_replica[s->fd - FAKE_FD] || roll(2) == 0) return number;
+	while (number > 0 &&
+	       (!c->ops[number].has_run || c->ops[number].ran_us + LAG_US > clock_now_us()))
+		number--;
+	return number;
 }
 
 static void run_write(struct slice command, struct scratch *reply)
@@ -100,6 +180,8 @@ static void run_write(struct slice command, struct scratch *reply)
 	ck_assert_msg(number > c->value || op->session != c->ops[c->value].session,
 		      "write %u has run after write %u", number, c->value);
 	op->has_run = true;
+	op->ran_us = clock_now_us();
+	note_change(number_at(command, 1));
 	if (number > c->value) c->value = number;
 	scratch_puts(reply, SLICE("+OK\r\n"));
 }
@@ -134,19 +216,38 @@ static void run_own(int copy, struct slice command, struct scratch *reply)
 	}
 }
 
+static void run_on_link(struct sock *s, struct slice command, struct scratch *reply)
+{
+	if (word_is(command, 0, "HELLO")) {
+		ck_assert_uint_lt(model.link_count, LINKS_MAX);
+		model.links[model.link_count++] = (struct model_link){ .sock = s };
+		scratch_puts(reply, SLICE("%1\r\n$5\r\nproto\r\n:3\r\n"));
+	} else if (word_is(command, 0, "PTTL")) {
+		if (!word_is(command, 1, "twinring:"))
+			link_of(s)->tracked |= 1U << number_at(command, 1);
+		scratch_puts(reply, SLICE(":-1\r\n"));
+	} else {
+		scratch_puts(reply, slice_of(word_is(command, 0, "PING") ? "+PONG\r\n" : "+OK\r\n"));
+	}
+}
+
 /* False: the connection is blocked, or has sent nothing. */
 static bool serve_one(int copy, struct sock *s)
 {
 	struct scratch reply = { 0 };
-	if (s->closed || s->eof || s->out_n == 0) return false;
+	if (s->closed || s->eof) return false;
+	send_reports(s);
+	if (s->out_n == 0) return false;
 	const struct slice command = resp_value(s->out, s->out_n);
 	if (word_is(command, 0, "WAIT")) {
 		ck_assert_msg(memmem(s->out, s->out_n, "\nSET\r", 5) == NULL,
 			      "a write behind WAIT");
 		if (model.holds_waits) return false;
 	}
-	if (word_is(command, 0, "STRLEN")) {
-		scratch_printf(&reply, ":%u\r\n", model.clients[number_at(command, 1)].value);
+	if (word_is(command, 0, "HELLO") || link_of(s) != NULL) {
+		run_on_link(s, command, &reply);
+	} else if (word_is(command, 0, "STRLEN")) {
+		scratch_printf(&reply, ":%u\r\n", value_at(s, number_at(command, 1)));
 		model.bypassed_count += model.holds_waits;
 	} else if (!word_is(command, 0, "SET")) {
 		run_own(copy, command, &reply);
@@ -179,6 +280,7 @@ static void serve(uint32_t most)
 static void note_departing_writes(const struct sock *s, const char *bytes, size_t n)
 {
 	struct slice rest = { bytes, n };
+	if (s->reads == 0) model.is_to_replica[s->fd - FAKE_FD] = s->port == model.replica_port;
 	while (s->port != 0 && rest.n > 0) {
 		const struct slice command = resp_next_value(&rest);
 		if (!word_is(command, 0, "SET")) continue;
@@ -193,13 +295,18 @@ static void note_departing_writes(const struct sock *s, const char *bytes, size_
 static void ask(uint32_t index)
 {
 	struct model_client *c = &model.clients[index];
+	const uint32_t pipeline = c->asked + 1;
+	/* Replicas and the cache answer only clients that have not written for a while. */
+	const uint32_t writes_one_in = index == 1 ? 60 : 2;
 	for (uint32_t left = 1 + roll(6); left > 0 && c->asked - c->answered < OPEN_MAX; left--) {
 		struct op *op = &c->ops[++c->asked];
-		*op = (struct op){ .is_write = index > 0 && roll(2) == 0,
+		*op = (struct op){ .is_write = index > 0 && roll(writes_one_in) == 0,
 				   .session = c->session,
+				   .pipeline = pipeline,
 				   .asked_us = clock_now_us() };
+		op->is_shared = !op->is_write && roll(3) > index;
 		if (op->is_write) sim_feed(c->sock, "SET %u %u\r\n", index, c->asked);
-		else sim_feed(c->sock, "STRLEN %u\r\n", index);
+		else sim_feed(c->sock, "STRLEN %u\r\n", op->is_shared ? CLIENTS + roll(2) : index);
 	}
 }
 
@@ -237,6 +344,19 @@ static void give_up(struct model_client *c)
 	c->session++;
 }
 
+/* No read of a pipeline is older than the one before it, unless another copy answers it. */
+static void check_shared_reads(const struct model_client *c)
+{
+	const struct op *last = NULL;
+	for (uint32_t i = 1; i <= c->asked && !(model.setup & READS_REPLICA); i++) {
+		const struct op *op = &c->ops[i];
+		if (!op->is_shared || op->outcome != DONE) continue;
+		if (last != NULL && last->pipeline == op->pipeline)
+			ck_assert_msg(op->seen >= last->seen, "read %u has gone back in time", i);
+		last = op;
+	}
+}
+
 /* A read sees the last write of its connection that has run, and no later one. */
 static void check_client(const struct model_client *c)
 {
@@ -247,7 +367,7 @@ static void check_client(const struct model_client *c)
 		if (op->has_run) last_run = i;
 		if (op->is_write && (op->outcome == DONE || op->outcome == NOT_RUN))
 			ck_assert_msg(op->has_run == (op->outcome == DONE), "the answer to %u", i);
-		if (op->is_write || op->outcome != DONE) continue;
+		if (op->is_write || op->is_shared || op->outcome != DONE) continue;
 		ck_assert_msg(op->seen < i, "read %u has seen write %u", i, op->seen);
 		if (c->ops[last_run].session == op->session)
 			ck_assert_msg(op->seen == last_run, "read %u has seen %u, not %u", i,
@@ -291,16 +411,18 @@ static void play_step(void)
 	else if (what < 40) end_trouble();
 	else if (what < 50) give_up(&model.clients[roll(CLIENTS)]);
 	else if (what < 65) sim_pass_ms(1 + roll(30));
+	else if (what < 70) write_shared_keys();
 	serve(12);
 	for (uint32_t i = 0; i < CLIENTS; i++) take_replies(&model.clients[i]);
 }
 
 START_TEST(clients_see_one_redis)
 {
-	const char *seed = getenv("SIM_SEED");
+	const char *text = getenv("SIM_SEED");
+	const uint64_t seed = text != NULL ? strtoull(text, NULL, 0) : (uint64_t)_i;
 	memset(&model, 0, sizeof(model));
-	model.rng =
-	    (seed != NULL ? strtoull(seed, NULL, 0) : (uint64_t)_i) * 7919 + 88172645463325252;
+	model.rng = seed * 7919 + 88172645463325252;
+	model.setup = (uint32_t)(seed % SETUPS);
 	model.term = 5;
 	sim_start("redis", 1, "", "");
 	sim.checks_labels = true;
@@ -318,7 +440,10 @@ START_TEST(clients_see_one_redis)
 	for (uint32_t i = 0; i < CLIENTS; i++) {
 		take_replies(&model.clients[i]);
 		check_client(&model.clients[i]);
+		check_shared_reads(&model.clients[i]);
 	}
+	ck_assert((sim_pool_metric(POOL_replica_reads) > 0) == !!(model.setup & READS_REPLICA));
+	ck_assert((sim_pool_metric(POOL_local_cache_hits) > 0) == !!(model.setup & HAS_CACHE));
 	ck_assert(model.done_count > 300 && model.dropped_count + model.bypassed_count > 0);
 	ck_assert_ptr_null(sim.w->core.retry.queues);
 	ck_assert_ptr_null(sim.w->core.departures);
@@ -330,6 +455,6 @@ END_TEST
 int main(void)
 {
 	TCase *t = tcase_create("retry_model");
-	tcase_add_loop_test(t, clients_see_one_redis, 0, getenv("SIM_SEED") != NULL ? 1 : 30);
+	tcase_add_loop_test(t, clients_see_one_redis, 0, getenv("SIM_SEED") != NULL ? 1 : 80);
 	return sim_run("retry_model", t);
 }
