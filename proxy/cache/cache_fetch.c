@@ -80,7 +80,7 @@ static void send_read(struct cache_fetch *f)
 	const struct cached_read *read = &f->entry->read;
 	struct core *core = f->waiting.dest->core;
 	struct scratch head = { 0 };
-	io_timer_stop(&f->patience);
+	io_timer_stop(&f->timer);
 	f->is_sent = true;
 	cached_read_put_fetch(f->waiting.pool->spec->protocol, read, &head);
 	struct request *req =
@@ -91,7 +91,7 @@ static void send_read(struct cache_fetch *f)
 	req->key_count = 1;
 	req->lane = f->lane;
 	req->keeps_dest = true;
-	req->patience = PATIENCE_ONE_TRY;
+	req->retry_mode = RETRY_MODE_ONE_TRY;
 	dest_send(f->waiting.dest, req);
 	scratch_fini(&head);
 }
@@ -129,7 +129,7 @@ static void on_event(struct tracked_key *key, enum track_event event)
 }
 
 /* A slow link for reports must not make reads time out. */
-static void on_patience_over(int fd, short what, void *owner)
+static void on_slow_link(int fd, short what, void *owner)
 {
 	const struct cache_fetch *f = owner;
 	(void)fd, (void)what;
@@ -148,15 +148,15 @@ void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 				   .key_bytes = e->read.key.n };
 	memcpy(f->key, e->read.key.p, f->key_bytes);
 	TAILQ_INIT(&f->waiting.reads);
-	io_timer_init(&f->patience, &d->core->loop, on_patience_over, f);
+	io_timer_init(&f->timer, &d->core->loop, on_slow_link, f);
 	e->fetch = f;
 	shorten(e, f->began_us + spec->local_cache.max_age_ms * UINT64_C(1000));
 	if (!trackers) {
 		send_read(f);
 		return;
 	}
-	const uint64_t patience_us = report_link_patience_us(d->pool);
-	if (patience_us < REPORTS_SILENCE_US) io_timer_set(&f->patience, patience_us);
+	const uint64_t wait_us = report_link_wait_us(d->pool);
+	if (wait_us < REPORTS_SILENCE_US) io_timer_set(&f->timer, wait_us);
 	e->tracked = (struct tracked_key){ .name = e->read.key, .on_event = on_event };
 	trackers_add_key(trackers, d, &e->tracked);
 }

@@ -50,7 +50,7 @@ struct cache_fetch {
 	bool is_sent;			  /* else it waits until the server tracks the key */
 	struct lifetime_question *fields; /* under way; or NULL */
 	bool expects_miss;		  /* any other reply is not kept */
-	struct io_timer patience;
+	struct io_timer timer;
 	size_t key_bytes;
 	char key[];
 };

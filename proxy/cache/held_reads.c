@@ -1,74 +1,61 @@
 #include "proxy/cache/held_reads.h"
 
+#include "proxy/cache/waiting_reads.h"
 #include "proxy/retry/intake.h"
+#include "proxy/retry/queue.h"
 #include "proxy/shared/write_stamps.h"
 
 struct held_read {
-	STAILQ_ENTRY(held_read) in_queue;
-	struct held_queue *queue; /* NULL: the client gets the answer as soon as it comes */
-	struct core *core;
+	struct retry_entry base;
 	uint64_t *metrics; /* of the request's pool, which its view keeps */
-	struct request *req;
-	struct request *question; /* under way to the server; or NULL */
 	struct partial_read split;
-	struct answer answer; /* once there is no question; it owns `buf` */
-	uint64_t ping;	      /* this read's cached part, and all later ones, wait for it */
+	uint64_t ping; /* this read's cached part, and all later ones, wait for it */
 	uint64_t cached_bytes;
 	uint64_t stamp_of_all; /* in a Cluster: when the read came */
+	struct entry_name *entries;
 	uint32_t entry_count;
-	struct entry_name entries[];
+	bool is_released; /* the client gets the answer as soon as it comes */
 };
 
-/* The held reads of one client for one server, oldest first. It is never empty. */
+/* The reads of one client for one server. The released ones come first. */
 struct held_queue {
-	struct report_wait wait; /* must be first */
-	LIST_ENTRY(held_queue) by_client;
-	const struct held_server *server;
-	uint32_t lane;
-	STAILQ_HEAD(, held_read) reads;
-	struct io_timer patience;
+	struct retry_queue base;
+	struct report_wait wait;
+	const struct held_server *server; /* valid while there is a `first` */
+	struct held_read *first;	  /* that is not released; or NULL */
+	bool is_asking;			  /* its own try is on the way to the server */
 };
 
 /* --- one read ------------------------------------------------------------------------------ */
 
-static void count(const struct held_read *r, enum pool_metric m, uint64_t n)
+static struct held_queue *queue_of(const struct held_read *r)
 {
-	metric_add(&r->metrics[m], n);
+	return (struct held_queue *)r->base.queue;
 }
 
-/* Frees `r`. Returns its request, or NULL if nobody awaits that any more. */
-static struct request *read_free(struct held_read *r)
+static struct held_read *read_after(const struct held_read *r)
 {
-	struct request *req = r->req;
-	if (r->question) r->question->bottom = request_unheeded(r->core);
-	if (r->answer.buf) buf_unref(r->answer.buf);
+	return (struct held_read *)TAILQ_NEXT(&r->base, link);
+}
+
+static void fini_entry(struct retry_entry *e)
+{
+	struct held_read *r = (struct held_read *)e;
 	partial_read_fini(&r->split);
-	const bool is_awaited = request_release(r->core, req);
-	free(r);
-	return is_awaited ? req : NULL;
+	free(r->entries);
 }
 
-static void read_reply(struct held_read *r, struct answer a)
+static void read_reply(struct held_read *r, const struct answer *a)
 {
-	struct buf *kept = r->answer.buf;
-	r->answer.buf = NULL;
-	count(r, POOL_local_cache_hits, r->entry_count);
-	if (r->entry_count > 0) count(r, POOL_local_cache_saved_bytes, r->cached_bytes);
-	struct request *req = read_free(r);
-	if (req) request_reply(req, &a);
-	if (kept) buf_unref(kept);
-}
-
-static void read_keep_answer(struct held_read *r, const struct answer *a)
-{
-	r->answer = *a;
-	r->answer.buf =
-	    a->bytes.n > 0 ? buf_hold(&r->core->bufs, a->buf, a->bytes, &r->answer.bytes) : NULL;
+	metric_add(&r->metrics[POOL_local_cache_hits], r->entry_count);
+	if (r->entry_count > 0)
+		metric_add(&r->metrics[POOL_local_cache_saved_bytes], r->cached_bytes);
+	retry_entry_end(&r->base, a);
 }
 
 static void read_forget_entries(struct held_read *r)
 {
-	count(r, POOL_local_cache_misses, r->entry_count);
+	metric_add(&r->metrics[POOL_local_cache_misses], r->entry_count);
 	r->entry_count = 0;
 }
 
@@ -84,135 +71,100 @@ static bool read_is_current(const struct held_read *r, const struct cache_table 
 static bool read_may_pass_script(const struct held_read *r, const struct dest *d)
 {
 	return r->entry_count > 0 && (r->stamp_of_all != stamp_read(STAMP_OF_ALL) ||
-				      (d->pool->slots && retry_holds_client(d, r->req)));
+				      (d->pool->slots && retry_holds_client(d, r->base.req)));
 }
 
 /* --- a queue ------------------------------------------------------------------------------- */
 
-static struct held_queue *queue_find(const struct held_server *s, uint32_t lane)
+static struct retry_key key_of(const struct held_server *s, uint32_t lane)
 {
-	struct held_queue *q = NULL;
-	LIST_FOREACH (q, &s->all->by_client[lane % HELD_LISTS], by_client)
-		if (q->lane == lane && q->server == s) break;
-	return q;
-}
-
-static void queue_stop_waiting(struct held_queue *q)
-{
-	report_wait_cancel(&q->wait);
-	io_timer_stop(&q->patience);
+	return (struct retry_key){ .server = s->dest->id, .client = lane, .stage = STAGE_CACHE };
 }
 
 /* The server's replies to the first reads are good, if nothing before them is asked again. */
 static void queue_release(struct held_queue *q)
 {
-	bool asks_again = false;
-	LIST_REMOVE(q, by_client);
-	queue_stop_waiting(q);
-	for (struct held_read *r; (r = STAILQ_FIRST(&q->reads));) {
-		STAILQ_REMOVE_HEAD(&q->reads, in_queue);
-		r->queue = NULL;
-		asks_again |= r->entry_count > 0 || !r->question;
-		if (!asks_again) continue;
+	struct held_read *r = q->first;
+	q->first = NULL;
+	report_wait_cancel(&q->wait);
+	for (; r && r->entry_count == 0 && r->base.try; r = read_after(r)) r->is_released = true;
+	for (struct held_read *next; r; r = next) {
+		next = read_after(r);
 		read_forget_entries(r);
-		struct request *req = read_free(r);
+		struct request *req = retry_entry_take(&r->base);
 		if (req) kept_read_send(q->server->dest, req);
 	}
-	free(q);
 }
 
-/* Takes out the oldest read. The queue goes with its last read. */
-static void queue_pop(struct held_queue *q)
+static void queue_await_reports(struct held_queue *q)
 {
-	const struct held_read *r = STAILQ_FIRST(&q->reads);
-	STAILQ_REMOVE_HEAD(&q->reads, in_queue);
-	queue_stop_waiting(q);
-	struct held_read *next = STAILQ_FIRST(&q->reads);
-	if (next) {
-		if (r->ping > next->ping) next->ping = r->ping;
-		return;
-	}
-	LIST_REMOVE(q, by_client);
-	free(q);
-}
-
-static void queue_await_reports(struct held_queue *q, uint64_t ping)
-{
+	const struct held_server *s = q->server;
 	if (q->wait.ping > 0) return;
-	report_link_await(q->server->link, &q->wait, ping);
-	io_timer_set(&q->patience, report_link_patience_us(q->server->dest->pool));
+	report_link_await(s->link, &q->wait, q->first->ping);
+	q->first->base.until_us = core_now(q->base.core) + report_link_wait_us(s->dest->pool);
+	retry_queue_wake(&q->base);
+}
+
+static void queue_answer_first(struct held_queue *q)
+{
+	struct held_read *r = q->first;
+	const struct answer a = r->base.err != ERR_NONE ? retry_entry_failure(&r->base, r->base.err)
+							: retry_entry_early_answer(&r->base);
+	report_wait_cancel(&q->wait);
+	q->first = read_after(r);
+	if (!q->first) retry_queue_wake(&q->base);
+	else if (r->ping > q->first->ping) q->first->ping = r->ping;
+	read_reply(r, &a);
 }
 
 /* Answers the reads whose turn has come. A reply may lead to new requests, which change the queue.
  */
-static void advance(const struct held_server *s, uint32_t lane)
+static void advance(struct held_queue *q)
 {
-	for (struct held_queue *q; (q = queue_find(s, lane));) {
-		struct held_read *r = STAILQ_FIRST(&q->reads);
-		if (r->question) return;
-		if (!read_is_current(r, s->table)) {
+	for (const struct held_read *r; (r = q->first) && !r->base.try;) {
+		const struct held_server *s = q->server;
+		const bool is_current = read_is_current(r, s->table);
+		if (is_current && r->entry_count > 0 && s->link->pong_count < r->ping) {
+			queue_await_reports(q);
+			return;
+		}
+		if (!is_current || (s->table->pool->slots && read_may_pass_script(r, s->dest)))
 			queue_release(q);
-			return;
-		}
-		if (r->entry_count > 0 && s->link->pong_count < r->ping) {
-			queue_await_reports(q, r->ping);
-			return;
-		}
-		if (s->table->pool->slots && read_may_pass_script(r, s->dest)) {
-			queue_release(q);
-			return;
-		}
-		queue_pop(q);
-		/* The name in the answer may have gone with its snapshot. */
-		if (r->answer.server) r->answer.server = s->dest->server->spec->ring_name;
-		read_reply(r, r->answer);
+		else queue_answer_first(q);
 	}
 }
 
 static void on_reports(struct report_wait *wait)
 {
-	const struct held_queue *q = (struct held_queue *)wait;
-	advance(q->server, q->lane);
+	advance((struct held_queue *)(void *)((char *)wait - offsetof(struct held_queue, wait)));
 }
 
 /* A slow link for reports must not make reads time out. */
-static void on_patience_over(int fd, short what, void *owner)
+static void tend(struct retry_queue *base)
 {
-	(void)fd, (void)what;
-	queue_release(owner);
-}
-
-static struct held_queue *queue_of(const struct held_server *s, uint32_t lane)
-{
-	struct held_queue *q = queue_find(s, lane);
-	if (q) return q;
-	q = xmalloc(sizeof(*q));
-	*q = (struct held_queue){ .wait.on_end = on_reports, .server = s, .lane = lane };
-	STAILQ_INIT(&q->reads);
-	io_timer_init(&q->patience, &s->dest->core->loop, on_patience_over, q);
-	LIST_INSERT_HEAD(&s->all->by_client[lane % HELD_LISTS], q, by_client);
-	return q;
+	struct held_queue *q = (struct held_queue *)base;
+	if (q->wait.ping > 0 && q->first->base.until_us <= core_now(base->core)) queue_release(q);
 }
 
 bool held_reads_exist(const struct held_server *s, uint32_t lane)
 {
-	return queue_find(s, lane) != NULL;
+	const struct retry_queue *q = retry_queue_find(s->dest->core, key_of(s, lane));
+	return q && ((const struct held_queue *)q)->first;
 }
 
 void held_reads_release(const struct held_server *s, uint32_t lane)
 {
-	struct held_queue *q = queue_find(s, lane);
-	if (q && q != s->all->asking) queue_release(q);
+	struct held_queue *q =
+	    (struct held_queue *)retry_queue_find(s->dest->core, key_of(s, lane));
+	if (q && !q->is_asking) queue_release(q);
 }
 
-void held_reads_release_all(struct held_reads *all, const struct cache_table *table)
+void held_reads_release_all(const struct cache_table *table)
 {
-	for (size_t i = 0; i < HELD_LISTS; i++) {
-		for (struct held_queue *q = LIST_FIRST(&all->by_client[i]); q;) {
-			const bool is_of_table = q->server->table == table;
-			if (is_of_table) queue_release(q);
-			q = is_of_table ? LIST_FIRST(&all->by_client[i]) : LIST_NEXT(q, by_client);
-		}
+	for (struct retry_queue *base = table->core->retry.queues; base; base = base->hh.next) {
+		struct held_queue *q = (struct held_queue *)base;
+		if (base->key.stage == STAGE_CACHE && q->first && q->server->table == table)
+			queue_release(q);
 	}
 }
 
@@ -233,52 +185,48 @@ static void merge(struct held_read *r, struct answer *a, struct scratch *room)
 	if (r->split.hits > 0) a->kind = REPLY_HIT;
 }
 
-static void take_answer(struct held_read *r, const struct answer *a)
+static void judge(struct retry_entry *e, struct request *try, const struct answer *a)
 {
-	struct held_queue *q = r->queue;
-	if (!q) {
-		read_reply(r, *a);
-		return;
-	}
-	r->ping = report_link_next_ping(q->server->link);
-	read_keep_answer(r, a);
-	advance(q->server, q->lane);
-}
-
-static void on_answer(struct frame *f, struct request *question, const struct answer *a)
-{
-	struct held_read *r = f->owner;
-	struct core *core = r->core;
+	struct held_read *r = (struct held_read *)e;
+	struct held_queue *q = queue_of(r);
 	struct scratch room = { 0 };
 	struct answer whole = *a;
-	whole.in_doubt = NULL; /* a read changes nothing */
-	r->question = NULL;
-	if (r->queue && question->keeps_dest && a->kind == REPLY_ERROR && a->err != ERR_SHUTDOWN) {
-		queue_release(r->queue); /* a replica may answer the whole read */
-	} else {
-		if (r->entry_count > 0) merge(r, &whole, &room);
-		take_answer(r, &whole);
+	if (!r->is_released && try->keeps_dest && a->kind == REPLY_ERROR &&
+	    a->err != ERR_SHUTDOWN) {
+		queue_release(q); /* a replica may answer the whole read */
+		return;
 	}
-	request_drop(core, question);
+	whole.in_doubt = NULL; /* a read changes nothing */
+	if (r->entry_count > 0) merge(r, &whole, &room);
+	if (r->is_released) {
+		read_reply(r, &whole);
+	} else {
+		r->ping = report_link_next_ping(q->server->link);
+		retry_entry_hold(e, &whole);
+		advance(q);
+	}
 	scratch_fini(&room);
 }
+
+static const struct retry_policy cache_policy = { .queue_size = sizeof(struct held_queue),
+						  .entry_size = sizeof(struct held_read),
+						  .fini_entry = fini_entry,
+						  .judge = judge,
+						  .tend = tend };
 
 static void ask_server(const struct held_server *s, struct held_read *r, struct slice head,
 		       uint32_t key_count)
 {
-	const struct request *parent = r->req;
-	const struct frame bottom = { .reply = on_answer, .owner = r };
-	struct request *req = request_new_child(parent, parent->info, bottom);
-	req->head = head;
-	req->key_count = key_count;
-	req->prefers_primary = parent->prefers_primary;
+	struct request *try = retry_entry_new_try(&r->base);
+	try->head = head;
+	try->key_count = key_count;
+	try->prefers_primary = r->base.req->prefers_primary;
 	/* A replica's values do not fit those of the cache. */
-	req->keeps_dest = r->entry_count > 0 && s->table->pool->reads_replicas;
-	req->patience = req->keeps_dest ? PATIENCE_ONE_TRY : parent->patience;
-	r->question = req;
-	s->all->asking = r->queue;
-	dest_send(s->dest, req);
-	s->all->asking = NULL;
+	try->keeps_dest = r->entry_count > 0 && s->table->pool->reads_replicas;
+	if (try->keeps_dest) try->retry_mode = RETRY_MODE_ONE_TRY;
+	queue_of(r)->is_asking = true;
+	dest_send(s->dest, try);
+	queue_of(r)->is_asking = false;
 }
 
 /* --- new reads ----------------------------------------------------------------------------- */
@@ -286,19 +234,20 @@ static void ask_server(const struct held_server *s, struct held_read *r, struct 
 static struct held_read *read_new(const struct held_server *s, struct request *req,
 				  const struct cached_part *part)
 {
-	struct held_read *r = xmalloc(sizeof(*r) + part->count * sizeof(r->entries[0]));
-	*r = (struct held_read){ .queue = s->link ? queue_of(s, req->lane) : NULL,
-				 .core = s->dest->core,
-				 .metrics = s->table->metrics,
-				 .req = req,
-				 .ping = part->ping,
-				 .cached_bytes = part->bytes,
-				 .entry_count = part->count };
-	for (uint32_t i = 0; i < part->count; i++) r->entries[i] = part->entries[i];
+	struct held_read *r =
+	    (struct held_read *)retry_queue_add(&cache_policy, key_of(s, req->lane), s->dest, req);
+	struct held_queue *q = queue_of(r);
+	const size_t bytes = part->count * sizeof(*part->entries);
+	r->metrics = s->table->metrics;
+	r->ping = part->ping;
+	r->cached_bytes = part->bytes;
+	r->entry_count = part->count;
+	if (bytes > 0) r->entries = memcpy(xmalloc(bytes), part->entries, bytes);
 	if (s->table->pool->slots) r->stamp_of_all = stamp_read(STAMP_OF_ALL);
-	if (r->queue) STAILQ_INSERT_TAIL(&r->queue->reads, r, in_queue);
-	request_keep_bytes(r->core, req);
-	request_hold(req);
+	r->is_released = !s->link;
+	q->server = s;
+	q->wait.on_end = on_reports;
+	if (!q->first && !r->is_released) q->first = r;
 	return r;
 }
 
@@ -312,9 +261,10 @@ void held_read_add(const struct held_server *s, struct request *req, const struc
 		   const struct cached_reply *reply)
 {
 	struct held_read *r = read_new(s, req, part);
-	read_keep_answer(
-	    r, &(struct answer){ .bytes = reply->bytes, .kind = reply->kind, .hits = reply->hits });
-	if (r == STAILQ_FIRST(&r->queue->reads)) queue_await_reports(r->queue, r->ping);
+	retry_entry_hold(
+	    &r->base,
+	    &(struct answer){ .bytes = reply->bytes, .kind = reply->kind, .hits = reply->hits });
+	if (r == queue_of(r)->first) queue_await_reports(queue_of(r));
 }
 
 void held_read_ask_rest(const struct held_server *s, struct request *req,

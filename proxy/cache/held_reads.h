@@ -1,4 +1,4 @@
-/* held_reads.h - reads whose cached part may be given only later.
+/* held_reads.h - the retry policy for reads whose cached part may be given only later.
  *
  * One Redis shows a client each write whole: an MGET reads all keys at one moment, and no read of a
  * pipeline is older than the one before it. A cached value keeps that rule if it was still current
@@ -13,7 +13,7 @@
  * memcached has no such rule. There only a read of many keys waits here, for its other keys.
  *
  * Threads:   the worker's own.
- * Ownership: a held read holds its request, as a connection would.
+ * Ownership: a retry queue holds the requests.
  * Errors:    if the reports are late or lost, the server answers. If the request for the other keys
  *            fails, so does the client's.
  */
@@ -23,17 +23,8 @@
 #include "proxy/cache/cache_table.h"
 #include "proxy/cache/partial_read.h"
 
-enum { HELD_LISTS = 1024 };
-
-/* The queues of a worker. Zero it to start. */
-struct held_reads {
-	LIST_HEAD(, held_queue) by_client[HELD_LISTS];
-	const struct held_queue *asking; /* its own request is on the way to the server; or NULL */
-};
-
 /* Where reads are held. It must stay until held_reads_release_all(). */
 struct held_server {
-	struct held_reads *all;
 	const struct cache_table *table;
 	struct dest *dest;
 	struct report_link *link; /* NULL: memcached */
@@ -63,6 +54,6 @@ void held_read_ask_rest(const struct held_server *s, struct request *req,
 /* Sends the held reads of the client to the server, since its next request must come after them. */
 void held_reads_release(const struct held_server *s, uint32_t lane);
 /* Sends those of all clients for the servers of this table. */
-void held_reads_release_all(struct held_reads *all, const struct cache_table *table);
+void held_reads_release_all(const struct cache_table *table);
 
 #endif

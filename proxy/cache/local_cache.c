@@ -325,7 +325,6 @@ static void cache_new(struct local_caches *all, const struct snapshot_view *view
 	if (!all->waiting) {
 		all->waiting = xmalloc(sizeof(*all->waiting));
 		waiting_reads_init(all->waiting);
-		all->held = xcalloc(1, sizeof(*all->held));
 		all->sent = xcalloc(1, sizeof(*all->sent));
 	}
 	cache->all = all;
@@ -336,11 +335,9 @@ static void cache_new(struct local_caches *all, const struct snapshot_view *view
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		struct dest *d = view->dests[pool->dest_base + i];
 		struct server_cache *s = &cache->servers[i];
-		*s = (struct server_cache){
-			.base = { take_read, keep_order },
-			.cache = cache,
-			.at = { .all = all->held, .table = &cache->table, .dest = d }
-		};
+		*s = (struct server_cache){ .base = { take_read, keep_order },
+					    .cache = cache,
+					    .at = { .table = &cache->table, .dest = d } };
 		if (spec->protocol == PROTOCOL_REDIS) s->at.link = trackers_link(all->trackers, d);
 		d->cache = &s->base;
 	}
@@ -353,7 +350,7 @@ static void cache_free(struct pool_cache **link)
 	for (uint32_t i = 0; i < cache->table.pool->spec->server_count; i++)
 		cache->servers[i].at.dest->cache = NULL;
 	waiting_reads_release_pool(cache->all->waiting, cache->table.pool);
-	held_reads_release_all(cache->all->held, &cache->table);
+	held_reads_release_all(&cache->table);
 	cache_table_fini(&cache->table);
 	scratch_fini(&cache->room);
 	scratch_fini(&cache->names);
@@ -387,7 +384,6 @@ void local_caches_close(struct local_caches *all)
 {
 	while (all->pools) cache_free(&all->pools);
 	free(all->waiting);
-	free(all->held);
 	free(all->sent);
 	all->waiting = NULL;
 }

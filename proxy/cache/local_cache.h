@@ -35,8 +35,7 @@ struct local_caches {
 
 	uint64_t serial; /* of the worker's snapshot */
 	struct pool_cache *pools;
-	struct waiting_reads *waiting; /* NULL before the first cache, as are the next two */
-	struct held_reads *held;
+	struct waiting_reads *waiting; /* NULL before the first cache, as is the next one */
 	struct sent_requests *sent;
 };
 

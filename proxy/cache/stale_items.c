@@ -14,7 +14,7 @@ static void send_own(struct dest *d, struct request *req, uint32_t lane)
 {
 	req->key_count = 1;
 	req->lane = lane;
-	req->patience = PATIENCE_ONE_TRY;
+	req->retry_mode = RETRY_MODE_ONE_TRY;
 	dest_send(d, req);
 }
 

@@ -103,7 +103,7 @@ struct core_heal {
 /* retry/queue.c */
 struct stray_pop;
 struct core_retry {
-	struct retry_queue *queues;	    /* a hash table; NULL: all requests are loose */
+	struct retry_queue *queues;	    /* a hash table; NULL: all requests are direct */
 	struct retry_queue *due, *last_due; /* act at the end of this turn */
 	uint32_t entry_count;		    /* requests in all queues */
 	bool awaits_turn_end, has_departure, is_closing;

@@ -104,7 +104,7 @@ static bool pool_is_known_cache(const struct server_pool *pool)
 
 bool request_outlives_client(const struct request *req)
 {
-	if (req->outlives_client || req->unheard_bytes > 0 || req->patience == PATIENCE_NONE)
+	if (req->outlives_client || req->unheard_bytes > 0 || req->retry_mode == RETRY_MODE_NONE)
 		return true;
 	return req->pool->codec->group(req->info) == OP_DELETE_LIKE &&
 	       pool_is_known_cache(req->pool);

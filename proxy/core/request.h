@@ -125,10 +125,10 @@ static inline struct lane_choice lane_bypass(uint8_t dialect)
 }
 
 /* What a request does while its server with replicas is in trouble: retry/README.md. */
-enum patience {
-	PATIENCE_FULL,	  /* it waits for a primary */
-	PATIENCE_ONE_TRY, /* it fails if it has not run, because its sender can ask elsewhere */
-	PATIENCE_NONE,	  /* it also fails at once if its check fails, and is never undone */
+enum retry_mode {
+	RETRY_MODE_WAIT,    /* it waits for a primary */
+	RETRY_MODE_ONE_TRY, /* it fails if it has not run, because its sender can ask elsewhere */
+	RETRY_MODE_NONE,    /* it also fails at once if its check fails, and is never undone */
 };
 
 /* What a command of several steps keeps with its request. This is the first field of the command's
@@ -163,10 +163,10 @@ struct request {
 	/* After a timeout was answered, the reply is passed on as well. The frame that sets this
 	 * becomes the request's bottom frame, and drops the request later. */
 	bool wants_late : 1;
-	uint8_t patience : 2; /* enum patience */
-	bool keeps_dest : 1;  /* it is a read that must not be sent to another copy of its server */
-	bool is_sample : 1;   /* its answer names the server of its key: sample.h */
-	bool has_script : 1;  /* kept_script is set */
+	uint8_t retry_mode : 2; /* enum retry_mode */
+	bool keeps_dest : 1; /* it is a read that must not be sent to another copy of its server */
+	bool is_sample : 1;  /* its answer names the server of its key: sample.h */
+	bool has_script : 1; /* kept_script is set */
 
 	bool prefers_primary : 1; /* a replica gets this read only if the primary fails */
 	bool asks : 1;		  /* a node of a Cluster gets ASKING before it */
@@ -239,7 +239,7 @@ static inline void request_enter_view(struct request *req, const struct server_p
 }
 
 /* A request that is made on behalf of `parent`, in the view and the pool that are named. It keeps
- * the client's order, patience and trace. The caller sets its bytes and keys, and sends it. */
+ * the client's order, retry mode and trace. The caller sets its bytes and keys, and sends it. */
 static inline __attribute__((always_inline)) struct request *
 request_new_child_in(struct snapshot_view *view, const struct server_pool *pool,
 		     const struct request *parent, const struct op_info *info, struct frame bottom)
@@ -252,7 +252,7 @@ request_new_child_in(struct snapshot_view *view, const struct server_pool *pool,
 	child->via = parent->via;
 	child->flags |= parent->flags & REQ_TRACED;
 	child->is_extra = parent->is_extra;
-	child->patience = parent->patience;
+	child->retry_mode = parent->retry_mode;
 	child->outlives_client = parent->outlives_client;
 	return child;
 }

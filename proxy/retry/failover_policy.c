@@ -84,7 +84,7 @@ static void init_entry(struct retry_entry *base, struct dest *d)
 	e->is_pop = outcome_is_pop(req->info);
 	/* Another connection would not watch the keys. */
 	if (req->via.kind == LANE_OWN && req->info->id != RESP_WATCH)
-		req->patience = PATIENCE_ONE_TRY;
+		req->retry_mode = RETRY_MODE_ONE_TRY;
 }
 
 static void fini_entry(struct retry_entry *e)
@@ -241,7 +241,7 @@ static void entry_on_doubt(struct failover_entry *e, struct request *try, const 
 {
 	struct retry_entry *base = &e->base;
 	const bool is_coordinated = pool_is_coordinated(queue_of(e)->primary->pool->spec);
-	const bool may_undo = try->patience != PATIENCE_NONE;
+	const bool may_undo = try->retry_mode != RETRY_MODE_NONE;
 	const bool may_go_on = may_undo && !base->queue->core->retry.is_closing;
 	const bool is_plain_pop = e->is_pop && !try->via.is_poll;
 	retry_entry_note_run(base);
@@ -306,7 +306,7 @@ static void entry_on_findings(struct failover_entry *e, const struct write_findi
 		metric_add(&queue_of(e)->primary->stats->m[SERVER_confirmed_later], 1);
 		entry_on_reply(e, &kept);
 	} else if (base->reply.has_not_written && base->req != NULL &&
-		   base->req->patience == PATIENCE_FULL) {
+		   base->req->retry_mode == RETRY_MODE_WAIT) {
 		retry_entry_again(base, ERR_READONLY, RETRY_AFTER_PAUSE);
 	} else {
 		entry_end_in_doubt(e);

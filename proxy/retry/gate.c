@@ -5,7 +5,7 @@
 /* Writes to racks, and writes that no client waits for, have limits of their own. */
 static bool is_exempt(const struct dest *d, const struct request *req)
 {
-	return req->patience == PATIENCE_NONE || req->unheard_bytes > 0 ||
+	return req->retry_mode == RETRY_MODE_NONE || req->unheard_bytes > 0 ||
 	       dest_write_extra_us(d) > 0;
 }
 

@@ -28,8 +28,9 @@ static const struct retry_policy *policy_of(const struct dest *d, const struct r
 static struct retry_key key_of(const struct dest *d, const struct request *req)
 {
 	if (d->pool->slots != NULL)
-		return (struct retry_key){ d->pool->limits.pool, req->lane, req->slot };
-	return (struct retry_key){ d->server->copy->search, req->lane, 0 };
+		return (struct retry_key){ d->pool->limits.pool, req->lane, req->slot,
+					   STAGE_PRIMARY };
+	return (struct retry_key){ d->server->copy->search, req->lane, 0, STAGE_PRIMARY };
 }
 
 static inline bool has_queue(const struct dest *d, const struct request *req)
@@ -89,22 +90,23 @@ static bool take_in_cluster(struct dest *d, struct request *req)
 		return true;
 	}
 	/* Reads at replicas must not pass a write, however long it takes. */
-	const bool may_be_loose = !slot_request_is_wide(req) && pool->slots->are_known &&
-				  &pool->servers[pool->slots->owners[req->slot - 1]] == d->server &&
-				  (!pool->reads_replicas || req->info->access == OP_READ);
-	if (may_be_loose) retry_send_to_slot(d, req);
+	const bool may_go_direct =
+	    !slot_request_is_wide(req) && pool->slots->are_known &&
+	    &pool->servers[pool->slots->owners[req->slot - 1]] == d->server &&
+	    (!pool->reads_replicas || req->info->access == OP_READ);
+	if (may_go_direct) retry_send_to_slot(d, req);
 	else retry_queue_join(&slot_policy, key_of(d, req), d, req);
 	return true;
 }
 
-static bool primary_takes_loose(const struct dest *d, const struct request *req)
+static bool primary_takes_direct(const struct dest *d, const struct request *req)
 {
 	/* The keys are watched on this one connection, so only a WATCH can wait for another. */
 	if (req->via.kind == LANE_OWN)
 		return req->info->id != RESP_WATCH ||
 		       (d->state == DEST_READY && d->detour != DETOUR_DEPOSED &&
 			d->server->addr.len > 0 && !d->server->copy->is_lost);
-	if (req->patience == PATIENCE_NONE) return !has_queue(d, req);
+	if (req->retry_mode == RETRY_MODE_NONE) return !has_queue(d, req);
 	if (!dest_is_in_service(d) || !client_needs_no_queue(d, req)) return false;
 	const bool writes = outcome_effect(req) != EFFECT_NONE;
 	/* The queue puts the elements of a pop back, and keeps reads at replicas behind a write. */
@@ -122,14 +124,14 @@ static bool take(struct dest *d, struct request *req)
 		return true;
 	find_slot(d, req);
 	if (d->pool->slots != NULL) return take_in_cluster(d, req);
-	if (policy_of(d, req) == NULL || primary_takes_loose(d, req)) return false;
+	if (policy_of(d, req) == NULL || primary_takes_direct(d, req)) return false;
 	retry_queue_join(&failover_policy, key_of(d, req), d, req);
 	return true;
 }
 
-/* --- loose requests that meet trouble ------------------------------------------------------ */
+/* --- direct requests that meet trouble ------------------------------------------------------ */
 
-static bool is_loose(const struct dest *d, const struct request *req)
+static bool is_direct(const struct dest *d, const struct request *req)
 {
 	return !(req->flags & REQ_EXPIRED) && req->sent_buf != NULL && policy_of(d, req) != NULL;
 }
@@ -143,11 +145,11 @@ static void on_trouble(struct conn *c)
 {
 	uint32_t count = 0;
 	retry_queues_on_wait(c->dest, WAIT_NONE);
-	if (!c->has_loose || c->head == NULL) return;
-	c->has_loose = false;
+	if (!c->has_direct || c->head == NULL) return;
+	c->has_direct = false;
 	struct request ***links = xcalloc(c->count, sizeof(*links));
 	for (struct request **link = &c->head; *link != NULL; link = &(*link)->dest_next)
-		if (is_loose(c->dest, *link)) links[count++] = link;
+		if (is_direct(c->dest, *link)) links[count++] = link;
 	while (count > 0) {
 		struct request **link = links[--count];
 		conn_replace(c, link, adopt(c, *link));
@@ -160,7 +162,7 @@ static struct request *on_refusal(struct conn *c, struct request *req)
 {
 	dest_doubt_role(c->dest);
 	on_trouble(c);
-	return is_loose(c->dest, req) ? adopt(c, req) : req;
+	return is_direct(c->dest, req) ? adopt(c, req) : req;
 }
 
 const struct retry_hooks retry_hooks = { .take = take,
@@ -171,7 +173,7 @@ const struct retry_hooks retry_hooks = { .take = take,
 
 void retry_adopt(struct core *core, const struct snapshot_view *old)
 {
-	/* A slot may have another owner now, at which new requests would overtake loose ones. */
+	/* A slot may have another owner now, at which new requests would overtake direct ones. */
 	for (uint32_t i = 0; i < old->pool_count; i++) {
 		const struct server_pool *pool = old->pools[i];
 		if (pool->slots == NULL || slot_pool_now(core, pool) == pool) continue;

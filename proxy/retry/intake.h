@@ -1,7 +1,7 @@
 /* intake.h - which requests get a retry queue.
  *
- * Most requests are *loose*: they go straight to a connection, which keeps their order. A client
- * gets a queue when a request has to wait, or when loose ones may have to be sent again.
+ * Most requests are *direct*: they go straight to a connection, which keeps their order. A client
+ * gets a queue when a request has to wait, or when direct ones may have to be sent again.
  *
  * Threads:   the worker's own.
  * Ownership: a request that is taken is answered later.

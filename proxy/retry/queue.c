@@ -127,7 +127,7 @@ static struct retry_queue *queue_get(const struct retry_policy *policy, struct r
 	TAILQ_INIT(&q->entries);
 	io_timer_init(&q->timer, &d->core->loop, queue_on_timer, q);
 	HASH_ADD(hh, d->core->retry.queues, key, sizeof(q->key), q);
-	policy->init_queue(q, d);
+	if (policy->init_queue != NULL) policy->init_queue(q, d);
 	return q;
 }
 
@@ -192,7 +192,7 @@ static struct retry_entry *entry_new(struct retry_queue *q, struct dest *d, stru
 	/* A reply that broke off may have begun to fill them in. */
 	if (req->ends != NULL)
 		*req->ends = (struct value_ends){ .at = req->ends->at, .count = req->ends->count };
-	q->policy->init_entry(e, d);
+	if (q->policy->init_entry != NULL) q->policy->init_entry(e, d);
 	entry_tally(e, 1);
 	q->core->retry.entry_count++;
 	return e;
@@ -247,19 +247,37 @@ void retry_entry_answer(struct retry_entry *e, const struct answer *a)
 	else request_reply(req, a);
 }
 
-/* The entry leaves the list first: the answer may bring the client's next request. */
-void retry_entry_end(struct retry_entry *e, const struct answer *a)
+static void entry_unlink(struct retry_entry *e)
 {
 	struct retry_queue *q = e->queue;
 	entry_tally(e, UINT32_MAX);
 	if (q->unsent == e) q->unsent = TAILQ_NEXT(e, link);
 	TAILQ_REMOVE(&q->entries, e, link);
 	q->core->retry.entry_count--;
-	retry_entry_answer(e, a);
-	q->policy->fini_entry(e);
+}
+
+static void entry_free(struct retry_entry *e)
+{
+	if (e->queue->policy->fini_entry != NULL) e->queue->policy->fini_entry(e);
 	entry_keep_reply(e, (struct early_reply){ 0 });
 	request_keys_fini(&e->keys);
 	buf_unref(e->memory);
+}
+
+/* The entry leaves the list first: the answer may bring the client's next request. */
+void retry_entry_end(struct retry_entry *e, const struct answer *a)
+{
+	entry_unlink(e);
+	retry_entry_answer(e, a);
+	entry_free(e);
+}
+
+static void entry_keep_answer(struct retry_entry *e, const struct answer *a)
+{
+	struct early_reply kept = { .kind = a->kind, .hits = a->hits, .tag = a->tag };
+	if (a->bytes.n > 0)
+		kept.buf = buf_hold(&e->queue->core->bufs, a->buf, a->bytes, &kept.bytes);
+	entry_keep_reply(e, kept);
 }
 
 /* --- order --------------------------------------------------------------------------------- */
@@ -301,10 +319,8 @@ void retry_entry_note_run(struct retry_entry *e)
 static void entry_repeat_read(struct retry_entry *e, const struct answer *a, enum err why)
 {
 	struct retry_queue *q = e->queue;
-	struct early_reply kept = { .kind = a->kind, .hits = a->hits, .tag = a->tag };
-	if (!core_is_low(q->core))
-		kept.buf = buf_hold(&q->core->bufs, a->buf, a->bytes, &kept.bytes);
-	entry_keep_reply(e, kept);
+	if (core_is_low(q->core)) entry_keep_reply(e, (struct early_reply){ 0 });
+	else entry_keep_answer(e, a);
 	entry_change(e, RETRY_WAITING, why);
 	q->has_early_reads = true;
 }
@@ -362,7 +378,7 @@ static void entry_claim_order(struct retry_entry *e)
 
 static bool entry_follows_pending_write(struct retry_entry *e)
 {
-	if (!e->writes || !pending_writes_exist() || e->req->patience == PATIENCE_NONE)
+	if (!e->writes || !pending_writes_exist() || e->req->retry_mode == RETRY_MODE_NONE)
 		return false;
 	const struct write_ticket ticket = entry_ticket(e);
 	return pending_writes_precede(&ticket);
@@ -382,7 +398,7 @@ static bool entry_may_wait(const struct retry_entry *e, enum err why)
 	if (!err_is_not_run(why) || q->core->retry.entry_count > q->dest->pool->spec->inflight_max)
 		return false;
 	return !err_is_outage(why) ||
-	       (e->req->patience == PATIENCE_FULL && e->req->unheard_bytes == 0);
+	       (e->req->retry_mode == RETRY_MODE_WAIT && e->req->unheard_bytes == 0);
 }
 
 static void entry_count_wait(struct retry_entry *e)
@@ -510,6 +526,7 @@ static void try_on_answer(struct frame *f, struct request *try, const struct ans
 	struct retry_entry *e = f->owner;
 	struct retry_queue *q = e->queue;
 	try->wants_late = false;
+	e->try = NULL;
 	if (e->state == RETRY_SENT) {
 		retry_entry_set_state(e, RETRY_WAITING);
 		e->req->waited_us = (uint32_t)(try->start_us - e->req->start_us) + try->waited_us;
@@ -550,7 +567,7 @@ static struct request *child_new(const struct retry_entry *e, const struct op_in
 static void entry_begin_try(struct retry_entry *e, struct request *try)
 {
 	const struct request *req = e->req;
-	try->is_retry = true;
+	e->try = try;
 	try->head = req->sent;
 	try->in = req->sent_buf;
 	try->key_count = req->key_count;
@@ -696,6 +713,14 @@ static void queues_on_turn_end(struct frame *f, struct request *req, const struc
 
 /* --- taking requests ----------------------------------------------------------------------- */
 
+static struct retry_entry *queue_append(struct retry_queue *q, struct dest *d, struct request *req)
+{
+	request_keep_bytes(q->core, req);
+	struct retry_entry *e = entry_new(q, d, req);
+	TAILQ_INSERT_TAIL(&q->entries, e, link);
+	return e;
+}
+
 void retry_queue_join(const struct retry_policy *policy, struct retry_key key, struct dest *d,
 		      struct request *req)
 {
@@ -706,9 +731,7 @@ void retry_queue_join(const struct retry_policy *policy, struct retry_key key, s
 		request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
 		return;
 	}
-	request_keep_bytes(core, req);
-	struct retry_entry *e = entry_new(q, d, req);
-	TAILQ_INSERT_TAIL(&q->entries, e, link);
+	struct retry_entry *e = queue_append(q, d, req);
 	struct dest *to = entry_locate(e);
 	if (e->is_over) retry_queue_wake(q);
 	else if (to != NULL && q->counts[RETRY_WAITING] == 1 && entry_advance(e, to)) return;
@@ -728,6 +751,7 @@ struct request *retry_queue_adopt(const struct retry_policy *policy, struct retr
 	struct request *try = request_new_child(req, req->info, bottom);
 	entry_begin_try(e, try);
 	request_hold(try);
+	try->is_retry = true;
 	try->flags |= req->flags & REQ_TAGGED;
 	try->dest_next = req->dest_next;
 	try->start_us = req->start_us;
@@ -737,6 +761,46 @@ struct request *retry_queue_adopt(const struct retry_policy *policy, struct retr
 	try->sent_buf = buf_ref(req->sent_buf);
 	req->flags &= (uint8_t)~REQ_TAGGED;
 	return try;
+}
+
+/* --- reads whose policy sends the tries ----------------------------------------------------- */
+
+struct retry_entry *retry_queue_add(const struct retry_policy *policy, struct retry_key key,
+				    struct dest *d, struct request *req)
+{
+	struct retry_queue *q = queue_get(policy, key, d);
+	queue_set_dest(q, d);
+	return queue_append(q, d, req);
+}
+
+static void entry_give_up_try(const struct retry_entry *e)
+{
+	if (e->try != NULL) e->try->bottom = request_unheeded(e->queue->core);
+}
+
+struct request *retry_entry_new_try(struct retry_entry *e)
+{
+	const struct frame bottom = { .reply = try_on_answer, .owner = e };
+	entry_give_up_try(e);
+	entry_begin_try(e, request_new_child(e->req, e->req->info, bottom));
+	return e->try;
+}
+
+void retry_entry_hold(struct retry_entry *e, const struct answer *a)
+{
+	entry_keep_answer(e, a);
+	entry_change(e, RETRY_HELD, a->err);
+}
+
+struct request *retry_entry_take(struct retry_entry *e)
+{
+	struct retry_queue *q = e->queue;
+	struct request *req = e->req;
+	entry_give_up_try(e);
+	entry_unlink(e);
+	entry_free(e);
+	queue_mark_due(q);
+	return request_release(q->core, req) ? req : NULL;
 }
 
 /* --- all queues of a worker ---------------------------------------------------------------- */

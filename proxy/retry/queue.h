@@ -6,8 +6,8 @@
  *
  * Threads:   the worker's own.
  * Ownership: the queue holds its requests (request_hold()). Their bytes are in `sent`, and count
- * for `memory_max`. A queue frees itself when it is empty. Errors:    a request that cannot wait
- * any longer gets the reason for its last delay.
+ *            for `memory_max`. A queue frees itself when it is empty.
+ * Errors:    a request that cannot wait any longer gets the reason for its last delay.
  */
 #ifndef TWINRING_PROXY_RETRY_QUEUE_H
 #define TWINRING_PROXY_RETRY_QUEUE_H
@@ -19,7 +19,7 @@
 enum retry_state {
 	RETRY_SENT,    /* a connection has its try */
 	RETRY_WAITING, /* it has not run, or it only reads */
-	RETRY_HELD,    /* it has run, and its policy looks for a proof; later requests wait */
+	RETRY_HELD,    /* it has a reply, and its policy looks for a proof; later requests wait */
 	RETRY_STRAY,   /* it is answered, but its policy still has elements to put back */
 	RETRY_STATES,
 };
@@ -30,6 +30,7 @@ struct retry_entry {
 	struct retry_queue *queue;
 	struct buf *memory;  /* this struct lies in it */
 	struct request *req; /* NULL: it has been answered */
+	struct request *try; /* under way; or NULL */
 	enum retry_state state;
 	enum err err;		  /* why its last try has failed; ERR_NONE: it has met no trouble */
 	uint64_t until_us;	  /* its time is over then */
@@ -44,10 +45,14 @@ struct retry_entry {
 	bool is_wide; /* the server may refuse it, and run the next request all the same */
 };
 
+/* A read may pass a queue of each stage, from the last to the first. */
+enum retry_stage { STAGE_PRIMARY, STAGE_REPLICAS, STAGE_CACHE };
+
 struct retry_key {
 	uint64_t server; /* the policy's number for the server, or for the Cluster */
 	uint32_t client; /* request.lane */
-	uint32_t slot;	 /* request.slot */
+	uint16_t slot;	 /* request.slot */
+	uint16_t stage;	 /* enum retry_stage */
 };
 
 /* A policy's own struct begins with it. */
@@ -78,6 +83,7 @@ struct retry_queue {
 	bool is_gated, awaits_reach, is_due, needs_review, has_early_reads, counts_waits;
 };
 
+/* Only the policies of STAGE_PRIMARY need more than the sizes and `judge`. */
 struct retry_policy {
 	size_t queue_size, entry_size;
 	uint8_t order; /* enum retry_order */
@@ -118,6 +124,18 @@ struct request *retry_queue_adopt(const struct retry_policy *policy, struct retr
 /* For retry_hooks.on_wait and on_held. */
 void retry_queues_on_wait(struct dest *d, enum wait_progress progress);
 void retry_try_on_held(const struct request *try, const struct early_reply *reply);
+
+/* --- for policies of reads, which send their own tries to the stage below ------------------ */
+
+/* Puts `req` at the end of its queue. The caller sends a try for it, or holds it, at once. */
+struct retry_entry *retry_queue_add(const struct retry_policy *policy, struct retry_key key,
+				    struct dest *d, struct request *req);
+/* A try with the bytes of the request, for dest_send(). An open try is given up. */
+struct request *retry_entry_new_try(struct retry_entry *e);
+/* Keeps a copy of the answer for retry_entry_early_answer(). */
+void retry_entry_hold(struct retry_entry *e, const struct answer *a);
+/* Frees the entry, and gives its try up. Returns its request; NULL: nobody awaits that. */
+struct request *retry_entry_take(struct retry_entry *e);
 
 /* --- for policies -------------------------------------------------------------------------- */
 

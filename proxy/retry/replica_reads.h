@@ -1,4 +1,4 @@
-/* replica_reads.h - send reads to the copies of a server: `reads: near` and `reads: replicas`.
+/* replica_reads.h - the retry policy for `reads: near` and `reads: replicas`.
  *
  * Routes lead every request to the destination of the primary, which asks this module first. A read
  * tries the preferred replicas, then the primary, then the other replicas, until one answers. A
@@ -15,7 +15,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: the worker has the table of clients from its first such pool on. While copies are
- *            asked, this module holds the client's request (request_hold()).
+ *            asked, a retry queue holds the client's request.
  * Errors:    if all copies fail, the read gets the last error.
  */
 #ifndef TWINRING_PROXY_RETRY_REPLICA_READS_H

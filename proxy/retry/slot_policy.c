@@ -189,7 +189,7 @@ static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struc
 	queue_believe_node(q);
 	if (trouble == ERR_CLUSTER_DOWN || trouble == ERR_LOADING) q->base.dest->is_refusing = true;
 	/* A write that only this primary may get: redis/blocking/put_back.c. */
-	e->base.is_over |= req->patience == PATIENCE_NONE && req->info->access == OP_WRITE &&
+	e->base.is_over |= req->retry_mode == RETRY_MODE_NONE && req->info->access == OP_WRITE &&
 			   r->kind == REDIRECTION_MOVED;
 	/* No failover will bring the Cluster up again. */
 	e->base.is_over |=

@@ -137,7 +137,8 @@ fan_request_like(struct fan *f, const struct request *parent, enum fan_wait wait
 	req->key = f->key;
 	req->key_count = f->key_count;
 	req->is_extra |= f->is_extra;
-	if (f->has_other_way && req->patience == PATIENCE_FULL) req->patience = PATIENCE_ONE_TRY;
+	if (f->has_other_way && req->retry_mode == RETRY_MODE_WAIT)
+		req->retry_mode = RETRY_MODE_ONE_TRY;
 	req->head = head;
 	req->body = body;
 	req->in = in;

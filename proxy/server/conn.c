@@ -10,21 +10,18 @@
 #include "common/net/net.h"
 #include "common/net/tls.h"
 #include "common/proto/memcached/codec_mc.h"
-#include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/resp_commands.h"
-#include "common/proto/redis/resp_constants.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
 #include "proxy/server/conn_confirm.h"
-#include "proxy/server/conn_login.h"
+#include "proxy/server/conn_errors.h"
+#include "proxy/server/conn_inspect.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
+#include "proxy/server/conn_trouble.h"
 #include "proxy/server/host_name.h"
 #include "proxy/server/late_writes.h"
 #include "proxy/server/open_writes.h"
-#include "proxy/server/outcome.h"
-#include "proxy/server/redirection.h"
-#include "proxy/server/retry_hooks.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -36,21 +33,11 @@ enum {
 	 * come too late, and while they are in time. */
 	LATE_MAX = 4 * 1024 * 1024,
 	UNWANTED_MAX = 64 * 1024 * 1024,
-	/* Requests that no client waits for are dropped only when the oldest has waited so long. */
-	UNHEARD_BURST_US = 10000,
-	UNHEARD_SPARED = 1024 * 1024, /* bytes of them that are kept even when memory is short */
-	UNHEARD_SLOW_FACTOR = 8,      /* so many times `unheard_max` may wait for a slow copy */
-	UNHEARD_LOG_US = 10000000,
 	UNREACHABLE_US = 500000, /* between two tries to reach a host in a short break */
 	HANGUPS_MAX = 6,	 /* two for each request of a greeting that can be left out */
 	TURN_BYTES = 128 * 1024, /* of one server, before it is the turn of the others */
 	SWEEP_US = 10000,	 /* how exact timeouts are                            */
 };
-
-static void conn_count(struct conn *c, enum server_metric m, uint64_t n)
-{
-	metric_add(&c->dest->stats->m[m], n);
-}
 
 /* A request that had timed out cannot be executed any more. */
 static void conn_count_resolved(struct conn *c)
@@ -172,16 +159,6 @@ static void conn_outlast_breaks(struct conn *c)
 	io_outlast_break(c->fd, ms);
 }
 
-/* A rack gets the keys of failed writes from its copies. If the kernel delivered such a write
- * later, it would run twice. */
-static void conn_rule_out_late_writes(struct conn *c)
-{
-	const struct pool_spec *spec = c->dest->pool->spec;
-	c->forgets_unsent = c->core->heal.has_journals && spec->protocol == PROTOCOL_REDIS &&
-			    (spec->rack || spec->distribution == RING_DYNOMITE);
-	if (c->forgets_unsent) io_forget_unsent(c->fd);
-}
-
 /* For a connection that has sent no request yet. The new socket is opened at the end of the turn,
  * when no event of the old one can come any more. */
 static void conn_retry(struct conn *c)
@@ -224,7 +201,7 @@ static void conn_on_connected(struct conn *c)
 {
 	struct dest *d = c->dest;
 	dial_on_connected(&c->dial);
-	conn_rule_out_late_writes(c);
+	late_writes_on_connected(c);
 	if (conn_await_lookup(c)) return;
 	if (d->server->name) {
 		if (!host_name_on_connected(d->server->name, &c->dial.addr)) conn_restart(c);
@@ -317,7 +294,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 	c->lane = lane;
 	c->resp = dest_lane_dialect(d, lane);
 	c->tail = &c->head;
-	c->inspects_requests = d->pool->has_local_cache || d->pool->slots;
+	c->inspects_requests = conn_inspects_from_start(d->pool);
 	dial_begin(&c->dial);
 	const enum err e = conn_dial(c);
 	if (e != ERR_NONE) {
@@ -367,27 +344,6 @@ static bool conn_end_is_failure(const struct conn *c, enum err e)
 	return d->state == DEST_READY || d->probe == c;
 }
 
-static void conn_fail(const struct conn *c, struct request *req, enum err e)
-{
-	const char *server = c->dest->server->spec->ring_name;
-	const bool was_sent = req->queued_at < c->sent_bytes;
-	req->met_silence = was_sent && !c->is_responsive;
-	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
-	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
-	if (req->view) faults_count_unanswered(c->dest->server->stats, c->core->index, e);
-	/* An open connection still sends a request that has timed out. */
-	const bool is_dismissed = c->confirm && conn_confirm_is_dismissed(c);
-	const bool in_doubt = (was_sent && !is_dismissed) || c->state != CONN_CLOSED;
-	if (pool_tells_outcome(c->dest->pool) && req->view) {
-		e = in_doubt ? outcome_of_unanswered(req, e) : outcome_of_unsent(e);
-		/* A request that wants its late reply was counted when it timed out. */
-		if (err_is_unconfirmed(e) && !req->wants_late && !req->is_retry)
-			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
-	}
-	if (in_doubt) request_fail_in_doubt(req, e, server);
-	else request_fail(req, e, server);
-}
-
 /* Answer the requests of a closed connection with the reason. */
 static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 {
@@ -404,11 +360,6 @@ static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 		}
 		req = next;
 	}
-}
-
-void conn_on_trouble(struct conn *c)
-{
-	if (c->dest->server->copy) c->core->retry.hooks->on_trouble(c);
 }
 
 void conn_replace(struct conn *c, struct request **link, struct request *other)
@@ -504,7 +455,7 @@ static bool conn_move_queue(struct conn *c)
 	fresh->tail = c->tail;
 	fresh->cursor = c->cursor;
 	fresh->was_late = c->was_late;
-	fresh->has_loose = c->has_loose;
+	fresh->has_direct = c->has_direct;
 	fresh->late_write = c->late_write;
 	c->late_write.since_us = 0;
 	fresh->count = c->count;
@@ -639,34 +590,9 @@ static inline __attribute__((always_inline)) void conn_append(struct conn *c, st
 	conn_mark_dirty(c);
 }
 
-/* ASKING holds for one command, or for one transaction. So scripts have to be loaded before it. */
-static void conn_queue_asking(struct conn *c, const struct request *req)
+void conn_queue_as_it_is(struct conn *c, struct request *req, bool keeps)
 {
-	struct request *asking =
-	    request_new_own(c->core, &resp_command_at(RESP_ASKING)->op, request_unheeded(c->core),
-			    SLICE(RESP_REQUEST_ASKING));
-	asking->via.dialect = c->resp;
-	if (req->info->scripts) conn_look_for_scripts(c, req);
-	conn_queue(c, asking);
-}
-
-/* A retry queue may have to send the request again: it keeps all its bytes. */
-static __attribute__((noinline)) void conn_queue_inspected(struct conn *c, struct request *req)
-{
-	if (c->owes_login) conn_login_before(c, req);
-	if (c->label_due_us) conn_redis_reread_label(c, req);
-	if (c->confirm) conn_confirm_on_queue(c, req);
-	if (req->asks) conn_queue_asking(c, req);
-	const bool may_repeat = c->dest->pool->slots
-				    ? req->slot != 0
-				    : c->dest->server->copy && req->view && !req->unheard_bytes;
-	c->has_loose |= may_repeat && !req->is_retry;
-	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
-	struct buf *before = may_repeat ? req->sent_buf : NULL;
-	conn_append(c, req, may_repeat || req->info->keep_sent);
-	if (c->dest->pool->has_local_cache)
-		open_writes_add(&c->writes, c->core, c->dest->pool, c->dest->id, req);
-	if (before) buf_unref(before);
+	conn_append(c, req, keeps);
 }
 
 void conn_queue(struct conn *c, struct request *req)
@@ -677,73 +603,9 @@ void conn_queue(struct conn *c, struct request *req)
 
 void conn_queue_kept(struct conn *c, struct request *req)
 {
-	c->has_loose = true;
-	if (c->owes_login || c->dest->pool->has_local_cache || req->sent_buf || req->body.n > 0)
-		conn_queue_inspected(c, req);
+	c->has_direct = true;
+	if (conn_inspects_kept(c, req)) conn_queue_inspected(c, req);
 	else conn_append(c, req, true);
-}
-
-/* In a rack a dropped write leaves the copy different. So there `unheard_max` counts what has come
- * since the server's last answer: it holds for a hung server, and spares a slow one. The largest
- * request does not count, because a good server needs a while to answer it, too. */
-static bool conn_is_at_unheard_max(const struct conn *c)
-{
-	const struct server_pool *pool = c->dest->pool;
-	const uint64_t most = pool->unheard_max_bytes;
-	if (pool->spec->distribution != RING_DYNOMITE) return c->unheard_bytes >= most;
-	return c->unanswered.sum - c->unanswered.largest >= most ||
-	       c->unheard_bytes / UNHEARD_SLOW_FACTOR >= most;
-}
-
-/* NULL: there is room for `more` bytes. Else the setting that forbids them. */
-static const char *conn_unheard_limit(const struct conn *c, uint32_t more)
-{
-	if (conn_is_at_unheard_max(c)) return "unheard_max";
-	/* Many servers may stand still at once. Half of the memory is left to clients that wait. */
-	return c->unheard_bytes >= UNHEARD_SPARED && core_is_short(c->core, more, 2)
-		   ? "half of memory_max"
-		   : NULL;
-}
-
-static void conn_drop_unheard(struct conn *c, const char *limit)
-{
-	struct dest *d = c->dest;
-	conn_count(c, SERVER_unheard_dropped, 1);
-	if (core_now(c->core) < d->unheard_log_us) return;
-	d->unheard_log_us = core_now(c->core) + UNHEARD_LOG_US;
-	log_warn("pool %s: server %s is %u requests behind, and %s is reached: requests that no "
-		 "client waits for are dropped",
-		 d->pool->spec->name, d->server->spec->ring_name, c->count, limit);
-}
-
-bool conn_takes_unheard(struct conn *c, const struct request *req)
-{
-	const uint64_t oldest_at = c->head ? c->head->queued_at : c->queued_bytes;
-	if (c->unanswered.oldest_at != oldest_at) {
-		c->unanswered.oldest_at = oldest_at;
-		c->unanswered.sum = c->unanswered.largest = 0;
-	}
-	const char *limit = conn_unheard_limit(c, req->unheard_bytes);
-	/* Replies do not count down, which would cost every request something. So the sum is made
-	 * anew when it seems too large, unless the queue has stood still since the last time. */
-	if (limit && c->unheard_from != oldest_at) {
-		c->unheard_from = oldest_at;
-		c->unheard_bytes = 0;
-		for (const struct request *r = c->head; r; r = r->dest_next)
-			c->unheard_bytes += r->unheard_bytes;
-		limit = conn_unheard_limit(c, req->unheard_bytes);
-	}
-	if (limit && c->head && core_now(c->core) < c->head->start_us + UNHEARD_BURST_US)
-		limit = NULL;
-	if (c->count >= c->dest->pool->spec->inflight_max) limit = "inflight_max";
-	if (limit && c->head) {
-		conn_drop_unheard(c, limit);
-		return false;
-	}
-	c->unheard_bytes += req->unheard_bytes;
-	c->unanswered.sum += req->unheard_bytes;
-	if (req->unheard_bytes > c->unanswered.largest) c->unanswered.largest = req->unheard_bytes;
-	return true;
 }
 
 /* The queue has to wait: copy what would keep large buffers. */
@@ -922,52 +784,6 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	return true;
 }
 
-static void conn_count_refusal(const struct conn *c, const struct request *req, struct slice error)
-{
-	static const char no_reason[] = "-EXECABORT Transaction discarded because of previous";
-	const struct dest *d = c->dest;
-	const enum fault f = faults_note_reply(d->server->stats, error);
-	if (!req->view || (req->flags & REQ_EXPIRED)) return;
-	/* While keys move the proxy tries EVALSHA, and does with EVAL if that is refused. */
-	if (req->pool->in_transition && redis_digest_read(error) == DIGEST_REFUSED) return;
-	faults_count_server(d->server->stats, c->core->index, f);
-	/* The client gets only the reply to EXEC, so its frame cannot tell who is to blame. With
-	 * replicas it gets an error of the proxy instead. */
-	if (!d->pool->has_replicas && memmem(error.p, error.n, no_reason, strlen(no_reason)))
-		faults_count_pool(req->pool->stats, c->core->index, f);
-}
-
-static void conn_note_error(struct conn *c, const struct request *req, struct slice error)
-{
-	struct dest *d = c->dest;
-	conn_count(c, SERVER_error_replies, 1);
-	conn_count_refusal(c, req, error);
-	if (d->pool->codec->protocol != PROTOCOL_REDIS) return;
-	if (req->info->scripts) conn_on_script_error(c, error);
-	if (!d->pool->slots) quirks_see_error(d->pool, d->server, error);
-	if (c->state != CONN_READY || d->probe == c ||
-	    !quirks_close_for_readonly(&d->quirks, d->pool, d->server, error, c->dial.began_us))
-		return;
-	/* The next connection may reach the new primary, where our number is another client's. */
-	c->server_id = 0;
-	d->address_skip = 1; /* another address of the name may be the primary */
-	dest_doubt_address(d);
-	conn_retire(c, CONN_OWED_US);
-}
-
-/* Returns the request that gets the reply. A redirection is no error of a Cluster's node. */
-static __attribute__((cold, noinline)) struct request *
-conn_on_error_reply(struct conn *c, struct request *req, struct slice error)
-{
-	struct dest *d = c->dest;
-	const bool is_redirected = d->pool->slots && req->slot &&
-				   redirection_of_request(req, error).kind != REDIRECTION_NONE;
-	if (!is_redirected) conn_note_error(c, req, error);
-	const bool may_not_have_run =
-	    is_redirected || (d->pool->slots && outcome_of_node_refusal(req, error) != ERR_NONE);
-	return may_not_have_run ? c->core->retry.hooks->on_refusal(c, req) : req;
-}
-
 static inline __attribute__((always_inline)) void
 conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct reply *reply)
 {
@@ -978,10 +794,9 @@ conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct r
 	if (!conn_is_awaited(req)) c->late_bytes += bytes.n;
 	if (reply->kind == REPLY_ERROR) {
 		req = conn_on_error_reply(c, req, bytes);
-		if (quirks_is_stray_redirection(c->dest->pool, req->info, bytes)) {
-			bytes = SLICE("-ERR the server " CLUSTER_NODE_TEXT "\r\n");
-			buf = NULL;
-		}
+		const struct slice error = conn_error_for_client(c, req, bytes);
+		if (error.p != bytes.p) buf = NULL;
+		bytes = error;
 	}
 	/* One look for what is rare. */
 	if (req->flags & (REQ_EXPIRED | REQ_TRACED) && conn_deliver_rare(c, req, bytes, reply))
@@ -1273,20 +1088,9 @@ static bool conn_is_saturated(const struct conn *c, uint64_t now_us)
 	return c->head->info->access == OP_READ && !(conn_must_wait(c) && conn_redis_has_writes(c));
 }
 
-/* The server does not owe the reply to a WAIT before that has run out. */
-static void conn_look_for_silence(struct conn *c, uint64_t now_us)
-{
-	const struct request *req = c->confirm ? conn_confirm_next(c) : c->head;
-	if (!req) return;
-	const uint64_t since_us = req->start_us > c->read_us ? req->start_us : c->read_us;
-	if (now_us < since_us + CONN_SILENT_US) return;
-	const uint64_t allowed_us = c->confirm ? conn_confirm_on_slow(c) : 0;
-	if (now_us >= since_us + allowed_us + CONN_SILENT_US) c->is_responsive = false;
-}
-
 static void conn_expire(struct conn *c, uint64_t now_us)
 {
-	if (c->is_responsive && c->dest->server->copy) conn_look_for_silence(c, now_us);
+	if (c->dest->server->copy) conn_look_for_trouble(c, now_us);
 	if (conn_is_too_late(c, now_us) || late_writes_are_overdue(c, now_us))
 		dest_give_up(c->dest, c);
 	if (c->state == CONN_CLOSED) return;
@@ -1298,9 +1102,6 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		else if (!conn_must_wait(c)) conn_close(c, ERR_NONE);
 		return;
 	}
-	/* A write whose reply is held may still be confirmed. */
-	if (c->confirm && c->cursor && c->cursor->deadline_us && c->cursor->deadline_us <= now_us)
-		conn_on_trouble(c);
 	const bool is_patient = c->state != CONN_QUARANTINE && dest_write_extra_us(c->dest) > 0;
 	const bool is_saturated = conn_is_saturated(c, now_us);
 	uint32_t expired = 0, late_writes = 0;

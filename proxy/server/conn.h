@@ -48,7 +48,7 @@ struct conn {
 	/* It is open, and has not owed a reply for CONN_SILENT_US. The sweep looks for that only at
 	 * servers with replicas and in Clusters. */
 	bool is_responsive;
-	bool has_loose;		/* a retry queue may have to take requests over */
+	bool has_direct;	/* a retry queue may have to take requests over */
 	bool carried;		/* it has answered something in time */
 	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
@@ -112,15 +112,19 @@ enum {
 	CONN_SILENT_US = 200000, /* shorter than the timeouts of most clients */
 };
 
+static inline void conn_count(struct conn *c, enum server_metric m, uint64_t n)
+{
+	metric_add(&c->dest->stats->m[m], n);
+}
+
 /* NULL: the attempt failed at once; *err_out says how. The destination is not told. */
 struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out);
 /* Append to the queue and to the output. */
 void conn_queue(struct conn *c, struct request *req);
 /* The same for a request to a Cluster that is not sent again yet. It gets its bytes in `sent`. */
 void conn_queue_kept(struct conn *c, struct request *req);
-/* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
- * false means: the server is too far behind (`unheard_max`), and the request has to be dropped. */
-bool conn_takes_unheard(struct conn *c, const struct request *req);
+/* For conn_inspect.c. `keeps`: the request gets its head in `sent`. */
+void conn_queue_as_it_is(struct conn *c, struct request *req, bool keeps);
 /* Have conn_flush() called at the end of this turn. */
 static inline void conn_mark_dirty(struct conn *c)
 {
@@ -132,8 +136,6 @@ static inline void conn_mark_dirty(struct conn *c)
 /* For conn_confirm.c: take the request at `link` out of the queue, and give it this reply. */
 void conn_deliver_at(struct conn *c, struct request **link, struct slice bytes, struct buf *buf,
 		     const struct reply *reply);
-/* Requests in the queue may fail now: retry_hooks.on_trouble. Answers no request. */
-void conn_on_trouble(struct conn *c);
 /* `other` takes the place of the request at `link`, whose `dest_next` it has. */
 void conn_replace(struct conn *c, struct request **link, struct request *other);
 /* Send what is queued: once per turn. */

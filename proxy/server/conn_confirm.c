@@ -7,6 +7,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/server/conn_trouble.h"
 #include "proxy/server/outcome.h"
 #include "proxy/stats/faults.h"
 

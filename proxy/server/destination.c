@@ -7,6 +7,8 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/conn_trouble.h"
+#include "proxy/server/conn_unheard.h"
 #include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_login.h"
 #include "proxy/server/conn_redis.h"

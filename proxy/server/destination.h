@@ -117,7 +117,7 @@ struct dest {
 	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
 	bool is_connected;
 	TAILQ_HEAD(, retry_queue) gated; /* wait for the end of a WAIT: retry/queue.h */
-	bool is_refusing; /* it has last said -CLUSTERDOWN or -LOADING: no request is loose */
+	bool is_refusing; /* it has last said -CLUSTERDOWN or -LOADING: no request is direct */
 	bool has_had_try; /* a retry queue has sent it a request, perhaps after a redirection */
 	struct garbage garbage;
 	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */

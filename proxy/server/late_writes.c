@@ -88,3 +88,13 @@ void late_writes_settle(struct dest *d)
 	if (d->lost_write_wait_us) __atomic_sub_fetch(d->late_count, 1, __ATOMIC_SEQ_CST);
 	d->lost_write_wait_us = 0;
 }
+
+/* A rack gets the keys of failed writes from its copies. If the kernel delivered such a write
+ * later, it would run twice. */
+void late_writes_on_connected(struct conn *c)
+{
+	const struct pool_spec *spec = c->dest->pool->spec;
+	c->forgets_unsent = c->core->heal.has_journals && spec->protocol == PROTOCOL_REDIS &&
+			    (spec->rack || spec->distribution == RING_DYNOMITE);
+	if (c->forgets_unsent) io_forget_unsent(c->fd);
+}

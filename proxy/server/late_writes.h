@@ -22,6 +22,8 @@
 
 /* True if these rules hold for the server. */
 bool late_writes_are_watched(const struct dest *d);
+/* The socket has just connected. */
+void late_writes_on_connected(struct conn *c);
 /* True if `req` must not be sent on `c`. NULL stands for a new connection. */
 bool late_writes_forbid(const struct dest *d, const struct conn *c, const struct request *req);
 /* Call it before the request's client hears of the timeout. */

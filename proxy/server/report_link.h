@@ -95,7 +95,7 @@ static inline uint64_t report_link_next_ping(const struct report_link *l)
 }
 
 /* How long a read may wait until its server tracks the key, or until the reports are in. */
-static inline uint64_t report_link_patience_us(const struct server_pool *pool)
+static inline uint64_t report_link_wait_us(const struct server_pool *pool)
 {
 	const uint64_t half_us = pool->spec->timeout_ms * UINT64_C(500);
 	return half_us > 0 && half_us < REPORTS_SILENCE_US ? half_us : REPORTS_SILENCE_US;

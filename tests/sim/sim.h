@@ -35,7 +35,7 @@ struct sim {
 	/* Gives the first server what a search would have found; or NULL. */
 	void (*edit_server)(struct pool_server *server);
 	const struct search_result *found; /* has its replicas that may be read; or NULL */
-	bool notes_metrics; /* TWINRING_MOVED is set: tests/moved.py */
+	bool notes_metrics;		   /* TWINRING_MOVED is set: tests/moved.py */
 };
 extern struct sim sim;
 

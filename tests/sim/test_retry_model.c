@@ -50,7 +50,7 @@ static struct {
 	uint32_t shared_value;
 	struct model_link links[LINKS_MAX];
 	uint32_t link_count;
-	uint16_t replica_port;		      /* as the proxy is told; 0: it reads none */
+	uint16_t replica_port;		    /* as the proxy is told; 0: it reads none */
 	bool is_to_replica[FAKE_SOCKS_MAX]; /* by connection */
 	struct model_client clients[CLIENTS];
 	int master; /* the copy that takes writes */
@@ -227,7 +227,8 @@ static void run_on_link(struct sock *s, struct slice command, struct scratch *re
 			link_of(s)->tracked |= 1U << number_at(command, 1);
 		scratch_puts(reply, SLICE(":-1\r\n"));
 	} else {
-		scratch_puts(reply, slice_of(word_is(command, 0, "PING") ? "+PONG\r\n" : "+OK\r\n"));
+		scratch_puts(reply,
+			     slice_of(word_is(command, 0, "PING") ? "+PONG\r\n" : "+OK\r\n"));
 	}
 }
 

@@ -247,7 +247,7 @@ static struct put_back *put_back_new(const struct wait_sender *by, const char *p
 	b->by = *by;
 	b->q = *q;
 	b->primary_id = primary_id;
-	b->q.patience = primary_id ? PATIENCE_NONE : PATIENCE_FULL;
+	b->q.retry_mode = primary_id ? RETRY_MODE_NONE : RETRY_MODE_WAIT;
 	b->q.argv = b->argv;
 	for (uint32_t i = 0; i < q->argc; i++) {
 		b->argv[i] = (struct slice){ text, q->argv[i].n };

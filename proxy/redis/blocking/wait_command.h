@@ -41,7 +41,7 @@ struct wait_question {
 	uint32_t argc, first_key, key_count;
 	uint32_t popped_count; /* it takes elements from so many of its first keys */
 	bool ends_with_client; /* it is dropped if its client leaves while it waits */
-	uint8_t patience;      /* enum patience */
+	uint8_t retry_mode;    /* enum retry_mode */
 };
 
 /* NULL: the timeout is wrong, and *error_out is the reply. */

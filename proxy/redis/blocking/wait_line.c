@@ -192,7 +192,7 @@ bool wait_line_count(struct wait_line *l, uint64_t since)
 					 .argv = &l->key.name,
 					 .argc = 1,
 					 .key_count = 1,
-					 .patience = PATIENCE_ONE_TRY };
+					 .retry_mode = RETRY_MODE_ONE_TRY };
 	struct line_count *count = xmalloc(sizeof(*count));
 	*count = (struct line_count){ .line = l, .sent_at = wait_lines_tick(l->all) };
 	if (wait_request_send(&l->sender, &q,

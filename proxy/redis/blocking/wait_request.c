@@ -49,7 +49,7 @@ bool wait_request_send_to(const struct wait_sender *by, const struct route *entr
 	req->key_count = q->key_count;
 	req->lane = by->lane;
 	req->keeps_dest = true;
-	req->patience = q->patience & 3;
+	req->retry_mode = q->retry_mode & 3;
 	req->via.dialect = by->resp;
 	req->via.is_poll = q->popped_count > 0;
 	req->outlives_client = !req->via.is_poll && !q->ends_with_client;

@@ -379,7 +379,7 @@ static void place_pop(struct wait_place *p)
 	struct scratch room = { 0 };
 	struct wait_question q = wait_command_question(x->command, pop->key, &room);
 	/* The line asks again by itself, and other keys may have an element meanwhile. */
-	q.patience = x->is_at_last_try ? PATIENCE_FULL : PATIENCE_ONE_TRY;
+	q.retry_mode = x->is_at_last_try ? RETRY_MODE_WAIT : RETRY_MODE_ONE_TRY;
 	const bool is_sent = wait_request_send(
 	    &x->sender, &q, (struct frame){ .reply = pop_on_answer, .owner = pop });
 	scratch_fini(&room);

@@ -110,7 +110,7 @@ static void publish(const struct subscriber_move *m, struct dest *d, struct slic
 	word->on_failure = on_failure;
 	memcpy(word->channel, m->channel, sizeof(word->channel));
 	request_enter_view(req, d->pool, core->view);
-	req->patience = PATIENCE_NONE;
+	req->retry_mode = RETRY_MODE_NONE;
 	worker_of(core)->waits.takes++;
 	dest_send(d, req);
 	scratch_fini(&head);

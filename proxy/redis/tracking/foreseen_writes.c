@@ -75,7 +75,7 @@ static void ask(struct tracking *t, const struct report_link *l, const struct co
 	for (uint32_t i = 2; i < cmd->argc; i++) words[count++] = cmd->argv[i];
 	*question = (struct foresight_question){ t->client->worker, t->id, ++t->foresight.number };
 	t->foresight.step = FORESIGHT_ASKED;
-	t->foresight.due_us = tracking_now(t) + report_link_patience_us(l->dest->pool);
+	t->foresight.due_us = tracking_now(t) + report_link_wait_us(l->dest->pool);
 	server_conn_ask_words(l->conn, on_foresight, question, words, count);
 }
 

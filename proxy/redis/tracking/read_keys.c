@@ -134,7 +134,7 @@ bool read_keys_prepare(struct tracking *t, const struct route *entry, struct sli
 		if (s->tracked.state != TRACK_OFF) continue;
 		trackers_add_key(&t->client->worker->trackers, s->dest, &s->tracked);
 		if (s->tracked.state != TRACK_ASKED) continue;
-		k->awaited_until_us = tracking_now(t) + report_link_patience_us(s->dest->pool);
+		k->awaited_until_us = tracking_now(t) + report_link_wait_us(s->dest->pool);
 		has_asked = true;
 	}
 	return has_asked;

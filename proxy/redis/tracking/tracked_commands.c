@@ -69,7 +69,7 @@ static void prepare(struct command_walk *walk, const struct command *cmd)
 	for (uint32_t i = 0; i < count; i++)
 		walk->has_asked |= read_keys_prepare(t, walk->entry, command_key(cmd, i));
 	if (count > 0 && script_reads_prepare(t, walk->entry, cmd))
-		t->script_due_us = tracking_now(t) + report_link_patience_us(walk->entry->pool);
+		t->script_due_us = tracking_now(t) + report_link_wait_us(walk->entry->pool);
 }
 
 static void wait_until(struct command_walk *walk, uint64_t until_us)

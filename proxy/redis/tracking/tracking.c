@@ -62,7 +62,7 @@ bool tracking_must_wait(struct client_conn *c, const struct command *cmd)
 	key_prefixes_fini(&prefixes);
 	scratch_fini(&error);
 	if (t->links_due_us == 0)
-		t->links_due_us = tracking_now(t) + report_link_patience_us(entry->pool);
+		t->links_due_us = tracking_now(t) + report_link_wait_us(entry->pool);
 	waits &= tracking_now(t) < t->links_due_us;
 	if (waits) io_timer_set(&t->wake, TRACKING_LOOK_AGAIN_US);
 	return waits || t->check == CHECK_ASKED;

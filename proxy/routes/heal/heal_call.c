@@ -102,7 +102,7 @@ static void send_command(struct heal_call *call, unsigned id, struct slice comma
 	struct dest *d = call->server->dest;
 	const struct frame bottom = { .reply = on_answer, .owner = call };
 	struct request *req = request_new_own(d->core, &resp_command_at(id)->op, bottom, command);
-	req->patience = PATIENCE_NONE;
+	req->retry_mode = RETRY_MODE_NONE;
 	if (call->script != lua_heal_put) {
 		dest_send_direct(d, req);
 		return;

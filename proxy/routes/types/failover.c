@@ -295,7 +295,7 @@ static void failover_on_answer(struct fan *f, const struct answer *a)
 struct watch {
 	struct frame frame; /* its owner is the handle */
 	struct slice key, head, body;
-	uint8_t patience; /* that the request had before */
+	uint8_t retry_mode; /* that the request had before */
 };
 
 static __attribute__((cold, noinline)) void watch_fail(struct watch *w, struct request *req,
@@ -305,7 +305,7 @@ static __attribute__((cold, noinline)) void watch_fail(struct watch *w, struct r
 	req->head = w->head;
 	req->body = w->body;
 	req->in = NULL;
-	req->patience = w->patience & 3;
+	req->retry_mode = w->retry_mode & 3;
 	if (req->ends) req->ends->known = false;
 	struct fan *f = fan_new(w->frame.owner, req);
 	f->may_have_run = a->in_doubt != NULL;
@@ -339,8 +339,8 @@ static bool failover_watch(const struct tree_route *t, struct request *req)
 			     .head = { head, req->head.n },
 			     .body = { body, req->body.n } };
 	req->top = &w->frame;
-	w->patience = req->patience;
-	if (req->patience == PATIENCE_FULL) req->patience = PATIENCE_ONE_TRY;
+	w->retry_mode = req->retry_mode;
+	if (req->retry_mode == RETRY_MODE_WAIT) req->retry_mode = RETRY_MODE_ONE_TRY;
 	return true;
 }
 

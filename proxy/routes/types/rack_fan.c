@@ -153,7 +153,7 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	*frame = (struct frame){ .next = req->top, .reply = on_copy, .owner = f };
 	req->top = frame;
 	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
-	req->patience = PATIENCE_NONE;	   /* the other copies answer for this one */
+	req->retry_mode = RETRY_MODE_NONE; /* the other copies answer for this one */
 	/* A forwarder writes to all racks of its site, so no rack there may get the write apart. */
 	const bool giver_is_remote = r->awaits_giver && r->votes.plan->copies[r->giver].is_remote;
 	if (copy->is_remote && (is_awaited || copy->is_compared || giver_is_remote))

@@ -74,7 +74,7 @@ static void ask_copies(struct fan *f, const struct rack_plan *plan, struct slice
 						  (struct slice){ 0 }, NULL);
 		const struct route *pool = tree_descend(plan->copies[i].route, &ask);
 		req->key_count = 1;
-		req->patience = PATIENCE_NONE;
+		req->retry_mode = RETRY_MODE_NONE;
 		/* A pool whose keys move has no one server for a key. */
 		if (tree_of(pool) != NULL || pool->pool->in_transition)
 			request_say_later(f->core, req, REPLY_HIT, SLICE(RESP_SCRIPT_MISSING));

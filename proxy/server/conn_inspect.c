@@ -1,0 +1,39 @@
+#include "proxy/server/conn_inspect.h"
+
+#include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_constants.h"
+#include "proxy/server/conn_confirm.h"
+#include "proxy/server/conn_login.h"
+#include "proxy/server/conn_redis.h"
+#include "proxy/server/conn_scripts.h"
+#include "proxy/server/open_writes.h"
+
+/* ASKING holds for one command, or for one transaction. So scripts have to be loaded before it. */
+static void conn_queue_asking(struct conn *c, const struct request *req)
+{
+	struct request *asking =
+	    request_new_own(c->core, &resp_command_at(RESP_ASKING)->op, request_unheeded(c->core),
+			    SLICE(RESP_REQUEST_ASKING));
+	asking->via.dialect = c->resp;
+	if (req->info->scripts) conn_look_for_scripts(c, req);
+	conn_queue(c, asking);
+}
+
+/* A retry queue may have to send the request again: it keeps all its bytes. */
+void conn_queue_inspected(struct conn *c, struct request *req)
+{
+	if (c->owes_login) conn_login_before(c, req);
+	if (c->label_due_us) conn_redis_reread_label(c, req);
+	if (c->confirm) conn_confirm_on_queue(c, req);
+	if (req->asks) conn_queue_asking(c, req);
+	const bool may_repeat = c->dest->pool->slots
+				    ? req->slot != 0
+				    : c->dest->server->copy && req->view && !req->unheard_bytes;
+	c->has_direct |= may_repeat && !req->is_retry;
+	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
+	struct buf *before = may_repeat ? req->sent_buf : NULL;
+	conn_queue_as_it_is(c, req, may_repeat || req->info->keep_sent);
+	if (c->dest->pool->has_local_cache)
+		open_writes_add(&c->writes, c->core, c->dest->pool, c->dest->id, req);
+	if (before) buf_unref(before);
+}

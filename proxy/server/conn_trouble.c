@@ -1,0 +1,28 @@
+#include "proxy/server/conn_trouble.h"
+
+#include "proxy/server/conn_confirm.h"
+#include "proxy/server/retry_hooks.h"
+
+void conn_on_trouble(struct conn *c)
+{
+	if (c->dest->server->copy) c->core->retry.hooks->on_trouble(c);
+}
+
+/* The server does not owe the reply to a WAIT before that has run out. */
+static void conn_look_for_silence(struct conn *c, uint64_t now_us)
+{
+	const struct request *req = c->confirm ? conn_confirm_next(c) : c->head;
+	if (!req) return;
+	const uint64_t since_us = req->start_us > c->read_us ? req->start_us : c->read_us;
+	if (now_us < since_us + CONN_SILENT_US) return;
+	const uint64_t allowed_us = c->confirm ? conn_confirm_on_slow(c) : 0;
+	if (now_us >= since_us + allowed_us + CONN_SILENT_US) c->is_responsive = false;
+}
+
+void conn_look_for_trouble(struct conn *c, uint64_t now_us)
+{
+	if (c->is_responsive) conn_look_for_silence(c, now_us);
+	/* A write whose reply is held may still be confirmed. */
+	if (c->confirm && c->cursor && c->cursor->deadline_us && c->cursor->deadline_us <= now_us)
+		conn_on_trouble(c);
+}
