@@ -169,21 +169,6 @@ static void client_guess_codec(const struct client_conn *c, struct client_way *w
 	way->limits = limits;
 }
 
-/* Such a command reaches its servers past the flows of keys that move. */
-static bool goes_past_flows(const struct client_conn *c, const struct op_info *info)
-{
-	if (info->id == RESP_EXEC) return c->guard != NULL;
-	return info->route == OP_ALL || info->local == LOCAL_WAIT || info->local == LOCAL_SCAN ||
-	       info->local == LOCAL_KEYS || info->local == LOCAL_PUBLISH;
-}
-
-/* Such a command has no slot, and would overtake a request that a Cluster has redirected. */
-static bool goes_past_slots(const struct client_conn *c, const struct op_info *info)
-{
-	if (info->id == RESP_EXEC) return c->guard != NULL;
-	return info->route == OP_ALL || info->local == LOCAL_SCAN || info->local == LOCAL_KEYS;
-}
-
 static bool client_reaches_cluster(const struct client_conn *c)
 {
 	const struct route *entry = worker_entry(c->worker, c->listener);
@@ -203,11 +188,14 @@ static bool changes_dialect(const struct client_conn *c, const struct command *c
 static __attribute__((noinline)) bool client_local_must_wait(struct client_conn *c,
 							     const struct command *cmd)
 {
-	if (c->in_flight > 0 && flow_holds_client(&c->worker->core, c->id) &&
-	    goes_past_flows(c, cmd->info))
+	/* Without WATCH, a transaction takes the way of its keys. */
+	const unsigned flags =
+	    cmd->info->id == RESP_EXEC && !c->guard ? 0 : resp_command_of(cmd->info)->flags;
+	if ((flags & RESP_AFTER_FLOWS) && c->in_flight > 0 &&
+	    flow_holds_client(&c->worker->core, c->id))
 		return true;
 	if (c->in_flight > 0 && changes_dialect(c, cmd)) return true;
-	if (goes_past_slots(c, cmd->info) && client_reaches_cluster(c)) {
+	if ((flags & RESP_AFTER_SLOTS) && client_reaches_cluster(c)) {
 		if (c->in_flight > 0) return true;
 		if (client_awaits_slots(c, cmd)) return true;
 		/* It may be sent again after a failover, so later commands must not pass it either.

@@ -158,6 +158,10 @@ enum resp_flag {
 	RESP_DENYOOM = 2,
 	RESP_CONTAINER = 4, /* its first argument names a row of its own: "object|encoding" */
 	RESP_OPTIONAL = 8,  /* sent by us; a server may refuse it and yet be of use */
+	/* The command waits for its client's earlier requests, which it might overtake: */
+	RESP_AFTER_FLOWS = 16, /* it reaches its servers past the flows of keys that move */
+	RESP_AFTER_SLOTS = 32, /* it has no slot, so no queue of a Cluster takes it */
+	RESP_AFTER_ALL = RESP_AFTER_FLOWS | RESP_AFTER_SLOTS,
 };
 
 enum resp_id {
