@@ -85,11 +85,12 @@ enum note_kind {
 	NOTE_REPLACED = 16, /* the holder has since run a write of the whole key, such as SET */
 	NOTE_DELETED = 32,  /* the last such write was a delete */
 	NOTE_CREATED = 64,  /* it has missed a write that does nothing to a key that exists */
+	NOTE_OVERWRITTEN = 128, /* it has since run a write of the whole key, so it answers again */
 
 	NOTE_LACKS = NOTE_MISSED | NOTE_FAILED | NOTE_OLD | NOTE_CREATED,
 };
 
-#define NOTE_LETTERS "mfocwdn"
+#define NOTE_LETTERS "mfocwdns"
 
 /* The kinds of a note or flag in the store with this run id. Never 0. */
 unsigned heal_note_kinds(struct slice note, struct slice run_id);

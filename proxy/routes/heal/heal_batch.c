@@ -114,8 +114,8 @@ void batches_free(struct healer *h)
 	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
-/* Might filling choose another source than the rack that has listed the key? Or is that rack being
- * filled too, so that no whole rack would undo a copy that a delete has passed? */
+/* True if filling must look at all racks before it copies the key: another rack may have a better
+ * value, or the source is being filled too. */
 static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
 	struct key_lacks lacks = { 0 };

@@ -3,7 +3,7 @@
  * Each key goes through steps, and heal_plan.h chooses the next one after each look:
  *   - A look reads the key's state and notes in all racks. A second later the next one follows. If
  *     nothing has changed, the key is at rest: each write has reached all racks, or has left a
- * note, or its worker has said that it is still open (heal_open.h).
+ *     note, or its worker has said that it is still open (heal_open.h).
  *   - A copy reads the source, and writes the target if both are still as they were.
  *   - Another look must follow, as a delete leaves no trace in a target without the key.
  *   - At the end the batch deletes or reports the notes.

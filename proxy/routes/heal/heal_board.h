@@ -23,7 +23,7 @@ struct heal_facts {
 	char mark[HEAL_TEXT_MAX]; /* the field `restart` of redis_heal.h, or "" */
 	uint64_t polled_us;	  /* when the last poll that has ended was sent; 0: none has */
 	uint64_t run_us;	  /* an earlier run may have answered what began before this */
-	uint64_t back_us;	  /* when it has last answered again, after a break */
+	uint64_t back_us;	  /* when the first poll after its last break was answered */
 	bool is_away, refuses_polls;
 	bool has_failed_poll; /* an error has come back, as from the node of a dead store */
 	bool is_filling;      /* it has that mark, or will get it */

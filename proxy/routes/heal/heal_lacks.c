@@ -28,7 +28,7 @@ void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *su
 	const uint64_t digest = key_table_digest(key);
 	uint64_t bits = key_table_get(&h->noted[0], digest) | key_table_get(&h->noted[1], digest);
 	const struct heal_server *owners[HEAL_RACKS_MAX] = { 0 };
-	uint64_t polled_us = UINT64_MAX;
+	uint64_t polled_us = UINT64_MAX, of_all_keys = 0;
 	RACKS_FOREACH (rack, h->all) {
 		owners[rack] = heal_owner(h, rack, key);
 		polled_us = older_poll(owners[rack], polled_us);
@@ -37,12 +37,14 @@ void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *su
 		const struct heal_server *s = owners[rack];
 		if (!heal_server_is_up(s)) sum->down |= rack_bit(rack);
 		if (s == NULL) continue;
-		bits |= s->facts.of_all_keys;
+		of_all_keys |= s->facts.of_all_keys;
 		if (s->facts.list != NULL) bits |= key_table_get(&s->facts.list->keys, digest);
 		if (heal_server_is_filling(s)) sum->filling |= rack_bit(rack);
 		else if (s->facts.mark[0] != '\0') sum->restarted |= rack_bit(rack);
 		if (is_unknown(s, polled_us)) sum->unknown |= rack_bit(rack);
 	}
+	sum->listed |= (uint32_t)bits;
+	bits |= of_all_keys;
 	sum->lacking |= (uint32_t)bits;
 	sum->doubted |= (uint32_t)(bits >> 32);
 }

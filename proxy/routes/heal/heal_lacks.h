@@ -16,7 +16,8 @@ void lacks_add(struct healer *h, struct slice key, uint64_t bits);
 
 /* Sets of racks. */
 struct key_lacks {
-	uint32_t lacking, doubted; /* a note names them */
+	uint32_t lacking, doubted; /* a note or a flag names them */
+	uint32_t listed;	   /* they are lacking by a note of this very key */
 	uint32_t filling;
 	uint32_t restarted; /* with data, and they are not compared yet */
 	uint32_t unknown;   /* they were away, and no poll has told yet what they lack */

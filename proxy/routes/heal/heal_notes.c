@@ -1,5 +1,7 @@
 #include "proxy/routes/heal/heal_notes.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/proto/redis/lua/scripts.h"
@@ -96,7 +98,11 @@ static void put_queued_notes(const struct heal_server *s, struct heal_args *args
 		struct queued_note q;
 		memcpy(&q, at, sizeof(q));
 		const bool may_be_lost = q.start_us != 0 && q.start_us < s->facts.run_us;
-		put_note(args, &s->healer->racks[q.rack], places[q.place],
+		char age_ms[24] = "";
+		if (q.place == PLACE_OLDER)
+			snprintf(age_ms, sizeof(age_ms), "%" PRIu64,
+				 (core_now(s->healer->core) - q.start_us) / 1000 + 1);
+		put_note(args, &s->healer->racks[q.rack], age_ms[0] ? age_ms : places[q.place],
 			 may_be_lost ? NOTE_DOUBT | (q.kinds & NOTE_DELETED) : q.kinds,
 			 (struct slice){ at + sizeof(q), q.key_bytes });
 		if (q.place == PLACE_SPARE) call->spared |= rack_bit(q.rack);

@@ -11,8 +11,13 @@
 
 #include "proxy/routes/heal/healer.h"
 
-/* As in heal_note.lua. If a spare note finds no room, all keys of the named store are compared. */
-enum note_place { PLACE_NOTE, PLACE_REPORT, PLACE_SPARE };
+/* As in heal_note.lua. */
+enum note_place {
+	PLACE_NOTE,
+	PLACE_REPORT,
+	PLACE_SPARE, /* if it finds no room, all keys of the named store are compared */
+	PLACE_OLDER, /* it only adds to a note from before `start_us` */
+};
 
 struct heal_note {
 	uint32_t holders, named; /* racks */

@@ -48,7 +48,8 @@ static void forget_list(struct heal_server *s)
 }
 
 /* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
-static uint64_t take_list(struct heal_server *s, uint32_t rack, uint64_t count, struct slice pairs)
+static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, uint64_t count,
+			  struct slice pairs)
 {
 	uint64_t listed = 0, lacking = 0;
 	for (; pairs.n > 0; listed++) {
@@ -59,11 +60,24 @@ static uint64_t take_list(struct heal_server *s, uint32_t rack, uint64_t count, 
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
 		}
+		/* The holder may have evicted the key before the write, and have a fragment. */
+		const bool is_whole = !evicts || kinds & (NOTE_REPLACED | NOTE_OLD | NOTE_CREATED);
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
-			      heal_bits(rack_bit(rack), kinds));
+			      heal_bits(rack_bit(rack), kinds) |
+				  (is_whole ? 0 : heal_bits(rack_bit(s->rack), NOTE_DOUBT)));
 		lacking += (uint32_t)heal_bits(1, kinds);
 	}
 	return listed < count && 2 * lacking >= listed ? rack_bit(rack) : 0;
+}
+
+/* A flag may stand for days, and most keys may be right. So the rack yields them all only to its
+ * own site, and not to a store that may have lost writes since. */
+static uint64_t bits_of_flag(const struct heal_server *s, uint32_t rack, struct slice flag)
+{
+	const bool yields =
+	    heal_site_of(s->healer, rack) & rack_bit(s->rack) &&
+	    heal_note_kinds(flag, slice_of(s->facts.run_id)) & (NOTE_MISSED | NOTE_CREATED);
+	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
 }
 
 static void take_racks(struct heal_server *s, struct slice reply)
@@ -87,11 +101,9 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		if (reports > 0) facts->reported |= rack_bit(rack);
 		if (flag.n > 0) facts->flagged |= rack_bit(rack);
 		if (!is_new) continue;
-		uint64_t unlisted = take_list(s, rack, notes, note_pairs);
-		unlisted |= take_list(s, rack, reports, report_pairs);
-		if (flag.n > 0 &&
-		    (uint32_t)heal_bits(1, heal_note_kinds(flag, slice_of(facts->run_id))))
-			unlisted |= rack_bit(rack);
+		uint64_t unlisted = take_list(s, evicts, rack, notes, note_pairs);
+		unlisted |= take_list(s, evicts, rack, reports, report_pairs);
+		if (flag.n > 0) unlisted |= bits_of_flag(s, rack, flag);
 		/* A store that evicts lacks the keys that only the other rack's clients read. */
 		if (!evicts) facts->of_all_keys |= unlisted;
 	}

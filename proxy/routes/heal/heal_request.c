@@ -299,6 +299,25 @@ static void note_late_copies(const struct heal_write *w)
 		  false);
 }
 
+/* All copies have run the write. One that had missed earlier writes of the key needs no other rack
+ * to answer for it, even if the key never rests. */
+static __attribute__((noinline)) void note_overwritten(const struct heal_write *w)
+{
+	struct healer *h = w->copies->healer;
+	struct fan_keys keys;
+	fan_keys_init(&keys, w->fan);
+	for (uint32_t i = 0; i < keys.count; i++) {
+		const enum resp_effect effect = effect_on(w, &keys, i);
+		struct key_lacks lacks = { 0 };
+		if (effect != EFFECT_REPLACES && effect != EFFECT_DELETES) continue;
+		lacks_of_key(h, fan_keys_at(&keys, i), &lacks);
+		notes_add(h, fan_keys_at(&keys, i),
+			  (struct heal_note){ w->good, lacks.listed & w->good & ~w->idle,
+					      NOTE_OVERWRITTEN, PLACE_OLDER, w->start_us });
+	}
+	fan_keys_fini(&keys);
+}
+
 static __attribute__((noinline)) void note_rest(struct heal_write *w)
 {
 	if (w->is_acknowledged) heal_write_note(w);
@@ -313,7 +332,10 @@ void heal_write_end(struct heal_write *w)
 	const size_t note_bytes = h->note_bytes;
 	if (w->on_time != w->copies->set || (w->fan->key_count > 1 && h->core->heal.is_wary))
 		note_rest(w);
-	if (w->idle != 0 && w->idle != w->good && h->core->heal.is_wary) note_false_grant(w);
+	if (h->core->heal.is_wary) {
+		if (w->idle != 0 && w->idle != w->good) note_false_grant(w);
+		if (w->on_time == w->copies->set) note_overwritten(w);
+	}
 	if (w->on_silent_giver != NULL) h->given_writes--;
 	if (w->is_late) TAILQ_REMOVE(&h->late_writes, w, link);
 	else TAILQ_REMOVE(&h->young_writes, w, link);

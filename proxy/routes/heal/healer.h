@@ -79,7 +79,7 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
-	uint64_t walked_ms; /* the time in the mark for which a whole rack has begun to fill it */
+	uint64_t walked_ms; /* names the mark for which filling has already copied keys */
 	bool was_ready;
 };
 
@@ -183,6 +183,7 @@ struct heal_copies {
  * differ otherwise in the upper. */
 static inline uint64_t heal_bits(uint32_t racks, unsigned kinds)
 {
+	if (kinds & NOTE_OVERWRITTEN) kinds = NOTE_DOUBT;
 	return (kinds & NOTE_LACKS & ~NOTE_FAILED ? racks : 0) |
 	       (kinds & (NOTE_DOUBT | NOTE_FAILED) ? (uint64_t)racks << 32 : 0);
 }

@@ -11,6 +11,7 @@ from harness.env import wait_for
 from harness.healing import (OK, allow_mends, awaits_nothing, calls, contents, count_keys, each,
                              empty, known_keys, mark_of, notes, own_keys, pass_time, refuse_mends,
                              saving_stores, wait_equal, wait_polled, wait_reported, wait_whole)
+from harness.reports import flag
 from harness.wire import bulk, decode
 
 LONG = ["--write-extra-ms", "600000"]
@@ -90,6 +91,54 @@ def test_a_copy_does_not_answer_for_keys_that_it_lacks(world, level):
     allow_mends(away)
     wait_whole(cluster)
     assert cluster.stored(b"lock") + cluster.stored(b"ids") == [b"first"] * 3 + [b"501"] * 3
+
+
+def answers_itself(node, key):
+    before = calls(node.store, "strlen")
+    with node.raw() as c:
+        c.resp("STRLEN", key)
+    return calls(node.store, "strlen") > before
+
+
+@pytest.mark.parametrize("layout", [[1, 1], {"east": [1], "west": [1]}], ids=["one", "two"])
+def test_a_copy_answers_again_after_a_write_of_the_whole_key(world, layout):
+    cluster = started(world, layout)
+    away, other = cluster.nodes
+    c = world.add(other.raw())
+    c.resp("SET", "set", "old")
+    wait_equal(cluster)
+    away.proxy.kill()
+    away.store.call("ACL", "SETUSER", "default", "-dump")  # so no look ends the notes
+    c.resp("MSET", "set", "missed", "appended", "missed")
+    wait_for(lambda: notes(other, away) == 2, 20, "the notes")
+    away.start()
+    wait_for(lambda: known_keys(away) == 2, 20, "the poll")
+    numbers = iter(range(10**6))
+
+    def write():
+        c.resp_all([("APPEND", "appended", "x"), ("SET", "set", next(numbers), "EX", 500)])
+        return answers_itself(away, "set")
+    wait_for(write, 20, "its own answer")
+    assert not answers_itself(away, "appended")
+    # It misses a later write.
+    away.proxy.kill()
+    c.resp("SET", "set", "missed again")
+    wait_for(lambda: b"s-" not in other.store.call("HGET", f"twinring:lacks/{away.pool}", "set"),
+             20, "the note")
+    away.start()
+    assert world.add(away.raw()).resp("GET", "set") == bulk(b"missed again")
+
+
+@pytest.mark.parametrize("layout, run, yields", [
+    ([1, 1], None, True), ([1, 1], "0" * 8, False), ({"east": [1], "west": [1]}, None, False),
+], ids=["own-site", "flag-from-a-snapshot", "other-site"])
+def test_a_flagged_rack_yields_only_to_its_own_site(world, layout, run, yields):
+    cluster = started(world, layout)
+    flagged, holder = cluster.nodes
+    flag(holder.store, flagged.pool, run)
+    wait_for(lambda: flagged.proxy.metric("twinring_pool_flagged_servers") == 1, 60, "the flag")
+    wait_polled(flagged)
+    assert answers_itself(flagged, "k") != yields
 
 
 def test_a_quorum_counts_the_own_answers_of_copies_with_notes(world):

@@ -152,19 +152,21 @@ def test_a_store_that_evicts_is_a_source_only_for_whole_keys(world):
     wait_reported(cluster, ["h", "evicted"])
     assert decode(away.store.call("MGET", "set", "deleted", "evicted")) == [b"new", None, b"old"]
     assert [decode(away.store.call("HKEYS", key)) for key in ("h", "fresh")] == [[b"a"]] * 2
+    assert decode(world.add(away.raw()).resp("HKEYS", "h")) == [b"a"], "the fragment has answered"
 
 
-def test_a_comparison_keeps_the_order_of_a_full_cache_and_finds_lost_writes(world):
+@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
+def test_a_comparison_keeps_the_order_of_a_full_cache_and_finds_lost_writes(world, policy):
     cluster = started(world, [1, 1], stores=saving_stores(world, 2))
     healthy, restarted = cluster.nodes
     for node in cluster.nodes:
         with node.store.raw() as c:
             c.resp("SET", "k", "v" * 4000)
             dump = decode(c.resp("DUMP", "k"))
-            c.resp_all([("RESTORE", f"k{i}", 0, dump, "IDLETIME", 1000 * i) for i in range(1, 999)])
+            c.resp_all([("RESTORE", f"k{i}", 10**8, dump, "IDLETIME", 1000 * i)
+                        for i in range(1, 999)])
         used = int(node.store.call("INFO", "memory").partition(b"used_memory:")[2].split()[0])
-        node.store.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory",
-                        used + (1 << 20))
+        node.store.call("CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", used + (1 << 20))
     assert restarted.store.call("SAVE") == OK
     world.add(healthy.raw()).resp("SET", "k998", "new")
     wait_for(lambda: cluster.stored(b"k998") == [b"new"] * 2, 60, "the write")

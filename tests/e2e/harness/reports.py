@@ -17,8 +17,8 @@ def report(store, pool, key, kinds=DOUBT, run=None):
     store.call("HSET", f"twinring:differs/{pool}", key, note_value(store, kinds, run))
 
 
-def flag(store, pool):
-    store.call("HSET", "twinring:heal", f"flag/{pool}", note_value(store, MISSED))
+def flag(store, pool, run=None):
+    store.call("HSET", "twinring:heal", f"flag/{pool}", note_value(store, MISSED, run))
 
 
 def reported(store, pool):

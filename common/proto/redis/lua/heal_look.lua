@@ -19,25 +19,29 @@ local how, rack_count = ARGV[1], tonumber(ARGV[3])
 
 -- A read moves a key to the front of the LRU order. That does no harm among the quarter of the keys
 -- that is there anyway, and a restart loses the writes of those. Returns their longest idle time;
--- nil if the store is no full cache.
+-- nil if the store is no full cache. Also returns true if it evicts only keys with a lifetime.
 local function used_s()
 	local info, times = redis.call('INFO', 'memory'), {}
 	local most = number_in(info, 'maxmemory') or 0
 	if most == 0 or number_in(info, 'used_memory') < 0.8 * most or
-		not string.find(info, 'maxmemory_policy:allkeys%-lru') then
+		not string.find(info, 'maxmemory_policy:%l+%-lru') then
 		return nil
 	end
 	for i = 1, 32 do
 		times[i] = tonumber(redis.pcall('OBJECT', 'IDLETIME', redis.call('RANDOMKEY') or '')) or 0
 	end
 	table.sort(times)
-	return times[8]
+	return times[8], string.find(info, 'maxmemory_policy:volatile') ~= nil
 end
 
-local longest_s = how == 'used' and used_s()
+local longest_s, is_volatile
+if how == 'used' then
+	longest_s, is_volatile = used_s()
+end
 
 local function unused(key)
-	return longest_s and (tonumber(redis.pcall('OBJECT', 'IDLETIME', key)) or 0) > longest_s
+	return longest_s and (tonumber(redis.pcall('OBJECT', 'IDLETIME', key)) or 0) > longest_s and
+		not (is_volatile and redis.call('PTTL', key) < 0)
 end
 
 -- Also returns the work that it took, in bytes.

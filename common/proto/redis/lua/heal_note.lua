@@ -7,6 +7,7 @@
 --   report   to the reports; without room, to the flag
 --   spare    to the notes; without room it is dropped
 --   flag     to the flag
+--   a number to a note or report that is older than so many milliseconds; else nowhere
 -- A key that is reported stays so.
 --include parts/heal_birth.lua
 --include parts/heal_index.lua
@@ -40,7 +41,7 @@ local function add(hash, field, before, new)
 	if string.find(new, 'w') then
 		kinds = string.gsub(kinds, 'd', '')
 	end
-	kinds = string.gsub(kinds, '[' .. new .. ']', '') .. new
+	kinds = string.gsub(kinds, '[s' .. new .. ']', '') .. new
 	redis.call('HSET', hash, field,
 		string.format('%.0f:%s-%s-%s', 2 * now, kinds, string.sub(run, 1, 8), unique))
 end
@@ -65,8 +66,14 @@ for i = first, #ARGV, 4 do
 	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
 	local note = redis.call('HGET', notes, key)
 	local before = note or redis.call('HGET', reports, key)
-	free = free - (before and 0 or NOTE_BYTES + #key)
-	if place ~= 'flag' and (before or free >= 0) then
+	local age = tonumber(place)
+	free = free - ((before or age) and 0 or NOTE_BYTES + #key)
+	if age then
+		if before and (tonumber(string.match(before, '^%d+') or '') or 0) < 2 * (now - age) then
+			add(note and notes or reports, key, before, kinds)
+			added[rack] = added[rack] or 0
+		end
+	elseif place ~= 'flag' and (before or free >= 0) then
 		local is_report = not note and (before or place == 'report')
 		add(is_report and reports or notes, key, before, kinds)
 		added[rack] = (added[rack] or 0) + (before and 0 or 1)
@@ -75,7 +82,7 @@ for i = first, #ARGV, 4 do
 	else
 		local field = 'flag/' .. rack
 		add(REDIS_HEAL_KEY, field, redis.call('HGET', REDIS_HEAL_KEY, field),
-			(string.gsub(kinds, '[wd]', '')))
+			(string.gsub(kinds, '[wds]', '')))
 	end
 end
 for rack, count in pairs(added) do
