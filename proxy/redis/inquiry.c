@@ -133,7 +133,7 @@ bool inquiry_begin(struct client_conn *c, const struct route *entry, const struc
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK; /* CONFIG SET must not overtake it */
 	req->bottom.reply = inquiry_on_answer;
-	req->retry_mode = RETRY_MODE_NONE;
+	req->retry_mode = RETRY_MODE_ONE_TRY;
 	req->body = (struct slice){ 0 };
 	struct inquiry *s = request_new_state(req, sizeof(*s), inquiry_fini);
 	s->entry = entry;

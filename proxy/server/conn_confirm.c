@@ -517,7 +517,7 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 {
 	const struct dest *d = c->dest;
 	const enum reply_kind kind = h->reply.kind;
-	if (kind == REPLY_ERROR && req->view && d->pool->has_replicas)
+	if (outcome_may_be_refusal(req, h->bytes, kind) && req->view && d->pool->has_replicas)
 		h->err = outcome_of_refusal(req, h->bytes, c->core->scripts);
 	if (h->err) {
 		c->confirm->is_failing = true;

@@ -109,15 +109,6 @@ static bool was_discarded(const struct request *req, struct slice reply)
 	return resp_is_nil(result) || slice_begins(result, SLICE("-EXECABORT "));
 }
 
-/* The reason stands in the reply to a queued command, or in the reply to EXEC. */
-static enum err refusal_of_transaction(const struct request *req, struct slice reply)
-{
-	enum err e = ERR_NONE;
-	if (!was_discarded(req, reply)) return ERR_NONE;
-	while (reply.n > 0 && e == ERR_NONE) e = refusal_of_command(resp_next_value(&reply));
-	return e;
-}
-
 static bool contains(struct slice text, const char *part)
 {
 	return memmem(text.p, text.n, part, strlen(part)) != NULL;
@@ -163,6 +154,32 @@ static bool is_bare_refusal(struct slice error)
 	return slice_eq(error,
 			SLICE("-READONLY You can't write against a read only replica.\r\n")) ||
 	       slice_eq(error, SLICE("-NOREPLICAS Not enough good replicas to write.\r\n"));
+}
+
+/* The reason stands in the reply to a queued command, or in the reply to EXEC. Scripts are queued
+ * all the same. If one of them could not write, nothing else of the transaction could. */
+static enum err refusal_of_transaction(const struct request *req, struct slice reply)
+{
+	enum err e = ERR_NONE;
+	struct resp_cursor results;
+	if (was_discarded(req, reply)) {
+		while (reply.n > 0 && e == ERR_NONE)
+			e = refusal_of_command(resp_next_value(&reply));
+		return e;
+	}
+	if (!resp_enter(resp_exec_result(req->sent, reply), &results)) return ERR_NONE;
+	while (results.left > 0 && !err_is_not_run(e)) {
+		const struct slice result = resp_next(&results);
+		if (!resp_is_error(result)) continue;
+		e = is_bare_refusal(result) ? refusal_of_command(result)
+					    : refusal_of_script(result);
+	}
+	return err_is_not_run(e) ? e : ERR_NONE;
+}
+
+bool outcome_may_be_refusal(const struct request *req, struct slice reply, enum reply_kind kind)
+{
+	return kind == REPLY_ERROR || (is_transaction(req->info) && contains(reply, "\n-"));
 }
 
 enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts)

@@ -33,6 +33,8 @@ enum err outcome_of_unsent(enum err cause);
 /* The error for a request that failed with `cause`, and that the server may have got. */
 enum err outcome_of_unanswered(const struct request *req, enum err cause);
 
+/* False: outcome_of_refusal() would find nothing. */
+bool outcome_may_be_refusal(const struct request *req, struct slice reply, enum reply_kind kind);
 /* The error that replaces `reply` if the server refused the request because of its role or its
  * replicas. ERR_NONE: `reply` is something else. */
 enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts);

@@ -118,6 +118,31 @@ static bool exec_fail(struct guarded_exec *x, struct slice why)
 
 static void exec_go_on(struct guarded_exec *x);
 
+static void exec_send(struct guarded_exec *x, const struct exec_part *p, const struct guard *by,
+		      enum resp_id id, struct slice text,
+		      void (*reply)(struct frame *, struct request *, const struct answer *));
+
+static void exec_on_writable(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct guarded_exec *x = f->owner;
+	struct scratch why = { 0 };
+	if (a->kind == REPLY_ERROR)
+		codec_resp.encode_failure(&resp_command_at(RESP_TRANSACTION)->op, ERR_NO_REPLICAS,
+					  a->server, x->pool->spec->on_error, 0, &why);
+	request_drop(&x->guard->worker->core, req);
+	exec_finish(x, why.n > 0 ? scratch_slice(&why) : resp_no_result(x->guard->via.dialect));
+	scratch_fini(&why);
+}
+
+/* The refused EXEC has ended the watch, so only the client can try again, and libraries do that
+ * after nil. A write without effect waits until that try can succeed. */
+static void exec_await_replica(struct guarded_exec *x, struct exec_part *p)
+{
+	p->watched = false;
+	exec_send(x, p, x->guard, RESP_PERSIST, SLICE(RESP_REQUEST_PERSIST_COPIES),
+		  exec_on_writable);
+}
+
 static void exec_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct guarded_exec *x = f->owner;
@@ -127,6 +152,11 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	struct scratch why = { 0 };
 	struct resp_cursor values;
 	replica_reads_on_reply(core, req);
+	if (a->err == ERR_NO_REPLICAS && p->watched && !x->has_run) {
+		request_drop(core, req);
+		exec_await_replica(x, p);
+		return;
+	}
 	if (!a->err) result = resp_exec_result(req->sent, a->bytes);
 	/* The keys may change at the next primary, where nobody watches them. */
 	if ((a->err == ERR_READONLY || guard_is_turned_away(req, a)) && p->watched && !x->has_run) {

@@ -93,6 +93,32 @@ def test_reads_and_watched_transactions_while_the_replica_is_silent(world):
     assert c.resp_raw() == b"*1\r\n" + OK
 
 
+def test_info_holds_no_read_up_while_the_replica_is_silent(world):
+    """ioredis sends INFO on each new connection."""
+    primary, replica, proxy = start(world)
+    stall(world, primary, replica, proxy)
+    with proxy.raw() as c:
+        assert b"redis_version" in c.resp("INFO") and c.resp("GET", "up") == b"$1\r\n1\r\n"
+    assert info(primary, "clients")["blocked_clients"] == "1"
+
+
+@pytest.mark.parametrize("watches", [False, True])
+@pytest.mark.parametrize("write", [("INCR", "n"), ("EVAL", "return redis.call('INCR', KEYS[1])",
+                                                   1, "n")], ids=["command", "script"])
+def test_a_transaction_waits_while_its_primary_refuses_writes(world, write, watches):
+    """After WATCH it ends in nil, at which libraries run it again."""
+    primary, _, proxy = start(world)
+    c = world.add(proxy.raw())
+    assert c.resp("SET", "n", 0) == OK and (not watches or c.resp("WATCH", "n") == OK)
+    primary.call("CONFIG", "SET", "min-replicas-to-write", 2)
+    assert c.resp_all([("MULTI",), ("STRLEN", "n"), write]) == [OK] + [b"+QUEUED\r\n"] * 2
+    c.send(command("EXEC"))
+    assert c.silent(GIVE_UP_S)
+    primary.call("CONFIG", "SET", "min-replicas-to-write", 0)
+    assert c.resp_raw() == (b"*-1\r\n" if watches else b"*2\r\n:1\r\n:1\r\n")
+    assert decode(c.resp("GET", "n")) == (b"0" if watches else b"1")
+
+
 def test_a_blocking_read_of_a_group_takes_nothing_for_a_client_that_has_left(world):
     primary, replica, proxy = start(world)
     with proxy.raw() as c:
