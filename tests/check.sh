@@ -260,6 +260,7 @@ run_parts() { # PART...
 			timed "caches at random" run_chaos --seconds 180 --rate 200 --caching
 			timed "caches and replicas at random" run_chaos --seconds 180 --rate 200 --caching --replicas
 			;;
+		chaos-evicting) timed "full caches at random" run_chaos --seconds 180 --rate 400 --evicting ;;
 		chaos-unattended) timed "caches without an operator" run_chaos --unattended --seconds 180 --runs 4 --jobs 4 ;;
 		# New actions, and no program may keep growing.
 		chaos-long) timed "17 minutes at random" run_chaos --seconds 1020 --watch-memory ;;
@@ -288,7 +289,7 @@ asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
 # So that later complaints are about the code and not about the machine.
 check_packages() {
 	local missing need=unit
-	! asked 'model|model-quick|e2e|e2e-all|chaos|chaos-long|chaos-replicas|chaos-caching|chaos-unattended|all' || need=check
+	! asked 'model|model-quick|e2e|e2e-all|chaos|chaos-long|chaos-replicas|chaos-caching|chaos-evicting|chaos-unattended|all' || need=check
 	! asked 'e2e-alone|e2e-long|libfuzzer' || need=long
 	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
@@ -306,7 +307,7 @@ build_programs() {
 	local targets=(all)
 	! asked 'e2e|e2e-all|e2e-alone|e2e-long|all' || targets+=(check-build-e2e)
 	build "${targets[@]}" || return
-	! asked 'chaos|chaos-long|chaos-replicas|chaos-caching' || build MODE=release check-build-chaos
+	! asked 'chaos|chaos-long|chaos-replicas|chaos-caching|chaos-evicting' || build MODE=release check-build-chaos
 }
 
 trap stop_background EXIT

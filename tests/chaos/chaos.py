@@ -22,8 +22,9 @@ from harness.judge import INF, Violation
 from losses import Losses
 from memory import MemoryWatch
 from odd_keys import OddKeys
-from settings import (BOXES, BOXES_AT_START, CACHE, CACHING_OPTIONS, FEATURE_OPTIONS, OWN_OPTIONS,
-                      POOL_OPTIONS, REPLICA_OPTIONS, SERVER_NAMES, STORE, VALUE_MAX)
+from settings import (BOXES, BOXES_AT_START, CACHE, CACHING_OPTIONS, EVICTING_OPTIONS,
+                      FEATURE_OPTIONS, OWN_OPTIONS, POOL_OPTIONS, REPLICA_OPTIONS, SERVER_NAMES,
+                      STORE, VALUE_MAX)
 from steps import ALWAYS, Journal, Steps
 from system import System
 
@@ -50,7 +51,8 @@ class Chaos:
         self.write_copies_min = 1 + arguments.seed % 2  # with --replicas
         self.system = System(folder, arguments.build, tools / "chaos/relay",
                              old_build=os.environ.get("OLD_BUILD"), shifted_box=shifted,
-                             replicas=arguments.replicas, caching=arguments.caching)
+                             replicas=arguments.replicas, caching=arguments.caching,
+                             evicting=arguments.evicting)
         self.journal = Journal(f"{folder}/log/journal")
         if shifted:
             box = self.system.boxes[STORE][shifted[0]]
@@ -60,7 +62,9 @@ class Chaos:
         only_writes = arguments.caching and arguments.replicas
         self.clients = {pool: Clients(tools / "e2e/load", pool, self.system.hosts,
                                       f"{folder}/log", arguments.seed, arguments.rate,
-                                      int(6000 * arguments.slow), only_writes) for pool in (CACHE, STORE)}
+                                      int(6000 * arguments.slow), only_writes,
+                                      arguments.evicting and pool == CACHE)
+                        for pool in (CACHE, STORE)}
         self.features = Features(self)
         self.memory = MemoryWatch(list(self.system.programs()))
         self.reserved = set()  # names of programs and addresses of boxes that somebody is at
@@ -94,12 +98,13 @@ class Chaos:
             self.steps.start(first.__name__, first(actor, STORE))
         if self.arguments.caching:
             tables += caching_actions.tables(operator=tables[0][2])
+        pools = [CACHE] if self.arguments.evicting else [CACHE, STORE, STORE]
         for every, table, kind in tables:
             every /= self.arguments.pace
             at = self.random.uniform(0, every)
             while at < end:
                 action = self.random.choices([a for _, a in table], [w for w, _ in table])[0]
-                arguments = [self.random.choice([CACHE, STORE, STORE])] \
+                arguments = [self.random.choice(pools)] \
                     if issubclass(kind, operator_actions.Operator) else []
                 actor = self._actor(kind)
                 if not only or action.__name__ in only:
@@ -135,6 +140,8 @@ class Chaos:
             has_replicas = pool == STORE and self.arguments.replicas
             options["servers"] = json.dumps([b.server(n) if has_replicas else f"{b.address}:1 {n}"
                                              for b, n in zip(boxes, names)])
+            if pool == CACHE and self.arguments.evicting:
+                options |= EVICTING_OPTIONS
             if has_replicas:
                 options |= REPLICA_OPTIONS | {"write_copies_min": self.write_copies_min}
             if pool == STORE and not has_replicas and self.random.random() < 0.2:
@@ -199,6 +206,10 @@ class Chaos:
         if self.arguments.caching:
             self.counts["aborts"] = self.logged(rf": pool {STORE}: transition undone:")
             self.counts["ejections"] = self.logged(rf": pool {STORE}: eject")
+        if self.arguments.evicting:
+            self.counts["evictions"] = sum(box.redis().info()["evicted_keys"]
+                                           for box in self.system.boxes[CACHE])
+            self.counts["violations"] += self.counts["evictions"] == 0
         for pool in self.clients:
             self.counts["violations"] += self.judge(pool, left.get(pool))
         times = self.features.judge()

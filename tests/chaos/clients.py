@@ -5,7 +5,7 @@ import subprocess
 
 from harness.history import LETTERS, History
 from program import Program, wait_until
-from settings import CACHE, STORE
+from settings import CACHE, EVICTING_KEYS, STORE
 
 # Keys by kind. A lock in a cache is gone when its server restarts: it would say nothing.
 KEYS = {CACHE: {"REGISTER": 4000, "COUNTER": 100, "APPEND": 60},
@@ -20,11 +20,15 @@ LONG_TTL_MS = 3600000  # every tenth key that is there from the start
 
 
 class Clients:
-    def __init__(self, program, pool, hosts, folder, seed, rate, timeout_ms, only_writes=False):
+    def __init__(self, program, pool, hosts, folder, seed, rate, timeout_ms, only_writes=False,
+                 evicting=False):
+        # Redis begins an evicted counter anew, so its numbers would say nothing.
+        keys, shares = ({"REGISTER": EVICTING_KEYS}, {"REGISTER": 100}) if evicting \
+            else (KEYS[pool], SHARES[pool])
         self.pool, self.log, self.path = pool, f"{folder}/clients-{pool}", f"{folder}/{pool}.history"
-        argv = [program, "--protocol", "redis" if pool == STORE else "memcached",
+        argv = [program, "--protocol", "redis" if pool == STORE or evicting else "memcached",
                 "--history", self.path, "--seed", seed, "--rate", rate, "--timeout", timeout_ms,
-                "--preload", "--keys", by_letter(KEYS[pool]), "--mix", by_letter(SHARES[pool])]
+                "--preload", "--keys", by_letter(keys), "--mix", by_letter(shares)]
         for name, value in (OPTIONS | ({"reads": 0} if only_writes else {})).items():
             argv += [f"--{name}", value]
         if pool == CACHE:

@@ -25,7 +25,8 @@ class Features:
             return
         poppers = [kind(run, chance(kind)) for kind in (Popper, OtherPopper)]
         self.clients = [*poppers, Pusher(run, chance(Pusher), poppers),
-                        *(kind(run, chance(kind)) for kind in KINDS)]
+                        *(kind(run, chance(kind)) for kind in KINDS
+                          if kind is not FlushedCache or not run.arguments.evicting)]
 
     def start(self):
         for client in self.clients:

@@ -37,6 +37,7 @@ def parse_arguments():
     p.add_argument("--watch-memory", action="store_true", help="fail when a program keeps growing")
     p.add_argument("--replicas", action="store_true", help="the store's servers have replicas")
     p.add_argument("--caching", action="store_true", help="clients and proxies cache the store's keys")
+    p.add_argument("--evicting", action="store_true", help="the cache is a full Redis that evicts")
     p.add_argument("--unattended", action="store_true",
                    help="a cache without an operator: memcached for even seeds, Redis for odd ones")
     p.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
@@ -63,7 +64,7 @@ def start_run(arguments, seed):
              "--pace", arguments.pace]
     argv += ["--keep"] * arguments.keep + ["--watch-memory"] * arguments.watch_memory
     argv += ["--replicas"] * arguments.replicas + ["--caching"] * arguments.caching
-    argv += ["--unattended"] * arguments.unattended
+    argv += ["--unattended"] * arguments.unattended + ["--evicting"] * arguments.evicting
     process = subprocess.Popen([str(a) for a in argv], stdout=out, stderr=out,
                                preexec_fn=die_with_parent)
     return seed, process, out
@@ -86,7 +87,7 @@ def report(seed, process, out):
 
 def summary(figures):
     optional = ["promotions", "aborts", "ejections", "reloads", "upgrades", "client hits", "local hits",
-                "hits", "failed", "old by a host without a session", "old by a late write"]
+                "evictions", "hits", "failed", "old by a host without a session", "old by a late write"]
     names = ["requests", "operations", "ring changes", "faults", *[n for n in optional if n in figures],
              "violations"]
     first = figures.get("first_s")

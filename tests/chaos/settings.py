@@ -27,6 +27,10 @@ OWN_OPTIONS = {CACHE: {"on_error": "error"},
                STORE: {"protocol": "redis", "mode": "storage", "hash_tag": '"{}"'}}
 # With --replicas. A plain read of a primary that is cut off may be stale, which the judge forbids.
 REPLICA_OPTIONS = {"reads": "confirmed"}
+# With --evicting. The keys need about twice the memory of three servers.
+EVICTING_SERVER = ["--appendonly", "no", "--maxmemory", "3mb", "--maxmemory-policy", "allkeys-lru"]
+EVICTING_OPTIONS = {"protocol": "redis", "mode": "cache"}
+EVICTING_KEYS = 30000
 # What the clients of features.py need, besides that hash tag.
 KEPT_DATABASE, FLUSHED_DATABASE = 2, 3
 FEATURE_OPTIONS = {

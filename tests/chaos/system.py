@@ -12,7 +12,8 @@ from harness.wire import Raw
 from network import BEHIND_RELAY, TEST_IP, ZOOKEEPER_IP, ZOOKEEPER_PORT, Network, box_ip, host_ip
 from program import Program, wait_until
 from replica_box import ReplicaBox
-from settings import AGENT_OPTIONS, BOXES, CACHE, HOSTS, PORTS, REPLICA_PORTS, STATS_PORT, STORE
+from settings import (AGENT_OPTIONS, BOXES, CACHE, EVICTING_SERVER, HOSTS, PORTS, REPLICA_PORTS,
+                      STATS_PORT, STORE)
 
 JARS = ":".join(f"/usr/share/java/{name}.jar" for name in (
     "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-simple", "netty-all", "commons-io"))
@@ -53,7 +54,8 @@ class Box:
     """One machine with one memcached or one Redis. What Redis has acknowledged survives kill -9:
     it is in the kernel's cache of its append-only file."""
 
-    def __init__(self, kind, number, folder, log, port=None):
+    def __init__(self, kind, number, folder, log, port=None, evicts=False):
+        self.evicts = evicts
         self.kind, self.number, self.folder = kind, number, folder
         self.ip, self.port = box_ip(number), port or PORTS[kind]
         self.address = f"{self.ip}:{self.port}"       # as pools have it: by way of the relay
@@ -62,12 +64,12 @@ class Box:
         self.program = Program(os.path.basename(folder), self._arguments(), log).start()
 
     def _arguments(self):
-        if self.kind == CACHE:
+        if self.kind == CACHE and not self.evicts:
             return ["memcached", "-u", "root", "-l", self.ip, "-p", self.addr[1], "-U", 0, "-m", 256]
         return ["redis-server", "--bind", self.ip, "--port", self.addr[1], "--dir", self.folder,
                 "--save", "", "--appendonly", "yes", "--protected-mode", "no",
                 "--repl-diskless-sync-delay", "0", "--replica-announce-ip", self.ip,
-                "--replica-announce-port", self.port]
+                "--replica-announce-port", self.port, *EVICTING_SERVER * self.evicts]
 
     def redis(self):
         return redis.Redis(*self.addr, socket_timeout=10)
@@ -144,7 +146,7 @@ class System:
     Redis box whose clock is wrong; environ: of the programs under test."""
 
     def __init__(self, folder, build, relay, old_build=None, shifted_box=None, environ=None,
-                 replicas=False, caching=False):
+                 replicas=False, caching=False, evicting=False):
         self.folder, self.build = folder, build
         self.logs = f"{folder}/log"
         os.makedirs(self.logs)
@@ -152,7 +154,8 @@ class System:
         self.network = Network(relay, BOXES, HOSTS, ports, f"{self.logs}/relay")
         os.makedirs(f"{folder}/zookeeper")
         self.zookeeper = ZooKeeper(f"{folder}/zookeeper", f"{self.logs}/zookeeper")
-        self.boxes = {kind: [Box(kind, i, f"{folder}/{kind}{i}", f"{self.logs}/{kind}{i}")
+        self.boxes = {kind: [Box(kind, i, f"{folder}/{kind}{i}", f"{self.logs}/{kind}{i}",
+                                 evicts=evicting and kind == CACHE)
                              for i in range(BOXES)] for kind in PORTS if kind == CACHE or not replicas}
         if replicas:
             self.boxes[STORE] = [ReplicaBox(Box, i, f"{folder}/{STORE}{i}", f"{self.logs}/{STORE}{i}")

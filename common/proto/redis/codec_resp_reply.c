@@ -450,33 +450,22 @@ static enum parse_result parse_fenced(const char *data, size_t n, struct reply_r
 	return PARSE_OK;
 }
 
-static enum parse_result parse_transaction(struct slice sent, const char *data, size_t n,
-					   struct reply_resume *resume, struct reply *reply_out)
-{
-	struct item top;
-	uint64_t values = resume->depth == 0 ? resp_count_commands(sent) : 0;
-	enum parse_result r = walk_some(data, n, resume, values, &top);
-	if (r != PARSE_OK) return r;
-	struct slice result = resp_exec_result(sent, (struct slice){ data, resume->base.at });
-	*reply_out = (struct reply){ .n = resume->base.at, .kind = REPLY_HIT };
-	if (!resp_is_error(result)) return PARSE_OK;
-	reply_out->kind = REPLY_ERROR;
-	reply_out->unhealthy = is_unhealthy(result);
-	return PARSE_OK;
-}
-
-/* It is an error only if the server is not fit, and says so to the first command. */
-static enum parse_result parse_several(struct slice sent, const char *data, size_t n,
-				       struct reply_resume *resume, struct reply *reply_out)
+/* One reply for each command of `sent`. A transaction is an error if its EXEC is one. Other
+ * commands are only if the server is not fit, and says so to the first of them. */
+static enum parse_result parse_several(bool is_transaction, struct slice sent, const char *data,
+				       size_t n, struct reply_resume *resume,
+				       struct reply *reply_out)
 {
 	struct item top;
 	uint64_t values = resume->depth == 0 ? resp_count_commands(sent) : 0;
 	enum parse_result r = walk_some(data, n, resume, values, &top);
 	if (r != PARSE_OK) return r;
 	const struct slice all = { data, resume->base.at };
-	const bool is_unfit = resp_is_error(all) && is_unhealthy(all);
+	const struct slice result = is_transaction ? resp_exec_result(sent, all) : all;
+	const bool is_unfit = resp_is_error(result) && is_unhealthy(result);
+	const bool is_error = is_transaction ? resp_is_error(result) : is_unfit;
 	*reply_out = (struct reply){ .n = all.n,
-				     .kind = is_unfit ? REPLY_ERROR : REPLY_HIT,
+				     .kind = is_error ? REPLY_ERROR : REPLY_HIT,
 				     .unhealthy = is_unfit };
 	return PARSE_OK;
 }
@@ -505,10 +494,11 @@ enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent
 	const struct resp_command *row = resp_command_of(info);
 	struct item top;
 	if (parse_usual(info, data, n, reply_out)) return PARSE_OK;
-	if (info->shape == REPLY_T_EXEC) return parse_transaction(sent, data, n, resume, reply_out);
+	if (info->shape == REPLY_T_EXEC)
+		return parse_several(true, sent, data, n, resume, reply_out);
 	if (info->shape & REPLY_T_HELD)
 		return info->shape == REPLY_T_SEVERAL
-			   ? parse_several(sent, data, n, resume, reply_out)
+			   ? parse_several(false, sent, data, n, resume, reply_out)
 		       : info->shape == REPLY_T_HELD ? parse_held(data, n, resume, reply_out)
 						     : parse_fenced(data, n, resume, reply_out);
 	if (!read_lone(data, n, resume, &top)) {

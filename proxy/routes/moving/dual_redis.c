@@ -205,7 +205,7 @@ static void redis_not_held(struct redis_flow *f, int64_t present)
 		redis_import_next(f);
 	} else if (present == 0 && f->whole) {
 		f->rule = REDIS_AT_A; /* also if it has to wait for its turn */
-		f->peeks = false;
+		f->moves_no_key = false;
 		redis_at_a(f);
 	} else {
 		redis_park(f); /* the other keys may be at the owner */
@@ -446,7 +446,7 @@ static void redis_start(struct flow *flow)
 		/* The lease may have run out while the flow waited. */
 		if (core_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
 			flow_fail(flow, ERR_FENCED, NULL);
-		else if (f->peeks) redis_at_a(f);
+		else if (f->moves_no_key) redis_at_a(f);
 		else redis_import(f);
 		break;
 	case REDIS_REFUSE:
@@ -513,7 +513,7 @@ static void dual_redis_start(const struct transition *t, const struct server_poo
 	f->may_read_at_source = req->info->access == OP_READ && whole && !keys[count - 1].is_tag &&
 				redis_has_one_source(f);
 	read_run_enter(f);
-	if (f->peeks) return;
+	if (f->moves_no_key) return;
 	/* The parts of one read have no order among themselves. */
 	if (rule == REDIS_IMPORT || (rule == REDIS_HELD && flow_is_sibling_of_head(&f->base)))
 		flow_begin_early(&f->base);

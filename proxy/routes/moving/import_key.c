@@ -12,11 +12,6 @@ static const struct redis_key *key_of(const struct redis_flow *f)
 	return f->key.turn.key;
 }
 
-static void count(const struct redis_flow *f, enum pool_metric m)
-{
-	metric_add(&f->base.pool->stats->slots[f->base.core->index].m[m], 1);
-}
-
 /* The buffer for the next request, empty. */
 static struct scratch *request_text(const struct redis_flow *f)
 {
@@ -44,7 +39,8 @@ static void on_unlink(struct flow *flow, const struct answer *a)
 	} else if (redis_import_read(IMPORT_UNLINK, a->bytes, NULL) != IMPORT_OK) {
 		imports_fail_by_server(&f->key.turn, a);
 	} else {
-		count(f, f->key.drops && !is_delete(f) ? POOL_import_drops : POOL_imported);
+		redis_flow_count(f,
+				 f->key.drops && !is_delete(f) ? POOL_import_drops : POOL_imported);
 		imports_record_again(f);
 		imports_end(&f->key.turn,
 			    &(struct import_end){ .how = IMPORT_MOVED, .brought = true });

@@ -49,7 +49,7 @@ static bool is_plain_read(const struct redis_flow *f)
 	       (is_mget(f) ? f->base.body.n == 0 : multi_parent(req) == NULL);
 }
 
-static bool may_peek(const struct redis_flow *f)
+static bool may_leave_key(const struct redis_flow *f)
 {
 	if (f->key_count > 1 || !f->whole || f->base.parent->key_count > 1 || f->keys->lost)
 		return false;
@@ -64,7 +64,7 @@ static bool is_spared_import(struct redis_flow *f, uint32_t runs_ahead)
 	for (struct flow *o = f->base.before; o != NULL && flow_is_sibling(o, &f->base);
 	     o = o->before)
 		if (((struct redis_flow *)o)->rule == REDIS_IMPORT)
-			return ((struct redis_flow *)o)->peeks;
+			return ((struct redis_flow *)o)->moves_no_key;
 	const uint32_t period =
 	    flows->reads_per_import ? flows->reads_per_import : READS_PER_IMPORT;
 	flows->read_count = (flows->read_count + 1) % period;
@@ -78,11 +78,11 @@ void read_run_enter(struct redis_flow *f)
 	if (before != NULL) f->run.number = before->run.number;
 	if (!is_plain_read(f)) return;
 	const bool continues = before != NULL && before->run.is_open;
-	f->peeks =
-	    may_peek(f) && (f->rule == REDIS_HELD ||
-			    is_spared_import(f, continues ? 0 : f->run.number - head->run.number));
-	f->run.is_open = f->peeks || (continues && f->rule == REDIS_AT_A);
-	f->run.number += f->peeks && !continues;
+	f->moves_no_key = may_leave_key(f) &&
+			  (f->rule == REDIS_HELD ||
+			   is_spared_import(f, continues ? 0 : f->run.number - head->run.number));
+	f->run.is_open = f->moves_no_key || (continues && f->rule == REDIS_AT_A);
+	f->run.number += f->moves_no_key && !continues;
 }
 
 static bool may_join(const struct redis_flow *head, const struct redis_flow *f)
@@ -91,8 +91,8 @@ static bool may_join(const struct redis_flow *head, const struct redis_flow *f)
 	if (f->base.is_early || a->view != b->view || head->base.pool != f->base.pool ||
 	    a->via.dialect != b->via.dialect)
 		return false;
-	return f->peeks ? !core_is_fenced(f->base.core, f->transition)
-			: redis_flow_is_ready(f) && is_plain_read(f);
+	return f->moves_no_key ? !core_is_fenced(f->base.core, f->transition)
+			       : redis_flow_is_ready(f) && is_plain_read(f);
 }
 
 /* A single read in HOLD has a shorter way, and so has a head whose key is at its owner. */
@@ -100,10 +100,11 @@ static bool needs_run(const struct redis_flow *head)
 {
 	const struct flow *f = head->base.behind;
 	if (head->rule == REDIS_HELD)
-		return head->peeks && f != NULL && may_join(head, (const struct redis_flow *)f);
-	if (head->peeks) return true;
+		return head->moves_no_key && f != NULL &&
+		       may_join(head, (const struct redis_flow *)f);
+	if (head->moves_no_key) return true;
 	for (; is_mget(head) && f != NULL && flow_is_sibling(&head->base, f); f = f->behind)
-		if (((const struct redis_flow *)f)->peeks) return is_plain_read(head);
+		if (((const struct redis_flow *)f)->moves_no_key) return is_plain_read(head);
 	return false;
 }
 
@@ -121,7 +122,7 @@ bool read_run_begin(struct redis_flow *head)
 		f->run.next = goes_on ? next : NULL;
 		f->run.state = f->rule == REDIS_HELD ? MEMBER_AT_SOURCE : MEMBER_AT_OWNER;
 		f->run.owner_breaks = f->base.owner->breaks;
-		f->run.source_breaks = f->peeks ? f->keys->source->breaks : 0;
+		f->run.source_breaks = f->moves_no_key ? f->keys->source->breaks : 0;
 		f->run.is_from_source = false;
 		if (f != head) flow_enlist(&f->base);
 		if (!goes_on) break;
@@ -239,22 +240,22 @@ static struct redis_flow *put_mget(struct scratch *out, struct run_call call, st
 
 static void put_for_owner(struct scratch *out, struct run_call call)
 {
-	const struct redis_flow *peeker = NULL;
+	const struct redis_flow *reader = NULL;
 	uint32_t count = 0;
 	CALL_FOREACH(f, call)
 	{
-		if (f->peeks) peeker = f;
-		count += f->peeks;
+		if (f->moves_no_key) reader = f;
+		count += f->moves_no_key;
 	}
-	if (peeker != NULL) {
-		const struct redis_import im = redis_flow_import(peeker, peeker->keys);
+	if (reader != NULL) {
+		const struct redis_import im = redis_flow_import(reader, reader->keys);
 		redis_import_put_records(out, &im, count);
 	}
 	CALL_FOREACH(f, call)
-	if (f->peeks) resp_put_bulk(out, f->keys->name);
+	if (f->moves_no_key) resp_put_bulk(out, f->keys->name);
 	CALL_FOREACH(f, call)
 	{
-		if (f->peeks && !reads_strings(f)) put_exists(out, f);
+		if (f->moves_no_key && !reads_strings(f)) put_exists(out, f);
 		if (is_mget(f)) f = put_mget(out, call, f);
 		else put_command(out, f);
 	}
@@ -286,7 +287,7 @@ static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 				 struct owner_replies *r)
 {
 	if (!is_mget(f)) {
-		const bool has_exists = f->peeks && !reads_strings(f);
+		const bool has_exists = f->moves_no_key && !reads_strings(f);
 		const int64_t count = has_exists ? next_count(&r->rest) : 0;
 		const struct slice value = resp_next_value(&r->rest);
 		r->mget.n = 0;
@@ -312,13 +313,13 @@ static void take_from_owner(struct run_call call, const struct answer *a)
 {
 	struct owner_replies r = { .rest = a->bytes };
 	struct resp_cursor records = { 0 };
-	bool has_peeker = false;
-	CALL_FOREACH(f, call) has_peeker |= f->peeks;
-	if (has_peeker && !resp_enter(resp_next_value(&r.rest), &records)) records.left = 0;
+	bool needs_records = false;
+	CALL_FOREACH(f, call) needs_records |= f->moves_no_key;
+	if (needs_records && !resp_enter(resp_next_value(&r.rest), &records)) records.left = 0;
 	CALL_FOREACH(f, call)
 	{
 		const int64_t found = take_owners_reply(f, a, &r);
-		if (!f->peeks) {
+		if (!f->moves_no_key) {
 			f->run.state = MEMBER_ANSWERED;
 			continue;
 		}
@@ -377,7 +378,7 @@ static void judge_at_source(struct redis_flow *f, int64_t found)
 		f->run.state = MEMBER_ABSENT;
 	} else {
 		f->rule = REDIS_AT_A;
-		f->peeks = false;
+		f->moves_no_key = false;
 		f->run.state = MEMBER_REPEATS;
 	}
 }
@@ -527,7 +528,7 @@ static void finish(struct redis_flow *leader)
 	MEMBERS_FOREACH(f, rest)
 	{
 		const bool imports = f->run.state == MEMBER_IMPORTS;
-		f->peeks &= !imports;
+		f->moves_no_key &= !imports;
 		if (f == leader) flow_sleep(&f->base, 0);
 		else flow_await_turn(&f->base);
 		if (imports && f->rule == REDIS_IMPORT) flow_begin_early(&f->base);

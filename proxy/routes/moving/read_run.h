@@ -23,11 +23,11 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* For each new flow. Sets `peeks`: such a flow does not begin early. */
+/* For each new flow. Sets `moves_no_key`: such a flow does not begin early. */
 void read_run_enter(struct redis_flow *f);
 
 /* `head` has its turn. True: a run has begun, which answers each of its flows or starts it again.
- * False: the head needs none. In DUAL a head that peeks always gets one. */
+ * False: the head needs none. In DUAL a head that moves no key always gets one. */
 bool read_run_begin(struct redis_flow *head);
 
 #endif

@@ -149,9 +149,9 @@ struct redis_flow {
 	uint32_t imported;     /* of these, so far */
 	uint32_t owner_breaks; /* dest.breaks when it began to wait for its turn */
 	bool awaits_turn;
-	uint8_t rule; /* enum redis_rule */
-	bool whole;   /* `keys` are all that the command names, and all end up at the owner */
-	bool peeks;   /* a plain read, which moves no key: read_run.h */
+	uint8_t rule;	   /* enum redis_rule */
+	bool whole;	   /* `keys` are all that the command names, and all end up at the owner */
+	bool moves_no_key; /* a plain read: read_run.h */
 	bool may_read_at_source; /* if the first key stays there */
 	bool brought;		 /* some of the keys were at the source until now */
 	bool unrecorded;	 /* of some the owner does not know that they count as moved */
