@@ -360,17 +360,21 @@ static struct write_ticket entry_ticket(struct retry_entry *e)
 				      .key_count = e->keys.count,
 				      .client =
 					  (uint64_t)e->queue->core->index << 32 | e->req->lane,
-				      .came_us = e->req->start_us };
+				      .came_us = e->req->start_us,
+				      .may_be_dropped =
+					  departure_exists(e->queue->core, e->req->lane) &&
+					  !request_outlives_client(e->req) };
 }
 
 /* Later writes of other clients wait for this one, if nobody will send it again. */
 static void entry_claim_order(struct retry_entry *e)
 {
 	if (!e->writes || e->pending != NULL) return;
-	const bool is_delayed =
-	    e->queue->is_cautious || e->queue->ping != NULL || dest_replica_lags(e->queue->dest);
-	if (!departure_exists(e->queue->core, e->req->lane) &&
-	    !(is_delayed && request_outlives_client(e->req)))
+	const struct retry_queue *q = e->queue;
+	const bool is_delayed = q->is_cautious || q->ping != NULL || dest_replica_lags(q->dest) ||
+				core_now(q->core) >= e->req->start_us + REVIEW_US;
+	if (!is_delayed ||
+	    !(departure_exists(q->core, e->req->lane) || request_outlives_client(e->req)))
 		return;
 	const struct write_ticket ticket = entry_ticket(e);
 	e->pending = pending_write_new(&ticket);

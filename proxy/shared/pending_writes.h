@@ -19,6 +19,9 @@ struct write_ticket {
 	uint32_t key_count;
 	uint64_t client;  /* unique in the process */
 	uint64_t came_us; /* by the monotonic clock */
+	/* Its client has left, and it ends if it waits for long. So two such writes do not wait for
+	 * each other. */
+	bool may_be_dropped;
 };
 
 struct pending_write;

@@ -945,6 +945,25 @@ START_TEST(a_write_without_reply_outlives_its_client_and_keeps_its_place)
 END_TEST
 
 /* _i 1: the pool has a coordinator, so it is a store. */
+START_TEST(clients_that_write_one_key_and_close_do_not_wait_for_each_other)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	stall_replica(c);
+	for (int i = 0; i < 6; i++) {
+		struct sock *gone = sim_client();
+		sim_send(gone, "INCR n\r\n");
+		end_stream(gone);
+		pass_ms(1);
+	}
+	pass_ms(100);
+	copies[0].holds_wait = false;
+	replies(0, ":1\r\n", ":2\r\n", ":3\r\n", ":4\r\n", ":5\r\n", ":6\r\n");
+	pass_ms(10);
+	answered(0, "INCR n|INCR n|INCR n|INCR n|INCR n|INCR n|");
+	stop();
+}
+END_TEST
+
 START_TEST(a_delete_outlives_its_client_only_in_a_cache)
 {
 	struct sock *c = start_with(NO_TIMEOUT, _i == 1);
@@ -1002,6 +1021,7 @@ int main(void)
 	tcase_add_test(t, the_rest_of_an_abandoned_pipeline_does_not_run);
 	tcase_add_loop_test(t, a_blocking_command_takes_nothing_for_a_client_that_has_left, 0, 2);
 	tcase_add_test(t, a_pop_is_put_back_if_its_client_gives_up);
+	tcase_add_test(t, clients_that_write_one_key_and_close_do_not_wait_for_each_other);
 	tcase_add_test(t, a_write_without_reply_outlives_its_client_and_keeps_its_place);
 	tcase_add_loop_test(t, a_delete_outlives_its_client_only_in_a_cache, 0, 2);
 	return sim_run("retry", t);
