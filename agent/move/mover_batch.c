@@ -6,6 +6,7 @@
 #include "agent/move/mover_script.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
+#include "common/proto/redis/redis_tags.h"
 
 enum { BATCH_BYTES = 128 << 10 };
 
@@ -73,6 +74,34 @@ static uint32_t batch_key_count(const struct mover_batch *b, uint64_t now_us)
 	return count;
 }
 
+static void on_unlisted(void *ctx, const struct server_answer *a)
+{
+	(void)ctx, (void)a;
+}
+
+/* An entry in the list by tag can take more memory than its key. */
+static void unlist_keys(const struct mover_batch *b, const struct redis_import *im)
+{
+	const struct mover *m = b->node->m;
+	const struct pool_spec *old = &m->pools->pools[m->back];
+	const struct hash_cut *cut = redis_tags_cut(old, &m->pools->pools[!m->back]);
+	const struct mover_key *k = STAILQ_FIRST(&b->keys);
+	struct scratch entries = { 0 }, request = { 0 };
+	uint64_t count = 0;
+	for (uint32_t i = 0; cut && i < b->sent; i++, k = STAILQ_NEXT(k, batch_link)) {
+		struct redis_tag tag;
+		if (!redis_tag_of(mover_key_slice(k), cut, old, k->src->spec, &tag)) continue;
+		redis_tags_put_entry(&entries, &tag, mover_key_slice(k));
+		count++;
+	}
+	if (count == 0) return;
+	redis_tags_put_remove(&request, im,
+			      &(struct redis_texts){ scratch_slice(&entries), count });
+	server_conn_ask(b->node->sink, SERVER_RESP, scratch_slice(&request), on_unlisted, NULL);
+	scratch_fini(&entries);
+	scratch_fini(&request);
+}
+
 static void batch_send(struct mover_batch *b, uint64_t now_us)
 {
 	struct mover_node *n = b->node;
@@ -88,6 +117,7 @@ static void batch_send(struct mover_batch *b, uint64_t now_us)
 		batch_on_answer(b, &(struct server_answer){ .why = "not connected" });
 		return;
 	}
+	if (b->step == BATCH_RELEASE) unlist_keys(b, &im);
 	redis_batch_put_head(&request, b->step, &im, n->m->move_max_bytes, b->sent);
 	const struct mover_key *k = STAILQ_FIRST(&b->keys);
 	for (uint32_t i = 0; i < b->sent; i++, k = STAILQ_NEXT(k, batch_link)) {

@@ -219,15 +219,13 @@ static bool add_key(struct list_node *n, struct slice key)
 	struct slice mark;
 	const bool is_copy = redis_import_is_ours(key);
 	if (is_copy && !redis_import_is_kept(key, &mark, &key)) return false;
-	const struct slice name = hash_cut_apply(key, t->tags);
-	const struct hash_cut *old_cut = &t->pools->pools[0].cut;
-	if (name.n == key.n && hash_cut_equal(old_cut, t->tags)) return false; /* it has no tag */
 	struct list_node *from = owner(t, FROM, key), *to = owner(t, TO, key);
 	if (!from || !to || from == to || to->skipped) return false;
 	if (from != n && !(is_copy && t->back && to == n)) return false;
-	const struct redis_tag tag = { name, from->spec,
-				       transition_slice(hash_cut_apply(key, old_cut)) };
-	if (t->listed >> tag.slice & 1) return false;
+	struct redis_tag tag;
+	if (!redis_tag_of(key, t->tags, &t->pools->pools[0], from->spec, &tag) ||
+	    t->listed >> tag.slice & 1)
+		return false;
 	redis_tags_put_entry(&to->entries, &tag, key);
 	if (++to->entry_count == ENTRIES_MAX) send_entries(to);
 	return true;

@@ -86,7 +86,6 @@ static void add_sample(struct key_traffic *source, struct key_traffic *target)
 	const double listed_bytes = keys * m->tagged_part * (LISTED_BYTES + 1.5 * m->name_bytes);
 	source->out_bytes += bytes;
 	source->kept_bytes += keys * KEPT_BYTES;
-	source->listed_bytes += listed_bytes;
 	target->in_bytes += bytes;
 	target->record_bytes += keys * (RECORD_BYTES + (double)m->name_bytes);
 	target->listed_bytes += listed_bytes;
@@ -116,7 +115,9 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 	peak += t->record_bytes + t->listed_bytes;
 	/* In an abort the keys take the place of their kept copies. */
 	if (q->is_store && !q->is_abort) peak += t->in_bytes + t->kept_bytes;
-	if (!q->is_store && gains) peak += t->in_bytes - t->out_bytes;
+	/* The list by tag shrinks as keys come. A store does not count on that: keys that clients
+	 * move stay listed. */
+	if (!q->is_store && gains) peak += fmax(t->in_bytes - t->out_bytes - t->listed_bytes, 0);
 	if (q->is_store && t->in_bytes > 0) peak += t->in_bytes * spare_part + BUFFER_BYTES;
 	/* On the way forward a full cache evicts its records. */
 	const double needed = q->is_store || q->is_abort ? peak : peak - t->record_bytes;

@@ -33,6 +33,14 @@ static void put_group(struct scratch *out, const struct redis_tag *tag)
 
 /* --- for the coordinator ------------------------------------------------------------------- */
 
+bool redis_tag_of(struct slice key, const struct hash_cut *cut, const struct pool_spec *old,
+		  const struct server_spec *source, struct redis_tag *tag_out)
+{
+	*tag_out = (struct redis_tag){ hash_cut_apply(key, cut), source,
+				       transition_slice(hash_cut_apply(key, &old->cut)) };
+	return tag_out->name.n != key.n || !hash_cut_equal(&old->cut, cut);
+}
+
 static void put_eval(struct scratch *out, const char *script, const struct redis_import *im,
 		     const char *run, uint64_t more)
 {
@@ -68,6 +76,18 @@ void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, con
 {
 	put_eval(out, lua_tags_seal, im, run, 1);
 	redis_import_put_number(out, slices);
+}
+
+void redis_tags_put_remove(struct scratch *out, const struct redis_import *im,
+			   const struct redis_texts *entries)
+{
+	struct scratch list = { 0 };
+	redis_import_put_name(&list, REDIS_TAGS_PREFIX, im);
+	resp_put_head(out, '*', 2 + entries->count);
+	resp_put_bulk(out, SLICE("ZREM"));
+	resp_put_bulk(out, scratch_slice(&list));
+	scratch_puts(out, entries->bytes);
+	scratch_fini(&list);
 }
 
 void redis_tags_put_entry(struct scratch *out, const struct redis_tag *tag, struct slice key)

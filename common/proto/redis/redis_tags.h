@@ -9,6 +9,7 @@
  * A proxy takes a batch of a tag's keys from the list, and then runs dump, restore and unlink
  * (redis_import.h) for the whole batch. The answer of each step is the argument of the next, and
  * has only the keys for which it has worked. The next call of `take` deletes these from the list.
+ * The mover deletes those that it has moved, so the list shrinks while the target fills.
  *
  * On the way back a tag also has the keys that the source has recorded and deleted: a later import
  * of such a key would delete what a script has written.
@@ -47,6 +48,11 @@ bool redis_tags_change(const struct pool_spec *ring, const struct pool_spec *nex
 
 /* --- for the coordinator; `run` names one attempt to make the list ------------------------- */
 
+/* The tag of a key that leaves `source`. `cut` is that of redis_tags_cut(), and `old` the ring
+ * before the change. False: the key needs no entry. */
+bool redis_tag_of(struct slice key, const struct hash_cut *cut, const struct pool_spec *old,
+		  const struct server_spec *source, struct redis_tag *tag_out);
+
 enum redis_tags_start { TAGS_ADD_TO_OLD, TAGS_FROM_EMPTY };
 
 /* Each appends one request, whose answer is 1; or 0 if the list of this run is gone. */
@@ -57,6 +63,9 @@ void redis_tags_put_add(struct scratch *out, const struct redis_import *im, cons
 /* `slices`: one bit for each. */
 void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, const char *run,
 			 uint32_t slices);
+/* For keys that have left their source. The answer does not matter. */
+void redis_tags_put_remove(struct scratch *out, const struct redis_import *im,
+			   const struct redis_texts *entries);
 /* Append one of the `entries` above. */
 void redis_tags_put_entry(struct scratch *out, const struct redis_tag *tag, struct slice key);
 

@@ -123,6 +123,26 @@ def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
     finish(pool, servers[:2], "undone")
 
 
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+def test_the_list_shrinks_as_the_mover_brings_keys(world, mode):
+    old, new = world.redis(2)
+    pool, client = tagged_pool(world, [old], mode, keys_per_s=100)
+    client.resp_all([("SET", "{%d}k" % i, 1) for i in range(5000)])
+
+    def shrinks(server, since):
+        def listed():
+            return sum(decode(server.call("ZCARD", name))
+                       for name in decode(server.call("KEYS", "twinring:tags:*")))
+        pool.wait_phase(since)
+        before = pool.wait(listed, "the list")
+        pool.wait(lambda: 0 < listed() < before - 50, "a shorter list")
+    pool.begin("replace", "p", "s0", new.text)
+    shrinks(new, "dual")
+    pool.wait(lambda: decode(new.call("DBSIZE")) > 300, "more keys")
+    pool.abort()
+    shrinks(old, "dual-r")
+
+
 def test_a_script_waits_for_no_scan(world):
     """Jobs that are added after the scan of PREPARE are known by the server's reports alone."""
     old, new = world.redis(2)
