@@ -98,7 +98,7 @@ enum lane_kind {
 	 * waits behind them, and they get SLOW_REQUEST_MS instead of the pool's `timeout_ms`. */
 	LANE_SLOW,
 	LANE_OWN,    /* Redis: for one client at a time */
-	LANE_BYPASS, /* Redis: past an open WAIT of the shared lane: retry/gate.h */
+	LANE_BYPASS, /* Redis: past an open WAIT (retry/gate.h), and for healing's dumps */
 	LANE_SITE,   /* for a rack of another site: server/site_link.h */
 };
 

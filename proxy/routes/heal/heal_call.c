@@ -103,6 +103,8 @@ static void send_command(struct heal_call *call, unsigned id, struct slice comma
 	const struct frame bottom = { .reply = on_answer, .owner = call };
 	struct request *req = request_new_own(d->core, &resp_command_at(id)->op, bottom, command);
 	req->retry_mode = RETRY_MODE_NONE;
+	/* Dumps may take long on a slow link. Clients and polls must not wait behind them. */
+	if (call->script == lua_heal_look) req->via = lane_bypass(2);
 	if (call->script != lua_heal_put) {
 		dest_send_direct(d, req);
 		return;

@@ -21,7 +21,11 @@ local first = 5 + 2 * ARGV[4]
 local function free_bytes()
 	local info = redis.call('INFO', 'memory')
 	local all = number_in(info, 'maxmemory') or 0
-	all = all > 0 and all or number_in(info, 'total_system_memory') or 2 ^ 30
+	-- A container may have far less than its machine. Its data takes a part of it.
+	if all == 0 then
+		all = math.min(number_in(info, 'total_system_memory') or 2 ^ 30,
+			math.max(2 ^ 31, 5 * (number_in(info, 'used_memory') or 0)))
+	end
 	local free = math.max(all * HEAL_NOTES_PERCENT / 100, LEAST_BYTES)
 	for _, field in ipairs(redis.call('HKEYS', REDIS_HEAL_KEY)) do
 		local rack = string.match(field, '^lease/(.+)')
