@@ -5,7 +5,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/core/departures.h"
 #include "proxy/retry/gate.h"
-#include "proxy/retry/replica_reads.h"
+#include "proxy/retry/replica_readers.h"
 #include "proxy/server/outcome.h"
 #include "proxy/shared/pending_writes.h"
 
@@ -240,7 +240,7 @@ void retry_entry_answer(struct retry_entry *e, const struct answer *a)
 	if (req == NULL) return;
 	e->req = NULL;
 	pending_write_free(&e->pending);
-	if (e->writes) replica_reads_on_reply(q->core, req);
+	if (e->writes) replica_readers_on_reply(q->core, req);
 	if (!request_release(q->core, req)) return;
 	if (err_is_unconfirmed(a->err)) metric_add(&q->dest->stats->m[SERVER_unconfirmed], 1);
 	if (a->err != ERR_NONE && a->in_doubt == NULL) request_fail(req, a->err, a->server);

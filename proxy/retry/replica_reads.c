@@ -1,27 +1,10 @@
 #include "proxy/retry/replica_reads.h"
 
-#include <stdlib.h>
-
-#include "common/base/memory.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/retry/queue.h"
-#include "proxy/server/outcome.h"
+#include "proxy/retry/replica_readers.h"
 
-enum { AFTER_WRITE_US = 1000000, AFTER_TRACKED_READ_US = 1000000, NO_PLACE = INT32_MAX };
-
-/* A client whose reads need the primary. */
-struct reading_client {
-	uint32_t id;
-	uint64_t primary_until_us;
-	bool is_watching;
-	uint64_t tracked_until_us;
-	replica_answer_fn *on_fallback; /* NULL: it does not track keys */
-	UT_hash_handle hh;
-};
-
-struct replica_readers {
-	struct reading_client *by_id;
-};
+enum { NO_PLACE = INT32_MAX };
 
 struct read_entry {
 	struct retry_entry base;
@@ -39,84 +22,7 @@ struct read_queue {
 	uint32_t unpinned_count;
 };
 
-/* --- clients ------------------------------------------------------------------------------- */
-
-void replica_reads_begin(struct core *core)
-{
-	if (core->servers.readers == NULL)
-		core->servers.readers = xcalloc(1, sizeof(*core->servers.readers));
-}
-
-static struct reading_client *find_reader(const struct core *core, uint32_t id)
-{
-	struct reading_client *r = NULL;
-	HASH_FIND(hh, core->servers.readers->by_id, &id, sizeof(id), r);
-	return r;
-}
-
-static struct reading_client *reader_of(const struct core *core, uint32_t id)
-{
-	struct reading_client *r = find_reader(core, id);
-	if (r != NULL) return r;
-	r = xcalloc(1, sizeof(*r));
-	r->id = id;
-	HASH_ADD(hh, core->servers.readers->by_id, id, sizeof(r->id), r);
-	return r;
-}
-
-static void forget_readers(struct core *core, bool all)
-{
-	struct reading_client *r = NULL, *next = NULL;
-	if (core->servers.readers == NULL) return;
-	HASH_ITER (hh, core->servers.readers->by_id, r, next) {
-		const bool is_needed = r->is_watching || r->on_fallback != NULL ||
-				       r->primary_until_us > core_now(core);
-		if (is_needed && !all) continue;
-		HASH_DEL(core->servers.readers->by_id, r);
-		free(r);
-	}
-}
-
-void replica_reads_sweep(struct core *core)
-{
-	forget_readers(core, false);
-}
-
-void replica_reads_fini(struct core *core)
-{
-	forget_readers(core, true);
-	free(core->servers.readers);
-	core->servers.readers = NULL;
-}
-
-void replica_reads_note_write(struct core *core, uint32_t client)
-{
-	if (core->servers.readers != NULL)
-		reader_of(core, client)->primary_until_us = core_now(core) + AFTER_WRITE_US;
-}
-
-void replica_reads_note_watch(struct core *core, uint32_t client, bool is_watching)
-{
-	if (core->servers.readers != NULL) reader_of(core, client)->is_watching = is_watching;
-}
-
-void replica_reads_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn)
-{
-	if (core->servers.readers == NULL) return;
-	struct reading_client *reader = reader_of(core, client);
-	reader->on_fallback = fn;
-	reader->tracked_until_us = fn != NULL ? core_now(core) + AFTER_TRACKED_READ_US : 0;
-}
-
 /* --- which requests ------------------------------------------------------------------------ */
-
-static bool is_write(const struct request *req)
-{
-	if (req->view == NULL || req->info->access == OP_READ) return false;
-	if (req->info->access == OP_WRITE) return true;
-	return req->info->id == RESP_FLUSHALL || req->info->id == RESP_FLUSHDB ||
-	       outcome_effect(req) == EFFECT_WRITE;
-}
 
 /* A replica in a Cluster does not know that a key has moved to another shard, and says that there
  * is none. So it gets only reads whose reply shows that, and the primary confirms a miss. */
@@ -136,11 +42,6 @@ static bool replica_can_answer(const struct dest *d, const struct request *req)
 	/* A cursor fits one process only, and only the primary evicts keys by their last use. */
 	return !info->has_cursor && info->id != RESP_TOUCH && info->id != RESP_OBJECT_IDLETIME &&
 	       info->id != RESP_OBJECT_FREQ;
-}
-
-void replica_reads_on_reply(struct core *core, const struct request *req)
-{
-	if (is_write(req)) replica_reads_note_write(core, req->lane);
 }
 
 /* --- where a try goes ---------------------------------------------------------------------- */
@@ -165,11 +66,19 @@ static struct dest *dest_at(const struct read_entry *e, uint32_t place)
 	return req->view->dests[e->copies->replica_dest_base + index];
 }
 
+/* Reads that a silent replica has got wait for it. Later ones do not. */
+static bool replica_is_fit(const struct dest *d, const struct request *req)
+{
+	const struct conn *c = dest_conn(d, req->lane, req->via);
+	return d->state == DEST_READY && (c == NULL || c->state != CONN_READY || c->is_responsive);
+}
+
 /* The first place from `place` on that is worth a try, or NO_PLACE. */
 static uint32_t find_place(const struct read_entry *e, uint32_t place)
 {
 	for (; !e->is_pinned && place <= e->copies->replica_count; place++)
-		if (place == e->preferred || dest_at(e, place)->state == DEST_READY) return place;
+		if (place == e->preferred || replica_is_fit(dest_at(e, place), e->base.req))
+			return place;
 	return NO_PLACE;
 }
 
@@ -293,8 +202,8 @@ bool replica_reads_take(struct dest *d, struct request *req)
 {
 	struct core *core = d->core;
 	if (req->keeps_dest && req->info->access == OP_READ) return false;
-	if (is_write(req)) {
-		replica_reads_note_write(core, req->lane);
+	if (replica_readers_must_see(req)) {
+		replica_readers_note_write(core, req->lane);
 		pin_before_write(d, req);
 		return false;
 	}
@@ -302,7 +211,7 @@ bool replica_reads_take(struct dest *d, struct request *req)
 	if (req->view != core->view || d->last_snapshot != NULL || d->server->copy == NULL ||
 	    d->server->copy->replica_count == 0 || !replica_can_answer(d, req))
 		return false;
-	const struct reading_client *reader = find_reader(core, req->lane);
+	const struct reading_client *reader = replica_readers_find(core, req->lane);
 	if (reader != NULL && (reader->is_watching || core_now(core) < reader->primary_until_us))
 		return false;
 	begin_read(d, req, reader);

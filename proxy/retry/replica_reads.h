@@ -14,8 +14,7 @@
  * answer waits for a primary.
  *
  * Threads:   the worker's own.
- * Ownership: the worker has the table of clients from its first such pool on. While copies are
- *            asked, a retry queue holds the client's request.
+ * Ownership: while copies are asked, a retry queue holds the client's request.
  * Errors:    if all copies fail, the read gets the last error.
  */
 #ifndef TWINRING_PROXY_RETRY_REPLICA_READS_H
@@ -23,25 +22,7 @@
 
 #include "proxy/server/destination.h"
 
-/* The worker has a pool that reads replicas. Until then the other functions do nothing. */
-void replica_reads_begin(struct core *core);
-void replica_reads_fini(struct core *core);
-/* Once a second: forget clients of which nothing needs to be known. */
-void replica_reads_sweep(struct core *core);
-
 /* `req` is on its way to the primary `d`. True: it is taken, and exactly one answer comes later. */
 bool replica_reads_take(struct dest *d, struct request *req);
-/* The primary is about to answer `req`. The second after a write begins now. */
-void replica_reads_on_reply(struct core *core, const struct request *req);
-
-/* `client`: its id, which is request.lane. */
-void replica_reads_note_write(struct core *core, uint32_t client);
-void replica_reads_note_watch(struct core *core, uint32_t client, bool is_watching);
-
-/* A replica has answered `command`, because the primary has failed. The reply is passed on next. */
-typedef void replica_answer_fn(struct core *core, uint32_t client, const struct server_pool *pool,
-			       struct slice command);
-/* The client begins a read that it may cache. NULL: it does not track keys any more. */
-void replica_reads_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn);
 
 #endif

@@ -8,7 +8,7 @@
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/tracking/tracking.h"
 #include "proxy/server/conn.h"
-#include "proxy/retry/replica_reads.h"
+#include "proxy/retry/replica_readers.h"
 #include "proxy/session/replies.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/login.h"
@@ -106,7 +106,7 @@ void client_arrive(struct worker *w, struct moved_client *m)
 	struct client_conn *c = LIST_FIRST(&w->clients);
 	c->session = m->session;
 	c->session.user = NULL;
-	replica_reads_note_write(&w->core, c->id); /* it may have written a moment ago */
+	replica_readers_note_write(&w->core, c->id); /* it may have written a moment ago */
 	bool good = !m->user || client_stay_user(c, slice_of(m->user));
 	if (!m->user) client_stay_nobody(c);
 	free(m->user);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "proxy/retry/replica_reads.h"
+#include "proxy/retry/replica_readers.h"
 
 /* The destinations of one ring. It has one reference to each. */
 struct pool_dests {
@@ -87,7 +87,7 @@ static struct pool_dests *view_add_pool(struct snapshot_view *v, struct dest_ind
 	    xcalloc(1, sizeof(*owned) + pool->dest_count * sizeof(owned->dests[0]));
 	owned->refs = 1;
 	owned->count = pool->dest_count;
-	if (pool->reads_replicas) replica_reads_begin(v->core);
+	if (pool->reads_replicas) replica_readers_begin(v->core);
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		struct dest *d = view_add_server(v, index, pool, &pool->servers[i]);
 		owned->dests[i] = d;

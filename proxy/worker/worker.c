@@ -35,7 +35,7 @@
 #include "proxy/retry/intake.h"
 #include "proxy/retry/queue.h"
 #include "proxy/server/conn.h"
-#include "proxy/retry/replica_reads.h"
+#include "proxy/retry/replica_readers.h"
 #include "proxy/server/site_link.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
@@ -234,7 +234,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_on_second(&w->core);
-	replica_reads_sweep(&w->core);
+	replica_readers_sweep(&w->core);
 	local_caches_on_second(&w->caches);
 	imports_trim(&w->core);
 	own_lanes_trim(w, now_s);
@@ -412,7 +412,7 @@ void worker_free(struct worker **w)
 	flows_free(&(*w)->core);
 	imports_free(&(*w)->core);
 	conns_fini(&(*w)->core);
-	replica_reads_fini(&(*w)->core);
+	replica_readers_fini(&(*w)->core);
 	trace_set(&(*w)->core, NULL);
 	requests_fini(&(*w)->core);
 	freelist_fini(&(*w)->client_pool);

@@ -56,7 +56,10 @@ static bool read_store(struct racks *r, struct rack_node *n)
 	n->facts.has_restarted = mark.n > 0 && !n->facts.is_filling;
 	for (uint32_t rack = 0; rack < r->count; rack++) {
 		char *flag = xasprintf(HEAL_FLAG_FIELD "%s", r->items[rack].pool->name);
-		if (field_of(n, flag).n > 0) n->facts.flagged |= rack_bit(rack);
+		const struct slice value = field_of(n, flag);
+		if (value.n > 0) n->facts.flagged |= rack_bit(rack);
+		if (!(heal_note_kinds(value, slice_of(n->facts.run_id)) & NOTE_OLD))
+			n->facts.proven |= rack_bit(rack);
 		free(flag);
 	}
 	r->flagged |= n->facts.flagged;

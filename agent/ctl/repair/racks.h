@@ -16,6 +16,7 @@ struct store_facts {
 	char run_id[48];
 	struct scratch fields; /* its answer to HGETALL of REDIS_HEAL_KEY */
 	uint32_t flagged;      /* the racks that its flags name */
+	uint32_t proven;       /* those of them whose flag is from its present run */
 	bool is_filling, has_restarted, has_evicted;
 	bool evicts_any; /* else only keys with a lifetime */
 	bool differs;	 /* the pass has found a key of its range that differs */

@@ -55,6 +55,7 @@ static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms
 	e->seen |= bit;
 	if (!states[rack].exists) b->absent |= bit;
 	if (n->facts.has_restarted) e->restarted |= bit;
+	e->barred |= n->facts.proven;
 	for (uint32_t i = 0; n->facts.has_evicted && i < b->racks->count; i++)
 		if (n->facts.evicts_any || states[i].deadline_ms != 0) e->evicting |= bit;
 	if (n->facts.is_filling) e->filling |= bit;
@@ -99,8 +100,10 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 {
 	for (uint32_t rack = 0; rack < b->racks->count; rack++) add_store(b, rack, tolerance_ms);
 	b->stores.filling |= b->suspects;
-	b->stores.barred = notes_flagged(b->racks, b->verdict->key);
-	b->is_reported = b->stores.barred != 0;
+	const uint32_t flagged = notes_flagged(b->racks, b->verdict->key);
+	b->is_reported = flagged != 0;
+	/* The holder of a flag from an earlier run may have lost writes since. */
+	b->old_lacking = flagged & ~b->stores.barred;
 	b->all = b->stores;
 	for (const struct key_note *n = b->notes; n->node != NULL; n++) add_note(b, n);
 	/* A flag stands for keys that nobody knows. A quorum has each write all the same. */
@@ -119,6 +122,7 @@ static uint32_t proven_source(const struct key_ballot *b)
 	RACKS_FOREACH (target, b->all.lacking | b->all.failed) {
 		struct heal_evidence e = b->stores;
 		e.target = target;
+		e.barred = notes_flagged(b->racks, b->verdict->key);
 		for (const struct key_note *n = b->notes; n->node != NULL; n++)
 			if (n->value.n > 0) heal_evidence_add(&e, n->holder, n->named, kinds_of(n));
 		const uint32_t source = heal_proven_source(&e);

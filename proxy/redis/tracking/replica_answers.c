@@ -3,7 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/clients/select.h"
 #include "proxy/redis/tracking/notices.h"
-#include "proxy/retry/replica_reads.h"
+#include "proxy/retry/replica_readers.h"
 
 static void invalidate_in_database(const struct client_conn *c, const struct route *entry,
 				   struct slice prefix, void *ctx)
@@ -33,10 +33,10 @@ static void on_answer(struct core *core, uint32_t client, const struct server_po
 
 void replica_answers_watch(const struct tracking *t)
 {
-	replica_reads_note_tracking(&t->client->worker->core, t->id, on_answer);
+	replica_readers_note_tracking(&t->client->worker->core, t->id, on_answer);
 }
 
 void replica_answers_ignore(const struct tracking *t)
 {
-	replica_reads_note_tracking(&t->client->worker->core, t->id, NULL);
+	replica_readers_note_tracking(&t->client->worker->core, t->id, NULL);
 }

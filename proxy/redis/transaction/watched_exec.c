@@ -5,7 +5,7 @@
 #include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/transaction/results.h"
 #include "proxy/redis/transaction/watch.h"
-#include "proxy/retry/replica_reads.h"
+#include "proxy/retry/replica_readers.h"
 #include "proxy/routes/late_parts.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi_all.h"
@@ -151,7 +151,7 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	struct slice result = { 0 };
 	struct scratch why = { 0 };
 	struct resp_cursor values;
-	replica_reads_on_reply(core, req);
+	replica_readers_on_reply(core, req);
 	if (a->err == ERR_NO_REPLICAS && p->watched && !x->has_run) {
 		request_drop(core, req);
 		exec_await_replica(x, p);

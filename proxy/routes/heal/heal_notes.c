@@ -91,7 +91,7 @@ static void put_note(struct heal_args *args, const struct heal_rack *rack, const
 static void put_queued_notes(const struct heal_server *s, struct heal_args *args,
 			     struct note_call *call)
 {
-	static const char *const places[] = { "note", "report", "spare" };
+	static const char *const places[] = { "note", "report", "spare", "" };
 	const size_t all_bytes = s->notes.n - s->notes_sent;
 	for (uint32_t i = 0; i < CALL_NOTES && call->bytes < all_bytes; i++) {
 		const char *at = s->notes.p + s->notes_sent + call->bytes;

@@ -122,6 +122,17 @@ def test_a_flag_stands_for_the_range_of_its_store(cluster):
     assert is_flagged(holder.store, RACK3) and not is_flagged(neighbour.store, RACK3)
 
 
+def test_a_flag_that_has_come_back_with_a_snapshot_does_not_decide(cluster):
+    put(cluster, b"lost", "old", "new", "new")
+    put(cluster, b"missed", "new", "new", "old")
+    put(cluster, b"open", "old", None, "new")
+    for rack in RACK2, RACK3:
+        flag(cluster.nodes[0].store, rack, run="0" * 8)
+    assert settle(cluster, expect=FAILED)["undecided"] == 1
+    assert cluster.stored(b"lost") + cluster.stored(b"missed") == [b"new"] * 6
+    assert cluster.stored(b"open") == [b"old", None, b"new"]
+
+
 def test_a_quorum_decides_if_all_racks_are_flagged(world):
     cluster = Cluster(world, [1, 1, 1], level="DC_SAFE_QUORUM", argv=["--no-heal"])
     for number, node in enumerate(cluster.nodes):

@@ -124,6 +124,17 @@ def test_reads_fail_over_from_copy_to_copy(world):
         assert client.resp("SET", "k", "v").startswith(b"-TRYAGAIN ")
 
 
+def test_new_reads_pass_a_silent_replica(world):
+    a, b = sign(copies(world, 2))
+    proxy = start(world, [a, b], "replicas", timeout_ms=600000)
+    with proxy.raw() as first, proxy.raw() as later:
+        assert who(first) == b.name
+        b.pause()
+        first.send(command("GET", "who"))
+        assert first.silent(0.5) and who(later) == a.name
+        assert first.silent(0.01), "the proxy has given the replica up meanwhile"
+
+
 def test_a_split_read_uses_the_replicas_of_each_server(world):
     shards = [copies(world, 2) for _ in range(2)]
     spec = {**pool("redis", [], promoted_by="other", reads="replicas"),
