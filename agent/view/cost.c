@@ -196,8 +196,9 @@ void cost_text(const struct cost *cost, struct scratch *out)
 		scratch_printf(out, ": they are moved step by step");
 		if (cost->store) scratch_printf(out, ", none is lost");
 		else
-			scratch_printf(out, "; misses only if the move stalls for %u s",
-				       cost->carried_s);
+			scratch_printf(
+			    out, "; misses only if the move stalls for %u s, or servers lack room",
+			    cost->carried_s);
 		if (cost->script_risk != NULL)
 			scratch_printf(out, ", unless clients run scripts: %s", cost->script_risk);
 		break;

@@ -324,10 +324,7 @@ static void check_memory(const struct target_question *q, struct target_answer *
 		scratch_clear(&text);
 		peak_text(p, &text);
 		if (p->verdict == PEAK_LACKS_ROOM && !q->accept_worse)
-			refuse(out,
-			       "%.*s. This waits for that; to go on without: moving: "
-			       "{accept_worse: true}",
-			       (int)text.n, text.p);
+			refuse(out, "%.*s. This waits for that", (int)text.n, text.p);
 		else if (!out->notes[0])
 			snprintf(out->notes, sizeof(out->notes), "%.*s", (int)text.n, text.p);
 	}
