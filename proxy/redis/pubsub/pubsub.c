@@ -93,7 +93,7 @@ struct hub {
 	bool translates;	   /* notifications_differ() */
 	bool has_other_feeds;	   /* some client has asked for notifications: see feed.database */
 	bool was_in_transition;	   /* in the last snapshot */
-	struct io_timer home_wait; /* runs while a subscriber waits for a node of a Cluster */
+	struct io_timer home_wait; /* runs while a subscriber waits for a primary */
 };
 
 /* --- feeds --------------------------------------------------------------------------------- */
@@ -861,11 +861,15 @@ static bool subscriber_lacks_home(const struct subscriber *s)
 	return false;
 }
 
-static bool subscriber_has_time(const struct subscriber *s)
+/* It waits for a failover as other requests do, and is refused when its time is over. */
+static void subscriber_await_primary(struct subscriber *s)
 {
-	const uint32_t timeout_ms = hub_pool(s->hub)->spec->timeout_ms;
-	return core_now(&s->hub->worker->core) <
-	       s->asked_us + (timeout_ms > 0 ? timeout_ms : HOME_WAIT_MS) * UINT64_C(1000);
+	struct hub *h = s->hub;
+	const uint32_t timeout_ms = hub_pool(h)->spec->timeout_ms;
+	if (core_now(&h->worker->core) >=
+	    s->asked_us + (timeout_ms > 0 ? timeout_ms : HOME_WAIT_MS) * UINT64_C(1000))
+		subscriber_answer(s, true);
+	else if (!io_timer_armed(&h->home_wait)) io_timer_set(&h->home_wait, HOME_LOOK_US);
 }
 
 /* Answer those for whom every server has confirmed that can be reached. One that accepts
@@ -878,9 +882,7 @@ static void hub_answer_waiting(struct hub *h)
 		const struct feed *f;
 		bool any = false, perhaps = false;
 		if (subscriber_lacks_home(s)) {
-			if (!subscriber_has_time(s)) subscriber_answer(s, true);
-			else if (!io_timer_armed(&h->home_wait))
-				io_timer_set(&h->home_wait, HOME_LOOK_US);
+			subscriber_await_primary(s);
 			continue;
 		}
 		LIST_FOREACH (f, &h->feeds, entry) {
@@ -891,7 +893,8 @@ static void hub_answer_waiting(struct hub *h)
 			perhaps |= !good && f->database == 0;
 		}
 		if (!any && perhaps) return;
-		subscriber_answer(s, !any);
+		if (!any && hub_pool(h) && hub_pool(h)->has_replicas) subscriber_await_primary(s);
+		else subscriber_answer(s, !any);
 	}
 }
 

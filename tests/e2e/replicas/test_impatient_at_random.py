@@ -73,10 +73,10 @@ def test_sentinel(world, seed):
     def lose_primary():
         wait_for(lambda: sentinel.good_replicas() == 1, 60, "a replica")
         old, new = sorted(servers, key=lambda s: s.text != sentinel.master())
-        sentinel.pause()
+        sentinel.call("SENTINEL", "SET", "s0", "quorum", 2)  # no failover yet
         random.choice([old.pause, old.kill])()
         crowd.wait_give_ups()
-        sentinel.resume()
+        sentinel.call("SENTINEL", "SET", "s0", "quorum", 1)
         wait_for(lambda: sentinel.master() == new.text, 60, "the failover")
         old.kill()
         crowd.wait_writes()

@@ -119,6 +119,19 @@ def test_a_transaction_waits_while_its_primary_refuses_writes(world, write, watc
     assert decode(c.resp("GET", "n")) == (b"0" if watches else b"1")
 
 
+def test_a_new_subscriber_waits_for_the_next_primary(world):
+    """ioredis ends its process if it cannot subscribe again."""
+    primary, replica, proxy = start(world)
+    primary.kill()
+    c = world.add(proxy.raw())
+    c.send(command("SUBSCRIBE", "news"))
+    assert c.silent(GIVE_UP_S)
+    replica.call("REPLICAOF", "NO", "ONE")
+    assert decode(c.resp_raw()) == [b"subscribe", b"news", 1]
+    assert replica.call("PUBLISH", "news", "hello") == b":1\r\n"
+    assert decode(c.resp_raw()) == [b"message", b"news", b"hello"]
+
+
 def test_a_blocking_read_of_a_group_takes_nothing_for_a_client_that_has_left(world):
     primary, replica, proxy = start(world)
     with proxy.raw() as c:
