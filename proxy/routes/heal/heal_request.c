@@ -285,9 +285,11 @@ static void note_false_grant(const struct heal_write *w)
 	struct healer *h = w->copies->healer;
 	const struct fan *f = w->fan;
 	if (w->blanks == 0 || resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
-	const uint32_t granters = w->good & ~w->idle & lacks_of_request(h, f).lacking;
+	const struct key_lacks lacks = lacks_of_request(h, f);
+	const uint32_t granters = w->good & ~w->idle & (lacks.lacking | lacks.filling);
 	notes_add(h, f->key,
-		  (struct heal_note){ w->idle, granters, NOTE_MISSED, PLACE_NOTE, w->start_us });
+		  (struct heal_note){ w->idle & ~lacks.filling, granters, NOTE_MISSED, PLACE_NOTE,
+				      w->start_us });
 }
 
 /* A late copy may have run the write after the key had expired, or behind a newer write of another

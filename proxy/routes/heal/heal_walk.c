@@ -40,13 +40,16 @@ static bool has_reports(uint32_t part)
 	return part % 2 == 0;
 }
 
-/* A store that is filled must also get the notes of deleted keys. */
+/* A store that is filled must also get the notes of deleted keys. And a write may have made a key
+ * there that it has not made in the whole racks, so its own keys are checked too. */
 static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t part)
 {
 	if (!heal_server_is_ready(s)) return false;
 	if (w->job != JOB_STRAYS && !heal_servers_overlap(s, w->target)) return false;
 	if (part == PART_KEYS)
-		return w->job == JOB_COMPARE || (w->job == JOB_FILL && s != w->target);
+		return w->job == JOB_COMPARE ||
+		       (w->job == JOB_FILL &&
+			(s != w->target || (w->first != 0 && !strstr(w->mark, HEAL_MARK_RANGE))));
 	const uint32_t rack = rack_of_part(part);
 	if (!((has_reports(part) ? s->facts.reported : s->facts.noted) & rack_bit(rack)))
 		return false;
@@ -123,7 +126,8 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 		.job = w->job,
 		.is_repeat = w->is_repeat,
 		.target = w->target->rack,
-		.source = has_keys && w->job == JOB_FILL ? w->at->rack : HEAL_NO_SOURCE,
+		.source = has_keys && w->job == JOB_FILL && w->at != w->target ? w->at->rack
+									       : HEAL_NO_SOURCE,
 		.known = has_keys && w->first != 0 && !is_first(w, w->at)
 			     ? (uint32_t)__builtin_ctz(w->first)
 			     : HEAL_NO_SOURCE,

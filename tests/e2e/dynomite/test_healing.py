@@ -263,6 +263,29 @@ def test_a_store_that_has_restarted_empty_is_filled(world, all_restart):
     assert [contents(rack) for rack in cluster.racks()] == [right] * 3
 
 
+def test_filling_leaves_no_key_that_only_the_filled_store_has(world):
+    """A counter began anew in the empty store, so it got no lifetime there."""
+    cluster = started(world, [1, 1, 1])
+    emptied = cluster.nodes[0]
+    c = world.add(emptied.raw())
+    c.resp_all([("SET", "kept", 1), ("SET", "rate", 5, "EX", 5000)])
+    wait_equal(cluster)
+    for node in cluster.nodes[1:]:
+        node.store.call("ACL", "SETUSER", "default", "-scan")
+    empty(emptied)
+    wait_for(lambda: mark_of(emptied).endswith(b"empty"), 60, "the mark")
+    wait_polled(emptied)
+    assert wait_for(lambda: c.resp("GET", "rate") == bulk(b"5"), 20, "the new connection")
+    assert c.resp("INCR", "rate") == b":6\r\n"
+    wait_for(lambda: cluster.stored(b"rate") == [b"1", b"6", b"6"], 20, "the write")
+    for node in cluster.nodes[1:]:
+        node.store.call("PEXPIRE", "rate", 1)
+    for node in cluster.nodes[1:]:
+        node.store.call("ACL", "SETUSER", "default", "+scan")
+    wait_whole(cluster)
+    assert cluster.stored(b"rate") + cluster.stored(b"kept") == [None] * 3 + [b"1"] * 3
+
+
 def test_a_restarted_store_keeps_its_mark_while_a_rack_is_away(world):
     cluster = started(world, [1, 1, 1], own_format=True)
     emptied, _, away = cluster.nodes
