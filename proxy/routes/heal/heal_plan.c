@@ -342,13 +342,14 @@ static void end_fill(const struct key_view *v, uint32_t source)
 
 static void plan_fill(const struct key_view *v, const struct batch_order *order)
 {
-	const uint32_t lister = order->source;
+	/* The rack that has listed the key, and the one from which the target may have got it. */
+	const uint32_t needed = (order->source != HEAL_NO_SOURCE ? rack_bit(order->source) : 0) |
+				(order->known != HEAL_NO_SOURCE ? rack_bit(order->known) : 0);
 	struct looked_key *k = v->key;
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
 	const bool is_plain = (e->lacking | e->failed | e->doubted) == 0;
-	if (!(e->seen & v->target) || others == 0 ||
-	    (lister != HEAL_NO_SOURCE && !(k->seen & rack_bit(lister)))) {
+	if (!(e->seen & v->target) || others == 0 || needed & ~k->seen) {
 		wait_for_racks(k);
 		return;
 	}

@@ -286,7 +286,9 @@ static void note_false_grant(const struct heal_write *w)
 	const struct fan *f = w->fan;
 	if (w->blanks == 0 || resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
 	const struct key_lacks lacks = lacks_of_request(h, f);
-	const uint32_t granters = w->good & ~w->idle & (lacks.lacking | lacks.filling);
+	/* A forwarder gives one reply for all racks of its site. */
+	const uint32_t granters = w->good & ~w->idle & (lacks.lacking | lacks.filling) &
+				  heal_site_of(h, w->copies->racks[0]);
 	notes_add(h, f->key,
 		  (struct heal_note){ w->idle & ~lacks.filling, granters, NOTE_MISSED, PLACE_NOTE,
 				      w->start_us });
