@@ -25,6 +25,7 @@ struct key_view {
 	uint32_t exact;	  /* the same, and not only by their sizes */
 	uint32_t alike;	  /* they are equal, or an eviction explains the difference */
 	uint32_t absent, large;
+	uint32_t younger;  /* they have restarted after the target, and are not compared yet */
 	uint32_t unused;   /* they have not read the key, as that would keep it from eviction */
 	bool has_replaced; /* the target has a note of a write of the whole key */
 	bool is_at_rest;
@@ -109,6 +110,8 @@ static void add_copy(struct key_view *v, uint32_t rack)
 	if (!exists(c)) v->absent |= bit;
 	if (c->is_filling) v->e.filling |= bit;
 	if (c->has_restarted) v->e.restarted |= bit;
+	if (c->has_restarted && c->server->facts.run_us > target->server->facts.run_us)
+		v->younger |= bit;
 	if (c->evicts != 0) v->e.evicting |= bit;
 	if (is_large(c)) v->large |= bit;
 	if (c->state[0] == 'U') v->unused |= bit;
@@ -313,7 +316,8 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	if (e->digests[e->target] != 0 && !v->key->is_ours) {
 		const uint32_t same = v->equal & e->seen & ~v->target & ~e->filling & ~e->lacking;
 		if (same != 0) return (uint32_t)__builtin_ctz(same);
-		if (is_repeat) voters &= ~(unsure | e->evicting);
+		/* A younger store may have lost the writes that made this value. */
+		voters &= ~(is_repeat ? unsure | e->evicting : v->younger);
 	}
 	/* What we have copied is gone since. If it was evicted, it may as well go here. */
 	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
@@ -354,6 +358,8 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 		return;
 	}
 	if (v->holders & v->target & ~v->absent) return; /* an earlier walk has reported it */
+	/* The target has listed it, and has a note that the others lack it. */
+	if (order->source == HEAL_NO_SOURCE && order->known != HEAL_NO_SOURCE && e->spared) return;
 	/* A delete may have passed the copy. So a rack that was asked just now must confirm it. */
 	const bool is_confirmed =
 	    (v->equal | (v->absent & v->target ? v->alike : 0)) & others & ~k->unasked;

@@ -465,6 +465,26 @@ def test_filling_makes_no_source_out_of_a_restarted_stores_fragment(world):
     assert decode(whole.store.call("SMEMBERS", "k")) == [b"lost"]
 
 
+def test_filling_takes_no_write_that_its_source_has_lost_since(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    source, emptied = cluster.nodes
+    c = world.add(source.raw())
+    c.resp("RPUSH", "l", "old")
+    wait_healed(cluster, ("LLEN", "l"), 1)
+    wait_polled(emptied)
+    assert source.store.call("SAVE") == OK
+    source.store.call("ACL", "SETUSER", "default", "-scan")  # until it restarts
+    empty(emptied)
+    wait_for(lambda: mark_of(emptied).endswith(b"empty"), 60, "the mark")
+    wait_for(lambda: c.resp("SET", "up", 1) and emptied.store.call("EXISTS", "up") == b":1\r\n",
+             20, "a write")
+    c.resp("RPUSH", "l", "new")
+    wait_for(lambda: each(cluster, "LINDEX", "l", -1) == [b"new"] * 2, 20, "the write")
+    empty(source)
+    wait_for(lambda: not mark_of(emptied), 60, "the end of the filling")
+    assert each(cluster, "LRANGE", "l", 0, -1) == [[b"old"], [b"new"]]
+
+
 def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
     cluster = started(world, [1, 1, 1])
     knowing, target, source = cluster.nodes

@@ -75,7 +75,7 @@ def test_sentinel(world, seed):
         old, new = sorted(servers, key=lambda s: s.text != sentinel.master())
         sentinel.call("SENTINEL", "SET", "s0", "quorum", 2)  # no failover yet
         random.choice([old.pause, old.kill])()
-        crowd.wait_give_ups()
+        time.sleep(random.uniform(2, 5))
         sentinel.call("SENTINEL", "SET", "s0", "quorum", 1)
         wait_for(lambda: sentinel.master() == new.text, 60, "the failover")
         old.kill()
