@@ -28,8 +28,9 @@ struct guarded_exec {
 	struct request *req; /* the client's */
 	struct snapshot_view *view;
 	const struct server_pool *pool;
-	uint32_t lane; /* the client's: request.lane */
-	bool has_run;  /* a server has run its part  */
+	uint32_t lane;	 /* the client's: request.lane */
+	bool has_run;	 /* a server has run its part  */
+	bool has_waited; /* for a slow replica */
 	uint32_t command_count, part_count, now;
 	uint32_t asking;   /* the part whose server is asked whether a key has changed */
 	uint32_t *part_of; /* [command_count] */
@@ -122,25 +123,42 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 		      enum resp_id id, struct slice text,
 		      void (*reply)(struct frame *, struct request *, const struct answer *));
 
+/* False: the wait has failed, and that is the answer to EXEC. */
+static bool exec_end_wait(struct guarded_exec *x, struct request *req, const struct answer *a)
+{
+	struct scratch why = { 0 };
+	const bool has_failed = a->err != ERR_NONE;
+	if (has_failed)
+		codec_resp.encode_failure(&resp_command_at(RESP_TRANSACTION)->op,
+					  err_is_unconfirmed(a->err) ? ERR_NO_COPY : a->err,
+					  a->server, x->pool->spec->on_error, 0, &why);
+	request_drop(&x->guard->worker->core, req);
+	if (has_failed) exec_finish(x, scratch_slice(&why));
+	scratch_fini(&why);
+	return !has_failed;
+}
+
+static void exec_on_replica_in_step(struct frame *f, struct request *req, const struct answer *a)
+{
+	if (exec_end_wait(f->owner, req, a)) exec_go_on(f->owner);
+}
+
+/* The refused EXEC has ended the watch, so only the client can try again. Libraries do that after
+ * nil. */
 static void exec_on_writable(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct guarded_exec *x = f->owner;
-	struct scratch why = { 0 };
-	if (a->kind == REPLY_ERROR)
-		codec_resp.encode_failure(&resp_command_at(RESP_TRANSACTION)->op, ERR_NO_REPLICAS,
-					  a->server, x->pool->spec->on_error, 0, &why);
-	request_drop(&x->guard->worker->core, req);
-	exec_finish(x, why.n > 0 ? scratch_slice(&why) : resp_no_result(x->guard->via.dialect));
-	scratch_fini(&why);
+	if (exec_end_wait(x, req, a)) exec_finish(x, resp_no_result(x->guard->via.dialect));
 }
 
-/* The refused EXEC has ended the watch, so only the client can try again, and libraries do that
- * after nil. A write without effect waits until that try can succeed. */
-static void exec_await_replica(struct guarded_exec *x, struct exec_part *p)
+/* The connection that watches keys has no retry queue. So a write without effect waits in the place
+ * of the transaction, until the primary takes writes and a replica confirms them. */
+static void exec_await_replica(struct guarded_exec *x,
+			       void (*reply)(struct frame *, struct request *,
+					     const struct answer *))
 {
-	p->watched = false;
-	exec_send(x, p, x->guard, RESP_PERSIST, SLICE(RESP_REQUEST_PERSIST_COPIES),
-		  exec_on_writable);
+	const struct exec_part unwatched = { .leaf = x->parts[x->now].leaf };
+	exec_send(x, &unwatched, x->guard, RESP_PERSIST, SLICE(RESP_REQUEST_PERSIST_COPIES), reply);
 }
 
 static void exec_on_answer(struct frame *f, struct request *req, const struct answer *a)
@@ -154,7 +172,7 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	replica_readers_on_reply(core, req);
 	if (a->err == ERR_NO_REPLICAS && p->watched && !x->has_run) {
 		request_drop(core, req);
-		exec_await_replica(x, p);
+		exec_await_replica(x, exec_on_writable);
 		return;
 	}
 	if (!a->err) result = resp_exec_result(req->sent, a->bytes);
@@ -331,6 +349,12 @@ static void exec_go_on(struct guarded_exec *x)
 		return;
 	}
 	struct exec_part *p = &x->parts[x->now];
+	if (p->watched && p->commands > 0 && !x->has_run && !x->has_waited &&
+	    dest_replica_lags(guard_find(x->guard, p->leaf)->dest)) {
+		x->has_waited = true;
+		exec_await_replica(x, exec_on_replica_in_step);
+		return;
+	}
 	if (p->commands > 0 && !x->has_run && exec_ask_others(x)) return;
 	p->sent = true;
 	if (exec_has_lost(x, p)) {

@@ -89,8 +89,12 @@ def test_reads_and_watched_transactions_while_the_replica_is_silent(world):
     assert c.resp_all([("WATCH", "job"), ("GET", "up")]) == [OK, b"$1\r\n1\r\n"]
     assert c.resp_all([("MULTI",), ("SET", "job", "done")]) == [OK, b"+QUEUED\r\n"]
     assert c.send(command("EXEC")).silent(GIVE_UP_S)
+    gone = world.add(proxy.raw())
+    gone.resp_all([("WATCH", "n"), ("MULTI",), ("INCR", "n")])
+    give_up(proxy, gone.send(command("EXEC")))
     replica.resume()
     assert c.resp_raw() == b"*1\r\n" + OK
+    assert c.resp("INCR", "n") == b":1\r\n", "the abandoned transaction has run"
 
 
 def test_info_holds_no_read_up_while_the_replica_is_silent(world):
