@@ -166,7 +166,7 @@ void peak_text(const struct peak *p, struct scratch *out)
 	static const char *const troubles[] = {
 		[PEAK_FITS] = "has enough memory",
 		[PEAK_LACKS_ROOM] = "has too little memory for its new keys",
-		[PEAK_FULL] = "may refuse writes until the change is over",
+		[PEAK_FULL] = "may refuse writes until the change is over, or evict keys",
 		[PEAK_EVICTS] = "will evict keys",
 	};
 	scratch_printf(out, "%.60s (%.80s:%u) %s: it needs maxmemory %llumb, and has %.1fmb",
