@@ -144,19 +144,6 @@ bool resp_needs_reply(const struct op_info *info, struct slice sent)
 	       (kind == KIND_TAKES || kind == KIND_CREATES || kind == KIND_TELLS);
 }
 
-bool resp_counts_each_run(const struct op_info *info, struct slice sent)
-{
-	static const uint16_t ids[] = {
-		RESP_INCR,    RESP_INCRBY,   RESP_INCRBYFLOAT, RESP_DECR,	  RESP_DECRBY,
-		RESP_APPEND,  RESP_BITFIELD, RESP_HINCRBY,     RESP_HINCRBYFLOAT, RESP_ZINCRBY,
-		RESP_XADD,    RESP_LPUSH,    RESP_RPUSH,       RESP_LPUSHX,	  RESP_RPUSHX,
-		RESP_LINSERT, RESP_LREM,     RESP_LTRIM,
-	};
-	for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++)
-		if (info->id == ids[i]) return true;
-	return resp_needs_reply(info, sent);
-}
-
 bool resp_runs_script(const struct op_info *info)
 {
 	return info->id == RESP_EVAL || info->id == RESP_EVALSHA || info->id == RESP_FCALL;

@@ -40,8 +40,6 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 /* True if the write does harm when it runs and its client does not get the reply: a pop loses its
  * element, and SET NX blocks its own retry. Scripts count too. */
 bool resp_needs_reply(const struct op_info *info, struct slice sent);
-/* True if the write does harm when it runs twice: those above, and such as INCR and RPUSH. */
-bool resp_counts_each_run(const struct op_info *info, struct slice sent);
 /* A script may have written before it ends in an error. */
 bool resp_runs_script(const struct op_info *info);
 

@@ -25,8 +25,7 @@ struct heal_facts {
 	uint64_t run_us;	  /* an earlier run may have answered what began before this */
 	uint64_t back_us;	  /* when the first poll after its last break was answered */
 	bool is_away, refuses_polls;
-	bool has_failed_poll; /* an error has come back, as from the node of a dead store */
-	bool is_filling;      /* it has that mark, or will get it */
+	bool is_filling;		   /* it has that mark, or will get it */
 	uint32_t noted, reported, flagged; /* the racks that it names */
 	uint64_t of_all_keys;		   /* heal_bits() that hold for keys beyond the list */
 	struct heal_list *list;		   /* one reference; or NULL */

@@ -80,9 +80,7 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 {
 	struct heal_call *call = f->owner;
 	struct heal_server *s = call->server;
-	struct heal_reply reply = { .server = s,
-				    .bytes = a->bytes,
-				    .is_silent = a->err != ERR_NONE };
+	struct heal_reply reply = { .server = s, .bytes = a->bytes };
 	reply.is_good = !a->err && !resp_is_error(a->bytes);
 	reply.is_refused = !reply.is_good && !a->err && !resp_is_servers_fault(a->bytes);
 	if (a->err || !sends_text(call, a->bytes)) {

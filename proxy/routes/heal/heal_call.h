@@ -31,7 +31,6 @@ struct heal_reply {
 	struct slice bytes; /* good during the callback */
 	bool is_good;
 	bool is_refused; /* the server works, but answers with an error */
-	bool is_silent;	 /* nothing has come back */
 };
 
 typedef void heal_reply_fn(void *ctx, const struct heal_reply *reply);

@@ -227,7 +227,6 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	s->sent_us = 0;
 	if (s->dest == NULL) return;
 	s->facts.refuses_polls = reply->is_refused;
-	s->facts.has_failed_poll = !is_up && !reply->is_silent;
 	set_away(s, !is_up);
 	if (reply->is_good) take_reply(s, resp_elements(reply->bytes));
 	else s->leads = false;

@@ -177,21 +177,6 @@ static bool needs_reply(const struct op_info *info, struct slice sent, uint32_t 
 	return key_count > 0 && (info->access == OP_READ || resp_needs_reply(info, sent));
 }
 
-static bool counts_each_run(const struct op_info *info, struct slice sent, uint32_t key_count)
-{
-	return key_count > 0 && resp_counts_each_run(info, sent);
-}
-
-bool heal_write_is_futile(const struct heal_write *w)
-{
-	const struct heal_server *s =
-	    heal_owner(w->copies->healer, w->copies->racks[0], w->fan->key);
-	if (s == NULL || s->dest == NULL || s->dest->takes_writes) return false;
-	return (s->dest->state != DEST_READY || heal_server_has_broken(s) ||
-		s->facts.has_failed_poll) &&
-	       has_command(w->fan, counts_each_run);
-}
-
 static bool mixes_keys(const struct op_info *info, struct slice sent, uint32_t key_count)
 {
 	(void)sent;

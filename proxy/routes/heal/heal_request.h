@@ -52,9 +52,6 @@ struct heal_write {
 
 /* Before any copy is asked. */
 void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f);
-/* Only while core.heal.is_wary. True if the first copy is down and the command counts each run, as
- * INCR does. Its client will get an error and try again, so no other copy should run it. */
-bool heal_write_is_futile(const struct heal_write *w);
 /* The client waits for this copy in place of its own. `fn` comes if the copy falls silent. */
 void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f));
 

@@ -51,7 +51,6 @@ struct rack_fan_request {
 	uint16_t write_number; /* for site_mark_write() */
 	bool keeps_order;      /* see rack_ballot */
 	bool awaits_giver;     /* the client would have waited for a copy that yields */
-	bool tries_first_copy; /* it is down, and the others are not asked yet */
 	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
 };
 
@@ -190,9 +189,6 @@ static void begin_healing(struct fan *f, const struct heal_copies *copies)
 	RACKS_FOREACH (i, r->yielding) r->awaits_giver |= plan->copies[i].is_needed;
 	if (r->awaits_giver && r->heal.copies)
 		heal_write_await(&r->heal, r->giver, on_silent_giver);
-	r->tries_first_copy =
-	    r->heal.copies && plan->copies[0].is_needed && heal_write_is_futile(&r->heal);
-	if (r->tries_first_copy) fan_hold_client(f);
 }
 
 static void rack_fan_send(const struct tree_route *t, struct request *req)
@@ -219,7 +215,7 @@ static void rack_fan_send(const struct tree_route *t, struct request *req)
 					       ? heal_copies_of(f->core, t)
 					       : NULL;
 	if (copies) begin_healing(f, copies);
-	const uint32_t count = r->seeks_token_copy || r->tries_first_copy ? 1 : plan->copy_count;
+	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
 	/* A token fits only one copy. That one would leave the value out, and seem to differ. */
 	struct scratch plain = { 0 };
 	if (!is_redis && mc_reads_if_changed(f->info, f->head))
@@ -491,14 +487,6 @@ static void tell_healing(struct rack_fan_request *r, uint32_t copy, struct slice
 				r->votes.answers[copy].is_in_doubt ? HEAL_IN_DOUBT : HEAL_FAILED);
 }
 
-static __attribute__((noinline)) void end_try_of_first_copy(struct fan *f, const struct answer *a)
-{
-	struct rack_fan_request *r = request_of(f);
-	r->tries_first_copy = false;
-	if ((r->heal.failed != 0 && r->heal.doubt == 0) || a->err == ERR_SHUTDOWN) return;
-	for (uint32_t i = 1; i < r->votes.copy_count; i++) ask_copy(f, i, f->info, f->head);
-}
-
 static void on_copy(struct frame *frame, struct request *req, const struct answer *a)
 {
 	struct fan *f = frame->owner;
@@ -509,7 +497,6 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	r->open--;
 	rack_votes_take(&r->votes, f, copy, req, &whole);
 	if (r->heal.copies) tell_healing(r, copy, whole.bytes);
-	if (r->tries_first_copy) end_try_of_first_copy(f, a);
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
 		if (r->seeks_token_copy) on_token_answer(f, copy, &whole);

@@ -359,7 +359,7 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
 
 
 @pytest.mark.parametrize("size", [1, 2], ids=["own store", "store of another node"])
-def test_the_tries_of_a_client_whose_store_is_down_count_nowhere(world, size):
+def test_a_pipeline_whose_store_is_down_runs_whole_in_the_other_racks(world, size):
     cluster = started(world, [size, 1, 1], stores=saving_stores(world, size + 2))
     owners = cluster.owners(b"k")
     down = owners[0].store
@@ -368,14 +368,13 @@ def test_the_tries_of_a_client_whose_store_is_down_count_nowhere(world, size):
     wait_equal(cluster)
     assert down.call("SAVE") == OK
     down.kill()
-    wait_for(lambda: c.resp("LREM", "k", 1, "x").startswith(b"-ERR written to 0 of 3"), 20, "news")
-    tries = [("RPUSH", "k", "b"), ("RPUSH", "k", "b"), ("LPOP", "k")]
-    assert all(r.startswith(b"-ERR written to 0 of 3") for r in c.resp_all(tries * 10))
-    assert c.resp("PERSIST", "k").startswith(b"-UNCONFIRMED written to 2 of 3")
+    wait_for(lambda: c.resp("LREM", "k", 1, "x").startswith(b"-UNCONFIRMED"), 20, "the news")
+    pass_time(owners[1].store, 1500)
+    replies = c.resp_all([("DEL", "k"), ("RPUSH", "k", "b"), ("RPUSH", "k", "c")])
+    assert all(r.startswith(b"-UNCONFIRMED written to 2 of 3") for r in replies)
     down.restart()
-    wait_for(lambda: c.resp("RPUSH", "k", "b") == b":2\r\n", 20, "the first try that runs")
-    wait_whole(cluster)
-    assert [decode(n.store.call("LRANGE", "k", 0, -1)) for n in owners] == [[b"a", b"b"]] * 3
+    wait_for(lambda: [decode(n.store.call("LRANGE", "k", 0, -1)) for n in owners]
+             == [[b"b", b"c"]] * 3, 60, "the mend")
 
 
 def test_a_store_that_is_back_answers_no_read_before_its_notes_are_known(world):
