@@ -179,11 +179,24 @@ static void on_any(void *ctx, const struct server_answer *a)
 	answered(ctx, a);
 }
 
+static void run_give_up(struct list_node *n)
+{
+	struct tag_list *t = n->list;
+	log_warn("pool %s: %s has no room for the list of keys by hash tag: each script on moving "
+		 "keys will scan their old server",
+		 t->pool[FROM]->name, n->spec->ring_name);
+	set_state(t, LIST_FAILED);
+	t->errors = ERRORS_MAX;
+	t->at_us = UINT64_MAX;
+	wake(t);
+}
+
 /* A seal under a mark that the server does not have is written again a second later. */
 static void on_written(void *ctx, const struct server_answer *a)
 {
 	if (a->why || slice_begins(a->bytes, SLICE("-EPOCH "))) return;
-	if (resp_is_error(a->bytes)) run_fail(ctx, a->bytes);
+	if (slice_begins(a->bytes, SLICE("-NOROOM "))) run_give_up(ctx);
+	else if (resp_is_error(a->bytes)) run_fail(ctx, a->bytes);
 	else if (!redis_import_did(a->bytes)) run_fail(ctx, SLICE("it has lost the list"));
 }
 

@@ -11,7 +11,7 @@
  *
  * Threads:   the loop's; nothing blocks. Events come from the loop, never from within a call.
  * Ownership: the plan is copied.
- * Errors:    logged, and tried again without end.
+ * Errors:    logged, and tried again without end; but not if a target has no room for the list.
  */
 #ifndef TWINRING_AGENT_MOVE_TAG_LIST_H
 #define TWINRING_AGENT_MOVE_TAG_LIST_H

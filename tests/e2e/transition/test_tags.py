@@ -143,6 +143,17 @@ def test_the_list_shrinks_as_the_mover_brings_keys(world, mode):
     shrinks(old, "dual-r")
 
 
+def test_a_list_that_would_fill_its_server_is_given_up(world):
+    old, new = world.redis(2, options=["--maxmemory", "6mb", "--maxmemory-policy", "noeviction"])
+    pool, client = tagged_pool(world, [old], "cache", keys_per_s=0)
+    client.resp_all([("SET", "{%d}k" % i, 1) for i in range(45000)])
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: "no room for the list" in pool.agent.log(), "the log")
+    assert client.resp("EVAL", "return redis.call('INCR', KEYS[1] .. 'k')", 1, "{7}") == b":2\r\n"
+    pool.wait_at_rest()
+    assert decode(new.call("DBSIZE")) >= 45000
+
+
 def test_a_script_waits_for_no_scan(world):
     """Jobs that are added after the scan of PREPARE are known by the server's reports alone."""
     old, new = world.redis(2)

@@ -1,13 +1,21 @@
 -- At a target. Adds entries to the list of keys by tag. Returns 1, or 0 if the list of this run is
--- gone.
+-- gone. A list that would leave no room for keys is deleted, with an error.
 local list = KEYS[1]
 local run = ARGV[2]
 local first_entry = 3 -- its place in ARGV
 
+--include parts/heal_info.lua
 --include parts/write_even_if_full.lua
 
 if not redis.call('ZSCORE', list, 'r' .. run) then
 	return 0
+end
+local member_bytes = 100 -- what a member of a sorted set costs besides its text
+local info = redis.pcall('INFO', 'memory')
+local limit = type(info) == 'string' and number_in(info, 'maxmemory') or 0
+if limit > 0 and redis.call('ZCARD', list) * (member_bytes + #ARGV[first_entry]) > 0.8 * limit then
+	redis.call('UNLINK', list)
+	return redis.error_reply('NOROOM the list would fill this server')
 end
 write_even_if_full()
 for i = first_entry, #ARGV do
