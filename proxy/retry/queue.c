@@ -504,6 +504,10 @@ static void queue_review(struct retry_queue *q)
 		q->unsent = TAILQ_NEXT(e, link);
 		if (e->state == RETRY_HELD && e->until_us < q->next_end_us)
 			q->next_end_us = e->until_us;
+		/* It may lie behind other requests, while its client writes on another connection.
+		 */
+		if (e->state == RETRY_SENT && departure_exists(q->core, q->key.client))
+			entry_claim_order(e);
 		if (e->state != RETRY_WAITING) continue;
 		entry_locate(e);
 		if (e->is_over) {
@@ -754,6 +758,7 @@ struct request *retry_queue_adopt(const struct retry_policy *policy, struct retr
 	const struct frame bottom = { .reply = try_on_answer, .owner = e };
 	struct request *try = request_new_child(req, req->info, bottom);
 	entry_begin_try(e, try);
+	if (departure_exists(q->core, key.client)) retry_queue_wake(q);
 	request_hold(try);
 	try->is_retry = true;
 	try->flags |= req->flags & REQ_TAGGED;

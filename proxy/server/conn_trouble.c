@@ -16,7 +16,9 @@ static void conn_look_for_silence(struct conn *c, uint64_t now_us)
 	const uint64_t since_us = req->start_us > c->read_us ? req->start_us : c->read_us;
 	if (now_us < since_us + CONN_SILENT_US) return;
 	const uint64_t allowed_us = c->confirm ? conn_confirm_on_slow(c) : 0;
-	if (now_us >= since_us + allowed_us + CONN_SILENT_US) c->is_responsive = false;
+	if (now_us < since_us + allowed_us + CONN_SILENT_US) return;
+	c->is_responsive = false;
+	conn_on_trouble(c);
 }
 
 void conn_look_for_trouble(struct conn *c, uint64_t now_us)

@@ -964,6 +964,32 @@ START_TEST(clients_that_write_one_key_and_close_do_not_wait_for_each_other)
 }
 END_TEST
 
+/* Two connections stand for those of two workers. The server reads the later write first. */
+START_TEST(a_write_waits_for_an_abandoned_one_at_a_silent_primary)
+{
+	struct sock *gone = start(NO_TIMEOUT "    server_connections: 2\n"), *c = sim_client();
+	struct sock *first = sim_server(0);
+	replies(0, "+OK\r\n");
+	sim_send(c, "SET other 1\r\n");
+	pass_ms(3);
+	answered(0, "SET other 1|");
+	struct sock *second = sim_server(0);
+	ck_assert_ptr_ne(first, second);
+	copies[0].is_silent = true;
+	sim_send(gone, "SET k old\r\n");
+	pass_ms(300);
+	end_stream(gone);
+	sim_send(c, "SET k new\r\n");
+	pass_ms(300);
+	copies[0].is_silent = false;
+	replies(0, "+OK\r\n", "+OK\r\n");
+	serve_connection(&copies[0], second);
+	pass_ms(50);
+	answered(0, "SET k old|SET k new|");
+	stop();
+}
+END_TEST
+
 START_TEST(a_delete_outlives_its_client_only_in_a_cache)
 {
 	struct sock *c = start_with(NO_TIMEOUT, _i == 1);
@@ -1022,6 +1048,7 @@ int main(void)
 	tcase_add_loop_test(t, a_blocking_command_takes_nothing_for_a_client_that_has_left, 0, 2);
 	tcase_add_test(t, a_pop_is_put_back_if_its_client_gives_up);
 	tcase_add_test(t, clients_that_write_one_key_and_close_do_not_wait_for_each_other);
+	tcase_add_test(t, a_write_waits_for_an_abandoned_one_at_a_silent_primary);
 	tcase_add_test(t, a_write_without_reply_outlives_its_client_and_keeps_its_place);
 	tcase_add_loop_test(t, a_delete_outlives_its_client_only_in_a_cache, 0, 2);
 	return sim_run("retry", t);
