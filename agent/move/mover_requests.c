@@ -2,7 +2,10 @@
 
 #include "agent/move/mover_latency.h"
 
-enum { DISTANT_US = 1000 }; /* the fastest PING of a distant server takes so long */
+enum {
+	DISTANT_US = 1000,		/* the fastest PING of a distant server takes so long */
+	REQUEST_MAX_US = 10 * BATCH_US, /* a longer wait for one request is the clients' time */
+};
 
 static bool is_one_at_a_time(const struct mover_node *n, uint64_t now_us)
 {
@@ -57,6 +60,8 @@ bool mover_may_send(struct mover_node *n, uint64_t now_us)
 	if (!is_one_at_a_time(n, now_us)) return mover_node_has_time(n, now_us);
 	if (has_request_under_way(n)) return false;
 	if (mover_node_has_time(n, now_us)) return true;
+	if (n->latency.share.credit_us < -REQUEST_MAX_US)
+		n->latency.share.credit_us = -REQUEST_MAX_US;
 	/* Waiting for the next turn would save up time, which the job would spend in a burst. */
 	struct io_timer *timer = &n->m->share_timer;
 	const uint64_t wait_us = share_wait_us(&n->latency.share);

@@ -24,6 +24,8 @@ static void memory_on_info(void *ctx, const struct server_answer *a)
 	    less(number_of(info, "used_memory"), number_of(info, "mem_not_counted_for_evict"));
 	m->is_known = m->used_bytes > 0;
 	m->limit_bytes = number_of(info, "maxmemory");
+	const struct slice policy = redis_info_field(info, SLICE("maxmemory_policy"));
+	m->evicts = policy.n > 0 && !slice_eq(policy, SLICE("noeviction"));
 	redis_info_copy(info, "run_id", m->run_id, sizeof(m->run_id));
 	const uint64_t own_bytes = number_of(info, "used_memory_startup") +
 				   number_of(info, "mem_clients_normal") +

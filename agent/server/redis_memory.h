@@ -17,6 +17,7 @@ struct redis_memory {
 	char run_id[48];
 	uint64_t used_bytes;  /* as it counts them against maxmemory */
 	uint64_t limit_bytes; /* maxmemory; 0: none */
+	bool evicts;	      /* its maxmemory-policy is not noeviction */
 	/* Of the pool's database. */
 	uint64_t keys, data_bytes;
 	uint32_t name_bytes; /* of a key, on average */

@@ -20,6 +20,8 @@ enum { MIB = 1 << 20, BUFFER_BYTES = 256 << 10, SHOWN_MAX = 20 };
 
 /* Keys are not spread quite evenly, and tables grow by doubling. */
 static const double spare_part = 0.05;
+/* Of the keys of a store, clients may move so many before the mover does. */
+static const double clients_part = 0.5;
 /* The figure that we name must still be enough when an operator has set it. */
 static const double advice_factor = 1.02;
 
@@ -114,10 +116,10 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 	double peak = (double)(m->used_bytes - (t->is_emptied ? m->data_bytes : 0));
 	peak += t->record_bytes + t->listed_bytes;
 	/* In an abort the keys take the place of their kept copies. */
-	if (q->is_store && !q->is_abort) peak += t->in_bytes + t->kept_bytes;
-	/* The list by tag shrinks as keys come. A store does not count on that: keys that clients
-	 * move stay listed. */
-	if (!q->is_store && gains) peak += fmax(t->in_bytes - t->out_bytes - t->listed_bytes, 0);
+	const double gain = q->is_store ? t->in_bytes * !q->is_abort : t->in_bytes - t->out_bytes;
+	if (q->is_store && !q->is_abort) peak += t->kept_bytes;
+	/* The list by tag shrinks as the mover brings keys. Those that clients move stay listed. */
+	peak += fmax(gain - t->listed_bytes * (q->is_store ? 1 - clients_part : 1), 0);
 	if (q->is_store && t->in_bytes > 0) peak += t->in_bytes * spare_part + BUFFER_BYTES;
 	/* On the way forward a full cache evicts its records. */
 	const double needed = q->is_store || q->is_abort ? peak : peak - t->record_bytes;
@@ -128,7 +130,7 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 			  .needed_bytes = (uint64_t)ceil(needed * advice_factor / MIB) * MIB };
 	if (m->limit_bytes == 0 || needed <= (double)m->limit_bytes) p.verdict = PEAK_FITS;
 	else if (!q->is_store) p.verdict = gains ? PEAK_EVICTS : PEAK_FITS;
-	else p.verdict = gains && !q->is_abort ? PEAK_LACKS_ROOM : PEAK_FULL;
+	else p.verdict = (gains || m->evicts) && !q->is_abort ? PEAK_LACKS_ROOM : PEAK_FULL;
 	if (!q->is_store && m->limit_bytes > 0 && p.peak_bytes > m->limit_bytes)
 		p.peak_bytes = m->limit_bytes;
 	return p;
@@ -165,7 +167,7 @@ void peak_text(const struct peak *p, struct scratch *out)
 {
 	static const char *const troubles[] = {
 		[PEAK_FITS] = "has enough memory",
-		[PEAK_LACKS_ROOM] = "has too little memory for its new keys",
+		[PEAK_LACKS_ROOM] = "has too little memory for this change",
 		[PEAK_FULL] = "may refuse writes until the change is over, or evict keys",
 		[PEAK_EVICTS] = "will evict keys",
 	};

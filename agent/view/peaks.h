@@ -18,7 +18,7 @@
 
 enum peak_verdict {
 	PEAK_FITS,
-	PEAK_LACKS_ROOM, /* a store's server gets more than it gives away: the change waits */
+	PEAK_LACKS_ROOM, /* a store's server gains keys, or would evict some: the change waits */
 	PEAK_FULL,	 /* any other server of a store: the change is its cure, and goes on */
 	PEAK_EVICTS,	 /* a cache */
 };

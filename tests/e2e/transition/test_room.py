@@ -87,6 +87,17 @@ def test_a_full_source_is_only_warned_of(world, distribution):
     pool.wait(lambda: decode(new.call("DBSIZE")) > 500, "keys to move")
 
 
+def test_a_store_waits_for_a_full_source_that_would_evict(world):
+    pool, old, new = filled_pool(world)
+    for server in old, new:
+        server.call("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+    limit(old, info(old, "used_memory") * 100 // 95)
+    pool.begin("replace", "p", "s0", new.text)
+    limit(old, wait_for_advice(pool))
+    pool.wait_at_rest()
+    assert decode(new.call("DBSIZE")) >= KEYS
+
+
 def test_a_cache_never_waits(world):
     pool, old, new = filled_pool(world, "cache")
     assert new.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") == OK

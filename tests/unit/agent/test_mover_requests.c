@@ -117,6 +117,14 @@ START_TEST(the_job_wakes_when_it_has_time_again)
 }
 END_TEST
 
+START_TEST(a_long_wait_behind_clients_causes_no_long_pause)
+{
+	node.latency.share = (struct time_share){ .at_us = now_us, .credit_us = -60000 };
+	ck_assert(!mover_may_send(&node, now_us));
+	ck_assert(mover_may_send(&node, now_us + 16000));
+}
+END_TEST
+
 START_TEST(a_server_is_idle_if_it_works_at_most_half_of_the_time)
 {
 	struct server_cpu cpu = { 0 };
@@ -152,6 +160,7 @@ int main(void)
 	tcase_add_loop_test(t, a_batch_is_sized_by_its_time, 0, 2);
 	tcase_add_test(t, scans_and_batches_alternate);
 	tcase_add_loop_test(t, the_job_wakes_when_it_has_time_again, 0, 2);
+	tcase_add_test(t, a_long_wait_behind_clients_causes_no_long_pause);
 	tcase_add_test(t, a_server_is_idle_if_it_works_at_most_half_of_the_time);
 	tcase_add_loop_test(t, an_idle_server_gives_a_larger_share, 0, 2);
 	suite_add_tcase(s, t);
