@@ -47,9 +47,9 @@ def lose_replica(store, shard):
 
 
 def read_all(store):
-    """Clients make the proxy import every key."""
+    """Clients make the proxy import every key. A plain read would move none."""
     with store.proxy.raw() as c:
-        assert set(c.resp_all([("GET", f"k{i}") for i in range(KEYS)])) == {bulk(b"first")}
+        assert set(c.resp_all([("GETEX", f"k{i}") for i in range(KEYS)])) == {bulk(b"first")}
 
 
 def finish(store):
