@@ -85,6 +85,7 @@ static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 	    !admission_may_join(c, primary, copy, why))
 		return false;
 	copy->notes.granted_us = 0;
+	copy->notes.is_new = true;
 	return record_state(c, copy, c->record.alone ? FOLLOWER_ACTIVE : FOLLOWER_JOINING, "joins",
 			    out);
 }

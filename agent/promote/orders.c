@@ -203,8 +203,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
 	/* Redis 7.0 hangs for a minute if it gets its first password in the middle of a handshake.
 	 * Only another address ends that handshake. */
-	if (v->role.is_replica && !v->role.is_linked && !v->role.is_syncing &&
-	    step->copy->notes.joined_us == 0)
+	if (v->role.is_replica && step->copy->notes.is_new)
 		batch_add(b, "REPLICAOF", primary->host, "0");
 	make_replica(v, b, primary->host, primary->port);
 	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE");

@@ -269,6 +269,7 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 	const bool at_primary = copy == case_primary(c) && copy_is(copy, c->notes.process);
 	if (kind == STEP_FOLLOW) {
 		copy->notes.joined_us = c->now_us;
+		copy->notes.is_new = false;
 		copy->notes.has_lost_history = primary_record_is_damaged(&c->record, copy->address);
 	}
 	copy->notes.is_unpaused = kind == STEP_UNPAUSE;

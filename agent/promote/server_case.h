@@ -31,6 +31,7 @@ struct copy_notes {
 	/* When the primary got a new password that the copy has not got yet. */
 	uint64_t granted_us;
 	uint64_t joined_us; /* When the copy was last told to follow. */
+	bool is_new;	    /* It has been admitted, and was not told to follow since. */
 	/* When the primary sent the copy something, after its link came up. */
 	uint64_t nudged_us;
 	/* When the primary was first seen without the copy's user. */
