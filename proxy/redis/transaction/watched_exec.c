@@ -140,7 +140,8 @@ static bool exec_end_wait(struct guarded_exec *x, struct request *req, const str
 
 static void exec_on_replica_in_step(struct frame *f, struct request *req, const struct answer *a)
 {
-	if (exec_end_wait(f->owner, req, a)) exec_go_on(f->owner);
+	struct guarded_exec *x = f->owner; /* `f` goes with the request */
+	if (exec_end_wait(x, req, a)) exec_go_on(x);
 }
 
 /* The refused EXEC has ended the watch, so only the client can try again. Libraries do that after
