@@ -126,6 +126,12 @@ class Duel:
         lines = got.split(b"\r\n")
         return lines[1] if got[:1] in (b"V", b"$") else got
 
+    def pull(self, c, key):
+        """Read a key, and then once more by a command that moves it. A Redis GET moves none."""
+        self.get(c, key)
+        if self.protocol == "redis":
+            self.ask(c, b"SSCAN %s 0\r\n" % key)
+
     def delete(self, c, key):
         got = self.ask(c, self.delete_text(key))
         return got in (b"DELETED\r\n", b"NOT_FOUND\r\n", b":0\r\n", b":1\r\n")

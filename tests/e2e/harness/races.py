@@ -80,7 +80,7 @@ def hold(world, kind=MC, **kw):
     if kind is STORE:
         d.to("dual", who=[])  # a mark, as the next phase would find it
     d.to("hold", who=[1])
-    d.get(d.q, K)  # must not promote yet
+    d.pull(d.q, K)  # must not promote yet
     assert d.set(d.p, K, b"v2")  # by the old ring: P is still in PREPARE
     assert d.to("hold", who=[0])
     d.walk("dual")
@@ -119,7 +119,7 @@ def drain(world, kind=MC, **kw):
         d.gate(0, OLD).up.flow()
         assert d.drained()
     d.walk("dual")
-    d.get(d.q, K)
+    d.pull(d.q, K)
     d.gate(0, OLD).up.flow()
     d.reply(d.p)
     must(d.get(d.q, K) == b"v2", "an acknowledged write is not seen")
@@ -134,7 +134,7 @@ def fence(world, kind=MC, **kw):
     time.sleep(lease_ms / 1000 * 1.2)  # P is cut off from here on, and passed over
     d.to("hold", who=[1])
     d.to("dual", who=[1])
-    d.get(d.q, K)
+    d.pull(d.q, K)
     if d.set(d.p, K, b"v2"):
         must(d.get(d.q, K) == b"v2", "an acknowledged write is not seen")
     d.to("hold", who=[0], drained=False)  # and back in touch
