@@ -119,9 +119,25 @@ static bool exec_fail(struct guarded_exec *x, struct slice why)
 
 static void exec_go_on(struct guarded_exec *x);
 
+/* `by`: whose lane carries it, if the part has watched keys. */
 static void exec_send(struct guarded_exec *x, const struct exec_part *p, const struct guard *by,
 		      enum resp_id id, struct slice text,
-		      void (*reply)(struct frame *, struct request *, const struct answer *));
+		      void (*reply)(struct frame *, struct request *, const struct answer *))
+{
+	struct core *core = &x->guard->worker->core;
+	const struct frame bottom = { .reply = reply, .owner = x };
+	struct request *req = request_new_own(core, &resp_command_at(id)->op, bottom, text);
+	const struct transition *t = p->leaf->pool->label_spec->transition;
+	request_enter_view(req, x->pool, x->view);
+	req->lane = x->lane;
+	req->outlives_client = x->has_run;
+	req->via = p->watched ? by->via : lane_shared(by->via.dialect);
+	/* The route that would refuse it is above this one. */
+	if (t && core_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
+	else if (x->guard->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
+	else if (p->watched) guard_send(guard_find(by, p->leaf), req);
+	else route_send(p->leaf, req);
+}
 
 /* False: the wait has failed, and that is the answer to EXEC. */
 static bool exec_end_wait(struct guarded_exec *x, struct request *req, const struct answer *a)
@@ -225,26 +241,6 @@ static bool exec_has_lost(const struct guarded_exec *x, const struct exec_part *
 {
 	const struct guard *g = exec_guard_of(x, p);
 	return p->watched && guard_has_lost(g, guard_find(g, p->leaf));
-}
-
-/* `by`: whose lane carries it, if the part has watched keys. */
-static void exec_send(struct guarded_exec *x, const struct exec_part *p, const struct guard *by,
-		      enum resp_id id, struct slice text,
-		      void (*reply)(struct frame *, struct request *, const struct answer *))
-{
-	struct core *core = &x->guard->worker->core;
-	const struct frame bottom = { .reply = reply, .owner = x };
-	struct request *req = request_new_own(core, &resp_command_at(id)->op, bottom, text);
-	const struct transition *t = p->leaf->pool->label_spec->transition;
-	request_enter_view(req, x->pool, x->view);
-	req->lane = x->lane;
-	req->outlives_client = x->has_run;
-	req->via = p->watched ? by->via : lane_shared(by->via.dialect);
-	/* The route that would refuse it is above this one. */
-	if (t && core_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
-	else if (x->guard->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
-	else if (p->watched) guard_send(guard_find(by, p->leaf), req);
-	else route_send(p->leaf, req);
 }
 
 /* A watched key has changed, or may have. No server has run anything. */
