@@ -16,6 +16,7 @@ struct failover_entry {
 	uint64_t primary_id; /* of the last try: pool_server.id */
 	struct write_origin origin;
 	bool is_pop;	  /* not in a transaction or a script */
+	bool is_move;	  /* a pop that pushes its element */
 	bool is_late;	  /* stray: its try has timed out, and the reply may still come */
 	bool is_in_check; /* the open write check began after it had run */
 };
@@ -82,6 +83,7 @@ static void init_entry(struct retry_entry *base, struct dest *d)
 	e->command_buf = buf_ref(req->sent_buf);
 	e->command = req->sent;
 	e->is_pop = outcome_is_pop(req->info);
+	e->is_move = req->info->id == RESP_LMOVE || req->info->id == RESP_RPOPLPUSH;
 	/* Another connection would not watch the keys. */
 	if (req->via.kind == LANE_OWN && req->info->id != RESP_WATCH)
 		req->retry_mode = RETRY_MODE_ONE_TRY;
@@ -204,6 +206,14 @@ static bool entry_has_elements(const struct failover_entry *e)
 	       !reply->has_not_written;
 }
 
+/* A primary sends a pop to its replicas together with the reply. If it dies before their
+ * confirmation, its successor has the pop all the same, and only this reply has the elements. A
+ * move keeps its element in a list. */
+static bool entry_has_last_copy(const struct failover_entry *e)
+{
+	return entry_has_elements(e) && !e->base.reply.lacks_copy && !e->is_move;
+}
+
 /* A blocking command looks after its own elements. */
 static bool entry_has_lost_client(const struct failover_entry *e)
 {
@@ -249,6 +259,11 @@ static void entry_on_doubt(struct failover_entry *e, struct request *try, const 
 		retry_entry_set_state(base, base->req != NULL ? RETRY_HELD : RETRY_STRAY);
 		base->err = a->err;
 		retry_queue_wake(base->queue);
+		return;
+	}
+	if (may_go_on && entry_has_last_copy(e)) {
+		const struct answer kept = retry_entry_early_answer(base);
+		entry_on_reply(e, &kept);
 		return;
 	}
 	if (is_plain_pop && may_go_on && (try->flags & REQ_EXPIRED) && base->req != NULL) {
@@ -301,9 +316,10 @@ static void entry_end_in_doubt(struct failover_entry *e)
 static void entry_on_findings(struct failover_entry *e, const struct write_findings *found)
 {
 	struct retry_entry *base = &e->base;
-	if (write_check_proves(found, &e->origin)) {
+	const bool is_proven = write_check_proves(found, &e->origin);
+	if (is_proven || entry_has_last_copy(e)) {
 		const struct answer kept = retry_entry_early_answer(base);
-		metric_add(&queue_of(e)->primary->stats->m[SERVER_confirmed_later], 1);
+		metric_add(&queue_of(e)->primary->stats->m[SERVER_confirmed_later], is_proven);
 		entry_on_reply(e, &kept);
 	} else if (base->reply.has_not_written && base->req != NULL &&
 		   base->req->retry_mode == RETRY_MODE_WAIT) {

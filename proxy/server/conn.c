@@ -405,7 +405,7 @@ void conn_close(struct conn *c, enum err e)
 	metric_sub(&d->stats->m[SERVER_server_connections], 1);
 	metric_sub(&d->stats->m[SERVER_in_queue], c->unsent);
 	metric_sub(&d->stats->m[SERVER_out_queue], c->count - c->unsent);
-	if (c->confirm) conn_confirm_end(c);
+	if (c->confirm) conn_confirm_end(c, e);
 	open_writes_free(&c->writes);
 	struct request *orphans = c->head;
 	c->head = c->cursor = NULL;

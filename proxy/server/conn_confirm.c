@@ -29,6 +29,7 @@ struct held_reply {
 	enum err err;	      /* what the request gets in place of the reply; or ERR_NONE */
 	bool needs_check;     /* if the check fails, the request fails too */
 	bool has_not_written; /* with `needs_check`: it waits only because of `reads: confirmed` */
+	bool lacks_copy;      /* see early_reply */
 };
 
 struct conn_confirm {
@@ -90,16 +91,6 @@ static struct held_reply *take_held(struct conn_confirm *state, uint32_t *count_
 	return held;
 }
 
-void conn_confirm_end(struct conn *c)
-{
-	uint32_t count = 0;
-	struct held_reply *held = take_held(c->confirm, &count);
-	set_lagging(c, false);
-	for (uint32_t i = 0; i < count; i++)
-		if (held[i].buf) buf_unref(held[i].buf);
-	free(held);
-}
-
 void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in)
 {
 	if (c->confirm->last_held == req) c->confirm->last_held = stand_in;
@@ -126,7 +117,8 @@ static void share_reply(const struct conn *c, const struct request *req, const s
 					   .buf = h->buf,
 					   .kind = h->reply.kind,
 					   .hits = h->reply.hits,
-					   .has_not_written = h->has_not_written };
+					   .has_not_written = h->has_not_written,
+					   .lacks_copy = h->lacks_copy };
 	c->core->retry.hooks->on_held(req, &early);
 }
 
@@ -135,6 +127,29 @@ void conn_confirm_share_held(const struct conn *c)
 	const struct request *req = c->head;
 	for (uint32_t i = 0; i < c->confirm->held_count; i++, req = req->dest_next)
 		share_reply(c, req, &c->confirm->held[i]);
+}
+
+static bool is_overdue(const struct conn *c, const struct request *req)
+{
+	return core_now(c->core) >= req->start_us + CONN_SILENT_US;
+}
+
+static void note_lack_of_copy(const struct conn *c)
+{
+	for (uint32_t i = 0; i < c->confirm->held_count; i++) c->confirm->held[i].lacks_copy = true;
+	conn_confirm_share_held(c);
+}
+
+void conn_confirm_end(struct conn *c, enum err why)
+{
+	uint32_t count = 0;
+	const bool has_crashed = why == ERR_CLOSED && c->head && !is_overdue(c, c->head);
+	if (c->is_responsive && !has_crashed) note_lack_of_copy(c);
+	struct held_reply *held = take_held(c->confirm, &count);
+	set_lagging(c, false);
+	for (uint32_t i = 0; i < count; i++)
+		if (held[i].buf) buf_unref(held[i].buf);
+	free(held);
 }
 
 uint64_t conn_confirm_on_slow(struct conn *c)
@@ -386,6 +401,7 @@ static void check_fail(struct conn *c, enum err e)
 	c->confirm->is_failing = true;
 	if (e != ERR_UNCONFIRMED) set_lagging(c, false);
 	dest_doubt_address(c->dest);
+	note_lack_of_copy(c);
 	release(c, e);
 }
 
@@ -462,6 +478,7 @@ static void check_on_no_replica(struct conn *c)
 		state->recheck_until_us = core_now(c->core) + RECHECK_US;
 	set_lagging(c, state->waits_again || core_now(c->core) < state->recheck_until_us);
 	if (fails) check_fail(c, ERR_UNCONFIRMED);
+	else note_lack_of_copy(c);
 }
 
 static void check_on_wait(struct conn *c, struct slice reply)
@@ -561,6 +578,8 @@ static void hold(struct conn *c, struct request *req, struct held_reply *h)
 {
 	struct conn_confirm *state = c->confirm;
 	keep_bytes(c, req, h);
+	/* A primary that has stalled may have lost its replicas meanwhile. */
+	h->lacks_copy = is_overdue(c, req);
 	if (state->held_count == state->held_cap) {
 		state->held_cap = state->held_cap ? 2 * state->held_cap : 16;
 		state->held = xreallocarray(state->held, state->held_cap, sizeof(*state->held));

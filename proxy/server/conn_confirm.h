@@ -41,7 +41,7 @@
  * functions are only for connections that have the state. */
 void conn_confirm_begin(struct conn *c);
 /* The connection is closed: drop the held replies. The caller frees `c->confirm` later. */
-void conn_confirm_end(struct conn *c);
+void conn_confirm_end(struct conn *c, enum err why);
 
 /* `req` is about to be queued. */
 void conn_confirm_on_queue(struct conn *c, const struct request *req);

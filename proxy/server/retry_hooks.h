@@ -21,6 +21,7 @@ struct early_reply {
 	uint32_t hits;
 	uint16_t tag;
 	bool has_not_written; /* it waits only because of `reads: confirmed` */
+	bool lacks_copy;      /* it came late, or its primary has lived on without a confirmation */
 };
 
 /* How far the server has come with the WAIT of a connection's check: conn_confirm.h. */

@@ -513,6 +513,32 @@ START_TEST(another_primary_confirms_nothing_and_gets_no_element)
 }
 END_TEST
 
+enum pop_story { CRASH, HOST_DIES, CRASH_AFTER_A_SLOW_WAIT, NO_REPLICA, LATE_REPLY, POP_STORIES };
+
+/* _i: each story, with LPOP and BLPOP, with a coordinator and without one. */
+START_TEST(a_pop_is_delivered_only_if_its_primary_died_right_after_the_reply)
+{
+	const enum pop_story story = (enum pop_story)(_i / 4);
+	const bool blocks = _i & 1, is_delivered = story == CRASH || story == HOST_DIES;
+	struct sock *c = start_with("    timeout_ms: 5000\n", _i & 2);
+	copies[0].holds_wait = story != NO_REPLICA;
+	copies[0].lacks_replica = true;
+	sim_send(c, blocks ? "BLPOP q 0\r\n" : "LPOP q\r\n");
+	if (story == LATE_REPLY) pass_ms(3000);
+	replies(0, "$3\r\njob\r\n");
+	pass_ms(story == CRASH_AFTER_A_SLOW_WAIT ? 500 : story == HOST_DIES ? 3000 : 5);
+	if (story != HOST_DIES) kill_primary();
+	promote();
+	replies(1, ":1\r\n");
+	pass_ms(3000);
+	if (is_delivered) sim_expect(c, "%s$3\r\njob\r\n", blocks ? "*2\r\n$1\r\nq\r\n" : "");
+	else sim_take_line(c, "-UNCONFIRMED");
+	answered(1, "");
+	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), !is_delivered);
+	stop_now();
+}
+END_TEST
+
 START_TEST(a_switchover_that_is_undone_confirms_the_write)
 {
 	struct sock *c = start_unchecked("INCR n", ":1\r\n");
@@ -1021,6 +1047,8 @@ int main(void)
 	tcase_add_test(t, a_request_does_not_follow_a_ring_that_is_gone);
 	tcase_add_test(t, the_worker_ends_while_requests_wait_and_are_held);
 	tcase_add_loop_test(t, the_heir_confirms_a_write_of_the_old_primary, 0, 2);
+	tcase_add_loop_test(t, a_pop_is_delivered_only_if_its_primary_died_right_after_the_reply, 0,
+			    4 * POP_STORIES);
 	tcase_add_loop_test(t, another_primary_confirms_nothing_and_gets_no_element, 0, 3);
 	tcase_add_test(t, a_switchover_that_is_undone_confirms_the_write);
 	tcase_add_test(t, a_write_behind_a_wait_that_the_demotion_ends_has_not_run);
