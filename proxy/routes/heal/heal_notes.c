@@ -1,7 +1,5 @@
 #include "proxy/routes/heal/heal_notes.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/proto/redis/lua/scripts.h"
@@ -76,7 +74,7 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 }
 
 static void put_note(struct heal_args *args, const struct heal_rack *rack, const char *place,
-		     unsigned kinds, struct slice key)
+		     uint64_t age_ms, unsigned kinds, struct slice key)
 {
 	char letters[sizeof(NOTE_LETTERS)];
 	size_t count = 0;
@@ -84,6 +82,7 @@ static void put_note(struct heal_args *args, const struct heal_rack *rack, const
 		if (kinds & 1U << i) letters[count++] = NOTE_LETTERS[i];
 	heal_arg(args, slice_of(rack->name));
 	heal_arg(args, slice_of(place));
+	heal_arg_number(args, age_ms);
 	heal_arg(args, (struct slice){ letters, count });
 	heal_arg(args, key);
 }
@@ -91,18 +90,17 @@ static void put_note(struct heal_args *args, const struct heal_rack *rack, const
 static void put_queued_notes(const struct heal_server *s, struct heal_args *args,
 			     struct note_call *call)
 {
-	static const char *const places[] = { "note", "report", "spare", "" };
+	static const char *const places[] = { "note", "report", "spare", "older" };
 	const size_t all_bytes = s->notes.n - s->notes_sent;
 	for (uint32_t i = 0; i < CALL_NOTES && call->bytes < all_bytes; i++) {
 		const char *at = s->notes.p + s->notes_sent + call->bytes;
 		struct queued_note q;
 		memcpy(&q, at, sizeof(q));
 		const bool may_be_lost = q.start_us != 0 && q.start_us < s->facts.run_us;
-		char age_ms[24] = "";
-		if (q.place == PLACE_OLDER)
-			snprintf(age_ms, sizeof(age_ms), "%" PRIu64,
-				 (core_now(s->healer->core) - q.start_us) / 1000 + 1);
-		put_note(args, &s->healer->racks[q.rack], age_ms[0] ? age_ms : places[q.place],
+		const uint64_t age_ms = q.place == PLACE_OLDER
+					    ? (core_now(s->healer->core) - q.start_us) / 1000 + 1
+					    : 0;
+		put_note(args, &s->healer->racks[q.rack], places[q.place], age_ms,
 			 may_be_lost ? NOTE_DOUBT | (q.kinds & NOTE_DELETED) : q.kinds,
 			 (struct slice){ at + sizeof(q), q.key_bytes });
 		if (q.place == PLACE_SPARE) call->spared |= rack_bit(q.rack);
@@ -151,7 +149,7 @@ void notes_send(struct heal_server *s)
 	call->dropped = s->dropped;
 	s->dropped = 0;
 	RACKS_FOREACH (rack, call->dropped)
-		put_note(&notes, &s->healer->racks[rack], "flag", NOTE_MISSED, SLICE(""));
+		put_note(&notes, &s->healer->racks[rack], "flag", 0, NOTE_MISSED, SLICE(""));
 	heal_arg(&args, slice_of(s->healer->worker));
 	heal_arg_unique(&args, s->healer);
 	heal_arg(&args, slice_of(s->facts.run_id));

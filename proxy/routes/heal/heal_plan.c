@@ -110,7 +110,8 @@ static void add_copy(struct key_view *v, uint32_t rack)
 	if (!exists(c)) v->absent |= bit;
 	if (c->is_filling) v->e.filling |= bit;
 	if (c->has_restarted) v->e.restarted |= bit;
-	if (c->has_restarted && c->server->facts.run_us > target->server->facts.run_us)
+	if (c->has_restarted && c->server->saw_restart &&
+	    c->server->facts.run_us > target->server->facts.run_us)
 		v->younger |= bit;
 	if (c->evicts != 0) v->e.evicting |= bit;
 	if (is_large(c)) v->large |= bit;
@@ -282,8 +283,9 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 		/* It may have lost more than that failed write, and must not become a source. */
 		notes_add(v->healer, name_of(v->key),
 			  (struct heal_note){ v->target, v->target, NOTE_DOUBT, PLACE_NOTE, 0 });
-	} else if (!(e->seen & v->target) || named & v->target || v->unused & ~v->target) {
-		return; /* its notes decide, or a cache has not used the key for long */
+	} else if (!(e->seen & v->target) || (named | e->barred) & v->target ||
+		   v->unused & ~v->target) {
+		return; /* its notes or its flag decide, or a cache has not used the key for long */
 	} else if (peers & ~v->alike) {
 		/* A store has missed the writes of a range while that was not its own. */
 		const char *mark = v->key->copies[e->target].server->facts.mark;

@@ -47,15 +47,24 @@ static void forget_list(struct heal_server *s)
 	s->version[0] = '\0';
 }
 
-/* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
-static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, uint64_t count,
-			  struct slice pairs)
+/* A flag or the report of a busy key may stand for days. Clients must not wait for another site for
+ * so long. */
+static bool is_in_site(const struct heal_server *s, uint32_t rack)
 {
+	return (heal_site_of(s->healer, rack) & rack_bit(s->rack)) != 0;
+}
+
+/* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
+static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum note_place place,
+			  uint64_t count, struct slice pairs)
+{
+	const bool is_far_report = place == PLACE_REPORT && !is_in_site(s, rack);
 	uint64_t listed = 0, lacking = 0;
 	for (; pairs.n > 0; listed++) {
 		const struct slice key = heal_next_text(&pairs);
 		unsigned kinds = heal_note_kinds(heal_next_text(&pairs), slice_of(s->facts.run_id));
 		if (kinds == NOTE_OLD && s->settled & rack_bit(rack)) kinds = NOTE_DOUBT;
+		if (is_far_report && !(kinds & NOTE_OLD)) kinds = NOTE_DOUBT;
 		if (s->facts.list == NULL) {
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
@@ -70,12 +79,11 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, uin
 	return listed < count && 2 * lacking >= listed ? rack_bit(rack) : 0;
 }
 
-/* A flag may stand for days, and most keys may be right. So the rack yields them all only to its
- * own site, and not to a store that may have lost writes since. */
+/* A rack does not yield all its keys to a store that may have lost writes since. */
 static uint64_t bits_of_flag(const struct heal_server *s, uint32_t rack, struct slice flag)
 {
 	const bool yields =
-	    heal_site_of(s->healer, rack) & rack_bit(s->rack) &&
+	    is_in_site(s, rack) &&
 	    heal_note_kinds(flag, slice_of(s->facts.run_id)) & (NOTE_MISSED | NOTE_CREATED);
 	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
 }
@@ -101,8 +109,8 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		if (reports > 0) facts->reported |= rack_bit(rack);
 		if (flag.n > 0) facts->flagged |= rack_bit(rack);
 		if (!is_new) continue;
-		uint64_t unlisted = take_list(s, evicts, rack, notes, note_pairs);
-		unlisted |= take_list(s, evicts, rack, reports, report_pairs);
+		uint64_t unlisted = take_list(s, evicts, rack, PLACE_NOTE, notes, note_pairs);
+		unlisted |= take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
 		if (flag.n > 0) unlisted |= bits_of_flag(s, rack, flag);
 		/* A store that evicts lacks the keys that only the other rack's clients read. */
 		if (!evicts) facts->of_all_keys |= unlisted;
@@ -157,6 +165,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	struct healer *h = s->healer;
 	struct heal_facts *facts = &s->facts;
 	const bool had_news = facts->noted != 0 || facts->mark[0] != '\0';
+	const bool is_new_to_healing = h->memory_path != NULL && facts->run_id[0] == '\0';
 	const struct slice run_id = heal_next_text(&reply);
 	const uint64_t keys = heal_next_number(&reply);
 	take_birth(s, heal_next_text(&reply), slice_eq(run_id, slice_of(facts->run_id)));
@@ -167,6 +176,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
+		s->saw_restart = s->has_answered;
 		s->settled = s->has_answered ? ~(facts->noted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
 		h->has_news = true;
@@ -184,6 +194,9 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	const bool is_first = !s->has_answered && s->is_of_start;
 	if (is_first && h->own_store != NULL && s != h->own_store)
 		heal_ask_node(s, on_other_node, h);
+	/* No note tells what the store has missed before its node began to heal. */
+	if (s == h->own_store && is_new_to_healing && keys > 0 && mark.n == 0)
+		polls_wish(s, WISH_COMPARE);
 	s->has_answered = true;
 	s->answered_us = core_now(h->core);
 	s->was_empty = keys == 0 && (is_first || s->was_empty);

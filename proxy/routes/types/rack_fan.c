@@ -5,10 +5,7 @@
  * for all keys of a group, and the copies are counted for each group.
  *
  * A memcached request with a cas token goes to one copy after the other, until one has the key. If
- * the token fits there, the other copies get the request without it.
- *
- * While the copy that must answer is down, it is asked alone for a write such as INCR. The others
- * get the write only if that copy may have run it. */
+ * the token fits there, the other copies get the request without it. */
 #include "proxy/routes/types/rack_fan.h"
 
 #include <stdlib.h>

@@ -429,6 +429,26 @@ def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):
     assert c.resp("INCR", "ids") == b":2\r\n"
 
 
+def test_a_busy_key_is_not_read_from_another_site_for_good(world):
+    cluster = started(world, {"east": [1], "west": [1]})
+    away, other = cluster.nodes
+    c = world.add(other.raw())
+    c.resp("SET", "n", 0)
+    wait_equal(cluster)
+    away.proxy.kill()
+    c.resp("APPEND", "n", "missed")
+    wait_for(lambda: notes(other, away) == 1, 20, "the note")
+    away.start()
+    wait_for(lambda: c.resp("APPEND", "n", "x") and
+             other.store.call("HEXISTS", f"twinring:differs/{away.pool}", "n") == b":1\r\n",
+             60, "the report", every=0.01)
+    wait_for(lambda: c.resp("APPEND", "n", "x") and answers_itself(away, "n"), 20, "its answer",
+             every=0.01)
+    assert b"missed" not in away.store.call("GET", "n")
+    wait_whole(cluster)
+    wait_equal(cluster)
+
+
 def test_a_copy_that_yields_always_gives_the_answers_of_the_same_rack(world):
     cluster = started(world, [1, 1, 1], cuttable="all")
     away, second, third = cluster.nodes
@@ -456,7 +476,7 @@ def test_a_write_runs_once_where_a_rack_of_another_site_answers_for_it(world):
     cluster = started(world, {"east": [1], "west": [1, 1]})
     away, west, _ = cluster.nodes
     away.proxy.kill()
-    refuse_mends(away)
+    away.store.call("ACL", "SETUSER", "default", "-eval", "-evalsha")  # so the note is not reported
     world.add(west.raw()).resp("SET", "n", 100)
     wait_for(lambda: notes(west, away) == 1, 20, "the note")
     away.start()

@@ -147,6 +147,28 @@ def test_healing_is_switched_on_node_by_node(world):
     assert each(cluster, "HKEYS", "h") == [[b"both", b"rack1"], [b"both", b"rack2"]]
 
 
+def test_healing_is_switched_on_at_all_nodes_at_once(world):
+    """The second rack has lost a hash before that, so its fragment must not become a source."""
+    cluster = started(world, [1, 1], argv=["--no-heal"])
+    whole, emptied = cluster.nodes
+    world.add(whole.raw()).resp_all([("HSET", "h", "a", 1, "b", 2), ("SET", "k", 1)])
+    wait_equal(cluster)
+    emptied.store.call("DEL", "h")
+    for node in cluster.nodes:
+        node.proxy.stop()
+        node.proxy.argv.remove("--no-heal")
+    for node in cluster.nodes:
+        node.start()
+    wait_reported(cluster, ["h"])
+    wait_linked(cluster)
+    assert whole.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
+    assert world.add(whole.raw()).resp("HSET", "h", "c", 3).startswith(b"-UNCONFIRMED")
+    assert whole.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
+    wait_for(lambda: notes(emptied, whole) == 1, 20, "the note")
+    wait_reported(cluster, ["h"])
+    assert each(cluster, "HKEYS", "h") == [[b"a", b"b"], [b"c"]]
+
+
 @pytest.mark.parametrize("also", [[], ["twinring:heal"]], ids=["notes", "all"])
 def test_evicted_notes_leave_a_flag(world, also):
     cluster = started(world, [1, 1], own_format=True)

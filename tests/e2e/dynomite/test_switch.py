@@ -32,4 +32,5 @@ def test_clients_move_to_new_nodes_over_the_same_stores(world, level):
     for node in old.nodes:
         node.proxy.stop()
     count(new, KEYS)
-    assert not any(decode(node.store.call("KEYS", "twinring:*")) for node in new.nodes)
+    wait_for(lambda: not any(decode(node.store.call("KEYS", "twinring:*")) for node in new.nodes),
+             60, "the end of the first comparison, without a report")

@@ -1,13 +1,13 @@
 -- Store notes, and say for which racks the worker has open writes. Returns 1; or 2 if it has
 -- dropped a note; or 0 if the store has another run id than the worker knows.
 -- ARGV: the worker, a unique text, that run id or '', and a number of racks. For each of these: its
--- name, and the age of the oldest open write or ''. Then for each note: rack, place, kinds, key.
+-- name, and the age of the oldest open write or ''. Then for each note: rack, place, age, kinds, key.
 --   place    where the note goes
 --   note     to the notes; without room, to the flag
 --   report   to the reports; without room, to the flag
 --   spare    to the notes; without room it is dropped
 --   flag     to the flag
---   a number to a note or report that is older than so many milliseconds; else nowhere
+--   older    to a note or report that is older than `age` milliseconds; else nowhere
 -- A key that is reported stays so.
 --include parts/heal_birth.lua
 --include parts/heal_index.lua
@@ -65,14 +65,13 @@ for i = 5, first - 1, 2 do
 	end
 end
 local free, added, result = first <= #ARGV and free_bytes(), {}, 1
-for i = first, #ARGV, 4 do
-	local rack, place, kinds, key = unpack(ARGV, i, i + 3)
+for i = first, #ARGV, 5 do
+	local rack, place, age, kinds, key = unpack(ARGV, i, i + 4)
 	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
 	local note = redis.call('HGET', notes, key)
 	local before = note or redis.call('HGET', reports, key)
-	local age = tonumber(place)
-	free = free - ((before or age) and 0 or NOTE_BYTES + #key)
-	if age then
+	free = free - ((before or place == 'older') and 0 or NOTE_BYTES + #key)
+	if place == 'older' then
 		if before and (tonumber(string.match(before, '^%d+') or '') or 0) < 2 * (now - age) then
 			add(note and notes or reports, key, before, kinds)
 			added[rack] = added[rack] or 0
