@@ -18,6 +18,7 @@
 #include "common/import/load.h"
 #include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
+#include "common/model/pool/typos.h"
 
 /* One pool being read. */
 struct nutcracker_pool {
@@ -412,6 +413,7 @@ static void config_read_nutcracker(struct config *c, const struct node *doc,
 		else node_copy(pools, child->key, child);
 	}
 	nutcracker_pools_read(c, pools, r);
+	typos_check_own_rack(c->topology, c->proxy.rack, proxy, r);
 	node_free(&pools);
 }
 

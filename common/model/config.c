@@ -8,6 +8,7 @@
 #include "common/model/pool/replication.h"
 #include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
+#include "common/model/pool/typos.h"
 #include "common/model/routes/topology_routes.h"
 
 #define DEFAULT_ROUTE "default" /* the name of the top-level `route` */
@@ -185,6 +186,7 @@ void config_read_native(struct config *c, const struct node *doc, struct report 
 		topology_read_pools(c->topology, doc, pools, &dns_pool_settings, r);
 	if (c->topology->pool_count > 0) config_outlast_failovers(c, pools);
 	dns_pools_read(&c->dns_pools, c->topology, pools, r);
+	typos_check_own_rack(c->topology, c->proxy.rack, proxy, r);
 	if (c->topology->pool_count > 0)
 		NODE_FOREACH (pool, pools)
 			pool_check_no_coordinator(&c->topology->pools[pool->index],

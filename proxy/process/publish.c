@@ -4,6 +4,7 @@
 #include "common/base/mutation.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication.h"
+#include "common/model/pool/typos.h"
 #include "proxy/process/cluster_status.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/options_mcrouter.h"
@@ -86,6 +87,17 @@ static void divide_connections(struct topology *t, uint32_t workers)
 	}
 }
 
+/* The check of the file does not see the racks that an agent or a Cluster names. */
+static void warn_of_rack(const struct snapshot *s, const struct snapshot *before)
+{
+	const char *twin = typos_find_rack(s->topology, s->limits.rack);
+	if (twin && !(before && typos_find_rack(before->topology, before->limits.rack)))
+		log_warn(
+		    "the proxy's rack '%s' and the servers' rack '%s' differ only in case: they "
+		    "are two racks",
+		    s->limits.rack, twin);
+}
+
 enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 {
 	struct topology *t = topology_share(p->topology);
@@ -129,6 +141,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 		mailbox_post(&p->workers[i]->mail,
 			     &(struct mail){ .kind = WORKER_SNAPSHOT, .p = s });
 	}
+	warn_of_rack(s, p->snapshot);
 	if (p->snapshot) snapshot_unref(p->snapshot);
 	p->snapshot = s;
 	for (uint32_t i = 0; i < s->topology->pool_count; i++)

@@ -128,3 +128,38 @@ void typos_check_servers(const struct pool_spec *p, const struct node *const *no
 	names_check_case(&servers, "servers", r);
 	names_check_case(&racks, "racks", r);
 }
+
+/* --- the proxy's rack ---------------------------------------------------------------------- */
+
+static bool differs_in_case(const char *name, const char *rack)
+{
+	return name != NULL && strcasecmp(name, rack) == 0 && strcmp(name, rack) != 0;
+}
+
+const char *typos_find_rack(const struct topology *t, const char *rack)
+{
+	for (uint32_t p = 0; rack != NULL && p < t->pool_count; p++) {
+		const struct pool_spec *pool = &t->pools[p];
+		if (differs_in_case(pool->rack, rack)) return pool->rack;
+		for (uint32_t i = 0; i < pool->server_count; i++) {
+			const struct server_spec *s = &pool->servers[i];
+			if (differs_in_case(s->rack, rack)) return s->rack;
+			for (uint32_t k = 0; k < s->replicas.count; k++)
+				if (differs_in_case(s->replicas.items[k].rack, rack))
+					return s->replicas.items[k].rack;
+		}
+	}
+	return NULL;
+}
+
+void typos_check_own_rack(const struct topology *t, const char *rack, const struct node *proxy,
+			  struct report *r)
+{
+	const char *twin = typos_find_rack(t, rack);
+	const struct node *at = twin != NULL && proxy != NULL ? node_get(proxy, "rack") : NULL;
+	if (at != NULL)
+		report_warning(
+		    r, at, AT_VALUE,
+		    "the names '%.60s' and '%.60s' differ only in case: they are two racks", rack,
+		    twin);
+}

@@ -13,6 +13,12 @@
  * case. nodes[i] is where server i was written. */
 void typos_check_servers(const struct pool_spec *p, const struct node *const *nodes,
 			 struct report *r);
+/* A rack of these pools whose name differs from `rack` only in case. NULL: there is none, or `rack`
+ * is NULL. */
+const char *typos_find_rack(const struct topology *t, const char *rack);
+/* Warn if the proxy's `rack` has such a twin. `proxy`: where that was written; may be NULL. */
+void typos_check_own_rack(const struct topology *t, const char *rack, const struct node *proxy,
+			  struct report *r);
 /* Keys of this mapping that differ only in case. `what`: such as "pools". `map` may be NULL. */
 void typos_check_keys(const struct node *map, const char *what, struct report *r);
 

@@ -47,6 +47,10 @@ def check(tmp_path, text):
             "differ only in case: they are two servers",
         ),
         (REPLICAS % "rack: east, replicas: [127.0.0.2:6379 East]", "they are two racks"),
+        (
+            REPLICAS % "replicas: [127.0.0.2:6379 east]" + "\nproxy: {rack: East}",
+            "they are two racks",
+        ),
         ("servers: [127.0.0.1:6379]\n  Shop: {servers: ['127.0.0.1:11211']}", "they are two pools"),
         (
             "servers: [127.0.0.1:6379]\n    redis_users: {app: 'on nopass', App: 'off'}",
