@@ -83,6 +83,11 @@ void redis_look_all(const struct pool_spec *pool, struct redis_look *looks, uint
 		snprintf(look->why, sizeof(look->why), "%s", look->call.why);
 }
 
+bool redis_look_is_loading(const struct redis_look *look)
+{
+	return look->info != NULL && strstr(look->info, "\nloading:1") != NULL;
+}
+
 void redis_look_fini(struct redis_look *look)
 {
 	free(look->info);

@@ -36,6 +36,8 @@ struct redis_look {
 
 /* Ask all `count` addresses at the same time. Nothing is changed at any of them. */
 void redis_look_all(const struct pool_spec *pool, struct redis_look *looks, uint32_t count);
+/* True if it loads its data, so that its label cannot be read. */
+bool redis_look_is_loading(const struct redis_look *look);
 void redis_look_fini(struct redis_look *look);
 
 #endif

@@ -24,6 +24,8 @@ typeset -ga _twinringctl_names=(
 	'server pin:keep a server in the ring, whatever the nannies find'
 	'replica add:give a Redis server one more replica'
 	'replica remove:take a replica away from a Redis server'
+	'replica ready:say whether one copy of a Redis server is ready'
+	'replica protected:say whether replicas protect a server'
 	'promote:make a replica the primary of its server'
 	'copies compare:count the keys that differ between racks'
 	'copies repair:make the copies in the racks equal, or fill an empty node'
@@ -173,6 +175,14 @@ _twinringctl_command() {
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
 	'--dry-run[write nothing]'
+	) ;;
+	('replica ready') kind=pool options=(
+	'--wait[wait until the answer is yes, without a limit]'
+	'-w[wait until the answer is yes, without a limit]'
+	) ;;
+	('replica protected') kind=pool options=(
+	'--wait[wait until the answer is yes, without a limit]'
+	'-w[wait until the answer is yes, without a limit]'
 	) ;;
 	('promote') kind=pool options=(
 	'--wait[wait until the new primary takes writes, for a minute at most]'

@@ -23,6 +23,8 @@ const struct ctl_command *const commands[] = {
 	&cmd_server_pin,
 	&cmd_replica_add,
 	&cmd_replica_remove,
+	&cmd_replica_ready,
+	&cmd_replica_protected,
 	&cmd_promote,
 	&cmd_racks_compare,
 	&cmd_racks_repair,

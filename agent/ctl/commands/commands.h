@@ -21,7 +21,8 @@ extern const struct ctl_command cmd_init, cmd_pool_add, cmd_pool_set, cmd_pool_h
     cmd_agent_deregister, cmd_completion, cmd_ring, cmd_route_list, cmd_route_show, cmd_route_set,
     cmd_route_remove, cmd_replica_add, cmd_replica_remove, cmd_promote;
 
-extern const struct ctl_command cmd_secure, cmd_racks_compare, cmd_racks_repair;
+extern const struct ctl_command cmd_secure, cmd_racks_compare, cmd_racks_repair, cmd_replica_ready,
+    cmd_replica_protected;
 
 /* Names of the first release. They work, but help and completion do not list them. */
 extern const struct ctl_command cmd_server_add, cmd_server_remove, cmd_server_move,

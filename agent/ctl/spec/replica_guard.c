@@ -140,6 +140,10 @@ static enum ctl_exit judge(const struct pool_view *now, const struct redis_look 
 	else if (index >= first_new && is_listed_before(looks, index))
 		ctl_say("%s: %s is the same Redis as another address of %s", now->name, address,
 			server);
+	else if (index >= first_new && look->tries_commands && redis_look_is_loading(look) &&
+		 !is_copy(now, look, looks, first_new))
+		ctl_say("%s: %s is loading its data; try again when it has finished", now->name,
+			address);
 	else if (index >= first_new && look->keys > 0 && look->tries_commands &&
 		 !is_copy(now, look, looks, first_new))
 		ctl_say("%s: %s has %llu key%s and is no copy of %s. As a replica it would lose "

@@ -44,6 +44,13 @@ static enum join_progress progress_of(const json_t *server, const char *address,
 	return STUCK;
 }
 
+/* The new copy has the files of a failed primary, so it has nobody to follow. */
+static bool awaits_promotion(const json_t *server, const char *address)
+{
+	return address != NULL && json_is_true(json_object_get(server, "needs_operator")) &&
+	       strcmp(out_string(server, "newest"), address) == 0;
+}
+
 enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char *server,
 				    const char *address)
 {
@@ -55,8 +62,12 @@ enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char 
 		const enum ctl_exit e = replica_watch_read(c, pool, server, &report);
 		const enum join_progress progress = progress_of(report, address, what);
 		const uint64_t now_us = clock_now_us();
+		const bool is_newest = awaits_promotion(report, address);
+		if (is_newest)
+			out_note("%s: %s: %s has the most of the copies that answer; %s", pool,
+				 server, address, out_string(report, "why"));
 		json_decref(report);
-		if (!follow_goes_on(c, e) || progress == IN_STEP) return e;
+		if (!follow_goes_on(c, e) || progress == IN_STEP || is_newest) return e;
 		if (progress == SYNCING) synced_us = now_us;
 		if (now_us - synced_us > GIVE_UP_US) break;
 		if (now_us - told_us < LINE_US) continue;

@@ -1,0 +1,299 @@
+/* cmd_ready.c - twinringctl replica ready, replica protected: questions for probes and scripts. */
+#include <stdio.h>
+
+#include "agent/ctl/args.h"
+#include "agent/ctl/cluster_guard.h"
+#include "agent/ctl/commands/commands.h"
+#include "agent/ctl/spec/replica_guard.h"
+#include "agent/ctl/spec/spec_change.h"
+#include "agent/view/out.h"
+#include "agent/view/redis_look.h"
+#include "agent/view/replica_status.h"
+#include "common/base/clock.h"
+#include "common/model/pool/replication.h"
+
+enum { LOOK_MS = 200, LINE_US = 5000000, ANSWER_SIZE = 1000 };
+
+#define SAY(text, ...) snprintf(text, ANSWER_SIZE, __VA_ARGS__)
+
+/* CTL_OK: yes. CTL_FAILED: no. Both come with `text`. */
+typedef enum ctl_exit (*question_fn)(struct ctl *c, const struct args *a, char *text);
+
+/* What the tree says of one server. */
+struct known_server {
+	const struct pool_spec *ring;
+	const struct server_spec *spec;
+	const json_t *report; /* NULL: it has no replicas */
+	bool has_record;
+	struct primary_record record;
+};
+
+static void read_server(struct ctl *c, const char *pool, const json_t *reports,
+			struct known_server *s)
+{
+	s->report = json_object_get(reports, s->spec->ring_name);
+	s->has_record = s->report != NULL && pool_is_coordinated(s->ring) &&
+			replica_guard_read_record(c, pool, s->spec->ring_name, &s->record);
+}
+
+/* --- one copy ------------------------------------------------------------------------------ */
+
+/* NULL: the report does not list it. */
+static const json_t *reported_copy(const json_t *report, const char *address)
+{
+	const json_t *copy;
+	size_t i;
+	json_array_foreach (json_object_get(report, "copies"), i, copy)
+		if (strcmp(out_string(copy, "address"), address) == 0) return copy;
+	return NULL;
+}
+
+static bool serves(const struct known_server *s, const struct redis_look *look, const char *address)
+{
+	if (!look->role.is_master || redis_look_is_loading(look)) return false;
+	if (s->report == NULL) return true;
+	if (!pool_is_coordinated(s->ring))
+		return strcmp(out_string(s->report, "primary"), address) == 0;
+	return redis_role_is_labelled_primary(&look->role, &look->label) &&
+	       (!s->has_record || look->label.term > s->record.term ||
+		strcmp(s->record.primary.process, look->role.process) == 0);
+}
+
+/* The report may be from before a restart of the copy, so the copy is asked too. */
+static bool is_in_step(const struct known_server *s, const struct redis_look *look,
+		       const json_t *copy)
+{
+	if (strcmp(out_string(copy, "role"), "replica") != 0 || !look->role.is_linked) return false;
+	if (!pool_is_coordinated(s->ring)) return true;
+	const struct follower_entry *follower =
+	    s->has_record ? primary_record_follower(&s->record, out_string(copy, "address")) : NULL;
+	return follower != NULL && !s->record.alone &&
+	       strcmp(follower->process, look->role.process) == 0;
+}
+
+enum readiness { NOT_READY, READY_PRIMARY, READY_REPLICA };
+
+static enum readiness judge_copy(const struct known_server *s, const struct redis_look *look,
+				 char *text)
+{
+	json_t *name = replica_address_json(&look->endpoint);
+	const char *address = json_string_value(name), *server = s->spec->ring_name;
+	const json_t *copy = reported_copy(s->report, address);
+	const char *problem = out_string(copy, "problem");
+	enum readiness readiness = NOT_READY;
+	if (look->info == NULL) {
+		SAY(text, "%s does not answer: %s", address, look->why);
+	} else if (serves(s, look, address)) {
+		readiness = READY_PRIMARY;
+		SAY(text, "%s is the primary of %s", address, server);
+	} else if (is_in_step(s, look, copy)) {
+		readiness = READY_REPLICA;
+		SAY(text, "%s is a replica of %s, and is in step", address, server);
+	} else {
+		SAY(text, "%s is neither the primary of %s nor in step%s%s", address, server,
+		    *problem != '\0' ? ": " : "", problem);
+	}
+	json_decref(name);
+	return readiness;
+}
+
+/* A server that joins or leaves is in one ring only. NULL: the pool has no such ring. */
+static const struct pool_spec *ring_at(const struct pool_view *v, int index)
+{
+	if (index == 0) return view_pool(v);
+	return index == 1 && v->next != NULL ? v->next->pools : NULL;
+}
+
+static bool find_copy(const struct pool_view *v, const struct endpoint *at,
+		      struct known_server *out)
+{
+	for (int r = 0; (out->ring = ring_at(v, r)) != NULL; r++) {
+		for (uint32_t i = 0; i < out->ring->server_count; i++) {
+			out->spec = &out->ring->servers[i];
+			if (server_copy_index(out->spec, at) >= 0) return true;
+		}
+	}
+	return false;
+}
+
+static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
+				   struct redis_look *look, char *text)
+{
+	struct known_server s = { 0 };
+	if (!find_copy(v, &look->endpoint, &s) || s.ring->protocol != PROTOCOL_REDIS) {
+		SAY(text, "no Redis server in force has this address");
+		return CTL_FAILED;
+	}
+	json_t *reports = replica_status(c->client, v);
+	read_server(c, v->name, reports, &s);
+	look->server = s.spec;
+	redis_look_all(s.ring, look, 1);
+	const enum readiness readiness = judge_copy(&s, look, text);
+	json_decref(reports);
+	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
+}
+
+/* Proxies go on using a primary while the tree is away. The tree has the login, so none is sent. */
+static enum ctl_exit ask_without_tree(const char *pool, struct redis_look *look, char *text)
+{
+	static const struct pool_spec no_pool = { 0 };
+	static const struct server_spec no_server = { 0 };
+	look->server = &no_server;
+	redis_look_all(&no_pool, look, 1);
+	if (!redis_role_is_labelled_primary(&look->role, &look->label) ||
+	    strcmp(look->label.pool, pool) != 0)
+		return CTL_AWAY;
+	SAY(text, "by its label, this Redis is the primary of %s", look->label.server);
+	return CTL_OK;
+}
+
+static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
+{
+	struct replica_spec copy;
+	struct pool_views views;
+	if (!copy_parse(a->operands[1], &copy)) return CTL_USAGE;
+	struct redis_look look = { .endpoint = copy.endpoint };
+	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE, &views);
+	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
+	if (e == CTL_OK) e = ask_with_tree(c, views.items, &look, text);
+	else if (e == CTL_AWAY) e = ask_without_tree(a->operands[0], &look, text);
+	redis_look_fini(&look);
+	views_fini(&views);
+	replica_spec_fini(&copy);
+	return e;
+}
+
+/* --- servers ------------------------------------------------------------------------------- */
+
+/* Each copy that the report counts on must still be what the report says. */
+static bool is_protected(const struct known_server *s, char *text)
+{
+	struct redis_look looks[REPLICAS_MAX + 1] = { 0 };
+	char why[ANSWER_SIZE];
+	uint32_t count = 0;
+	bool is = json_is_true(json_object_get(s->report, "protected"));
+	SAY(why, "%s", s->report != NULL ? out_string(s->report, "why") : "it has no replicas");
+	for (uint32_t i = 0; is && i < server_copy_count(s->spec); i++) {
+		const struct endpoint endpoint = server_copy_at(s->spec, i).endpoint;
+		json_t *address = replica_address_json(&endpoint);
+		const char *role =
+		    out_string(reported_copy(s->report, json_string_value(address)), "role");
+		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0)
+			looks[count++] =
+			    (struct redis_look){ .server = s->spec, .endpoint = endpoint };
+		json_decref(address);
+	}
+	if (count > 0) redis_look_all(s->ring, looks, count);
+	for (uint32_t i = 0; i < count; i++) {
+		is = is && judge_copy(s, &looks[i], why) != NOT_READY;
+		redis_look_fini(&looks[i]);
+	}
+	if (!is) SAY(text, "%.100s is not protected: %.800s", s->spec->ring_name, why);
+	return is;
+}
+
+/* `name` NULL: all servers with replicas. */
+static enum ctl_exit judge_servers(struct ctl *c, const struct pool_view *v, const char *name,
+				   char *text)
+{
+	json_t *reports = replica_status(c->client, v);
+	struct known_server s = { 0 };
+	bool has_any = false, all = true;
+	for (int r = 0; (s.ring = ring_at(v, r)) != NULL; r++) {
+		for (uint32_t i = 0; all && i < s.ring->server_count; i++) {
+			s.spec = &s.ring->servers[i];
+			if (name != NULL ? strcmp(name, s.spec->ring_name) != 0
+					 : !server_is_replicated(s.ring, s.spec))
+				continue;
+			has_any = true;
+			read_server(c, v->name, reports, &s);
+			all = is_protected(&s, text);
+		}
+	}
+	json_decref(reports);
+	if (!has_any && name != NULL) SAY(text, "no server '%s' is in force", name);
+	else if (!has_any) SAY(text, "no server with replicas is in force");
+	else if (all)
+		SAY(text, "%s is protected", name != NULL ? name : "each server with replicas");
+	return has_any && all ? CTL_OK : CTL_FAILED;
+}
+
+static enum ctl_exit ask_protected(struct ctl *c, const struct args *a, char *text)
+{
+	struct pool_views views;
+	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE, &views);
+	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
+	if (e == CTL_OK)
+		e = judge_servers(c, views.items, a->count > 1 ? a->operands[1] : NULL, text);
+	views_fini(&views);
+	return e;
+}
+
+/* --- the commands -------------------------------------------------------------------------- */
+
+/* `key`: the member of the JSON that has the answer. */
+static enum ctl_exit answer(struct ctl *c, const struct args *a, question_fn ask, const char *key)
+{
+	const bool waits = args_option(a, "wait") != NULL;
+	const char *pool = a->operands[0];
+	uint64_t told_us = clock_now_us();
+	char text[ANSWER_SIZE];
+	enum ctl_exit e = CTL_OK;
+	if (waits) follow_begin();
+	do {
+		text[0] = '\0';
+		e = ask(c, a, text);
+		text_make_valid(text);
+		if (e == CTL_OK || (text[0] == '\0' && !follow_goes_on(c, e))) break;
+		if (!waits || text[0] == '\0' || clock_now_us() - told_us < LINE_US) continue;
+		out_note("%s: waiting: %s", pool, text);
+		told_us = clock_now_us();
+	} while (waits && follow_wait(c, LOOK_MS));
+	if (text[0] == '\0') return e;
+	if (c->json)
+		out_json(json_pack("{s:s, s:b, s:s}", "pool", pool, key, e == CTL_OK, "why", text));
+	else out_line("%s: %s", pool, text);
+	return e;
+}
+
+static enum ctl_exit ready_run(struct ctl *c, const struct args *a)
+{
+	return answer(c, a, ask_ready, "ready");
+}
+
+static enum ctl_exit protected_run(struct ctl *c, const struct args *a)
+{
+	return answer(c, a, ask_protected, "protected");
+}
+
+static const struct ctl_option wait_options[] = {
+	{ "wait", 'w', NULL, "wait until the answer is yes, without a limit" },
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_replica_ready = {
+	.name = "replica ready",
+	.operands = "POOL HOST:PORT",
+	.help = "say whether one copy of a Redis server is ready",
+	.more =
+	    "Exits with 0 for a primary that serves, also without a replica, and for a replica\n"
+	    "that is in step; else with 1. Write the address as the spec has it.\n",
+	.least = 2,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.options = wait_options,
+	.run = ready_run,
+};
+
+const struct ctl_command cmd_replica_protected = {
+	.name = "replica protected",
+	.operands = "POOL [NAME]",
+	.help = "say whether replicas protect a server",
+	.more = "Exits with 0 if the primary of NAME can fail now without a loss; else with 1.\n"
+		"Without NAME that must hold for each server with replicas.\n",
+	.least = 1,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.options = wait_options,
+	.run = protected_run,
+};
