@@ -73,10 +73,16 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 {
 	const struct replica_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
-	if (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy)) {
+	/* A primary that has failed overwrites nobody, and this copy may be the one to replace it.
+	 */
+	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
+	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
 		SAY(why,
-		    "%s may have acknowledged writes that the primary lacks, and as a replica it "
-		    "would lose them; save its files, then start it empty",
+		    "%.200s may have acknowledged writes that the primary lacks, and as a replica "
+		    "it "
+		    "would lose them; keep its files. To go on with them, stop the other copies "
+		    "and "
+		    "promote it; else use another Redis",
 		    copy->address);
 		return false;
 	}

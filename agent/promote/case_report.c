@@ -133,6 +133,8 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 	if (primary) memcpy(out->primary, primary->address, sizeof(out->primary));
 	if (c->why[0]) SAY(out->why, "%s", c->why);
 	else if (primary) explain_protection(c, out);
+	else if (c->notes.switchover.phase == SWITCHOVER_PAUSED)
+		SAY(out->why, "%s is being made the primary", c->notes.switchover.target.address);
 	else if (c->has_record)
 		SAY(out->why, "%s is being made the primary%s%s", c->record.primary.address,
 		    case_primary(c)->why[0] ? ": " : "", case_primary(c)->why);

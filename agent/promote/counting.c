@@ -111,6 +111,7 @@ bool counting_next(struct server_case *c, struct step *out)
 	const struct data_position at = { v->label.term, v->progress };
 	if (v->progress != 0 && data_position_compare(at, c->record.cutoff) >= 0) return false;
 	case_hurry(c, JOINING_POLL_MS);
+	out->copies = (uint32_t)v->copies;
 	return c->now_us >= n->counted_us + JOINING_POLL_MS * 1000ULL &&
-	       step_order(out, STEP_COUNT, primary);
+	       step_order(out, STEP_MARK, primary);
 }

@@ -210,7 +210,7 @@ static bool promote(struct server_case *c, const char *fault, struct step *out)
 	if (c->has_wish && c->wish.to[0] && !is_wished(c, best))
 		return c->wish.lose_writes ? forced_next(c, fault, out)
 					   : refuse_wished(c, best, out);
-	if (best == case_primary(c)) return restart_go_on(c, true, out);
+	if (best == case_primary(c)) return restart_go_on(c, best, true, out);
 	if (best->view.role.is_replica && !new_term_cut(c, best, out))
 		return out->kind != STEP_NONE;
 	return record_successor(c, best, fault, out);
@@ -235,17 +235,19 @@ static void offer_loss(struct server_case *c)
 {
 	const struct advice_names names = { .pool = c->settings.pool,
 					    .server = c->settings.server };
+	const struct copy *choice = forced_choice(c);
 	bool is_one_away = false;
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
-		if (copy->is_answering) continue;
-		is_one_away = true;
-		if (copy_refusal(copy) == FAULT_NONE) continue;
+		is_one_away |= !copy->is_answering;
+		const bool forbids = copy->is_answering && copy->is_listed && copy->forbidden[0] &&
+				     !(choice && progress_contains(c, choice, copy));
+		if (copy_refusal(copy) == FAULT_NONE && !forbids) continue;
 		call_operator(c,
 			      "nobody is promoted while a copy runs and refuses the coordinator");
 		return;
 	}
-	if (is_one_away && !forced_choice(c))
+	if (is_one_away && !choice)
 		call_operator(c, "no copy that could take over answers: bring one back");
 	else
 		call_operator(
@@ -264,8 +266,13 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 		explain(c, fault, why);
 		return false;
 	}
-	const struct copy *more = restart_has_happened(c) ? restart_obstacle(c) : NULL;
-	if (more && c->record.alone && !c->record.is_doubted)
+	const struct copy *more =
+	    restart_has_happened(c) ? restart_obstacle(c, case_primary(c)) : NULL;
+	if (more && c->record.alone && !progress_is_known(c, case_primary(c)))
+		SAY(why,
+		    "it was alone, and is back without its data: if its files still exist, start "
+		    "it with them");
+	else if (more && c->record.alone && !c->record.is_doubted)
 		SAY(why, "%.100s %s, but no copy is known to have every write", more->address,
 		    more->is_answering ? "may have more than it"
 				       : "does not answer and may have more");
@@ -300,8 +307,10 @@ bool failover_next(struct server_case *c, const char *fault, struct step *out)
 		return promote(c, fault, out);
 	const bool accepts_loss = c->has_wish && c->wish.lose_writes;
 	if (accepts_loss && c->wish.to[0]) return forced_next(c, fault, out);
-	if (restart_may_go_on(c) && !has_safer_successor(c))
-		return restart_go_on(c, failover_has_proof(c, primary), out);
+	const struct copy *leader = restart_leader(c);
+	if (leader && !has_safer_successor(c))
+		return restart_go_on(c, leader, leader == primary && failover_has_proof(c, leader),
+				     out);
 	if (outlook == OUTLOOK_SAFE) {
 		explain(c, fault, "`promoted_by` is `operator`");
 		call_operator(

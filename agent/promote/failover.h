@@ -2,9 +2,9 @@
  *
  * The coordinator raises the term, and cuts every follower off. After that the old primary
  * acknowledges nothing, whoever still reaches it. What it has acknowledged is on a follower. So a
- * fit copy whose data contains that of each follower can take over. If there is none, a restarted
- * primary may go on (restart.h). Else nobody is promoted until an operator accepts the loss
- * (forced.h).
+ * fit copy whose data contains that of each follower can take over. If there is none and the
+ * primary has restarted, the copy with the most may go on (restart.h). Else nobody is promoted
+ * until an operator accepts the loss (forced.h).
  *
  * Threads, ownership: as server_case.h.
  * Errors:    the case's `why` says why nobody is promoted.

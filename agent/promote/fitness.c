@@ -84,9 +84,6 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 	else if (replica_view_has_broken_disk(v))
 		SAY(why, "cannot write to its disk; mend that, then send it %s",
 		    v->has_aof && v->has_failed_aof_rewrite ? "BGREWRITEAOF" : "BGSAVE");
-	else if (v->evicts_as_replica && v->traits.eviction != EVICTS_NOTHING &&
-		 v->traits.maxmemory_bytes != 0)
-		SAY(why, "throws keys away as a replica; set replica-ignore-maxmemory yes");
 	else if (c->now_us < copy->notes.rest_until_us)
 		SAY(why,
 		    "has not got in step in three full copies; see its log and the primary's. The "
@@ -110,11 +107,11 @@ static bool check_damage(const struct copy_traits *primary, const struct replica
 	return false;
 }
 
-bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
-		   char why[REPORT_WHY_SIZE])
+/* `primary` may be NULL. */
+static bool check_settings(const struct server_case *c, const struct copy *primary,
+			   const struct copy *copy, char *why)
 {
-	const struct copy_traits *primary_traits =
-	    primary ? &primary->view.traits : &c->record.traits;
+	const struct copy_traits *traits = primary ? &primary->view.traits : &c->record.traits;
 	const struct replica_view *v = &copy->view;
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
@@ -122,13 +119,29 @@ bool fitness_check(const struct server_case *c, const struct copy *primary, cons
 	/* The same keys can take more room at this copy. */
 	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
-	if (primary_traits->version != 0 && !check_version(primary_traits, &v->traits, why))
+	if (traits->version != 0 && !c->settings.accepts_worse &&
+	    (!check_eviction_and_disk(traits, &v->traits, why) ||
+	     !check_memory(traits, &v->traits, needed_bytes, why)))
 		return false;
-	if (primary_traits->version != 0 && !c->settings.accepts_worse &&
-	    (!check_eviction_and_disk(primary_traits, &v->traits, why) ||
-	     !check_memory(primary_traits, &v->traits, needed_bytes, why)))
-		return false;
-	return check_health(c, copy, why) && check_damage(primary_traits, v, why);
+	if (!v->evicts_as_replica || v->traits.eviction == EVICTS_NOTHING ||
+	    v->traits.maxmemory_bytes == 0)
+		return true;
+	SAY(why, "throws keys away as a replica; set replica-ignore-maxmemory yes");
+	return false;
+}
+
+static bool check_following(const struct server_case *c, const struct copy_traits *primary,
+			    const struct copy *copy, char *why)
+{
+	return (primary->version == 0 || check_version(primary, &copy->view.traits, why)) &&
+	       check_health(c, copy, why) && check_damage(primary, &copy->view, why);
+}
+
+bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
+		   char why[REPORT_WHY_SIZE])
+{
+	return check_following(c, primary ? &primary->view.traits : &c->record.traits, copy, why) &&
+	       check_settings(c, primary, copy, why);
 }
 
 bool fitness_is_good(const struct server_case *c, const struct copy *copy)
@@ -137,6 +150,12 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 	const struct copy *primary = case_primary(c);
 	return fitness_check(c, copy_is(primary, c->record.primary.process) ? primary : NULL, copy,
 			     why);
+}
+
+bool fitness_can_follow(const struct server_case *c, const struct copy *copy)
+{
+	char why[REPORT_WHY_SIZE];
+	return check_following(c, &case_primary(c)->view.traits, copy, why);
 }
 
 bool fitness_is_damaged(const struct server_case *c, const struct copy *copy)

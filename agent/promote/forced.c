@@ -14,12 +14,16 @@ static bool may_be_forced(const struct server_case *c, const struct copy *copy, 
 	return !replica_view_has_data(v) || is_named;
 }
 
+static bool is_sound(const struct server_case *c, const struct copy *copy)
+{
+	return fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
+}
+
 static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	const int order = progress_rank(c, a, b);
 	if (order != 0) return order > 0;
-	const bool is_fit = fitness_is_good(c, a);
-	return is_fit != fitness_is_good(c, b) ? is_fit : new_term_prefers(a, b);
+	return is_sound(c, a) != is_sound(c, b) ? is_sound(c, a) : new_term_prefers(a, b);
 }
 
 struct copy *forced_choice(const struct server_case *c)

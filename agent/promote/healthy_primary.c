@@ -48,6 +48,7 @@ static uint32_t wanted_copies(struct server_case *c, const struct replica_view *
 {
 	if (!c->record.alone) return 2;
 	if (c->settings.mode != CASE_IN_FORCE) return 1;
+	if (primary->copies == 1 && !leaving_is_done(c)) return 1;
 	if (c->settings.needs_two) return 2;
 	if (c->now_us < c->expect_until_us) {
 		case_hurry(c, JOINING_POLL_MS);
@@ -87,21 +88,18 @@ static bool record_traits(const struct server_case *c, const struct copy *primar
 /* --- the other copies ---------------------------------------------------------------------- */
 
 /* CONFIG REWRITE and ACL SAVE put the logins of replication into files. With these, a replica would
- * copy from a primary that has restarted empty. */
+ * copy from a primary that has restarted empty. The coordinator saves only right behind the user:
+ * at any other time it could undo an edit of the file. */
 static bool resave(const struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		struct copy *copy = c->copies[i];
 		const struct replica_view *v = &copy->view;
-		char user[VIEW_NAME_SIZE];
 		if (!copy->is_listed || !copy->is_answering || copy->is_busy ||
 		    (copy != case_primary(c) && !case_is_follower(c, copy)))
 			continue;
-		if (!replica_view_is_rewritten(v) &&
-		    v->acl_saves.calls == v->acl_saves.failed_calls)
-			continue;
-		replica_view_saved_user(v, v->config_rewrites.calls, v->acl_saves.calls, user);
-		if (strcmp(user, v->saved_user) != 0) return step_order(out, STEP_RESAVE, copy);
+		if (replica_view_has_new_rewrite(v) || replica_view_has_new_acl_save(v))
+			return step_order(out, STEP_RESAVE, copy);
 	}
 	return false;
 }

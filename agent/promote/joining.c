@@ -73,13 +73,25 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 	return step_record(out, &next, "replica %s %s", copy->address, what);
 }
 
+/* A copy that is unfit only by its settings is better than none. */
+static bool is_last_resort(const struct server_case *c, const struct copy *copy)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *other = c->copies[i];
+		if (other != case_primary(c) && other->is_listed && other->is_answering &&
+		    fitness_is_good(c, other))
+			return false;
+	}
+	return leaving_nobody_waits(c) && fitness_can_follow(c, copy);
+}
+
 static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 {
 	const struct copy *primary = case_primary(c);
 	char why[REPORT_WHY_SIZE];
 	if (copy->view.is_loading) return false;
 	/* Else it would try to log in once a second. */
-	if (!fitness_is_good(c, copy))
+	if (!fitness_is_good(c, copy) && !is_last_resort(c, copy))
 		return points_at(copy, primary) && step_order(out, STEP_CUT, copy);
 	if (c->record.follower_count == PRIMARIES_FOLLOWERS_MAX ||
 	    !admission_may_join(c, primary, copy, why))
@@ -196,8 +208,8 @@ static bool join(struct server_case *c, struct copy *copy, struct step *out)
 	if (leaving_is_due(c, follower))
 		return follower->state == FOLLOWER_DISCONNECTED && !copy->view.is_loading &&
 		       points_at(copy, case_primary(c)) && step_order(out, STEP_CUT, copy);
-	if (!lag_has_kept_up(c, copy, case_stale_us(c)) ||
-	    (c->record.alone && !copy->notes.is_slow))
+	if (fitness_is_good(c, copy) && (!lag_has_kept_up(c, copy, case_stale_us(c)) ||
+					 (c->record.alone && !copy->notes.is_slow)))
 		case_hurry(c, c->now_us < copy->notes.joined_us + JOINING_US ? JOINING_POLL_MS
 									     : SYNCING_POLL_MS);
 	if (change_state(c, copy, follower->state, out) || set_aside(c, copy, out)) return true;
@@ -215,7 +227,7 @@ bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait
 		struct copy *copy = case_copy(c, follower->address);
 		if (!copy || copy->notes.is_unpaused) continue;
 		if (!copy_is(copy, follower->process) || copy->is_busy) {
-			*must_wait_out |= !leaving_is_due(c, follower);
+			*must_wait_out |= !leaving_is_useless(c, follower);
 			continue;
 		}
 		if (follower->state != FOLLOWER_ACTIVE)

@@ -11,7 +11,7 @@ bool leaving_set_alone(const struct server_case *c, const char *why, struct step
 	return step_record(out, &next, "the primary goes on alone: %s", why);
 }
 
-bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower)
+bool leaving_is_useless(const struct server_case *c, const struct follower_entry *follower)
 {
 	const struct copy *copy = case_copy(c, follower->address);
 	if (!copy || !copy->is_listed) return true;
@@ -22,6 +22,33 @@ bool leaving_is_due(const struct server_case *c, const struct follower_entry *fo
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
 	return case_has_failed(c, copy) && !(client && client->is_in_full_copy);
+}
+
+bool leaving_nobody_waits(const struct server_case *c)
+{
+	return c->record.alone && !c->settings.needs_two && case_primary(c)->view.copies == 1 &&
+	       !lag_any_in_step(c, IN_STEP_US);
+}
+
+bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower)
+{
+	const struct copy *copy = case_copy(c, follower->address);
+	if (!leaving_is_useless(c, follower)) return false;
+	if (!copy || !copy->is_listed || !leaving_nobody_waits(c)) return true;
+	if (copy->is_answering)
+		return !copy_is(copy, follower->process) || !fitness_can_follow(c, copy);
+	return !replica_view_replica(&case_primary(c)->view, follower->process);
+}
+
+bool leaving_is_done(const struct server_case *c)
+{
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		if (replica_view_has_user(&case_primary(c)->view, follower->process) &&
+		    (follower->state == FOLLOWER_DISCONNECTED || leaving_is_useless(c, follower)))
+			return false;
+	}
+	return true;
 }
 
 static const char *why_leaving(const struct copy *copy, const struct follower_entry *follower)
@@ -44,8 +71,8 @@ static bool expects_follower(const struct server_case *c)
 	bool any_stays = false;
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
-		any_stays |=
-		    !leaving_is_due(c, follower) && !case_copy(c, follower->address)->notes.is_slow;
+		any_stays |= !leaving_is_useless(c, follower) &&
+			     !case_copy(c, follower->address)->notes.is_slow;
 	}
 	const bool is_promoted = c->notes.recorded_us <= c->expect_until_us &&
 				 c->notes.well_us <= c->expect_until_us + stale_us;
@@ -63,15 +90,16 @@ static bool may_have_its_data(const struct server_case *c, const struct copy *co
 				       !primary_record_is_damaged(&c->record, copy->address));
 }
 
-static bool keep_disconnected(const struct server_case *c, uint32_t index, struct step *out)
+/* A restarted primary whose data reaches the cutoff need not wait for this follower. */
+static bool give_up(const struct server_case *c, uint32_t index, const char *fate, struct step *out)
 {
 	const struct follower_entry *follower = &c->record.followers[index];
 	if (follower->state == FOLLOWER_DISCONNECTED) return false;
 	struct primary_record next = c->record;
 	next.followers[index].state = FOLLOWER_DISCONNECTED;
 	next.cutoff = counting_cutoff(c);
-	return step_record(out, &next, "replica %s %s, and is disconnected", follower->address,
-			   why_leaving(case_copy(c, follower->address), follower));
+	return step_record(out, &next, "replica %s %s, and %s", follower->address,
+			   why_leaving(case_copy(c, follower->address), follower), fate);
 }
 
 static bool drop_follower(struct server_case *c, uint32_t index, struct step *out)
@@ -94,7 +122,7 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
 		}
 		if (copy && copy->is_listed && may_have_its_data(c, copy, follower) &&
 		    never_alone(c))
-			return keep_disconnected(c, index, out);
+			return give_up(c, index, "is disconnected", out);
 		next.alone = true;
 	}
 	next.followers[index] = next.followers[--next.follower_count];
@@ -131,9 +159,13 @@ bool leaving_next(struct server_case *c, struct step *out)
 		const struct follower_entry *follower = &c->record.followers[i];
 		if (leaving_is_due(c, follower)) {
 			if (drop_follower(c, i, out)) return true;
-		} else {
-			case_copy(c, follower->address)->notes.revoked_us = 0;
+			continue;
 		}
+		struct copy *copy = case_copy(c, follower->address);
+		copy->notes.revoked_us = 0;
+		if (!copy->is_answering && leaving_is_useless(c, follower) &&
+		    give_up(c, i, "keeps its connection", out))
+			return true;
 	}
 	return false;
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/promote/sync_rights.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
@@ -13,18 +14,6 @@ enum {
 	USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX,
 	HOLD_MS = 7 * 24 * 3600 * 1000, /* longer than any full copy, and any time without us */
 };
-
-void batch_add_strings(struct batch *b, const char *const *words)
-{
-	resp_put_strings(&b->bytes, words);
-	b->count++;
-}
-
-void batch_fini(struct batch *b)
-{
-	scratch_fini(&b->bytes);
-	b->count = 0;
-}
 
 static const char *number(uint64_t n, char out[NUMBER_SIZE])
 {
@@ -83,12 +72,6 @@ static void for_each_user(struct slice users, void (*fn)(const char *user, struc
 	}
 }
 
-static void forbid_sync(const char *user, struct batch *b)
-{
-	if (!slice_begins(slice_of(user), SLICE(REPLICA_USER_PREFIX)))
-		batch_add(b, "ACL", "SETUSER", user, "-sync", "-psync");
-}
-
 static void delete_saved_user(const char *user, struct batch *b)
 {
 	if (slice_begins(slice_of(user), SLICE(SAVED_USER_PREFIX)))
@@ -96,10 +79,10 @@ static void delete_saved_user(const char *user, struct batch *b)
 }
 
 static void write_guard(const struct server_case *c, const struct replica_view *v,
-			struct slice users, struct batch *b)
+			const struct order_details *d, struct batch *b)
 {
 	char id[NUMBER_SIZE];
-	for_each_user(users, forbid_sync, b);
+	sync_rights_take(d->user_rules, d->own_user, b);
 	for (uint32_t i = 0; i < v->replica_count; i++)
 		if (!case_has_follower_process(c, v->replicas[i].process))
 			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id));
@@ -120,15 +103,6 @@ void orders_write_count(const struct server_case *c, uint64_t wall_us, struct ba
 	char n[NUMBER_SIZE];
 	batch_add(out, "EVAL", lua_primary_count, "1", REDIS_PROGRESS_KEY,
 		  counter_start(c, wall_us, n));
-}
-
-static void write_count(const struct server_case *c, const struct replica_view *v,
-			const struct order_details *d, struct batch *b)
-{
-	char n[NUMBER_SIZE];
-	if (v->min_replicas > 0) config_set(b, "min-replicas-to-write", "0");
-	orders_write_count(c, d->wall_us, b);
-	if (v->min_replicas > 0) config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
 }
 
 static void write_mark(const struct server_case *c, const struct step *step,
@@ -169,12 +143,6 @@ static void write_grant(const struct step *step, const char *password, struct ba
 	free(rule);
 }
 
-/* Backups are taken from a replica, by the pool's user. */
-static void allow_sync(const struct order_details *d, struct batch *b)
-{
-	batch_add(b, "ACL", "SETUSER", d->own_user, "+sync", "+psync");
-}
-
 /* A replica that is paused takes the primary's writes into a buffer, and confirms none. */
 static void write_hold(struct batch *b)
 {
@@ -209,7 +177,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE");
 	for (uint32_t i = 0; i < v->user_count; i++)
 		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user));
-	allow_sync(d, b);
+	sync_rights_give_back(d->user_rules, d->own_user, b);
 	/* Its clients may take it for the primary. */
 	const bool is_dismissed_later =
 	    c->dismiss_us != 0 && copy_is(step->copy, c->retired.process);
@@ -228,13 +196,14 @@ static void switch_logins(const struct replica_view *v, bool is_on, struct batch
 
 static void write_resave(const struct replica_view *v, struct slice users, struct batch *b)
 {
-	const bool rewrites = replica_view_is_rewritten(v);
-	const bool saves_acl = v->acl_saves.calls > v->acl_saves.failed_calls;
+	const bool rewrites = replica_view_has_new_rewrite(v);
+	const bool saves_acl = replica_view_has_new_acl_save(v);
 	char user[VIEW_NAME_SIZE], n[NUMBER_SIZE];
 	for_each_user(users, delete_saved_user, b);
 	switch_logins(v, false, b);
 	if (rewrites) {
-		batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off");
+		if (v->role.is_replica) batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off");
+		else batch_add(b, "ACL", "DELUSER", REWRITTEN_USER);
 		/* The server may have no replica any more when it next reads the file. */
 		config_set(b, "min-replicas-to-write", "0");
 		batch_add(b, "CONFIG", "REWRITE");
@@ -253,6 +222,17 @@ static void write_lead(struct batch *b)
 	batch_add(b, "CLIENT", "UNPAUSE");
 	config_set(b, "masteruser", "");
 	config_set(b, "masterauth", "");
+}
+
+/* The coordinator's last order to a master. With `replicaof` in its file, it would restart as a
+ * replica, and nobody would make it a master again. */
+static void write_farewell(const struct replica_view *v, const struct order_details *d,
+			   struct batch *b)
+{
+	sync_rights_give_back(d->user_rules, d->own_user, b);
+	if (!v->has_rewritten_user && !replica_view_has_new_rewrite(v)) return;
+	batch_add(b, "ACL", "DELUSER", REWRITTEN_USER);
+	batch_add(b, "CONFIG", "REWRITE");
 }
 
 /* It stays a replica meanwhile, so no proxy sees a master with the old label. */
@@ -288,16 +268,13 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_DETACH:
 		config_set(out, "min-replicas-to-write", "0");
 		write_lead(out);
-		/* Its file has `replicaof`. For a primary, STEP_RESAVE follows. */
-		if (step->kind == STEP_DETACH && replica_view_is_rewritten(&step->copy->view))
-			batch_add(out, "CONFIG", "REWRITE");
+		if (step->kind == STEP_DETACH) write_farewell(&step->copy->view, details, out);
 		break;
 	case STEP_ADJUST: write_adjust(out); break;
 	case STEP_REWRITE: batch_add(out, "BGREWRITEAOF"); break;
 	case STEP_DISOWN: write_disown(c, &step->copy->view, out); break;
-	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
+	case STEP_GUARD: write_guard(c, &step->copy->view, details, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;
-	case STEP_COUNT: write_count(c, &step->copy->view, details, out); break;
 	case STEP_RESAVE: write_resave(&step->copy->view, details->users, out); break;
 	case STEP_HOLD: write_hold(out); break;
 	case STEP_DISMISS: write_dismiss(out); break;
@@ -318,7 +295,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 		batch_add(out, "UNLINK", REDIS_COPIES_KEY);
 		for_each_user(details->users, delete_saved_user, out);
 		set_evicted_user(step->copy->view.evicted_as_master, 0, out);
-		allow_sync(details, out);
+		write_farewell(&step->copy->view, details, out);
 		break;
 	}
 }

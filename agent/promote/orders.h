@@ -7,25 +7,15 @@
 #ifndef TWINRING_AGENT_PROMOTE_ORDERS_H
 #define TWINRING_AGENT_PROMOTE_ORDERS_H
 
+#include "agent/promote/command_batch.h"
 #include "agent/promote/server_case.h"
-#include "common/proto/redis/resp_value.h"
-
-/* Commands that are sent together. Zeroed: none. */
-struct batch {
-	struct scratch bytes;
-	uint32_t count;
-};
-
-/* Append one command. Its words are C strings, up to the first NULL. */
-void batch_add_strings(struct batch *b, const char *const *words);
-#define batch_add(b, ...) batch_add_strings(b, RESP_STRINGS(__VA_ARGS__))
-void batch_fini(struct batch *b);
 
 struct order_details {
-	const char *password; /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
-	const char *own_user; /* the pool's user */
-	struct slice users;   /* the copy's last reply to ACL USERS */
-	uint64_t wall_us;     /* a new progress counter starts here */
+	const char *password;	 /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
+	const char *own_user;	 /* the pool's user */
+	struct slice users;	 /* the copy's last reply to ACL USERS */
+	struct slice user_rules; /* the same for ACL LIST */
+	uint64_t wall_us;	 /* a new progress counter starts here */
 	bool uses_tls;
 };
 

@@ -24,7 +24,11 @@ static bool same_history(const struct replica_view *a, const struct replica_view
 static bool has_offset_of(const struct replica_view *a, const struct replica_view *b)
 {
 	if (same_history(a, b)) return a->role.offset >= b->role.offset;
-	return strcmp(a->history_before, b->role.history) == 0 && a->offset_before > b->role.offset;
+	if (a->offset_before <= b->role.offset) return false;
+	/* `b` may have restarted too, and have added nothing since. */
+	return strcmp(a->history_before, b->role.history) == 0 ||
+	       (strcmp(a->history_before, b->history_before) == 0 &&
+		b->offset_before > b->role.offset);
 }
 
 /* Keys with a lifetime do not count: a master drops expired ones when it loads. */

@@ -21,8 +21,10 @@ enum {
 	 */
 	CLOSE_AFTER_MS = 5000,
 	CONFIRM_POLL_US = 10000,
+	STALLED_POLL_US = 100000,
 	AFTER_ERROR_US = 1000000,
 	RIGHTS_EVERY_US = 2000000,
+	USER_RULES_EVERY_US = 10000000, /* before Redis 7, ACL LIST is slow */
 };
 
 enum replica_link_state {
@@ -58,7 +60,8 @@ struct replica_link {
 	uint64_t asked_us[2];
 	uint32_t probe_count, probe_row;
 	struct replica_view coming;
-	struct scratch users;
+	struct scratch users, user_rules;
+	uint64_t user_rules_due_us;
 	char error[COPY_WHY_SIZE]; /* the first one of this greeting or probe */
 
 	enum step_kind order; /* STEP_NONE: none is open */
@@ -99,6 +102,8 @@ static void on_late(int fd, short what, void *owner)
 	struct replica_link *l = owner;
 	char why[COPY_WHY_SIZE];
 	if (server_conn_up(l->conn) && server_conn_asked(l->conn) == 0) return;
+	l->copy->is_stalled = server_conn_host_answers(l->conn);
+	if (l->copy->is_stalled) io_timer_set(&l->late, STALLED_POLL_US);
 	snprintf(why, sizeof(why), "no answer within %u ms", l->timeout_ms);
 	fail(l, why);
 }
@@ -164,6 +169,7 @@ static void end_probe(struct replica_link *l)
 	if (!l->error[0] && !v->role.process[0])
 		snprintf(l->error, sizeof(l->error), "INFO has no run_id");
 	if (!copy->is_answering) copy->why[0] = '\0';
+	copy->is_stalled = false;
 	const enum step_kind done =
 	    l->order != STEP_NONE && l->probe_count == 0 ? end_order(l) : STEP_NONE;
 	if (l->error[0]) {
@@ -201,7 +207,9 @@ static void on_rights_reply(void *ctx, const struct server_answer *a)
 	struct replica_link *l = ctx;
 	if (a->why) return;
 	if (l->rights_row == 0) memcpy(l->denied, l->forbidden, sizeof(l->denied));
-	if (!rights_read(l->rights_row++, a->bytes, l->denied)) l->rights_due_us = UINT64_MAX;
+	if (!rights_read(l->rights_row++, a->bytes, l->denied) &&
+	    !slice_begins(a->bytes, SLICE("-BUSY ")))
+		l->rights_due_us = UINT64_MAX;
 	if (l->rights_row == l->rights_count)
 		memcpy(l->copy->forbidden, l->denied, sizeof(l->denied));
 }
@@ -218,10 +226,26 @@ static void ask_rights(struct replica_link *l)
 	batch_fini(&b);
 }
 
+static void on_user_rules(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (a->why || resp_is_error(a->bytes)) return;
+	scratch_clear(&l->user_rules);
+	scratch_puts(&l->user_rules, a->bytes);
+}
+
+static void ask_user_rules(struct replica_link *l)
+{
+	if (l->order == STEP_NONE && clock_now_us() < l->user_rules_due_us) return;
+	l->user_rules_due_us = clock_now_us() + USER_RULES_EVERY_US;
+	server_conn_command(l->conn, on_user_rules, l, "ACL", "LIST");
+}
+
 static void probe(struct replica_link *l)
 {
 	struct batch b = { 0 };
 	ask_rights(l);
+	ask_user_rules(l);
 	for (size_t i = 0; i < PROBE_ROWS; i++) {
 		const char *const *w = probe_rows[i].words;
 		batch_add(&b, w[0], w[1], w[2], w[3]);
@@ -257,11 +281,17 @@ struct slice replica_link_users(const struct replica_link *link)
 	return scratch_slice(&link->users);
 }
 
+struct slice replica_link_user_rules(const struct replica_link *link)
+{
+	return scratch_slice(&link->user_rules);
+}
+
 /* --- the greeting -------------------------------------------------------------------------- */
 
 static void fail_greeting(struct replica_link *l)
 {
 	l->state = LINK_REFUSED;
+	l->copy->is_stalled = false;
 	io_timer_set(&l->timer, AFTER_ERROR_US);
 	fail(l, l->error);
 }
@@ -373,7 +403,8 @@ static void on_up(void *ctx)
 	l->state = LINK_NAMING;
 	l->copy->is_refusing = false;
 	l->trial_row = 0;
-	l->rights_due_us = 0;
+	l->rights_due_us = l->user_rules_due_us = 0;
+	scratch_clear(&l->user_rules);
 	l->forbidden[0] = l->error[0] = '\0';
 	for (size_t i = 0; i < TRIAL_ROWS; i++) {
 		const char *const *w = trial_rows[i].words;
@@ -393,7 +424,7 @@ static void on_down(void *ctx, const char *why)
 	l->state = LINK_DOWN;
 	l->probe_count = l->probe_row = 0;
 	l->order = STEP_NONE;
-	l->copy->is_busy = false;
+	l->copy->is_busy = l->copy->is_stalled = false;
 	l->copy->is_refusing = server_conn_errno(l->conn) == ECONNREFUSED;
 	l->copy->forbidden[0] = '\0';
 	io_timer_stop(&l->timer);
@@ -427,6 +458,8 @@ struct replica_link *replica_link_new(struct io_loop *loop, const struct server_
 	own.answer_max = ANSWER_MAX;
 	own.retry_ms = RECONNECT_MS;
 	if (own.timeout_ms < CLOSE_AFTER_MS) own.timeout_ms = CLOSE_AFTER_MS;
+	/* A busy Redis accepts nobody, so its host may have no room for a new connection. */
+	own.busy_ms = own.timeout_ms + BUSY_PRIMARY_MS;
 	l->timeout_ms = peer->timeout_ms;
 	l->user = xstrdup(peer->login.user ? peer->login.user : "default");
 	l->leadership = leadership;
@@ -448,6 +481,7 @@ void replica_link_free(struct replica_link **link)
 	io_timer_stop(&l->late);
 	server_conn_free(&l->conn);
 	scratch_fini(&l->users);
+	scratch_fini(&l->user_rules);
 	free(l->user);
 	free(l);
 	*link = NULL;

@@ -43,6 +43,8 @@ void replica_link_order(struct replica_link *link, enum step_kind kind,
 			const struct batch *commands);
 /* The last reply to ACL USERS; valid until the loop runs again. */
 struct slice replica_link_users(const struct replica_link *link);
+/* The same for ACL LIST. It is from after the last order, and at most some seconds old. */
+struct slice replica_link_user_rules(const struct replica_link *link);
 /* Sets *link to NULL; does nothing for NULL. */
 void replica_link_free(struct replica_link **link);
 

@@ -292,11 +292,31 @@ bool replica_view_refuses_writes(const struct replica_view *v)
 	       (v->has_save_points && v->has_failed_snapshot && v->stops_on_failed_snapshot);
 }
 
-bool replica_view_is_rewritten(const struct replica_view *v)
+/* `place`: 0 for CONFIG REWRITE, 1 for ACL SAVE, as in replica_view_saved_user(). */
+static bool is_new_save(const struct replica_view *v, const struct save_count *count, int place)
 {
-	return v->has_rewritten_user || v->config_rewrites.calls > v->config_rewrites.failed_calls;
+	struct slice rest = slice_of(v->saved_user);
+	uint64_t seen = 0;
+	if (count->calls == count->failed_calls) return false;
+	take_until(&rest, '-'); /* the two words of the prefix */
+	take_until(&rest, '-');
+	const struct slice process = take_until(&rest, '-');
+	if (process.n == 0 || !slice_begins(slice_of(v->role.process), process)) return true;
+	for (int i = 0; i <= place; i++) take_until(&rest, '-');
+	return !slice_number(take_until(&rest, '-'), &seen) || seen != count->calls;
 }
 
+bool replica_view_has_new_rewrite(const struct replica_view *v)
+{
+	return is_new_save(v, &v->config_rewrites, 0);
+}
+
+bool replica_view_has_new_acl_save(const struct replica_view *v)
+{
+	return is_new_save(v, &v->acl_saves, 1);
+}
+
+/* Only release 0.3.0 reads the role. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE])
 {

@@ -16,7 +16,8 @@
 /* A user that is switched off. Its name says which saves of the settings have been made harmless.
  */
 #define SAVED_USER_PREFIX   "twinring-saved-"
-/* CONFIG REWRITE writes this user into the file, so it tells of that after a restart too. */
+/* CONFIG REWRITE writes this user into a replica's file, so it tells of the line `replicaof` there
+ * after a restart too. */
 #define REWRITTEN_USER	    "twinring-rewritten"
 /* Likewise. Its name says how many keys the copy had evicted when it became a replica. */
 #define EVICTED_USER_PREFIX "twinring-evicted-"
@@ -120,10 +121,11 @@ bool replica_view_has_data(const struct replica_view *v);
 bool replica_view_has_broken_disk(const struct replica_view *v);
 /* Because of its disk it answers each write with -MISCONF. */
 bool replica_view_refuses_writes(const struct replica_view *v);
-/* True if CONFIG REWRITE has written its file, which then names its role. */
-bool replica_view_is_rewritten(const struct replica_view *v);
-/* The user with SAVED_USER_PREFIX that belongs to this process, in its role, after so many saves.
- */
+/* True if somebody has sent this process CONFIG REWRITE, or ACL SAVE, since the coordinator last
+ * did. */
+bool replica_view_has_new_rewrite(const struct replica_view *v);
+bool replica_view_has_new_acl_save(const struct replica_view *v);
+/* The user with SAVED_USER_PREFIX that belongs to this process after so many saves. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE]);
 

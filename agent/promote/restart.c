@@ -1,5 +1,6 @@
 #include "agent/promote/restart.h"
 
+#include "agent/promote/fitness.h"
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
@@ -9,30 +10,55 @@ bool restart_has_happened(const struct server_case *c)
 	return primary && primary->is_answering && !copy_is(primary, c->record.primary.process);
 }
 
-const struct copy *restart_obstacle(const struct server_case *c)
+const struct copy *restart_obstacle(const struct server_case *c, const struct copy *leader)
 {
-	const struct copy *primary = case_primary(c);
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
-		if (!copy->is_listed && !primary_record_follower(&c->record, copy->address))
+		if (!copy->is_listed && !primary_record_follower(&c->record, copy->address) &&
+		    copy != case_primary(c))
 			continue;
 		const bool can_be_asked = copy->is_answering && !copy->view.is_loading;
-		if (can_be_asked ? !progress_contains(c, primary, copy)
-				 : !progress_covers(c, primary, copy))
+		if (can_be_asked ? !progress_contains(c, leader, copy)
+				 : !progress_covers(c, leader, copy))
 			return copy;
 	}
 	return NULL;
 }
 
-bool restart_may_go_on(const struct server_case *c)
+static bool may_lead(const struct server_case *c, const struct copy *copy)
 {
-	if (c->record.is_doubted || !restart_has_happened(c)) return false;
 	const struct copy *primary = case_primary(c);
-	const struct replica_view *v = &primary->view;
+	const struct replica_view *v = &copy->view;
+	if (!copy->is_answering || v->is_loading || v->has_bad_label) return false;
 	/* Another Redis, with other keys, may have got the address. */
-	const bool is_ours =
-	    v->has_label ? progress_is_known(c, primary) : !replica_view_has_data(v);
-	return is_ours && !v->is_loading && !v->has_bad_label && !restart_obstacle(c);
+	if (copy == primary)
+		return v->has_label ? progress_is_known(c, copy) : !replica_view_has_data(v);
+	/* Its files may still exist, and only they have what it acknowledged alone. */
+	if (c->record.alone && !progress_is_known(c, primary)) return false;
+	return c->settings.is_automatic && copy->is_listed && progress_is_known(c, copy) &&
+	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
+}
+
+/* Both have the same data. A copy that has not restarted may also have writes that nobody counted.
+ */
+static bool wins_tie(const struct server_case *c, const struct copy *a, const struct copy *b)
+{
+	if (case_is_follower(c, a) != case_is_follower(c, b)) return case_is_follower(c, a);
+	if (a == case_primary(c) || b == case_primary(c)) return a == case_primary(c);
+	return new_term_prefers(a, b);
+}
+
+const struct copy *restart_leader(const struct server_case *c)
+{
+	const struct copy *best = NULL;
+	if (c->record.is_doubted || !restart_has_happened(c)) return NULL;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (may_lead(c, copy) && !restart_obstacle(c, copy) &&
+		    (!best || wins_tie(c, copy, best)))
+			best = copy;
+	}
+	return best;
 }
 
 /* A replica that has stalled may still have writes of the old process to apply. */
@@ -50,20 +76,27 @@ static bool cut_replicas(const struct server_case *c, struct step *out)
 	return all;
 }
 
-bool restart_go_on(struct server_case *c, bool is_whole, struct step *out)
+bool restart_go_on(struct server_case *c, const struct copy *leader, bool is_whole,
+		   struct step *out)
 {
-	const struct copy *primary = case_primary(c);
 	if (new_term_raise(c, out)) return true;
 	if (!cut_replicas(c, out)) return out->kind != STEP_NONE;
-	struct primary_record next = new_term_record(c, primary);
+	struct primary_record next = new_term_record(c, leader);
 	if (is_whole)
 		return step_record(out, &next,
 				   "the primary %s has restarted with every acknowledged write",
-				   primary->address);
+				   leader->address);
 	next.intact_since = next.term;
-	primary_record_add_gap(&next,
-			       (struct data_gap){ progress_position(c, primary), next.term });
-	return step_record(out, &next,
-			   "the primary %s has restarted, and goes on with the data that it saved",
-			   primary->address);
+	primary_record_add_gap(&next, (struct data_gap){ progress_position(c, leader), next.term });
+	if (leader == case_primary(c))
+		return step_record(
+		    out, &next,
+		    "the primary %s has restarted, and goes on with the data that it saved",
+		    leader->address);
+	out->is_promotion = true;
+	return step_record(
+	    out, &next,
+	    "%s is the primary in term %llu: %s has restarted, and no copy has more; "
+	    "writes that no copy had saved are lost",
+	    leader->address, (unsigned long long)next.term, c->record.primary.address);
 }

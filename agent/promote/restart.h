@@ -1,8 +1,8 @@
-/* restart.h - the rules for a primary that has restarted, and that no replica can replace.
+/* restart.h - the rules when the primary has restarted, and no replica has proof.
  *
- * It goes on with the data that it has loaded, if no other copy can have more. It may have lost
- * writes, as a server without replicas may. The record keeps that gap, so that a copy which has
- * these writes is never overwritten.
+ * The copy with the most goes on, if no other copy can have more. It may have lost writes, as a
+ * server without replicas may. The record keeps that gap, so that a copy which has these writes is
+ * never overwritten.
  *
  * Threads, ownership, errors: as server_case.h.
  */
@@ -13,11 +13,13 @@
 
 /* True if the recorded primary's address answers as another process. */
 bool restart_has_happened(const struct server_case *c);
-/* The restarted primary does not load any more. NULL: no copy can have more than it has. */
-const struct copy *restart_obstacle(const struct server_case *c);
-/* True if the restarted primary may go on. */
-bool restart_may_go_on(const struct server_case *c);
-/* `is_whole`: it is known to have every acknowledged write. False: wait. */
-bool restart_go_on(struct server_case *c, bool is_whole, struct step *out);
+/* A copy that may have more than `leader`, which answers. NULL: there is none. */
+const struct copy *restart_obstacle(const struct server_case *c, const struct copy *leader);
+/* The copy that may go on without an operator. NULL: there is none. */
+const struct copy *restart_leader(const struct server_case *c);
+/* `is_whole`: the leader is the restarted primary, and is known to have every acknowledged write.
+ * False: wait. */
+bool restart_go_on(struct server_case *c, const struct copy *leader, bool is_whole,
+		   struct step *out);
 
 #endif

@@ -152,6 +152,9 @@ static bool is_cut_off(const struct server_case *c)
 	    c->notes.switchover.phase != SWITCHOVER_NONE || lag_any_in_step(c, case_stale_us(c)) ||
 	    c->now_us < c->notes.recorded_us + TAKING_OFFICE_US + case_stale_us(c))
 		return false;
+	/* After a slow command the votes are old, and the replicas are running that command. */
+	if (c->notes.silent_us != 0 && c->now_us < c->notes.silent_us + 3 * case_stale_us(c))
+		return false;
 	return failover_is_possible(c) || (c->has_wish && c->wish.lose_writes);
 }
 
@@ -258,8 +261,10 @@ bool rules_next(struct server_case *c, struct step *out)
 	struct copy *primary = case_primary(c);
 	const char *fault = fault_of(c, primary);
 	if (fault) return on_failure(c, fault, out);
-	if (!primary->is_answering) case_hurry(c, FAILING_POLL_MS);
-	return primary->is_answering && !primary->is_busy && on_well(c, primary, out);
+	if (primary->is_answering) return !primary->is_busy && on_well(c, primary, out);
+	c->notes.silent_us = c->now_us;
+	case_hurry(c, FAILING_POLL_MS);
+	return false;
 }
 
 void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
@@ -278,7 +283,7 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 		copy->notes.is_owed_detach = kind == STEP_FOLLOW;
 	if (kind == STEP_DETACH) copy->notes.joined_us = 0;
 	if (!at_primary) return;
-	if (kind == STEP_MARK || kind == STEP_COUNT) counting_note_own(c);
+	if (kind == STEP_MARK) counting_note_own(c);
 	if (kind == STEP_GUARD) c->notes.guarded_us = c->now_us;
 	if (kind == STEP_RELEASE) c->notes.is_released = true;
 	if (kind == STEP_GRANT && follower) follower->notes.granted_us = c->now_us;

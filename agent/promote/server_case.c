@@ -44,6 +44,13 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 	return false;
 }
 
+/* A promotion would undo the command. An operator who asks for one need not wait. */
+static bool may_run_slow_command(const struct server_case *c, const struct copy *copy)
+{
+	const bool is_busy = copy->is_stalled || copy_refusal(copy) == FAULT_BUSY;
+	return is_busy && c->settings.waits_for_busy && !c->has_wish && copy == case_primary(c);
+}
+
 bool case_has_failed(const struct server_case *c, const struct copy *copy)
 {
 	const struct case_settings *s = &c->settings;
@@ -51,6 +58,7 @@ bool case_has_failed(const struct server_case *c, const struct copy *copy)
 	/* A closed connection is a failed probe at once, but the next attempt gets its time. */
 	uint64_t ms = (uint64_t)(s->fall - 1) * s->interval_ms;
 	if (ms < s->timeout_ms) ms = s->timeout_ms;
+	if (ms < BUSY_PRIMARY_MS && may_run_slow_command(c, copy)) ms = BUSY_PRIMARY_MS;
 	return copy->failing_us != 0 && !copy->is_greeting &&
 	       c->now_us >= copy->failing_us + ms * 1000;
 }

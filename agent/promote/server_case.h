@@ -21,6 +21,7 @@ enum {
 	CASE_COPIES_MAX = 3 * (PRIMARIES_FOLLOWERS_MAX + 1), /* in force, wanted, recorded */
 	RACK_NOT_PREFERRED = 1000,
 	COPY_WHY_SIZE = 200,
+	BUSY_PRIMARY_MS = 15000, /* a slow command may keep a primary from answering for so long */
 };
 
 /* What the rules remember about a copy. It is cleared when the primary or the copy is another
@@ -78,6 +79,7 @@ struct copy {
 	bool is_greeting;    /* it is connected, and cannot be believed yet */
 	bool is_busy;	     /* an order is open, or has just failed: `view` may be out of date */
 	bool is_refusing;    /* nothing listens on its port */
+	bool is_stalled;     /* it is silent, but its host acknowledges our packets */
 	uint64_t failing_us; /* since when it does not answer; 0: it does */
 	char why[COPY_WHY_SIZE];       /* why it does not answer, or its last order failed */
 	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
@@ -101,9 +103,10 @@ struct case_settings {
 	bool is_automatic; /* promoted_by: agent */
 	bool needs_two;	   /* write_copies_min: 2 */
 	bool confirms_loss;
-	bool accepts_worse; /* a replica need not keep keys as well as its primary */
-	bool moves_keys;    /* the ring changes */
-	bool was_labelled;  /* the servers of the pool have had labels */
+	bool accepts_worse;  /* a replica need not keep keys as well as its primary */
+	bool moves_keys;     /* the ring changes */
+	bool was_labelled;   /* the servers of the pool have had labels */
+	bool waits_for_busy; /* the spec does not state `fall` */
 	uint32_t interval_ms, timeout_ms, fall;
 	uint32_t confirm_ms; /* proxies wait so long for a replica; 0: they do not wait */
 };
@@ -150,6 +153,7 @@ struct case_notes {
 	uint64_t recorded_us;		 /* since when the record is known to name it */
 	uint64_t well_us;		 /* since when the primary has not failed */
 	uint64_t asked_us;		 /* when its last view was asked for */
+	uint64_t silent_us;		 /* when it last failed to answer */
 	/* The primary, or the coordinator, has stalled until this time. */
 	uint64_t unseen_us;
 	/* When the primary's other users last lost SYNC and PSYNC. */
@@ -206,8 +210,7 @@ enum step_kind {
 	STEP_CUT,     /* follow nobody and take no writes */
 	STEP_LEAD,    /* become a master */
 	STEP_GUARD,   /* take SYNC and PSYNC from other users, and disconnect unknown replicas */
-	STEP_MARK,    /* set the number of copies, and then the label */
-	STEP_COUNT,   /* raise the progress counter */
+	STEP_MARK,    /* raise the progress counter, set the number of copies and the label */
 	STEP_RESAVE,  /* save its settings again, without the logins of replication */
 	STEP_HOLD,    /* apply no write of the primary, and so confirm none */
 	STEP_DISMISS, /* disconnect its clients */
@@ -252,7 +255,8 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 /* True if the copy is a follower in this state. */
 bool case_follows_as(const struct server_case *c, const struct copy *copy,
 		     enum follower_state state);
-/* True if the copy has failed `fall` probes, or its port refuses connections. */
+/* True if the copy has failed `fall` probes, or its port refuses connections. With waits_for_busy,
+ * a primary that may be running a slow command gets BUSY_PRIMARY_MS. */
 bool case_has_failed(const struct server_case *c, const struct copy *copy);
 /* The error with which a copy that is not answering turns us away; FAULT_NONE: it is silent. */
 enum fault copy_refusal(const struct copy *copy);

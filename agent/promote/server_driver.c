@@ -224,6 +224,7 @@ static void give_order(struct server_driver *s, const struct step *step)
 		.password = step->follower ? member_of(step->follower)->password : "",
 		.own_user = s->login.user ? s->login.user : "default",
 		.users = replica_link_users(m->link),
+		.user_rules = replica_link_user_rules(m->link),
 		.wall_us = clock_wall_us(),
 		.uses_tls = s->login.tls->ca != NULL || s->login.tls->insecure,
 	};

@@ -33,7 +33,7 @@ static bool has_all_of_sick_primary(const struct server_case *c, const struct co
 static bool can_take_over(const struct server_case *c, const struct copy *copy, uint64_t age_us)
 {
 	if (!case_is_follower(c, copy) ||
-	    leaving_is_due(c, primary_record_follower(&c->record, copy->address)))
+	    leaving_is_useless(c, primary_record_follower(&c->record, copy->address)))
 		return false;
 	return has_all_of_sick_primary(c, copy) ||
 	       (copy->view.role.is_linked && lag_is_in_step(c, copy, age_us));

@@ -62,7 +62,7 @@ struct server_conn {
 	bool learns_quirks, speaks_resp3, has_keepalive;
 	char *client_name;
 	int error; /* see server_conn_errno()         */
-	uint32_t timeout_ms;
+	uint32_t timeout_ms, busy_ms;
 	size_t answer_max;
 	uint32_t retry_ms, retry_min_ms, retry_max_ms;
 	uint64_t heard_us; /* when the server last said something, or was asked while idle */
@@ -288,6 +288,8 @@ static void conn_on_timer(int fd, short what, void *owner)
 	uint64_t now = clock_now_us(), limit = c->timeout_ms * 1000ull;
 	bool idle = c->state == SERVER_UP && (c->asked_count == 0 || c->held);
 	if (idle) return; /* whoever asks or goes on sets it again */
+	if (now - c->heard_us >= limit && c->busy_ms > 0 && server_conn_host_answers(c))
+		limit = c->busy_ms * 1000ull;
 	if (now - c->heard_us >= limit) {
 		char why[64];
 		snprintf(why, sizeof(why), "no data within %u ms", c->timeout_ms);
@@ -706,6 +708,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->fd = -1;
 	c->codec = peer->protocol == PROTOCOL_REDIS ? &codec_resp : &codec_mc_text;
 	c->timeout_ms = peer->timeout_ms;
+	c->busy_ms = peer->busy_ms;
 	c->answer_max = peer->answer_max;
 	c->retry_min_ms = peer->retry_ms ? peer->retry_ms : SERVER_RETRY_MIN_MS;
 	c->retry_max_ms = peer->retry_ms ? peer->retry_ms : SERVER_RETRY_MAX_MS;
@@ -789,6 +792,11 @@ void server_conn_add_contact(const struct server_conn *c, struct server_contact 
 bool server_conn_answers(const struct server_conn *c)
 {
 	return c->contact.answered_us > c->contact.failed_us;
+}
+
+bool server_conn_host_answers(const struct server_conn *c)
+{
+	return c->fd >= 0 && io_host_answers(c->fd);
 }
 
 const struct net_addr *server_conn_addr(const struct server_conn *c)

@@ -59,6 +59,7 @@ struct server_peer {
 	enum protocol protocol;
 	struct server_login login; /* copied, too */
 	uint32_t timeout_ms; /* without any data, while an answer is due                        */
+	uint32_t busy_ms;    /* the same limit while server_conn_host_answers(); 0: timeout_ms */
 	size_t answer_max;   /* bytes; a longer answer breaks the connection                   */
 	uint32_t retry_ms;   /* always so long between attempts; 0: as the top of this file says */
 	/* The name stands for several servers: each attempt begins at the next address. */
@@ -153,6 +154,8 @@ struct server_contact {
 void server_conn_add_contact(const struct server_conn *c, struct server_contact *latest);
 /* The same question for one connection. */
 bool server_conn_answers(const struct server_conn *c);
+/* True if the server's host acknowledges the connection, even if the server is silent. */
+bool server_conn_host_answers(const struct server_conn *c);
 /* The address that was tried last; NULL: its name is not resolved yet. */
 const struct net_addr *server_conn_addr(const struct server_conn *c);
 /* True if the two servers have an address in common. */

@@ -339,6 +339,18 @@ static void io_tune(int fd, int family, bool keepalive)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
 }
 
+bool io_host_answers(int fd)
+{
+	const int one_s = 1;
+	struct tcp_info info;
+	socklen_t size = sizeof(info);
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &one_s, sizeof(one_s));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &one_s, sizeof(one_s));
+	/* One keepalive may be on its way. */
+	return info.tcpi_state == TCP_ESTABLISHED && info.tcpi_unacked == 0 && info.tcpi_probes < 2;
+}
+
 void io_outlast_break(int fd, uint32_t ms)
 {
 	/* With this option set, unanswered keepalives do not end the connection any earlier. */

@@ -107,6 +107,10 @@ int io_connect(const struct sockaddr *addr, socklen_t len, bool keepalive, bool 
 /* The connection stays if all its packets are dropped for `ms`, and goes on soon after the break.
  * Without this call, a socket of io_connect() ends after 10 s. */
 void io_outlast_break(int fd, uint32_t ms);
+/* True if the peer's kernel acknowledges this TCP connection, even if its program is silent. From
+ * the first call on, the connection sends a keepalive each second. So a host that dies later turns
+ * the answer to false within two seconds. */
+bool io_host_answers(int fd);
 /* 0, or the errno that the connection attempt ended in. */
 int io_connect_result(int fd);
 /* Send no more; the peer reads to the end. */

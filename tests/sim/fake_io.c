@@ -578,6 +578,12 @@ int io_connect_result(int fd)
 	return s->connect_error;
 }
 
+bool io_host_answers(int fd)
+{
+	(void)fd;
+	return false;
+}
+
 void io_outlast_break(int fd, uint32_t ms)
 {
 	(void)ms;

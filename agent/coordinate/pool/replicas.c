@@ -70,6 +70,7 @@ static void fill_settings(struct managed_pool *mp, const struct spec *options, c
 	s->interval_ms = options->health.interval_ms;
 	s->timeout_ms = options->health.timeout_ms;
 	s->fall = options->health.fall;
+	s->waits_for_busy = options->health.waits_for_busy;
 }
 
 /* False: the server needs no driver. */

@@ -151,6 +151,7 @@ bool options_have_old_defaults(const struct managed_pool *mp)
 	return a && b && !pool_is_cluster(a->pool) &&
 	       (a->health.rise != b->health.rise ||
 		a->health.has_default_fall != b->health.has_default_fall ||
+		a->health.waits_for_busy != b->health.waits_for_busy ||
 		a->ejection.min_interval_ms != b->ejection.min_interval_ms ||
 		a->ejection.has_default_cap != b->ejection.has_default_cap ||
 		a->ejection.has_default_backoff != b->ejection.has_default_backoff ||

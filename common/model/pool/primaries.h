@@ -49,7 +49,8 @@ enum follower_state {
 	/* It is paused, cannot log in for another full copy, and another follower has all that its
 	 * present one has. Promotions do not wait for it. */
 	FOLLOWER_HELD,
-	/* It may have confirmed writes, and the primary sends it nothing more. */
+	/* It may have confirmed writes, and confirms no more: the primary sends it nothing, or goes
+	 * on alone. */
 	FOLLOWER_DISCONNECTED,
 };
 

@@ -437,6 +437,7 @@ static void spec_finish_health(struct spec *s, const struct node *doc)
 		h->has_default_fall =
 		    is_cache && h->probe != PROBE_HTTP && h->probe != PROBE_SCRIPT;
 		h->fall = h->has_default_fall ? CACHE_FALL : FALL;
+		h->waits_for_busy = !is_alone;
 	}
 	if (is_unstated(doc, "health", "rise")) h->rise = is_alone && !is_cache ? 1 : RISE;
 	if (is_unstated(doc, "ejection", "cap_percent")) {
@@ -693,7 +694,8 @@ json_t *spec_to_json(const struct spec *s)
 json_t *spec_to_policy(const struct spec *s)
 {
 	json_t *out = spec_to_json(s), *ejection = json_object_get(out, "ejection");
-	if (s->health.has_default_fall) json_object_del(json_object_get(out, "health"), "fall");
+	if (s->health.has_default_fall || s->health.waits_for_busy)
+		json_object_del(json_object_get(out, "health"), "fall");
 	if (s->ejection.has_default_cap) json_object_del(ejection, "cap_percent");
 	if (s->ejection.has_default_backoff) json_object_del(ejection, "backoff_ms");
 	if (s->ejection.has_default_quarantine) json_object_del(ejection, "quarantine_after");
@@ -776,7 +778,8 @@ static const struct setting health_items[] = {
 	  .def = "(3; 11 in a cache without replicas, unless the probe is http or script)",
 	  .help = "bad probes in a row until a nanny votes against the server. If such a cache does "
 		  "not set it, a good probe makes up for only one bad one, and three refused "
-		  "connections within 0.3 s are enough" },
+		  "connections within 0.3 s are enough. If a pool with replicas does not set it, the "
+		  "coordinator gives a silent primary 15 s while its host answers" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
 	  .def = "(5; 1 in a storage pool without replicas)",
 	  .help = "good probes in a row until the nanny withdraws its vote" },

@@ -59,6 +59,7 @@ struct health_spec {
 	char *http_path;       /* begins with '/'                                            */
 	uint16_t http_port;    /* 0: the server's own                                        */
 	char *script;	       /* a file's name in the agent's own folder of scripts, or NULL */
+	bool waits_for_busy; /* with replicas, `fall` is unstated: a busy primary gets more time */
 	bool has_default_fall; /* of a cache: a server that refuses turns bad sooner */
 };
 

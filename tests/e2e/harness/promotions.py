@@ -9,7 +9,8 @@ import threading
 import time
 
 from .agent import spec
-from .env import scaled, wait_for
+from .ctl import ctl
+from .env import patience, scaled, wait_for
 from .pairs import PROGRAMS, AnyRedis
 from .servers import start_all
 from .wire import decode
@@ -199,3 +200,63 @@ class Fleet:
     def promote(self, to=None, name="s0", lose_writes=False):
         self.wish(to, name, lose_writes)
         return self.outcome(name)
+
+    def operate(self, *words, expect=0):
+        return ctl("--source", self.plane.source, *words, expect=expect)
+
+    def put(self, first, end):
+        """The keys k<first> ..., in one pipeline."""
+        def all_taken():
+            with self.proxy.raw() as c:
+                return set(c.resp_all([("SET", f"k{i}", i) for i in range(first, end)])) == {OK}
+        wait_for(all_taken, patience(20), "the writes")
+
+    def wait_problem(self, redis, words):
+        return self.wait_report(lambda r: any(
+            c["address"] == redis.text and words in (c["problem"] or "") for c in r["copies"]))
+
+    def cut_power(self, *copies):
+        """The coordinator and these copies come back with what they have saved."""
+        self.agents[0].kill()
+        for copy in copies:
+            copy.kill()
+        for copy in copies:
+            copy.restart()
+        self.agents[0].launch()
+
+
+class FiledRedis(AnyRedis):
+    """Has its settings in a file, as CONFIG REWRITE needs, and with `acl` its users in another."""
+
+    acl = keeps_file = False
+
+    @property
+    def file(self):
+        return self.workdir / f"{self.name}.conf"
+
+    def arguments(self):
+        program, *words = super().arguments()
+        acl = self.file.with_suffix(".acl")
+        if self.keeps_file:
+            return [program, self.file]
+        lines = [f'{key[2:]} "{value}"' for key, value in zip(words[::2], words[1::2])]
+        acl.write_text("")
+        self.file.write_text("\n".join(lines + [f'aclfile "{acl}"'] * self.acl) + "\n")
+        return [program, self.file]
+
+
+def fleet_of(world, plane, kind=AnyRedis, program=PROGRAMS[0], **options):
+    """A started fleet whose copies are of this class."""
+    class Chosen(Fleet):
+        def unstarted_redis(self):
+            return world.add(kind(world.dir, world.name("redis"), program))
+    return Chosen(world, plane, **options).start()
+
+
+def keys(redis):
+    """How many keys of Fleet.put() it has."""
+    return len(decode(redis.call("KEYS", "k*")))
+
+
+def full_copies(redis):
+    return int(info(redis, "stats")["sync_full"])

@@ -107,7 +107,7 @@ def test_without_its_only_replica_a_primary_goes_on_alone_and_is_not_replaced(wo
     fleet.wait_report(lambda r: not r["protected"] and replica.text in r["why"])
     fleet.wait_writes()
     assert fleet.record()["alone"] and old.call("GET", "twinring:copies") == b"$1\r\n1\r\n"
-    wait_for(lambda: not users(old), 20, "its user to be deleted")
+    wait_for(lambda: fleet.record().get("disconnected"), 20, "the replica to be given up")
     old.kill()
     replica.resume()
     report = fleet.wait_report(lambda r: r["needs_operator"])
@@ -281,6 +281,7 @@ def test_a_tree_from_a_backup_promotes_no_follower_that_was_dropped(world, plane
     old, (replica,) = fleet.primary(), fleet.replicas()
     saved = plane.raw("pools/p/primaries")
     replica.pause()
+    old.call("CLIENT", "KILL", "TYPE", "replica")
     wait_for(lambda: not fleet.record()["followers"], 20, "the replica to leave")
     fleet.wait_writes()
     fleet.agents[0].stop()

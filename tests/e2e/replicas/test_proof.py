@@ -6,10 +6,9 @@ import shutil
 
 import pytest
 
-from harness.ctl import ctl
 from harness.env import patience, wait_for
 from harness.pairs import PROGRAMS, AnyRedis
-from harness.promotions import OK, Fleet, info, users
+from harness.promotions import OK, FiledRedis, fleet_of, info, keys, users
 from harness.servers import Redis
 from harness.wire import decode
 
@@ -21,82 +20,29 @@ FAILED = 1
 REFUSED = 3
 
 
-class FiledRedis(AnyRedis):
-    """Has its settings in a file, as CONFIG REWRITE needs, and with `acl` its users in another."""
-
-    acl = keeps_file = False
-
-    def arguments(self):
-        program, *words = super().arguments()
-        path, acl = (self.workdir / f"{self.name}.{end}" for end in ("conf", "acl"))
-        if self.keeps_file:
-            return [program, path]
-        lines = [f'{key[2:]} "{value}"' for key, value in zip(words[::2], words[1::2])]
-        acl.write_text("")
-        path.write_text("\n".join(lines + [f'aclfile "{acl}"'] * self.acl) + "\n")
-        return [program, path]
-
-
-def fleet_of(world, plane, kind=AnyRedis, program=PROGRAMS[0], **options):
-    class Chosen(Fleet):
-        def unstarted_redis(self):
-            return world.add(kind(world.dir, world.name("redis"), program))
-    return Chosen(world, plane, **options).start()
-
-
-def operate(fleet, *words, expect=0):
-    return ctl("--source", fleet.plane.source, *words, expect=expect)
-
-
-def put(fleet, first, end):
-    def all_taken():
-        with fleet.proxy.raw() as c:
-            return set(c.resp_all([("SET", f"k{i}", i) for i in range(first, end)])) == {OK}
-    wait_for(all_taken, patience(20), "the writes")
-
-
-def keys(redis):
-    return len(decode(redis.call("KEYS", "k*")))
-
-
-def problem(fleet, redis, words):
-    def is_named(report):
-        return any(c["address"] == redis.text and words in (c["problem"] or "")
-                   for c in report["copies"])
-    return fleet.wait_report(is_named)
-
-
-def restart_all(fleet, *copies):
-    fleet.agents[0].kill()
-    for copy in copies:
-        copy.kill()
-    for copy in copies:
-        copy.restart()
-    fleet.agents[0].launch()
-
-
 @pytest.mark.short_timeouts
 def test_lose_writes_says_what_each_copy_has_and_takes_the_most(world, plane):
-    fleet = fleet_of(world, plane)
+    fleet = fleet_of(world, plane, promoted_by="operator")
     old, (replica,) = fleet.primary(), fleet.replicas()
-    put(fleet, 0, 10)
+    fleet.put(0, 10)
     assert old.call("SAVE") == OK
-    put(fleet, 10, 100)
+    fleet.put(10, 100)
     assert replica.call("SAVE") == OK
-    restart_all(fleet, old, replica)
+    fleet.cut_power(old, replica)
     fleet.wait_report(lambda r: r["needs_operator"] and f"{replica.text} has restarted" in r["why"])
-    said = operate(fleet, "--dry-run", "promote", "--lose-writes", "p", "s0").stdout
+    said = fleet.operate("--dry-run", "promote", "--lose-writes", "p", "s0").stdout
     assert f"{old.text}: 10 keys" in said and "batches of writes behind" in said
     assert f"{replica.text}: 100 keys" in said and f"{replica.text} becomes the primary" in said
     assert fleet.report()["primary"] is None and (keys(old), keys(replica)) == (10, 100)
-    assert operate(fleet, "promote", "--lose-writes", "--wait", "p", "s0").stdout.startswith(said)
+    assert fleet.operate("promote", "--lose-writes", "--wait", "p", "s0").stdout.startswith(said)
     fleet.wait_whole()
     assert fleet.primary() is replica and keys(old) == 100
 
 
 @slow
 def test_writes_that_nobody_has_counted_are_not_overwritten(world, plane):
-    """As a proxy of release 0.2.0 writes. The keys stay the same, and only a value changes."""
+    """As a proxy of release 0.2.0 writes. The keys stay the same, and only a value changes.
+    The offsets in the snapshots tell which is newer."""
     fleet = fleet_of(world, plane)
     old, (replica,) = fleet.primary(), fleet.replicas()
     wait_for(lambda: old.call("SET", "k", "old") == OK and "counted" not in fleet.record(),
@@ -106,26 +52,26 @@ def test_writes_that_nobody_has_counted_are_not_overwritten(world, plane):
     with old.client() as c:
         assert c.resp_all([("SET", "k", "new"), ("WAIT", 1, 0)]) == [OK, b":1\r\n"]
     assert replica.call("SAVE") == OK
-    restart_all(fleet, old, replica)
-    fleet.wait_report(lambda r: r["needs_operator"])
-    assert decode(replica.call("GET", "k")) == b"new"
+    fleet.cut_power(old, replica)
+    fleet.wait_whole()
+    assert fleet.primary() is replica and decode(old.call("GET", "k")) == b"new"
 
 
 @slow
 def test_files_that_turn_up_after_the_primary_went_on_are_not_overwritten(world, plane):
     fleet = fleet_of(world, plane)
     old, (replica,) = fleet.primary(), fleet.replicas()
-    put(fleet, 0, 100)
+    fleet.put(0, 100)
     assert old.call("SAVE") == OK
     snapshot, hidden = world.dir / f"{old.name}.rdb", world.dir / "hidden"
     shutil.move(snapshot, hidden)
     (world.dir / f"{replica.name}.rdb").unlink(missing_ok=True)
-    restart_all(fleet, old, replica)
+    fleet.cut_power(old, replica)
     fleet.wait_whole()
     old.kill()
     shutil.move(hidden, snapshot)
     old.restart()
-    problem(fleet, old, "may have acknowledged writes that the primary lacks")
+    fleet.wait_problem(old, "may have acknowledged writes that the primary lacks")
     assert fleet.primary() is replica and keys(old) == 100
 
 
@@ -134,10 +80,10 @@ def test_files_that_turn_up_after_the_primary_went_on_are_not_overwritten(world,
 def test_saved_logins_do_not_let_an_empty_primary_empty_its_replica(world, plane, command):
     fleet = fleet_of(world, plane, type("Filed", (FiledRedis,), {"acl": command == "ACL SAVE"}))
     old, (replica,) = fleet.primary(), fleet.replicas()
-    put(fleet, 0, 100)
+    fleet.put(0, 100)
     assert old.call(*command.split()) == OK
     wait_for(lambda: b"twinring-saved-" in old.call("ACL", "USERS"), patience(20), "a new save")
-    put(fleet, 100, 110)
+    fleet.put(100, 110)
     fleet.agents[0].kill()
     old.kill()
     old.restart()
@@ -150,18 +96,19 @@ def test_saved_logins_do_not_let_an_empty_primary_empty_its_replica(world, plane
     (["maxmemory-policy", "volatile-lru"], "maxmemory-policy"),
     pytest.param(["maxmemory", 100000], "maxmemory of 100000 bytes", marks=slow),
     pytest.param(["save", ""], "writes nothing to disk", marks=slow)])
-def test_a_worse_replica_is_refused_or_disconnected(world, plane, settings, words):
+def test_a_worse_replica_is_refused_or_protects_nothing(world, plane, settings, words):
     fleet = fleet_of(world, plane)
     primary, (replica,), new = fleet.primary(), fleet.replicas(), fleet.unstarted_redis().launch()
     for redis in (new, replica, primary):
         assert redis.call("CONFIG", "SET", "save", "3600 1") == OK
     for redis in (new, replica):
         assert redis.call("CONFIG", "SET", *settings) == OK
-    assert not problem(fleet, replica, words)["protected"]
-    wait_for(lambda: info(primary)["connected_slaves"] == "0", patience(20), "it to be cut off")
+    assert not fleet.wait_problem(replica, words)["protected"]
+    wait_for(lambda: decode(primary.call("GET", "twinring:copies")) == b"1", patience(20),
+             "the primary to go on alone")
     assert words in fleet.promote(replica)["why"]
-    assert words in operate(fleet, "replica", "add", "--wait", "p", "s0", new.text,
-                            expect=FAILED).stderr
+    assert words in fleet.operate("replica", "add", "--wait", "p", "s0", new.text,
+                                  expect=FAILED).stderr
     fleet.write_spec(moving={"accept_worse": True})
     fleet.wait_whole()
 
@@ -173,10 +120,10 @@ def test_a_replica_that_has_skipped_a_write_gets_a_full_copy(world, plane):
     with replica.client() as c:
         assert c.resp_all([("CONFIG", "SET", "replica-read-only", "no"),
                            ("SET", "list", "text")]) == [OK, OK]
-    put(fleet, 0, 1)
+    fleet.put(0, 1)
     with fleet.proxy.raw() as c:
         assert c.resp("RPUSH", "list", "job") == b":1\r\n"
-    assert not problem(fleet, replica, "unexpected_error_replies")["protected"]
+    assert not fleet.wait_problem(replica, "unexpected_error_replies")["protected"]
     wait_for(lambda: not fleet.record()["followers"], patience(20), "it to leave")
     assert replica.call("CONFIG", "RESETSTAT") == OK
     fleet.wait_whole()
@@ -188,9 +135,9 @@ def test_a_slow_replica_is_named_and_comes_back(world, plane):
     fleet = fleet_of(world, plane, copies=3, timeout_ms=1000)
     late, quick = fleet.replicas()
     assert late.call("CLIENT", "PAUSE", 50000, "WRITE") == OK
-    report = problem(fleet, late, "confirms too slowly")
+    report = fleet.wait_problem(late, "confirms too slowly")
     assert [c["problem"] for c in report["copies"] if c["address"] == quick.text] == [None]
-    assert "confirms too slowly" in operate(fleet, "status").stdout
+    assert "confirms too slowly" in fleet.operate("status").stdout
     assert late.call("CLIENT", "UNPAUSE") == OK
     fleet.wait_whole()
 
@@ -200,7 +147,7 @@ def test_a_slow_replica_is_named_and_comes_back(world, plane):
 def test_a_replica_that_ends_its_load_confirms_nothing_until_it_is_let_go(world, plane, program):
     fleet = fleet_of(world, plane, program=program)
     primary, (replica,), new = fleet.primary(), fleet.replicas(), fleet.unstarted_redis().launch()
-    put(fleet, 0, 100)
+    fleet.put(0, 100)
     assert primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 1000) == OK
     fleet.copies["s0"].append(new)
     fleet.write_spec()
@@ -228,15 +175,15 @@ def test_an_upgrade_loses_nothing(world, plane, program, spares):
     news = [world.add(AnyRedis(world.dir, world.name("redis"), program)).launch()
             for _ in range(spares)]
     for new in news:
-        operate(fleet, "replica", "add", "--wait", "p", "s0", new.text)
-    warned = operate(fleet, "promote", "--wait", "p", "s0", news[0].text).stderr
+        fleet.operate("replica", "add", "--wait", "p", "s0", new.text)
+    warned = fleet.operate("promote", "--wait", "p", "s0", news[0].text).stderr
     assert ("not protected" in warned and "upgrade it" in warned) == (spares == 1)
     for old in olds:
-        problem(fleet, old, "upgrade it")
+        fleet.wait_problem(old, "upgrade it")
     fleet.wait_writes()
     assert info(news[0])["connected_slaves"] == str(spares - 1)
     for old in olds:
-        operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
+        fleet.operate("replica", "remove", "--wait", "p", "s0", old.text)
         wait_for(lambda old=old: info(old)["role"] == "master", patience(20), "it to be let go")
     if spares == 2:
         fleet.wait_report(lambda r: r["protected"])
@@ -272,7 +219,7 @@ def test_a_replica_with_only_an_aof_stays_fit_while_it_loads(world, plane):
             "--loading-process-events-interval-bytes", 1024, "--rdbcompression", "no"])
     fleet = fleet_of(world, plane, with_aof)
     primary, (replica,) = fleet.primary(), fleet.replicas()
-    put(fleet, 0, 3000)
+    fleet.put(0, 3000)
     assert replica.call("CONFIG", "SET", "key-load-delay", 1000) == OK
     assert replica.call("REPLICAOF", "NO", "ONE") == OK  # so that it needs a full copy
     wait_for(lambda: info(primary, "stats")["sync_full"] != "1", patience(20), "a full copy")
@@ -287,7 +234,7 @@ def test_a_replica_that_is_given_up_while_it_loads_does_not_stay_paused(world, p
     fleet = fleet_of(world, plane)
     primary, new = fleet.primary(), fleet.unstarted_redis()
     new.options += ["--key-load-delay", 2000, "--loading-process-events-interval-bytes", 1024]
-    put(fleet, 0, 3000)
+    fleet.put(0, 3000)
     fleet.copies["s0"].append(new.launch())
     fleet.write_spec()
     wait_for(lambda: info(new, "persistence")["loading"] == "1", patience(20), "it to load")
@@ -304,46 +251,47 @@ def test_a_replica_that_is_given_up_while_it_loads_does_not_stay_paused(world, p
 
 @slow
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_saved_file_follows_a_promotion_and_a_removal(world, plane, restarts):
+@pytest.mark.parametrize("promotes", [False, True])
+def test_no_saved_file_keeps_replicaof_after_a_removal(world, plane, restarts, promotes):
     fleet = fleet_of(world, plane, FiledRedis)
     old, (new,) = fleet.primary(), fleet.replicas()
 
-    def saved(redis):
-        return (world.dir / f"{redis.name}.conf").read_text()
+    def saved():
+        return old.file.read_text() + new.file.read_text()
     assert old.call("CONFIG", "REWRITE") == new.call("CONFIG", "REWRITE") == OK
-    assert "replicaof" in saved(new)
+    assert "replicaof" in saved()
+    wait_for(lambda: "twinring-rewritten" in saved(), patience(20), "the second save")
     if restarts:  # the new process has counted no CONFIG REWRITE
-        wait_for(lambda: "twinring-rewritten" in saved(new), patience(20), "the second save")
         new.keeps_file = True
         new.kill()
         new.restart()
         wait_for(lambda: info(new).get("master_link_status") == "up", patience(20), "its copy")
         fleet.wait_whole()
-    operate(fleet, "promote", "--wait", "p", "s0")
-    wait_for(lambda: "replicaof" in saved(old), patience(20), "the file of the old primary")
-    operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
-    wait_for(lambda: "replicaof" not in saved(old) + saved(new), patience(20), "both files")
-    assert "min-replicas-to-write 1" not in saved(old) + saved(new)
+    if promotes:
+        fleet.operate("promote", "--wait", "p", "s0")
+    fleet.operate("replica", "remove", "--wait", "p", "s0", (old if promotes else new).text)
+    wait_for(lambda: "replicaof" not in saved(), patience(20), "both files")
+    assert "min-replicas-to-write 1" not in saved()
 
 
 @slow
 def test_a_former_primary_is_not_taken_for_the_server_with_the_data(world, plane):
     fleet = fleet_of(world, plane)
     old, (new,) = fleet.primary(), fleet.replicas()
-    put(fleet, 0, 10)
-    operate(fleet, "promote", "--wait", "p", "s0")
+    fleet.put(0, 10)
+    fleet.operate("promote", "--wait", "p", "s0")
     fleet.wait_whole()
     label = old.call("GET", "twinring:label")
-    operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
-    put(fleet, 10, 20)
+    fleet.operate("replica", "remove", "--wait", "p", "s0", old.text)
+    fleet.put(10, 20)
     # As after a start from a snapshot that it has made before the promotion.
     earlier = {**json.loads(decode(label)), "term": 1}
     wait_for(lambda: old.call("SET", "twinring:label", json.dumps(earlier)) == OK, patience(20),
              "the removed copy")
-    said = operate(fleet, "replace", "p", "s0", old.text, "--has-data", expect=REFUSED).stderr
+    said = fleet.operate("replace", "p", "s0", old.text, "--has-data", expect=REFUSED).stderr
     assert f"{old.text} lacks the writes since the last promotion" in said
     new.kill()
-    operate(fleet, "replace", "p", "s0", old.text, "--has-data")
+    fleet.operate("replace", "p", "s0", old.text, "--has-data")
 
 
 def test_config_set_reaches_every_copy(world, plane):

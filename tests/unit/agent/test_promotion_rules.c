@@ -34,7 +34,7 @@ static enum step_kind next(void)
 	if (!rules_next(&c, &step)) return STEP_NONE;
 	if (step.kind == STEP_RECORD) c.record = step.record;
 	pass(order_us);
-	if (step.kind == STEP_COUNT)
+	if (step.kind == STEP_MARK)
 		for (size_t i = 0; i < 3; i++)
 			if (copies[i].is_answering) copies[i].view.progress++;
 	if (step.copy) rules_note_done(&c, step.kind, step.copy, step.follower);
@@ -360,33 +360,115 @@ static void restart(struct copy *copy, int batches)
 /* All three have restarted. b has the first number of batches more than a. */
 static const struct {
 	int batches;
-	bool is_uncounted, goes_on;
+	bool is_uncounted;
+	const char *leader; /* NULL: an operator must decide */
 } restarts[] = {
-	{ -1, false, true }, { 0, false, true }, { 1, false, false },
-	{ -1, true, true },  { 0, true, false },
+	{ -1, false, "a2" }, { 0, false, "a2" }, { 1, false, "b2" },
+	{ -1, true, "a2" },  { 0, true, NULL },	 { 1, true, "b2" },
 };
 
-START_TEST(test_a_restarted_primary_goes_on_if_no_copy_can_have_more)
+START_TEST(test_after_a_restart_the_copy_with_the_most_goes_on)
 {
 	c.record.has_uncounted_writes = restarts[_i].is_uncounted;
 	restart(a, 0);
 	restart(b, restarts[_i].batches);
 	restart(d, -5);
-	if (!restarts[_i].goes_on) {
+	if (!restarts[_i].leader) {
 		ck_assert_int_eq(next(), STEP_NONE);
 		ck_assert(c.needs_operator);
 		return;
 	}
 	expect(STEP_RECORD, NULL);
 	expect(STEP_RECORD, NULL);
-	ck_assert_str_eq(c.record.primary.process, "a2");
+	ck_assert_str_eq(c.record.primary.process, restarts[_i].leader);
 	ck_assert_uint_eq(c.record.intact_since, 2);
-	/* b comes back with files that were not known. */
+	/* d comes back with files that were not known. */
 	char why[REPORT_WHY_SIZE];
-	a->view.label.term = 2;
-	ck_assert(admission_may_join(&c, a, b, why));
-	b->view.progress = a->view.progress + 1;
-	ck_assert(!admission_may_join(&c, a, b, why));
+	struct copy *leader = case_primary(&c);
+	leader->view.label.term = 2;
+	ck_assert(admission_may_join(&c, leader, d, why));
+	d->view.progress = leader->view.progress + 1;
+	ck_assert(!admission_may_join(&c, leader, d, why));
+}
+END_TEST
+
+START_TEST(test_the_replica_with_the_most_does_not_always_lead)
+{
+	restart(a, 0);
+	restart(b, 1);
+	restart(d, 0);
+	c.settings.is_automatic = _i != 0;
+	b->view.traits.persists = _i != 1;
+	if (_i == 2) primary_record_add_damaged(&c.record, b->address);
+	if (_i == 3) silence(d);
+	c.record.is_doubted = _i == 4;
+	if (_i == 5) c.record.alone = true, a->view.has_label = false, a->view.key_count = 0;
+	pass(3 * SECOND_US);
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+}
+END_TEST
+
+START_TEST(test_no_advice_passes_over_a_copy_with_more_that_forbids_a_command)
+{
+	restart(a, 0);
+	restart(b, 1);
+	restart(d, 0);
+	SET(b->forbidden, "REPLICAOF");
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+	ck_assert_ptr_null(strstr(c.why, "--lose-writes"));
+}
+END_TEST
+
+START_TEST(test_in_a_tie_a_copy_that_has_not_restarted_leads)
+{
+	c.record.alone = true;
+	restart(a, 0);
+	restart(b, 0);
+	expect(STEP_RECORD, NULL);
+	expect(STEP_CUT, d);
+	expect_promotion(d);
+	ck_assert_uint_eq(c.record.intact_since, 2);
+}
+END_TEST
+
+/* 0: it is stalled. 1: a script runs. 2: its host is dead. 3: the spec states `fall`. */
+START_TEST(test_a_busy_primary_gets_more_time)
+{
+	c.settings.waits_for_busy = _i != 3;
+	a->is_stalled = _i == 0 || _i == 3;
+	if (_i == 1) SET(a->why, "BUSY Redis is busy running a script");
+	fail_primary();
+	if (_i < 2) {
+		pass(12 * SECOND_US);
+		ck_assert_int_eq(next(), STEP_NONE);
+		pass(SECOND_US);
+	}
+	expect(STEP_RECORD, NULL);
+}
+END_TEST
+
+/* 0: d is silent. 1: it is unfit by its settings. */
+START_TEST(test_a_useless_follower_stays_until_writes_wait_again)
+{
+	a->view.replicas[0] = (struct replica_client){ .process = "d" };
+	a->view.replica_count = 1;
+	c.record.alone = true;
+	a->view.copies = 1;
+	a->view.min_replicas = 0;
+	a->view.role.offset = 200;
+	if (_i == 0) silence(d);
+	else d->view.traits.persists = false;
+	pass(4 * SECOND_US);
+	ck_assert(!comes(STEP_REVOKE, a));
+	b->view.role.offset = 200;
+	expect(STEP_REVOKE, a);
+	ck_assert_str_eq(step.process, "d");
+	a->view.user_count = 1;
+	a->view.replica_count = 0;
+	expect(STEP_MARK, a);
+	ck_assert_uint_eq(step.copies, 2);
 }
 END_TEST
 
@@ -397,7 +479,7 @@ START_TEST(test_silent_followers_keep_their_proof_if_two_copies_are_needed)
 	silence(b);
 	silence(d);
 	pass(4 * SECOND_US);
-	ck_assert(comes(STEP_COUNT, a));
+	ck_assert(comes(STEP_MARK, a));
 	ck_assert(!c.record.alone && c.record.follower_count == 2);
 	restart(a, -_i);
 	if (_i == 1) {
@@ -414,6 +496,7 @@ END_TEST
 START_TEST(test_a_restarted_primary_compares_again_when_the_replicas_are_cut)
 {
 	c.record.alone = true;
+	c.settings.is_automatic = false;
 	restart(a, 0);
 	expect(STEP_RECORD, NULL);
 	expect(STEP_CUT, b);
@@ -750,7 +833,12 @@ int main(void)
 	tcase_add_test(tc, test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer);
 	tcase_add_loop_test(tc, test_a_planned_promotion, 0, 3);
 	tcase_add_test(tc, test_only_a_copy_of_this_server_may_join_with_keys);
-	tcase_add_loop_test(tc, test_a_restarted_primary_goes_on_if_no_copy_can_have_more, 0, 5);
+	tcase_add_loop_test(tc, test_after_a_restart_the_copy_with_the_most_goes_on, 0, 6);
+	tcase_add_loop_test(tc, test_the_replica_with_the_most_does_not_always_lead, 0, 6);
+	tcase_add_test(tc, test_no_advice_passes_over_a_copy_with_more_that_forbids_a_command);
+	tcase_add_test(tc, test_in_a_tie_a_copy_that_has_not_restarted_leads);
+	tcase_add_loop_test(tc, test_a_busy_primary_gets_more_time, 0, 4);
+	tcase_add_loop_test(tc, test_a_useless_follower_stays_until_writes_wait_again, 0, 2);
 	tcase_add_loop_test(tc, test_silent_followers_keep_their_proof_if_two_copies_are_needed, 0,
 			    2);
 	tcase_add_test(tc, test_a_follower_that_has_lost_its_data_is_no_proof);

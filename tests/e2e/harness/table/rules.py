@@ -1,10 +1,12 @@
 """The cells of the failure table, and what must happen in each. Nothing here looks at a server.
 
 1. With `write_copies_min: 1`, a primary goes on alone once the coordinator has seen that the
-   replica does not confirm or is unfit. From then on the replica lacks writes.
+   replica does not confirm or is unfit. From then on the replica has no proof. It gets no more
+   writes, unless it is only behind, or unfit by its settings.
 2. A fit replica that was in step and has not restarted has proof, unless rule 1 applies. It takes
    over by itself.
-3. A restarted primary goes on by itself if the replica cannot have more.
+3. If the primary has restarted, the copy with the most goes on by itself. A replica does not if it
+   is unfit, or if the primary was alone and is back empty.
 4. A primary with a broken disk still has everything. Without a replica that has proof, it may
    wait until its disk is mended.
 5. In every other cell nobody goes on until an operator decides.
@@ -106,6 +108,9 @@ def expect(cell):
     if not lack:
         return Expectation(Course.GOES_ON, kept, None)
     if cell.primary in RESTARTED and primary_age(cell) == kept:
+        return Expectation(Course.GOES_ON, kept, None)
+    if cell.primary in RESTARTED and cell.replica not in UNFIT and not (
+            cell.primary == EMPTY and is_alone(cell)):
         return Expectation(Course.GOES_ON, kept, None)
     if cell.primary == BROKEN:
         return Expectation(Course.EITHER, kept, f"the primary's disk is broken, and {lack}")
