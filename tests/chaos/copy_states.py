@@ -11,6 +11,9 @@ import redis
 
 TRIES = 100
 BACKLOG_BYTES = 1 << 20  # Redis's default
+SLOW_SCRIPT = """local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
+local began = now()
+while now() < began + ARGV[1] do end"""
 
 
 def command(copy, *words):
@@ -66,6 +69,17 @@ def run_slowly(copy, seconds):
         yield 0.7
         copy.program.resume()
         yield 0.03
+
+
+def keep_busy(copies, seconds):
+    """Each runs a script. It is silent for 5 s, and then answers -BUSY."""
+    with contextlib.ExitStack() as stack:
+        for copy in copies:
+            connection = redis.Connection(*copy.addr, socket_timeout=3)
+            stack.callback(connection.disconnect)
+            with contextlib.suppress(redis.RedisError):
+                connection.send_command("EVAL", SLOW_SCRIPT, 0, seconds)
+        yield seconds
 
 
 def load_slowly(copy, primary, seconds):

@@ -244,6 +244,38 @@ class ReplicaFaults(Faults):
                 yield self.random.uniform(0, 3)
         yield from self._copy_fails("primary", restart)
 
+    def power_cut(self):
+        """The coordinator fails too, and one copy comes back with an old snapshot. With
+        `write_copies_min: 1` that is a replica, since the primary may have gone on alone."""
+        def cut(stale, seconds):
+            box = self.system.box_at(stale.address)
+            snapshot = yield from copy_states.take_snapshot(stale)
+            yield self.random.uniform(1, 4)
+            if not all(map(copy_states.has_whole_aof, box.copies)) or (
+                    self.run.write_copies_min < 2 and box.primary() is stale):
+                return
+            self.say(f"power cut, {seconds} s: {stale.program.name} has an old snapshot")
+            for copy in box.copies:
+                copy.program.kill()
+            self.run.steps.start("coordinator", self.coordinator())
+            yield seconds
+            for copy in self.random.sample(box.copies, len(box.copies)):
+                if copy is stale:
+                    yield from copy_states.restart_from_snapshot(copy, snapshot, 0)
+                else:
+                    copy.program.start()
+                yield self.random.uniform(0, 3)
+        yield from self._copy_fails("primary" if self.run.write_copies_min == 2 else "replica", cut)
+
+    def slow_command(self):
+        """The primary runs it, and then its replicas do, as with FLUSHDB of many keys."""
+        def run(primary, seconds):
+            self.say(f"{primary.program.name} and its replicas: busy, {seconds + 1} s each")
+            copies = self.system.box_at(primary.address).copies
+            yield from copy_states.keep_busy([primary], seconds + 1)
+            yield from copy_states.keep_busy([c for c in copies if c is not primary], seconds + 1)
+        yield from self._copy_fails("primary", run)
+
     def primary_while_keys_move(self):
         yield from ReplicaOperator(self.run, self.random).wait_for_ring_change(STORE, 25)
         yield self.random.uniform(0, 5)
@@ -267,4 +299,5 @@ FAULT_ACTIONS = table(
     ReplicaFaults, FAULTS, {"new_disk", "static_pools", "upgrade"},
     [(30, ReplicaFaults.primary), (20, ReplicaFaults.replica), (20, ReplicaFaults.sick_replica),
      (15, ReplicaFaults.primary_beside_sick_replica), (5, ReplicaFaults.all_copies),
+     (15, ReplicaFaults.power_cut), (15, ReplicaFaults.slow_command),
      (20, ReplicaFaults.primary_while_keys_move), (10, ReplicaFaults.primary_and_coordinator)])
