@@ -22,6 +22,8 @@ struct probed_server {
 	struct server_login login;
 	uint16_t port;
 	uint32_t address; /* the resolver's id; 0: the host is numeric */
+	/* The name's last address, until a probe fails or the connection breaks; then len is 0. */
+	struct net_addr proven;
 	struct io_timer timer;
 	struct probe *probe; /* under way */
 	struct probe_line line;
@@ -416,14 +418,19 @@ static void server_schedule(struct probed_server *ps, uint64_t took_us)
 }
 
 /* A server that fails, or is another process than before, may have got another address. */
-static void server_follow_name(const struct probed_server *ps, const struct probe_result *r)
+static void server_follow_name(struct probed_server *ps, const struct probe_result *r)
 {
 	struct resolver *resolver = ps->owner->nanny->resolver;
 	const bool is_other = r->incarnation[0] && strcmp(ps->incarnation, r->incarnation) != 0;
 	if (r->outcome == PROBE_GOOD && r->addr.len)
 		resolver_prefer(resolver, ps->address, &r->addr);
-	if (r->outcome != PROBE_GOOD || is_other)
+	const struct net_addr *in_use = resolver_addr(resolver, ps->address);
+	if (r->outcome != PROBE_GOOD || is_other) {
+		ps->proven.len = 0;
 		resolver_refresh(resolver, ps->address, clock_now_us());
+	} else if (in_use) {
+		ps->proven = *in_use;
+	}
 }
 
 static void server_on_result(void *ctx, const struct probe_result *r)
@@ -508,7 +515,11 @@ static void server_on_timer(int fd, short what, void *owner)
 		server_probe(ps, name ? &name->addresses : NULL);
 		return;
 	}
-	/* Proxies do not serve a name that is gone, so that counts against the server. */
+	if (ps->proven.len > 0) {
+		server_probe(ps, &(struct address_list){ .items = { ps->proven }, .count = 1 });
+		return;
+	}
+	/* Proxies cannot connect again to a name that is gone, so that counts against the server. */
 	struct probe_result r = { .outcome = name->is_gone ? PROBE_ILL : PROBE_UNKNOWN };
 	snprintf(r.why, sizeof(r.why), "%s",
 		 name->is_gone ? "its name does not exist any more"
@@ -523,6 +534,7 @@ static void server_on_line_down(void *ctx, const char *why)
 {
 	(void)why;
 	struct probed_server *ps = ctx;
+	ps->proven.len = 0;
 	if (!ps->probe && !ps->bad && ps->owner->pool.health.has_default_fall)
 		io_timer_set(&ps->timer, REFUSED_AGAIN_US / 3);
 }

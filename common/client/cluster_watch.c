@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/client/cluster_signs.h"
 #include "common/client/redis_role.h"
 #include "common/client/replica_progress.h"
 #include "common/client/server_conn.h"
@@ -22,8 +23,10 @@ enum {
 	BEHIND_US = 3000000,
 	ORPHAN_US = 15000000,
 	DEPOSED_US = 30000000, /* until all nodes know that an old primary is a replica */
-	SILENT_US = 60000000,  /* nodes that are silent may be cut off, and not gone */
-	ATTENDED_US = 3000000,
+	SILENT_US = 10000000,  /* nodes that are silent may be stalled, and not gone */
+	SPREAD_US = 5000000,   /* from the first sign of a change until all nodes know its end */
+	MAP_AGE_US = 60000000, /* some changes have no sign, such as a replica's other primary */
+	ASKED_WHEN_UNANSWERED = 4,
 	ANSWER_MS = 2000,
 	RETRY_MS = 500,
 	ANSWER_BYTES_MAX = 64 << 20,
@@ -43,14 +46,15 @@ struct node_link {
 	enum node_naming naming; /* a seed: what it prefers */
 	bool has_failed;	 /* its last connection, or its last answer */
 	uint64_t turn;		 /* cluster_watch.turn when it was last asked */
-	uint64_t attended_us;	 /* until then it is asked in every round */
+	bool has_counted;	 /* `mapped_commands` is known */
+	bool refuses_counts;	 /* INFO commandstats, on this connection */
+	struct cluster_signs signs;
+	uint64_t mapped_commands; /* signs.commands when it last told its map */
 	/* When it last became a replica, or said that it is one, and of whom; 0: never. */
 	uint64_t deposed_us;
 	char successor[NODE_ID_CHARS + 1];
 
 	/* What it has told of itself. */
-	uint64_t epoch;
-	bool is_down;
 	struct cluster_move *moves;
 	uint32_t move_count;
 	char zone[RACK_BYTES_MAX + 1];
@@ -75,6 +79,9 @@ struct cluster_watch {
 	bool needs_seeds, has_news, is_doubted;
 	uint64_t turn;
 	uint64_t answered_us, asked_us, round_us, told_us;
+	uint64_t mapped_state; /* cluster_signs.state of the node that has told the map */
+	uint64_t mapped_us;
+	uint64_t unsettled_us; /* until then each round asks for a map */
 	uint64_t failing_since_us;	 /* some primary is; 0: none is */
 	char why[CLUSTER_TROUBLE_BYTES]; /* the last failure */
 	struct io_timer step;
@@ -102,6 +109,11 @@ static const struct cluster_node *node_of(const struct node_link *l)
 static bool watch_is_lost(const struct cluster_watch *w)
 {
 	return w->facts.map == NULL || clock_now_us() - w->answered_us >= LOST_US;
+}
+
+static void watch_unsettle(struct cluster_watch *w, uint64_t for_us)
+{
+	if (clock_now_us() + for_us > w->unsettled_us) w->unsettled_us = clock_now_us() + for_us;
 }
 
 /* --- answers ------------------------------------------------------------------------------- */
@@ -187,7 +199,7 @@ static const char *objection(struct node_link *l, const struct cluster_map *told
 	if (is_of_minority(told) && !is_of_minority(known)) return "it reaches few other nodes";
 	if (is_new_and_behind(told, known) || has_half_a_failover(told, known))
 		return "it does not know all slots yet";
-	return l->epoch < w->facts.epoch ? "it knows an older epoch" : NULL;
+	return l->signs.epoch < w->facts.epoch ? "it knows an older epoch" : NULL;
 }
 
 static void add_move(struct cluster_map *map, const struct cluster_move *move)
@@ -320,6 +332,10 @@ static void keep_unheard_owners(const struct cluster_map *known, struct cluster_
 static void link_take_map(struct node_link *l, struct cluster_map *told)
 {
 	struct cluster_watch *w = l->watch;
+	if (w->facts.map != NULL && l->signs.state != w->mapped_state) watch_unsettle(w, SPREAD_US);
+	/* The first count of a node may be of commands that are long over. */
+	if (l->has_counted && l->signs.commands != l->mapped_commands) watch_unsettle(w, SPREAD_US);
+	l->has_counted = true;
 	keep_tellers_address(l, told);
 	free(l->moves);
 	l->moves = told->moves;
@@ -329,10 +345,11 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 	demote_old_primaries(w, told);
 	cluster_map_free(&w->facts.map);
 	w->facts.map = told;
-	w->facts.epoch = l->epoch;
-	w->facts.is_down = l->is_down;
-	w->facts.answer_count++;
-	w->answered_us = clock_now_us();
+	w->facts.epoch = l->signs.epoch;
+	w->facts.is_down = l->signs.is_down;
+	w->mapped_state = l->signs.state;
+	w->mapped_us = w->answered_us = clock_now_us();
+	l->mapped_commands = l->signs.commands;
 	w->needs_seeds &= l->id[0] == '\0';
 	w->has_news = true;
 	l->has_failed = false;
@@ -348,12 +365,17 @@ static void on_slots(void *ctx, const struct server_answer *a)
 	    has_told && watch_is_lost(l->watch) ? cluster_naming_read(a->bytes) : l->watch->naming;
 }
 
+static void on_counts(void *ctx, const struct server_answer *a)
+{
+	struct node_link *l = ctx;
+	if (a->why == NULL && !cluster_signs_read_commands(&l->signs, a->bytes))
+		l->refuses_counts = true;
+}
+
 static void on_cluster_info(void *ctx, const struct server_answer *a)
 {
 	struct node_link *l = ctx;
-	const struct slice info = redis_info_text(a->bytes);
-	slice_number(redis_info_field(info, SLICE("cluster_current_epoch")), &l->epoch);
-	l->is_down = redis_info_is(info, "cluster_state", "fail");
+	if (a->why == NULL) cluster_signs_read_state(&l->signs, a->bytes);
 }
 
 static void on_nodes(void *ctx, const struct server_answer *a)
@@ -375,6 +397,24 @@ static void on_nodes(void *ctx, const struct server_answer *a)
 	}
 	link_fail(l, slice_of(why));
 	cluster_map_free(&told);
+}
+
+/* The last answer to link_check(). */
+static void on_signs(void *ctx, const struct server_answer *a)
+{
+	struct node_link *l = ctx;
+	struct cluster_watch *w = l->watch;
+	on_cluster_info(l, a);
+	if (a->why == NULL && (l->has_failed || l->signs.state != w->mapped_state ||
+			       l->signs.commands != l->mapped_commands)) {
+		server_conn_command(l->conn, on_nodes, l, "CLUSTER", "NODES");
+		return;
+	}
+	l->is_asked = false;
+	if (a->why != NULL) return;
+	l->has_counted = w->has_news = true;
+	w->answered_us = clock_now_us();
+	watch_wake(w);
 }
 
 /* A link can be up and stand still, so only offsets prove that a replica follows. */
@@ -419,14 +459,29 @@ static bool link_is_free(const struct node_link *l)
 	return !l->is_asked && server_conn_up(l->conn);
 }
 
-static void link_ask(struct node_link *l)
+static void link_begin_question(struct node_link *l)
 {
 	l->is_asked = true;
-	l->is_doubted = false;
 	l->turn = ++l->watch->turn;
 	if (l->id[0] == '\0') server_conn_command(l->conn, on_slots, l, "CLUSTER", "SLOTS");
+	else if (!l->refuses_counts)
+		server_conn_command(l->conn, on_counts, l, "INFO", "commandstats");
+}
+
+/* Asks for the whole map. */
+static void link_ask(struct node_link *l)
+{
+	link_begin_question(l);
+	l->is_doubted = false;
 	server_conn_command(l->conn, on_cluster_info, l, "CLUSTER", "INFO");
 	server_conn_command(l->conn, on_nodes, l, "CLUSTER", "NODES");
+}
+
+/* Asks for the signs of a change, and for the map only if there are any. */
+static void link_check(struct node_link *l)
+{
+	link_begin_question(l);
+	server_conn_command(l->conn, on_signs, l, "CLUSTER", "INFO");
 }
 
 static void link_ask_role(struct node_link *l)
@@ -454,17 +509,21 @@ static struct node_link *watch_next_to_ask(const struct cluster_watch *w, bool o
 
 static void watch_ask_round(struct cluster_watch *w)
 {
+	const uint64_t now_us = clock_now_us();
+	const bool wants_map = now_us < w->unsettled_us || now_us - w->mapped_us >= MAP_AGE_US;
+	/* A few silent nodes in a row must not make the whole Cluster count as lost. */
+	const uint32_t count = now_us - w->answered_us > ROUND_US * 3 / 2 ? ASKED_WHEN_UNANSWERED : 1;
+	for (uint32_t i = 0; i < count && !watch_is_lost(w); i++) {
+		struct node_link *l = watch_next_to_ask(w, false);
+		if (l != NULL && (wants_map || l->refuses_counts)) link_ask(l);
+		else if (l != NULL) link_check(l);
+	}
 	for (struct node_link *l = w->links; l != NULL; l = l->next) {
 		const struct cluster_node *node = node_of(l);
-		const bool is_always_asked = l->move_count > 0 || clock_now_us() < l->attended_us;
-		if (link_is_free(l) && (node == NULL || is_always_asked || watch_is_lost(w)))
-			link_ask(l);
+		if (link_is_free(l) && (node == NULL || watch_is_lost(w))) link_ask(l);
+		if (link_is_free(l) && l->move_count > 0 && l->refuses_counts) link_ask(l);
+		if (link_is_free(l) && l->move_count > 0) link_check(l);
 		if (node != NULL) link_ask_role(l);
-	}
-	for (uint32_t i = 0; i < CLUSTER_ASKED_MAX; i++) {
-		struct node_link *l = watch_next_to_ask(w, false);
-		if (l == NULL || (i > 0 && !node_of(l)->is_primary)) break;
-		link_ask(l);
 	}
 }
 
@@ -474,7 +533,8 @@ static void watch_ask_in_hurry(const struct cluster_watch *w)
 	struct node_link *l = watch_next_to_ask(w, true);
 	if (l != NULL) link_ask(l);
 	l = watch_next_to_ask(w, false);
-	if (l != NULL) link_ask(l);
+	if (l != NULL && w->is_doubted) link_ask(l);
+	else if (l != NULL) link_check(l);
 	for (l = w->links; l != NULL && w->facts.map == NULL; l = l->next)
 		if (link_is_free(l)) link_ask(l);
 }
@@ -487,6 +547,8 @@ static void on_up(void *ctx)
 	/* It may have restarted. */
 	l->role = (struct redis_role){ 0 };
 	l->progress = (struct replica_progress){ 0 };
+	l->refuses_counts = false;
+	if (l->has_failed) watch_unsettle(l->watch, SPREAD_US);
 	link_ask_role(l);
 	if (l->id[0] == '\0' || l->watch->needs_seeds) link_ask(l);
 }
@@ -494,6 +556,8 @@ static void on_up(void *ctx)
 static void on_down(void *ctx, const char *why)
 {
 	const struct node_link *l = ctx;
+	/* The others need their node timeout to mark the node, or to learn its new address. */
+	if (l->id[0] != '\0' && !l->has_failed) watch_unsettle(l->watch, HURRY_MAX_US);
 	if (!l->is_unfit) link_fail(ctx, slice_of(why));
 }
 
@@ -605,8 +669,8 @@ static void on_step(int fd, short what, void *owner)
 	const bool hurries = watch_expects_failover(w, now_us) || w->is_doubted;
 	if (hurries && now_us >= w->asked_us + HURRY_US) {
 		w->asked_us = now_us;
-		w->is_doubted = false;
 		watch_ask_in_hurry(w);
+		w->is_doubted = false;
 	}
 	if (now_us >= w->round_us) {
 		w->round_us = now_us + ROUND_US;
@@ -713,12 +777,6 @@ void cluster_watch_doubt(struct cluster_watch *w, const char *node_id)
 	if (l != NULL) l->is_doubted = true;
 	w->is_doubted = true;
 	watch_wake(w);
-}
-
-void cluster_watch_attend(struct cluster_watch *w, const char *node_id)
-{
-	struct node_link *l = link_of(w, node_id);
-	if (l != NULL) l->attended_us = clock_now_us() + ATTENDED_US;
 }
 
 const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w)

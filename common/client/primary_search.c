@@ -24,6 +24,7 @@ enum {
 struct search_source {
 	struct replica_spec spec;
 	uint32_t name; /* the resolver's; 0: this source is not in use */
+	struct address_list listed;
 };
 
 struct tracked_copy {
@@ -101,8 +102,8 @@ static struct replica_spec spec_copy(const struct replica_spec *from)
 static struct search_source source_new(const struct primary_search *s,
 				       const struct replica_spec *spec)
 {
-	return (struct search_source){ spec_copy(spec),
-				       resolver_watch(s->options.resolver, spec->endpoint.host,
+	return (struct search_source){ .spec = spec_copy(spec),
+				       .name = resolver_watch(s->options.resolver, spec->endpoint.host,
 						      spec->endpoint.port) };
 }
 
@@ -150,13 +151,26 @@ static void list_address(struct primary_search *s, const struct search_source *s
 	if (is_new) copy_connect(s, c);
 }
 
+/* A name that DNS denies keeps the copies whose connections are open. */
+static struct address_list connected_addresses(const struct primary_search *s,
+					       const struct search_source *source)
+{
+	struct address_list connected = { 0 };
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+		if (address_list_has(&source->listed, &c->addr) && server_conn_up(c->probe.conn))
+			address_list_add(&connected, &c->addr);
+	return connected;
+}
+
 /* False: the first lookup of its name has not ended. */
-static bool list_source(struct primary_search *s, const struct search_source *source)
+static bool list_source(struct primary_search *s, struct search_source *source)
 {
 	if (source->name == 0) return true;
 	const struct resolver_answer answer = *resolver_answer(s->options.resolver, source->name);
-	for (uint32_t i = 0; i < answer.addresses.count; i++)
-		list_address(s, source, &answer.addresses.items[i]);
+	source->listed =
+	    answer.addresses.count > 0 ? answer.addresses : connected_addresses(s, source);
+	for (uint32_t i = 0; i < source->listed.count; i++)
+		list_address(s, source, &source->listed.items[i]);
 	return answer.addresses.count > 0 || answer.asked_us != 0;
 }
 
@@ -279,9 +293,7 @@ static void follow_choice(struct primary_search *s)
 
 static bool is_named(const struct primary_search *s, const struct found_copy *c)
 {
-	if (s->named.name == 0) return false;
-	return address_list_has(&resolver_answer(s->options.resolver, s->named.name)->addresses,
-				&c->addr);
+	return s->named.name != 0 && address_list_has(&s->named.listed, &c->addr);
 }
 
 static enum master_state named_master_state(const struct primary_search *s)

@@ -255,8 +255,10 @@ static void conn_on_lookup(void *ctx, uint32_t id, bool has_moved)
 		if (has_moved) io_timer_set(&c->timer, 0);
 	} else if (c->state == SERVER_RESOLVING) {
 		if (a->asked_us >= c->attempt_us) conn_begin_attempt(c);
+	} else if (a->addresses.count == 0) {
+		if (c->state != SERVER_UP) conn_fail(c, "name lookup", 0, a->why);
 	} else if (!address_list_has(&a->addresses, &c->addr)) {
-		conn_fail(c, "name lookup", 0, a->why ? a->why : "the server has another address");
+		conn_fail(c, "name lookup", 0, "the server has another address");
 	}
 }
 

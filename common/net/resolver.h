@@ -1,8 +1,9 @@
 /* resolver.h - finds the addresses of server names, off the path of requests, again and again.
  *
  * getaddrinfo() blocks, so a few threads call it; they start with the first name that needs them.
- * An address stays in use until an answer comes without it, or says that the name does not exist.
- * A DNS that does not answer, and answers in another order, change nothing. libevent's evdns cannot
+ * An address stays in use until an answer comes without it. "No such name" empties the list, but
+ * must end no open connection: getaddrinfo() also says so when one zone fails. A DNS that does not
+ * answer, and answers in another order, change nothing. libevent's evdns cannot
  * take the threads' place: it reads /etc/hosts and /etc/resolv.conf only once, knows no other
  * source of nsswitch.conf, and fails where an answer needs TCP.
  *

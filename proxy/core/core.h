@@ -36,7 +36,6 @@ enum main_mail {
 	MAIN_MOVED,	  /* p: struct moved_client, the receiver's                    */
 	MAIN_LOOKUP, /* number: the id of a host_name that needs a lookup, or has another address */
 	MAIN_DOUBT,  /* id: server_copy.search; something has failed at that server */
-	MAIN_CACHED, /* id: server_copy.search; caches depend on that node of a Cluster */
 	MAIN_FILL,   /* number: 1, the store is being filled; 0, it is complete: store_pipe.h */
 	MAIN_REPLAYED, /* p: struct spool_batch, back from a worker                 */
 };

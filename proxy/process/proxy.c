@@ -220,9 +220,6 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		searches_doubt(p->searches, m->id);
 		clusters_doubt(p->clusters, m->id);
 		break;
-	case MAIN_CACHED:
-		if (follows) clusters_note_cached(p->clusters, m->id);
-		break;
 	case MAIN_FILL:
 		if (follows) proxy_on_fill(p, m->number != 0);
 		break;

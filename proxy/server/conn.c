@@ -313,6 +313,7 @@ void conn_follow_name(struct conn *c, const struct address_list *addresses)
 {
 	const bool is_listed = address_list_has(addresses, &c->dial.addr);
 	if (c->fd < 0 || (is_listed && net_addr_equal(&addresses->items[0], &c->dial.addr))) return;
+	if (c->state == CONN_READY && addresses->count == 0) return;
 	if (c->state == CONN_READY) conn_retire(c, CONN_OWED_US);
 	else if (c->state == CONN_GREETING || !is_listed) conn_restart(c);
 }

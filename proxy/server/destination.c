@@ -614,9 +614,9 @@ void dest_follow_name(struct dest *d)
 		if (d->lanes[i]) conn_follow_name(d->lanes[i], &addresses);
 	/* A probe that is under way at the old address is dealt with when it ends. */
 	if (d->probe && d->probe->state != CONN_READY) conn_follow_name(d->probe, &addresses);
-	if (addresses.count == 0) d->addr.len = 0;
+	if (addresses.count == 0) return;
 	d->has_one_address = addresses.count == 1;
-	if (addresses.count == 0 || net_addr_equal(&d->addr, &addresses.items[0])) return;
+	if (net_addr_equal(&d->addr, &addresses.items[0])) return;
 	/* Two addresses that a name has at the same time lead to one server. */
 	if (!address_list_has(&addresses, &d->addr)) dest_forget_connections(d);
 	if (d->addr.len > 0) quirks_forget(&d->quirks, d->server);

@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/server/host_name.h"
 
 enum {
 	TICK_US = 1000000,
@@ -237,6 +238,14 @@ static const struct net_addr *address_in_use(const struct dest *d)
 	return d->server->name ? &d->addr : &d->server->addr;
 }
 
+static bool is_denied_by_dns(const struct dest *d)
+{
+	struct address_list addresses;
+	if (!d->server->name) return false;
+	host_name_read(d->server->name, &addresses);
+	return addresses.count == 0;
+}
+
 /* The keys of a fenced server may be changed at another one. */
 static bool link_is_fenced(const struct report_link *l)
 {
@@ -264,19 +273,6 @@ static bool link_is_silent(const struct report_link *l)
 	return l->is_ready ? !report_link_is_fresh(l) : l->silent_us >= GUARD_GREETING_US;
 }
 
-/* A node of a Cluster does not report a key that is created at the target of a move. So the main
- * thread must learn soon that one of its slots moves. */
-static void link_tell_main(struct report_link *l)
-{
-	const struct dest *d = l->dest;
-	if (!l->guards_caches || d->pool->slots == NULL || d->server->copy->is_replica ||
-	    core_now(l->core) < l->told_us + TICK_US)
-		return;
-	l->told_us = core_now(l->core);
-	mailbox_post(l->core->main,
-		     &(struct mail){ .kind = MAIN_CACHED, .id = d->server->copy->search });
-}
-
 static void link_on_tick(int fd, short what, void *owner)
 {
 	struct report_link *l = owner;
@@ -287,7 +283,6 @@ static void link_on_tick(int fd, short what, void *owner)
 	}
 	io_timer_set(&l->tick, link_tick_us(l));
 	server_conn_trim(l->conn);
-	link_tell_main(l);
 	if (l->has_worked) {
 		l->retry_us = RETRY_MIN_US;
 		l->has_warned = false;
@@ -307,7 +302,7 @@ static void link_open(struct report_link *l)
 	const struct credentials login = credentials_of(d->pool->spec, d->server->spec);
 	l->addr = *address_in_use(d);
 	l->has_worked = l->lacks_field_lifetimes = false;
-	if (l->addr.len == 0 || link_is_fenced(l)) return;
+	if (l->addr.len == 0 || link_is_fenced(l) || is_denied_by_dns(d)) return;
 	const struct address_list addresses = { .items = { l->addr }, .count = 1 };
 	const struct server_peer peer = {
 		.addresses = &addresses,

@@ -56,7 +56,6 @@ struct report_link {
 	struct io_timer tick;
 	uint64_t unused_us, silent_us; /* counted in ticks */
 	uint64_t retry_us, retry_at_us;
-	uint64_t told_us;	       /* when it last sent MAIN_CACHED */
 	uint64_t ping_us[TIMED_PINGS]; /* when the last PINGs left, by their numbers */
 	LIST_HEAD(report_waits, report_wait) waits;
 	uint64_t awaited_ping; /* the highest number of all waits */

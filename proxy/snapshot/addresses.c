@@ -59,11 +59,12 @@ static struct address *addresses_find_name(const struct addresses *a, uint32_t i
 	return found && found->name ? found : NULL;
 }
 
+/* While DNS denies the name, open connections stay at the last address. */
 static struct net_addr address_in_use(const struct address *x)
 {
 	struct address_list list;
 	host_name_read(x->name, &list);
-	return list.count > 0 ? list.items[0] : (struct net_addr){ 0 };
+	return list.count > 0 ? list.items[0] : x->in_use;
 }
 
 /* A lookup, or a worker that has reached another address, may have changed the one in use. */

@@ -256,26 +256,15 @@ struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool)
 	return c != NULL ? c->plan : NULL;
 }
 
-static void tell_watches(const struct clusters *all, uint64_t node_number,
-			 void (*tell)(struct cluster_watch *w, const char *node_id))
+void clusters_doubt(const struct clusters *all, uint64_t node_number)
 {
 	const struct cluster *c = NULL;
 	LIST_FOREACH (c, &all->list, link) {
 		const struct cluster_plan *plan = c->plan;
 		for (uint32_t i = 0; i < plan->spec.server_count + plan->replicas.count; i++)
 			if (cluster_node_number(c->seeds.name, plan->nodes[i].id) == node_number)
-				tell(c->watch, plan->nodes[i].id);
+				cluster_watch_doubt(c->watch, plan->nodes[i].id);
 	}
-}
-
-void clusters_doubt(const struct clusters *all, uint64_t node_number)
-{
-	tell_watches(all, node_number, cluster_watch_doubt);
-}
-
-void clusters_note_cached(const struct clusters *all, uint64_t node_number)
-{
-	tell_watches(all, node_number, cluster_watch_attend);
 }
 
 bool clusters_are_settled(const struct clusters *all)

@@ -34,8 +34,6 @@ char *clusters_environment_entry(const struct clusters *all);
 
 /* For MAIN_DOUBT. */
 void clusters_doubt(const struct clusters *all, uint64_t node_number);
-/* For MAIN_CACHED. */
-void clusters_note_cached(const struct clusters *all, uint64_t node_number);
 /* True when each Cluster has told its slots, or has failed to. */
 bool clusters_are_settled(const struct clusters *all);
 

@@ -143,7 +143,7 @@ def test_a_name_that_is_gone_is_not_served_until_it_is_back(world, dns):
     one.restart()  # somebody else's server has the address now
     for _ in range(5):
         assert ask(proxy, "SET", "k", "v").startswith(b"-ERR ")
-    assert not holds(one, "k") and "its last address is not used any more" in proxy.log()
+    assert not holds(one, "k") and "no new connection goes to its last address" in proxy.log()
     dns.names = {"a.test": [ONE]}
     wait_for(lambda: ask(proxy, "SET", "k", "v") == OK, 10, "the name to be back")
 
