@@ -425,12 +425,10 @@ static void server_follow_name(struct probed_server *ps, const struct probe_resu
 	if (r->outcome == PROBE_GOOD && r->addr.len)
 		resolver_prefer(resolver, ps->address, &r->addr);
 	const struct net_addr *in_use = resolver_addr(resolver, ps->address);
-	if (r->outcome != PROBE_GOOD || is_other) {
-		ps->proven.len = 0;
+	if (r->outcome == PROBE_GOOD && in_use) ps->proven = *in_use;
+	else if (r->outcome != PROBE_GOOD || is_other) ps->proven.len = 0;
+	if (r->outcome != PROBE_GOOD || is_other)
 		resolver_refresh(resolver, ps->address, clock_now_us());
-	} else if (in_use) {
-		ps->proven = *in_use;
-	}
 }
 
 static void server_on_result(void *ctx, const struct probe_result *r)
@@ -519,7 +517,8 @@ static void server_on_timer(int fd, short what, void *owner)
 		server_probe(ps, &(struct address_list){ .items = { ps->proven }, .count = 1 });
 		return;
 	}
-	/* Proxies cannot connect again to a name that is gone, so that counts against the server. */
+	/* Proxies cannot connect again to a name that is gone, so that counts against the server.
+	 */
 	struct probe_result r = { .outcome = name->is_gone ? PROBE_ILL : PROBE_UNKNOWN };
 	snprintf(r.why, sizeof(r.why), "%s",
 		 name->is_gone ? "its name does not exist any more"

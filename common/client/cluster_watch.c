@@ -81,7 +81,7 @@ struct cluster_watch {
 	uint64_t answered_us, asked_us, round_us, told_us;
 	uint64_t mapped_state; /* cluster_signs.state of the node that has told the map */
 	uint64_t mapped_us;
-	uint64_t unsettled_us; /* until then each round asks for a map */
+	uint64_t unsettled_us;		 /* until then each round asks for a map */
 	uint64_t failing_since_us;	 /* some primary is; 0: none is */
 	char why[CLUSTER_TROUBLE_BYTES]; /* the last failure */
 	struct io_timer step;
@@ -512,7 +512,8 @@ static void watch_ask_round(struct cluster_watch *w)
 	const uint64_t now_us = clock_now_us();
 	const bool wants_map = now_us < w->unsettled_us || now_us - w->mapped_us >= MAP_AGE_US;
 	/* A few silent nodes in a row must not make the whole Cluster count as lost. */
-	const uint32_t count = now_us - w->answered_us > ROUND_US * 3 / 2 ? ASKED_WHEN_UNANSWERED : 1;
+	const uint32_t count =
+	    now_us - w->answered_us > ROUND_US * 3 / 2 ? ASKED_WHEN_UNANSWERED : 1;
 	for (uint32_t i = 0; i < count && !watch_is_lost(w); i++) {
 		struct node_link *l = watch_next_to_ask(w, false);
 		if (l != NULL && (wants_map || l->refuses_counts)) link_ask(l);

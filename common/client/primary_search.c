@@ -103,8 +103,9 @@ static struct search_source source_new(const struct primary_search *s,
 				       const struct replica_spec *spec)
 {
 	return (struct search_source){ .spec = spec_copy(spec),
-				       .name = resolver_watch(s->options.resolver, spec->endpoint.host,
-						      spec->endpoint.port) };
+				       .name =
+					   resolver_watch(s->options.resolver, spec->endpoint.host,
+							  spec->endpoint.port) };
 }
 
 static void source_fini(const struct primary_search *s, struct search_source *source)

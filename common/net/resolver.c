@@ -116,8 +116,9 @@ static void resolver_schedule_next(struct resolver_watch *w)
 static void resolver_log_failure(const struct resolver_watch *w, enum lookup_outcome outcome,
 				 const char *why)
 {
-	const char *effect = outcome == LOOKUP_NO_NAME ? "; no new connection goes to its last address"
-						       : "; its last address stays";
+	const char *effect = outcome == LOOKUP_NO_NAME
+				 ? "; no new connection goes to its last address"
+				 : "; its last address stays";
 	if (outcome != w->answer.outcome)
 		log_warn("%s: %s%s", w->host, why, w->answer.addresses.count > 0 ? effect : "");
 }

@@ -157,6 +157,8 @@ void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 	}
 	const uint64_t wait_us = report_link_wait_us(d->pool);
 	if (wait_us < REPORTS_SILENCE_US) io_timer_set(&f->timer, wait_us);
-	e->tracked = (struct tracked_key){ .name = e->read.key, .on_event = on_event };
+	e->tracked = (struct tracked_key){ .name = e->read.key,
+					   .on_event = on_event,
+					   .is_of_local_cache = true };
 	trackers_add_key(trackers, d, &e->tracked);
 }

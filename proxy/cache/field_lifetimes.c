@@ -1,5 +1,6 @@
 #include "proxy/cache/field_lifetimes.h"
 
+#include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
 
 struct lifetime_question {
@@ -16,6 +17,15 @@ static void finish(struct lifetime_question *q, int64_t lifetime_ms)
 	free(q);
 }
 
+static void warn_if_refused(struct report_link *l, const char *command, struct slice answer)
+{
+	const struct dest *d = l->dest;
+	if (l->has_warned_of_hashes || !slice_begins(answer, SLICE("-NOPERM"))) return;
+	l->has_warned_of_hashes = true;
+	log_warn("pool %s: local_cache keeps no hashes of server %s: the pool's user needs %s",
+		 d->pool->spec->name, d->server->spec->ring_name, command);
+}
+
 static void on_lifetimes(void *ctx, const struct server_answer *a)
 {
 	struct lifetime_question *q = ctx;
@@ -23,6 +33,7 @@ static void on_lifetimes(void *ctx, const struct server_answer *a)
 	const bool is_unknown = slice_begins(a->bytes, SLICE("-ERR unknown command"));
 	int64_t least_ms = resp_enter(a->bytes, &lifetimes) || is_unknown ? -1 : 0, ms = 0;
 	q->link->lacks_field_lifetimes |= is_unknown;
+	warn_if_refused(q->link, "HPTTL", a->bytes);
 	while (lifetimes.left > 0) {
 		if (!resp_integer(resp_next(&lifetimes), &ms)) ms = 0;
 		q->lacks_field |= ms < -1;
@@ -53,6 +64,7 @@ static void on_fields(void *ctx, const struct server_answer *a)
 {
 	struct lifetime_question *q = ctx;
 	struct resp_cursor fields;
+	warn_if_refused(q->link, "HKEYS", a->bytes);
 	if (q->fn && resp_enter(a->bytes, &fields) && fields.left > 0 &&
 	    resp_has_only_texts(fields))
 		ask_lifetimes(q, fields.bytes);

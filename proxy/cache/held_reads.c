@@ -11,7 +11,7 @@ struct held_read {
 	struct partial_read split;
 	uint64_t ping; /* this read's cached part, and all later ones, wait for it */
 	uint64_t cached_bytes;
-	uint64_t stamp_of_all; /* in a Cluster: when the read came */
+	uint64_t slot_stamp; /* in a Cluster: when the read came */
 	struct entry_name *entries;
 	uint32_t entry_count;
 	bool is_released; /* the client gets the answer as soon as it comes */
@@ -67,11 +67,12 @@ static bool read_is_current(const struct held_read *r, const struct cache_table 
 }
 
 /* A Cluster may have sent an earlier script of the client to a node whose reports do not come here.
- * That script still waits in the queue of its slot, or has changed STAMP_OF_ALL. */
+ * That script still waits in the queue of its slot, or has changed the slot's stamp. */
 static bool read_may_pass_script(const struct held_read *r, const struct dest *d)
 {
-	return r->entry_count > 0 && (r->stamp_of_all != stamp_read(STAMP_OF_ALL) ||
-				      (d->pool->slots && retry_holds_client(d, r->base.req)));
+	return r->entry_count > 0 &&
+	       (r->slot_stamp != stamp_read(stamp_of_slot(r->base.req->slot)) ||
+		(d->pool->slots && retry_holds_client(d, r->base.req)));
 }
 
 /* --- a queue ------------------------------------------------------------------------------- */
@@ -243,7 +244,7 @@ static struct held_read *read_new(const struct held_server *s, struct request *r
 	r->cached_bytes = part->bytes;
 	r->entry_count = part->count;
 	if (bytes > 0) r->entries = memcpy(xmalloc(bytes), part->entries, bytes);
-	if (s->table->pool->slots) r->stamp_of_all = stamp_read(STAMP_OF_ALL);
+	if (s->table->pool->slots) r->slot_stamp = stamp_read(stamp_of_slot(req->slot));
 	r->is_released = !s->link;
 	q->server = s;
 	q->wait.on_end = on_reports;

@@ -2,8 +2,10 @@
 
 #include "proxy/cache/cache_fetch.h"
 #include "proxy/cache/held_reads.h"
+#include "proxy/cache/moved_keys.h"
 #include "proxy/cache/sent_requests.h"
 #include "proxy/cache/stale_items.h"
+#include "proxy/core/route.h"
 #include "proxy/retry/intake.h"
 #include "proxy/server/open_writes.h"
 #include "proxy/shared/flush_times.h"
@@ -33,9 +35,9 @@ struct pool_cache {
 	struct pool_cache *next;
 	struct local_caches *all;
 	struct cache_table table;
-	struct scratch room;  /* for a reply */
-	struct scratch names; /* struct entry_name: for a read of many keys */
-	struct server_cache servers[];
+	struct scratch room;	      /* for a reply */
+	struct scratch names;	      /* struct entry_name: for a read of many keys */
+	struct server_cache *servers; /* one for each server of the pool */
 };
 
 /* One read on its way through the cache. */
@@ -43,6 +45,7 @@ struct cache_visit {
 	struct server_cache *server;
 	struct cached_read read;
 	uint32_t lane;
+	uint32_t slot;	      /* request.slot */
 	uint32_t fetch_count; /* that it has begun */
 	bool is_held;	      /* the client has held reads for the server */
 	struct cached_part part;
@@ -78,10 +81,12 @@ static bool server_is_fit(struct server_cache *s)
 	return s->at.dest->meta == DEST_META_KNOWN;
 }
 
-static uint64_t stamps_of(const struct server_cache *s, uint64_t key_hash)
+static uint64_t stamps_of(const struct cache_visit *v, uint64_t key_hash)
 {
-	const uint64_t flushes = s->at.link ? 0 : stamp_read(stamp_of_server(s->at.dest->id));
-	return stamp_read(stamp_of_key(key_hash)) + stamp_read(STAMP_OF_ALL) + flushes;
+	const struct held_server *at = &v->server->at;
+	const uint64_t own = stamp_read(stamp_of_key(key_hash)) + stamp_read(STAMP_OF_ALL);
+	if (!at->link) return own + stamp_read(stamp_of_server(at->dest->id));
+	return v->slot != 0 ? own + stamp_read(stamp_of_slot(v->slot)) : own;
 }
 
 /* --- Redis: when may the cache answer? ----------------------------------------------------- */
@@ -173,7 +178,7 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 	const uint64_t key_hash = stamp_hash(v->read.key), hash = hash_of(v, key_hash);
 	const uint64_t now_us = core_now(t->core);
 	struct cache_entry *e = cache_table_find(t, hash, &v->read);
-	if (e && e->stamp != stamps_of(s, key_hash)) {
+	if (e && e->stamp != stamps_of(v, key_hash)) {
 		cache_entry_invalidate(e);
 	} else if (e && now_us >= e->until_us) {
 		cache_entry_drop(e);
@@ -184,8 +189,9 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 		return has_room && server_is_fit(s) ? e : NULL;
 	}
 	if (!admission_count(&t->admission, hash, now_us)) return NULL;
-	const uint64_t stamp = stamps_of(s, key_hash);
-	if (!stamp_is_at_rest(stamp) || v->fetch_count == FETCHES_PER_READ || !server_is_fit(s)) {
+	const uint64_t stamp = stamps_of(v, key_hash);
+	if (!stamp_is_at_rest(stamp) || v->fetch_count == FETCHES_PER_READ || !server_is_fit(s) ||
+	    (s->at.link && !tracker_takes_cached_key(s->at.link, v->read.key))) {
 		admission_favour(&t->admission, hash, now_us);
 		return NULL;
 	}
@@ -213,6 +219,7 @@ static bool pass_on(const struct cache_visit *v, struct request *req)
 static void give_hit(struct cache_visit *v, struct request *req, const struct cached_reply *reply)
 {
 	const struct cache_table *t = &v->server->cache->table;
+	if (v->server->at.link) v->server->at.link->hit_count++;
 	if (v->server->at.link && hold_hit(v, req, reply)) return;
 	metric_add(&t->metrics[POOL_local_cache_hits], v->part.count);
 	metric_add(&t->metrics[POOL_local_cache_saved_bytes], v->part.bytes);
@@ -285,7 +292,8 @@ static bool take_read(struct dest_cache *base, struct request *req)
 	const struct pool_spec *spec = s->cache->table.pool->spec;
 	struct cache_visit v = { .server = s,
 				 .read = { .key = req->key, .dialect = req->via.dialect },
-				 .lane = req->lane };
+				 .lane = req->lane,
+				 .slot = s->cache->table.pool->slots ? req->slot : 0 };
 	const enum read_form form =
 	    cached_read_form(spec->protocol, req->info, req->head, req->key_count, &v.read);
 	if (form == READ_UNCACHED) return false;
@@ -316,12 +324,37 @@ static void keep_order(struct dest_cache *base, const struct request *req)
 
 /* --- the caches of a worker ---------------------------------------------------------------- */
 
-static void cache_new(struct local_caches *all, const struct snapshot_view *view,
-		      const struct server_pool *pool)
+static void cache_attach(struct pool_cache *cache, const struct snapshot_view *view)
 {
-	const struct pool_spec *spec = pool->spec;
-	struct pool_cache *cache =
-	    xcalloc(1, sizeof(*cache) + spec->server_count * sizeof(cache->servers[0]));
+	const struct server_pool *pool = cache->table.pool;
+	cache->servers = xcalloc(pool->spec->server_count, sizeof(*cache->servers));
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		struct dest *d = view->dests[pool->dest_base + i];
+		struct server_cache *s = &cache->servers[i];
+		*s = (struct server_cache){ .base = { take_read, keep_order },
+					    .cache = cache,
+					    .at = { .table = &cache->table, .dest = d } };
+		if (pool->spec->protocol == PROTOCOL_REDIS)
+			s->at.link = trackers_link(cache->all->trackers, d);
+		d->cache = &s->base;
+	}
+}
+
+/* The reads that wait in the cache go to their servers. */
+static void cache_detach(struct pool_cache *cache)
+{
+	for (uint32_t i = 0; i < cache->table.pool->spec->server_count; i++)
+		cache->servers[i].at.dest->cache = NULL;
+	waiting_reads_release_pool(cache->all->waiting, cache->table.pool);
+	held_reads_release_all(&cache->table);
+	free(cache->servers);
+	cache->servers = NULL;
+}
+
+static struct pool_cache *cache_new(struct local_caches *all, struct core *core,
+				    const struct server_pool *pool)
+{
+	struct pool_cache *cache = xcalloc(1, sizeof(*cache));
 	if (!all->waiting) {
 		all->waiting = xmalloc(sizeof(*all->waiting));
 		waiting_reads_init(all->waiting);
@@ -330,43 +363,57 @@ static void cache_new(struct local_caches *all, const struct snapshot_view *view
 	cache->all = all;
 	cache->next = all->pools;
 	all->pools = cache;
-	cache_table_init(&cache->table, view->core, pool,
-			 spec->local_cache.memory_bytes / all->threads);
-	for (uint32_t i = 0; i < spec->server_count; i++) {
-		struct dest *d = view->dests[pool->dest_base + i];
-		struct server_cache *s = &cache->servers[i];
-		*s = (struct server_cache){ .base = { take_read, keep_order },
-					    .cache = cache,
-					    .at = { .table = &cache->table, .dest = d } };
-		if (spec->protocol == PROTOCOL_REDIS) s->at.link = trackers_link(all->trackers, d);
-		d->cache = &s->base;
-	}
+	cache_table_init(&cache->table, core, pool,
+			 pool->spec->local_cache.memory_bytes / all->threads);
+	return cache;
 }
 
 static void cache_free(struct pool_cache **link)
 {
 	struct pool_cache *cache = *link;
 	*link = cache->next;
-	for (uint32_t i = 0; i < cache->table.pool->spec->server_count; i++)
-		cache->servers[i].at.dest->cache = NULL;
-	waiting_reads_release_pool(cache->all->waiting, cache->table.pool);
-	held_reads_release_all(&cache->table);
+	cache_detach(cache);
 	cache_table_fini(&cache->table);
 	scratch_fini(&cache->room);
 	scratch_fini(&cache->names);
 	free(cache);
 }
 
+/* The pool that takes over the cache of `was`; or NULL. */
+static const struct server_pool *successor_of(const struct server_pool *was,
+					      const struct snapshot_view *view)
+{
+	const struct route *root = view_pool_root(view, was->spec->name);
+	const struct server_pool *is = root ? root->pool : NULL;
+	const bool fits = is && is->has_local_cache && is->stats == was->stats &&
+			  is->spec->protocol == was->spec->protocol &&
+			  local_cache_spec_equal(&is->spec->local_cache, &was->spec->local_cache);
+	return fits ? is : NULL;
+}
+
 void local_caches_adopt(struct local_caches *all, struct snapshot_view *view, uint64_t serial)
 {
 	for (struct pool_cache **link = &all->pools; *link;) {
-		const struct server_pool *pool = (*link)->table.pool;
-		if (view_pool_root(view, pool->spec->name) == pool->root) link = &(*link)->next;
-		else cache_free(link);
+		struct pool_cache *cache = *link;
+		const struct server_pool *pool = successor_of(cache->table.pool, view);
+		if (!pool) {
+			cache_free(link);
+			continue;
+		}
+		if (pool != cache->table.pool) {
+			cache_detach(cache);
+			moved_keys_drop(&cache->table, pool);
+			cache->table.pool = pool;
+		}
+		link = &cache->next;
 	}
-	for (uint32_t i = 0; i < view->pool_count; i++)
-		if (view->pools[i]->has_local_cache && view->pools[i]->serial > all->serial)
-			cache_new(all, view, view->pools[i]);
+	for (uint32_t i = 0; i < view->pool_count; i++) {
+		const struct server_pool *pool = view->pools[i];
+		if (!pool->has_local_cache || pool->serial <= all->serial) continue;
+		struct pool_cache *cache = all->pools;
+		while (cache && cache->table.pool != pool) cache = cache->next;
+		cache_attach(cache ? cache : cache_new(all, view->core, pool), view);
+	}
 	all->serial = serial;
 }
 

@@ -1,7 +1,8 @@
 /* local_cache.h - `local_cache`: a worker answers frequent reads itself.
  *
  * The cache stands between a pool's ring and its servers, so it also works below routes. Keys that
- * are moving do not come this way. A pool that changes in any way gets a new, empty cache.
+ * are moving do not come this way. When the pool changes, the keys whose server stays keep their
+ * entries.
  *
  * An entry is served only while all of this holds:
  * - no write of its key has passed this proxy since it was fetched: shared/write_stamps.h;

@@ -60,6 +60,7 @@ struct pool_slots {
 	bool are_known;	     /* false: its servers are the seeds, and must get no request */
 	bool has_lost_owner; /* a primary with slots has no address, and is none of its servers */
 	bool has_lost_shard; /* a server with slots has `is_lost` */
+	bool is_down;	     /* cluster_state:fail */
 	bool is_rebalancing; /* slots are moving, or have moved in the last seconds */
 	uint32_t channels_slot;	     /* its owner has the channels: redis/pubsub/channel_home.h */
 	uint32_t moving_count;	     /* slots whose keys are on two nodes */
@@ -113,6 +114,11 @@ struct server_pool {
 	bool has_replicas;		/* in this ring, or in the other one of its transition */
 	bool reads_replicas;		/* `reads: near` or `replicas` */
 	bool has_local_cache;
+	/* It is fenced, or its Cluster is down. Its keys may change where no cache hears of it. */
+	bool serves_nothing;
+	/* For caches. While the first stays the same, so do the ring and all servers. The second
+	 * also covers the slots of a Cluster. */
+	uint64_t servers_digest, placement_digest;
 	/* Copies from struct dialect, for the path of a request. */
 	bool counts_results, shares_connections, arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */

@@ -129,14 +129,14 @@ bool request_may_write(const struct request *req, enum protocol protocol)
 
 /* In a Cluster a script may follow its slot to another node. The cache has the slot's keys from the
  * owner that the proxy knows, and that node does not report the script's writes. */
-static uint32_t stamp_of_unknown_keys(const struct new_write *w, uint64_t server_id)
+static void add_unknown_keys(const struct new_write *w, uint64_t server_id)
 {
 	const struct server_pool *pool = w->pool;
-	const bool is_redirected =
-	    pool->slots && w->req->slot != 0 &&
-	    pool->servers[pool->slots->owners[w->req->slot - 1]].id != server_id &&
-	    !pool_slot_is_moving(pool->slots, w->req->slot - 1U);
-	return is_redirected ? STAMP_OF_ALL : stamp_of_server(server_id);
+	const uint32_t slot = w->req->slot;
+	add_stamp(w, stamp_of_server(server_id));
+	if (pool->slots && slot != 0 &&
+	    pool->servers[pool->slots->owners[slot - 1]].id != server_id)
+		add_stamp(w, stamp_of_slot(slot));
 }
 
 void open_writes_add(struct open_writes **writes, struct core *core, const struct server_pool *pool,
@@ -148,7 +148,7 @@ void open_writes_add(struct open_writes **writes, struct core *core, const struc
 	struct new_write w = { .all = *writes, .core = core, .pool = pool, .req = req };
 	w.all->parser.learnt = core->parser.learnt;
 	if (!(protocol == PROTOCOL_REDIS ? add_redis_keys(&w) : add_memcached_keys(&w)))
-		add_stamp(&w, stamp_of_unknown_keys(&w, server_id));
+		add_unknown_keys(&w, server_id);
 	parser_trim(&w.all->parser);
 }
 

@@ -10,7 +10,7 @@
 enum {
 	TICK_US = 1000000,
 	GUARD_TICK_US = 250000,
-	UNUSED_US = 3000000, /* until the connection closes */
+	UNUSED_US = 3000000, /* until the connection closes, or rests */
 	PING_US = 5000000,   /* without a word from the server, until it gets a PING */
 	ANSWER_US = 5000000, /* without an answer that is owed, until the connection is given up */
 	GUARD_GREETING_US = 2000000,
@@ -78,7 +78,7 @@ static void link_close(struct report_link *l)
 	l->is_open = l->is_ready = false;
 	l->pong_count = l->ping_count;
 	io_timer_set(&l->tick, 0);
-	l->ops->on_close(l);
+	l->ops->on_loss(l);
 	link_end_waits(l);
 }
 
@@ -166,8 +166,10 @@ static void link_on_pong(void *ctx, const struct server_answer *a)
 {
 	struct report_link *l = ctx;
 	if (!report_link_accepts(l, a)) return;
-	if (++l->pong_count + TIMED_PINGS > l->ping_count)
-		l->fresh_us = l->ping_us[l->pong_count % TIMED_PINGS];
+	const uint64_t asked_us = l->ping_us[++l->pong_count % TIMED_PINGS];
+	if (l->pong_count + TIMED_PINGS > l->ping_count && asked_us > l->fresh_us)
+		l->fresh_us = asked_us;
+	l->keeps_failing &= !l->is_ready;
 	link_end_waits(l);
 }
 
@@ -223,6 +225,7 @@ static void link_on_push(void *ctx, struct slice push)
 	if (!l->is_open || (l->guards_caches && MUTATED(NOREPORT))) return;
 	if (!resp_enter(push, &parts) || parts.left != 2) return;
 	if (!slice_eq(resp_text(resp_next(&parts)), SLICE("invalidate"))) return;
+	l->push_count++;
 	if (!resp_enter(parts.bytes, &names)) l->ops->on_change(l, (struct slice){ 0 });
 	while (names.left > 0) {
 		const struct slice name = resp_text(resp_next(&names));
@@ -254,12 +257,26 @@ static bool link_is_fenced(const struct report_link *l)
 
 static bool link_is_misplaced(const struct report_link *l)
 {
-	return link_is_fenced(l) || !net_addr_equal(&l->addr, address_in_use(l->dest));
+	return l->is_outdated || link_is_fenced(l) ||
+	       !net_addr_equal(&l->addr, address_in_use(l->dest));
+}
+
+/* True while cached values may depend on it. */
+static bool link_is_alert(const struct report_link *l)
+{
+	return l->guards_caches && l->unused_us < UNUSED_US;
 }
 
 static uint64_t link_tick_us(const struct report_link *l)
 {
-	return l->guards_caches ? GUARD_TICK_US : TICK_US;
+	return link_is_alert(l) ? GUARD_TICK_US : TICK_US;
+}
+
+static bool link_is_needless(const struct report_link *l)
+{
+	const uint64_t idle_us = l->dest->pool->spec->server_idle_timeout_ms * UINT64_C(1000);
+	return l->unused_us >= UNUSED_US &&
+	       (!l->keeps_id || (idle_us > 0 && l->unused_us >= idle_us));
 }
 
 static bool link_is_owed(const struct report_link *l)
@@ -269,8 +286,21 @@ static bool link_is_owed(const struct report_link *l)
 
 static bool link_is_silent(const struct report_link *l)
 {
-	if (!l->guards_caches) return link_is_owed(l) && l->silent_us >= ANSWER_US;
+	if (!l->guards_caches || (l->keeps_id && l->is_ready))
+		return link_is_owed(l) && l->silent_us >= ANSWER_US;
 	return l->is_ready ? !report_link_is_fresh(l) : l->silent_us >= GUARD_GREETING_US;
+}
+
+/* After a silence the owner drops all keys. Keys that come later have missed no report. */
+static void link_keep_fresh(struct report_link *l)
+{
+	if (!l->is_ready) return;
+	if (core_now(l->core) >= l->fresh_us + REPORTS_SILENCE_US) {
+		l->fresh_us = core_now(l->core);
+		l->keeps_failing = true;
+		l->ops->on_loss(l);
+	}
+	if (l->ping_count - l->pong_count < TIMED_PINGS) report_link_ping(l);
 }
 
 static void link_on_tick(int fd, short what, void *owner)
@@ -289,10 +319,10 @@ static void link_on_tick(int fd, short what, void *owner)
 	}
 	l->unused_us = l->ops->is_used(l) ? 0 : l->unused_us + link_tick_us(l);
 	l->silent_us += link_tick_us(l);
-	if (l->unused_us >= UNUSED_US || link_is_misplaced(l)) link_close(l);
+	if (link_is_needless(l) || link_is_misplaced(l)) link_close(l);
 	else if (link_is_silent(l)) link_fail(l, SLICE("it does not answer"), false);
-	else if (l->guards_caches ? l->is_ready : !link_is_owed(l) && l->silent_us >= PING_US)
-		report_link_ping(l);
+	else if (link_is_alert(l)) link_keep_fresh(l);
+	else if (!link_is_owed(l) && l->silent_us >= PING_US) report_link_ping(l);
 }
 
 static void link_open(struct report_link *l)
@@ -301,7 +331,7 @@ static void link_open(struct report_link *l)
 	const struct dest *d = l->dest;
 	const struct credentials login = credentials_of(d->pool->spec, d->server->spec);
 	l->addr = *address_in_use(d);
-	l->has_worked = l->lacks_field_lifetimes = false;
+	l->has_worked = l->lacks_field_lifetimes = l->is_outdated = false;
 	if (l->addr.len == 0 || link_is_fenced(l) || is_denied_by_dns(d)) return;
 	const struct address_list addresses = { .items = { l->addr }, .count = 1 };
 	const struct server_peer peer = {
@@ -325,15 +355,25 @@ static void link_open(struct report_link *l)
 	link_free_conn(l);
 	l->conn = server_conn_new(&l->core->loop, &peer, &events, l);
 	l->is_open = true;
-	l->silent_us = 0;
+	l->silent_us = l->unused_us = 0;
 	io_timer_set(&l->tick, link_tick_us(l));
 }
 
 bool report_link_use(struct report_link *l)
 {
 	if (!l->is_open && core_now(l->core) >= l->retry_at_us) link_open(l);
+	if (l->unused_us >= UNUSED_US && l->is_open && l->guards_caches) {
+		l->fresh_us = core_now(l->core); /* it has rested, and so has no keys */
+		io_timer_set(&l->tick, GUARD_TICK_US);
+	}
 	l->unused_us = 0;
 	return l->is_open;
+}
+
+void report_link_renew(struct report_link *l)
+{
+	l->is_outdated = true;
+	io_timer_set(&l->tick, 0);
 }
 
 bool report_link_adopt(struct report_link *l, const struct snapshot_view *view)

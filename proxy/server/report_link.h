@@ -1,7 +1,7 @@
 /* report_link.h - a connection on which a Redis server reports changes of keys: CLIENT TRACKING.
  *
  * It is an extra connection of one worker, and speaks RESP3. Its owner opens it and says which keys
- * it wants. It closes a few seconds after the owner has no more use for it.
+ * it wants. It closes a few seconds after the owner has no more use for it, unless it `keeps_id`.
  *
  * Threads:   the worker's own.
  * Ownership: part of its owner, whose memory must stay until the end of the turn.
@@ -22,7 +22,7 @@ struct report_link;
 struct report_link_ops {
 	void (*on_up)(struct report_link *l); /* must call report_link_track() */
 	void (*on_change)(struct report_link *l, struct slice key); /* key.p NULL: FLUSHALL */
-	void (*on_close)(struct report_link *l);
+	void (*on_loss)(struct report_link *l);			    /* reports may be missing */
 	bool (*is_used)(const struct report_link *l);
 };
 
@@ -40,14 +40,22 @@ struct report_link {
 	/* Cached values depend on it. It sends PING every 250 ms, and takes REPORTS_SILENCE_US for
 	 * a loss. Other links wait for seconds. */
 	bool guards_caches;
+	/* The owner sets it. Redis keeps a connection's id with each key until that key changes,
+	 * also when the connection has closed. So this link stays open without use, and through a
+	 * short silence. */
+	bool keeps_id;
+	bool is_outdated; /* report_link_renew() */
 	bool is_open;
-	bool is_ready;	    /* the server has accepted CLIENT TRACKING on this connection */
-	bool has_worked;    /* this connection, or the last one; the owner may set it */
-	bool keeps_failing; /* the last connection never got ready, so nobody waits for the next */
+	bool is_ready;		    /* the server has accepted CLIENT TRACKING on this connection */
+	bool has_worked;	    /* this connection, or the last one; the owner may set it */
+	bool keeps_failing;	    /* it is silent, or never got ready; so nobody waits for it */
 	bool lacks_field_lifetimes; /* this connection has found that HPTTL is unknown */
-	char *refusal;		    /* why the server does not report at all; or NULL */
-	uint64_t fresh_us;	    /* all changes before this time have been reported */
+	bool has_warned_of_hashes;
+	char *refusal;	   /* why the server does not report at all; or NULL */
+	uint64_t fresh_us; /* all changes before this time have been reported */
 	uint64_t ping_count, pong_count;
+	uint64_t push_count,
+	    hit_count; /* the server's messages; reads that the local cache has saved */
 	/* Callbacks of a connection must not free it: after a failure it stays until the tick. */
 	struct server_conn *conn;
 
@@ -69,6 +77,8 @@ void report_link_fini(struct report_link *l);
 
 /* Opens the link, unless it pauses after a failure. True: it is open. */
 bool report_link_use(struct report_link *l);
+/* Closes the link after this turn. The next use opens a new connection. */
+void report_link_renew(struct report_link *l);
 /* These three are for a link whose connection is up. The first sends a CLIENT TRACKING command. */
 void report_link_track(struct report_link *l, const struct slice *words, size_t count);
 void report_link_ask(struct report_link *l, server_answer_fn fn, const struct slice *words,
@@ -102,7 +112,8 @@ static inline uint64_t report_link_wait_us(const struct server_pool *pool)
 
 static inline bool report_link_is_fresh(const struct report_link *l)
 {
-	return l->is_ready && core_now(l->core) < l->fresh_us + REPORTS_SILENCE_US;
+	return l->is_ready && !l->keeps_failing &&
+	       core_now(l->core) < l->fresh_us + REPORTS_SILENCE_US;
 }
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/server/redirection.h"
+#include "proxy/server/tracking_table.h"
 
 /* All users of one key name. */
 struct key_users {
@@ -22,6 +23,7 @@ struct tracker {
 	struct key_users *by_name;
 	TAILQ_HEAD(, tracked_key) asked;      /* in the order of their commands */
 	uint64_t command_count, answer_count; /* about keys, on this connection */
+	struct tracking_table table;
 };
 
 /* --- keys ---------------------------------------------------------------------------------- */
@@ -38,6 +40,7 @@ static void key_join(struct tracker *t, struct tracked_key *key)
 	}
 	LIST_INSERT_HEAD(&users->keys, key, by_name);
 	key->users = users;
+	t->table.other_key_count += !key->is_of_local_cache;
 }
 
 void tracked_key_forget(struct tracked_key *key)
@@ -48,6 +51,7 @@ void tracked_key_forget(struct tracked_key *key)
 	if (key->state == TRACK_ASKED) TAILQ_REMOVE(&t->asked, key, asked);
 	key->state = TRACK_OFF;
 	key->users = NULL;
+	t->table.other_key_count -= !key->is_of_local_cache;
 	LIST_REMOVE(key, by_name);
 	if (!LIST_EMPTY(&users->keys)) return;
 	HASH_DELETE(hh, t->by_name, users);
@@ -106,6 +110,7 @@ static void tracker_ask(struct tracker *t, struct tracked_key *key)
 {
 	const struct slice verb = t->link.guards_caches ? SLICE("PTTL") : SLICE("EXISTS");
 	key->command_number = ++t->command_count;
+	tracking_table_on_question(&t->table);
 	report_link_ask(&t->link, tracker_on_answer, RESP_WORDS(verb, key->name));
 }
 
@@ -127,14 +132,15 @@ static void tracker_on_up(struct report_link *l)
 		report_link_ask(l, tracker_on_trial,
 				RESP_WORDS(SLICE("PTTL"), SLICE(RESP_OWN_PREFIX)));
 	}
-	report_link_track(l, RESP_WORDS(SLICE("CLIENT"), SLICE("TRACKING"), SLICE("ON")));
+	tracking_table_begin(&t->table);
 	TAILQ_FOREACH (key, &t->asked, asked) tracker_ask(t, key);
 }
 
 static void tracker_on_change(struct report_link *l, struct slice name)
 {
-	const struct tracker *t = (struct tracker *)l;
+	struct tracker *t = (struct tracker *)l;
 	struct key_users *users = NULL, *next = NULL;
+	tracking_table_on_report(&t->table);
 	if (!name.p) {
 		HASH_ITER (hh, t->by_name, users, next) users_tell(users, TRACK_FLUSHED);
 		return;
@@ -143,7 +149,7 @@ static void tracker_on_change(struct report_link *l, struct slice name)
 	if (users) users_tell(users, TRACK_CHANGED);
 }
 
-static void tracker_on_close(struct report_link *l)
+static void tracker_on_loss(struct report_link *l)
 {
 	const struct tracker *t = (struct tracker *)l;
 	while (t->by_name) {
@@ -164,7 +170,7 @@ static bool tracker_is_used(const struct report_link *l)
 static struct tracker *tracker_of(struct trackers *all, struct dest *d)
 {
 	static const struct report_link_ops ops = { tracker_on_up, tracker_on_change,
-						    tracker_on_close, tracker_is_used };
+						    tracker_on_loss, tracker_is_used };
 	struct tracker *t = NULL;
 	HASH_FIND(hh, all->by_server, &d->id, sizeof(d->id), t);
 	if (t) return t;
@@ -172,6 +178,7 @@ static struct tracker *tracker_of(struct trackers *all, struct dest *d)
 	t->server_id = d->id;
 	report_link_init(&t->link, &ops, d, all->guard_caches);
 	TAILQ_INIT(&t->asked);
+	t->table.link = &t->link;
 	HASH_ADD(hh, all->by_server, server_id, sizeof(t->server_id), t);
 	return t;
 }
@@ -187,10 +194,17 @@ void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *
 	if (key->state != TRACK_OFF) return;
 	struct tracker *t = key->users ? key->users->tracker : tracker_of(all, d);
 	if (!report_link_use(&t->link)) return;
+	if (!key->is_of_local_cache && !tracking_table_takes_other_key(&t->table, key->name))
+		return;
 	if (!key->users) key_join(t, key);
 	key->state = TRACK_ASKED;
 	TAILQ_INSERT_TAIL(&t->asked, key, asked);
 	if (server_conn_up(t->link.conn)) tracker_ask(t, key); /* else tracker_on_up() asks */
+}
+
+bool tracker_takes_cached_key(struct report_link *l, struct slice key)
+{
+	return tracking_table_takes_cached_key(&((struct tracker *)l)->table, key);
 }
 
 static void tracker_on_garbage(struct garbage *garbage)
@@ -201,6 +215,7 @@ static void tracker_on_garbage(struct garbage *garbage)
 static void tracker_free(struct trackers *all, struct tracker *t)
 {
 	report_link_fini(&t->link);
+	tracking_table_fini(&t->table);
 	HASH_DELETE(hh, all->by_server, t);
 	core_discard(t->link.core, &t->garbage, tracker_on_garbage);
 }

@@ -5,7 +5,8 @@
  * also reports FLUSHALL, and a key that it drops from a full tracking table. It does not report
  * SWAPDB or changes of a stream's groups.
  *
- * The connection opens for the first key, and closes a few seconds after the last one has gone.
+ * The connection opens for the first key. For blocking commands it closes a few seconds after the
+ * last one has gone; for caches, see tracking_table.h.
  *
  * Threads:   the worker's own.
  * Ownership: a struct tracked_key is part of its user, who calls tracked_key_forget() at the end.
@@ -33,10 +34,11 @@ enum track_event {
 };
 
 struct tracked_key {
-	/* The user sets these two, and zeroes the rest. on_event() may forget this key, but no
+	/* The user sets these three, and zeroes the rest. on_event() may forget this key, but no
 	 * other key of its server, and must not add one. */
 	struct slice name;
 	void (*on_event)(struct tracked_key *key, enum track_event event);
+	bool is_of_local_cache;
 
 	enum track_state state;
 	struct key_users *users; /* in its tracker's table; or NULL */
@@ -63,6 +65,8 @@ struct report_link *trackers_link(struct trackers *all, struct dest *d);
 /* Have the server `d` of the newest view report the next change of the key. Does nothing if that
  * server has been asked already. */
 void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *key);
+/* May the local cache add this key now? `l`: a result of trackers_link() that is ready. */
+bool tracker_takes_cached_key(struct report_link *l, struct slice key);
 /* Will the server `d` report the next change of the key? `d` may be NULL. */
 bool tracked_key_is_on(const struct tracked_key *key, const struct dest *d);
 /* The link that the key was last asked on; NULL: none, or it was lost. */

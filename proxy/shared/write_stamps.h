@@ -37,6 +37,12 @@ static inline uint32_t stamp_of_server(uint64_t server_id)
 	return KEY_STAMPS + (uint32_t)(server_id % SERVER_STAMPS);
 }
 
+/* Counts for every key of a Cluster's slot. `slot`: as in struct request. */
+static inline uint32_t stamp_of_slot(uint32_t slot)
+{
+	return stamp_of_key(slot);
+}
+
 static inline uint64_t stamp_read(uint32_t stamp)
 {
 	return __atomic_load_n(&write_stamps[stamp], __ATOMIC_ACQUIRE);

@@ -26,6 +26,7 @@
 struct shared_ring {
 	struct ring *ring;
 	uint32_t refs;
+	uint64_t serial; /* of the first snapshot that has it */
 };
 
 const struct codec *codec_of(enum protocol p)
@@ -57,7 +58,8 @@ static enum err pool_build_ring(struct server_pool *p, const struct built_pool *
 	if (e == ERR_NONE) {
 		if (shared) p->ring = shared->ring;
 		else shared = xcalloc(1, sizeof(*shared));
-		*shared = (struct shared_ring){ p->ring, shared->refs + 1 };
+		*shared = (struct shared_ring){ p->ring, shared->refs + 1,
+						shared->refs > 0 ? shared->serial : p->serial };
 		*shared_out = shared;
 		return ERR_NONE;
 	}
@@ -281,6 +283,33 @@ static enum err build_root(struct built_pool *b, const struct snapshot_input *in
 	return p->root ? ERR_NONE : ERR_NOMEM;
 }
 
+static uint64_t add_server(uint64_t digest, const struct pool_server *s)
+{
+	const uint64_t facts[] = { s->id, s->spec->ejected, s->spec->held };
+	digest = XXH3_64bits_withSeed(facts, sizeof(facts), digest);
+	return XXH3_64bits_withSeed(&s->addr.ss, s->addr.len, digest);
+}
+
+/* Each step of a transition counts as a change. */
+static void build_digests(struct built_pool *b)
+{
+	struct server_pool *p = &b->rings[0];
+	p->serves_nothing = b->fence != ERR_NONE || (p->slots && p->slots->is_down);
+	const uint64_t facts[] = { p->serves_nothing, p->next ? p->serial : 0,
+				   p->slots ? 0 : b->shared[0]->serial };
+	uint64_t digest = XXH3_64bits(facts, sizeof(facts));
+	for (uint32_t i = 0; i < p->spec->server_count; i++) {
+		const struct server_copy *copy = p->servers[i].copy;
+		digest = add_server(digest, &p->servers[i]);
+		for (uint32_t k = 0; copy && k < copy->replica_count; k++)
+			digest = add_server(digest, &copy->replicas[k]);
+	}
+	p->servers_digest = p->placement_digest = digest;
+	if (p->slots)
+		p->placement_digest = XXH3_64bits_withSeed(
+		    p->slots->moving, sizeof(p->slots->moving), digest + p->slots->digest);
+}
+
 enum err built_pool_new(const struct pool_spec *spec, const struct snapshot_input *in,
 			const struct pool_site *site, struct built_pool **pool_out,
 			struct err_at *where_out)
@@ -299,7 +328,8 @@ enum err built_pool_new(const struct pool_spec *spec, const struct snapshot_inpu
 	enum err e = pool_build(b, &b->spec, in, site, where_out);
 	if (e == ERR_NONE && spec->transition) e = build_next(b, in, site, where_out);
 	if (e == ERR_NONE) e = build_root(b, in);
-	if (e != ERR_NONE) built_pool_unref(b);
+	if (e == ERR_NONE) build_digests(b);
+	else built_pool_unref(b);
 	*pool_out = e == ERR_NONE ? b : NULL;
 	return e;
 }

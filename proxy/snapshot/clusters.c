@@ -82,8 +82,8 @@ static void log_servers(const struct cluster_plan *was, const struct cluster_pla
 				   was->spec.servers[i].ring_name);
 }
 
-/* A primary that is cut off stops serving, but reports no change. The new snapshot empties the
- * caches. */
+/* A primary that is cut off stops serving, but reports no change. So caches must learn of
+ * `is_down`. */
 static uint64_t cluster_digest(const struct cluster *c)
 {
 	const struct cluster_facts *facts = cluster_watch_facts(c->watch);
@@ -102,6 +102,7 @@ static void cluster_plan_anew(struct cluster *c)
 		    server_set_equal(server_set_of(&was->spec), server_set_of(&plan->spec)))
 			c->moved_us = clock_now_us();
 	}
+	plan->slots.is_down = cluster_watch_facts(c->watch)->is_down;
 	plan->slots.is_rebalancing = is_rebalancing(c);
 	if (plan->slots.is_rebalancing) plan->slots.calm_digest = 0;
 	c->digest = cluster_digest(c);

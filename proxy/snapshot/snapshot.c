@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/model/pool/topology.h"
@@ -105,6 +106,15 @@ static const struct route *snapshot_enter_route(struct snapshot *s, const struct
 	return root;
 }
 
+static uint64_t add_route(uint64_t digest, const json_t *routes, const char *name)
+{
+	char *text = json_dumps(routes, JSON_COMPACT | JSON_SORT_KEYS);
+	if (!text) abort();
+	digest = XXH3_64bits_withSeed(text, strlen(text), digest);
+	free(text);
+	return XXH3_64bits_withSeed(name, strlen(name), digest);
+}
+
 /* Where listener `i` leads by its route. */
 static void snapshot_build_route(struct snapshot *s, uint32_t i, const struct snapshot_input *in)
 {
@@ -114,6 +124,8 @@ static void snapshot_build_route(struct snapshot *s, uint32_t i, const struct sn
 	if (!json_object_get(t.routes, name))
 		s->no_pool[i] = xasprintf("there is no route '%.80s'", name);
 	if (!s->trees[i]) return;
+	if (s->trees[i]->pool->spec->protocol == PROTOCOL_REDIS)
+		s->routes_digest = add_route(s->routes_digest + i, t.routes, name);
 	if (s->about) s->entries[i] = s->trees[i] = route_admin_new(s->trees[i], s->about);
 	if (!in->proxy->spool && route_has_type(&t, name, ROUTE_SPOOL))
 		s->no_pool[i] = xasprintf("route '%.80s' cannot keep failed deletes: 'spool' is "

@@ -17,7 +17,8 @@
 
 struct snapshot {
 	struct snapshot_life life;
-	uint64_t serial; /* counts up with every snapshot of this process             */
+	uint64_t serial;	/* counts up with every snapshot of this process             */
+	uint64_t routes_digest; /* for caches: of the routes of all listeners for Redis */
 	struct topology *topology;
 	struct proxy_spec limits; /* its numbers; its strings are not here           */
 	struct dialect dialect;

@@ -5,6 +5,7 @@
 #include "proxy/redis/tracking/key_servers.h"
 #include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
+#include "proxy/redis/tracking/read_keys.h"
 #include "proxy/shared/write_stamps.h"
 
 enum {
@@ -31,7 +32,7 @@ struct listening {
 	LIST_ENTRY(listening) by_link, by_client;
 	struct tracking *owner;
 	struct broadcast *source;
-	struct slice database; /* its prefix; a client joins anew when its pool changes */
+	struct slice database; /* its prefix; the text lies behind this struct */
 	bool has_gap;
 	/* For a script: the owner's generation when it began. 0: for BCAST. */
 	uint64_t script_generation;
@@ -41,8 +42,9 @@ struct listening {
 static struct listening *listening_new(struct tracking *t, struct broadcast *b,
 				       struct slice database)
 {
-	struct listening *l = xmalloc(sizeof(*l));
-	*l = (struct listening){ .owner = t, .source = b, .database = database };
+	struct listening *l = xmalloc(sizeof(*l) + database.n);
+	*l = (struct listening){ .owner = t, .source = b };
+	l->database = (struct slice){ memcpy(l + 1, database.p, database.n), database.n };
 	LIST_INSERT_HEAD(&b->listenings, l, by_link);
 	LIST_INSERT_HEAD(&t->listenings, l, by_client);
 	return l;
@@ -76,11 +78,12 @@ static void on_up(struct report_link *l)
 }
 
 /* The local cache has another link, which may be behind. It must not give the old value to a client
- * that has just been told. */
+ * that has just been told. Without a key, hits of that server wait for the cache's own reports. */
 static void outdate_local_cache(const struct broadcast *b, struct slice key)
 {
 	if (b->link.dest->pool->has_local_cache)
-		stamp_change(key.p ? stamp_of_key(stamp_hash(key)) : STAMP_OF_ALL);
+		stamp_change(key.p ? stamp_of_key(stamp_hash(key))
+				   : stamp_of_server(b->link.dest->id));
 }
 
 static void tell_key(const struct broadcast *b, const struct listening *to, struct slice key)
@@ -108,7 +111,7 @@ static void tell_after_script(struct listening *to, struct slice key)
 	const struct redis_user *user = t->client->session.user;
 	const bool may_have_result = to->script_generation == t->generation;
 	if (!may_have_result || !key.p || to->reports_left-- == 0) {
-		if (may_have_result) notice_all(t, NOTICE_REPORTED);
+		if (may_have_result) read_keys_invalidate_all(t, NOTICE_REPORTED);
 		listening_free(to);
 		return;
 	}
@@ -157,7 +160,7 @@ static void begin_gap(struct broadcast *b, struct listening *of)
 	io_timer_set(&b->tick, TRACKING_TICK_US);
 }
 
-static void on_close(struct report_link *l)
+static void on_loss(struct report_link *l)
 {
 	struct broadcast *b = (struct broadcast *)l;
 	struct listening *to = NULL, *next = NULL;
@@ -200,7 +203,7 @@ static bool is_used(const struct report_link *l)
 
 static struct broadcast *broadcast_of(struct dest *d, bool has_all_keys)
 {
-	static const struct report_link_ops ops = { on_up, on_change, on_close, is_used };
+	static const struct report_link_ops ops = { on_up, on_change, on_loss, is_used };
 	struct worker_tracking *all = worker_of(d->core)->tracking;
 	const uint64_t id = 2 * d->id + has_all_keys;
 	struct broadcast *b = NULL;

@@ -37,6 +37,7 @@ struct found_servers {
 static void find_in_pool(struct found_servers *found, const struct server_pool *pool,
 			 struct slice key)
 {
+	if (pool->serves_nothing) return;
 	/* The owner of a moving slot does not report a key that a client creates at the target. */
 	if (pool->slots && pool_slot_is_moving(pool->slots, slot_of_key(key))) return;
 	if (pool->next) find_in_pool(found, pool->next, key);
@@ -69,16 +70,21 @@ struct server_visit {
 	void *ctx;
 };
 
+static bool has_ejected(const struct server_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
+		if (pool->servers[i].spec->ejected) return true;
+	return false;
+}
+
 static void visit_pool(const struct server_pool *pool, void *ctx)
 {
 	const struct server_visit *v = ctx;
-	bool has_ejected = false;
-	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		if (pool->servers[i].spec->ejected) has_ejected = true;
-		else v->fn(v->view->dests[pool->dest_base + i], v->ctx);
-	}
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
+		if (!pool->servers[i].spec->ejected)
+			v->fn(v->view->dests[pool->dest_base + i], v->ctx);
 	if (pool->next) visit_pool(pool->next, ctx);
-	if (pool->failover && has_ejected) visit_pool(pool->failover->pool, ctx);
+	if (pool->failover && has_ejected(pool)) visit_pool(pool->failover->pool, ctx);
 }
 
 void key_servers_each(const struct snapshot_view *view, const struct route *entry,
@@ -89,23 +95,41 @@ void key_servers_each(const struct snapshot_view *view, const struct route *entr
 	else visit_pool(entry->pool, &v);
 }
 
-/* A pool is built anew when it or its failover pool changes. Each snapshot has new routes. */
-static void add_to_digest(const struct client_conn *c, const struct route *entry,
-			  struct slice prefix, void *ctx)
+static void add_number(uint64_t *digest, uint64_t number)
 {
-	uint64_t *digest = ctx;
-	const bool is_pool = entry == entry->pool->root;
-	const uint64_t facts[] = { is_pool ? entry->pool->serial
-					   : c->worker->core.view->snapshot->serial,
-				   entry->pool->limits.pool };
-	(void)prefix;
-	*digest = XXH3_64bits_withSeed(facts, sizeof(facts), *digest);
+	*digest = XXH3_64bits_withSeed(&number, sizeof(number), *digest);
 }
 
-uint64_t key_servers_digest(const struct client_conn *c)
+static void add_pool(const struct server_pool *pool, void *ctx)
+{
+	struct key_digests *d = ctx;
+	add_number(&d->servers, pool->servers_digest);
+	add_number(&d->placement, pool->placement_digest);
+	if (pool->failover && has_ejected(pool)) add_pool(pool->failover->pool, d);
+}
+
+static void add_database(const struct client_conn *c, const struct route *entry,
+			 struct slice prefix, void *ctx)
+{
+	struct key_digests *d = ctx;
+	d->names = XXH3_64bits_withSeed(prefix.p, prefix.n, d->names);
+	if (entry->type->each_pool) entry->type->each_pool(entry, add_pool, d);
+	else add_pool(entry->pool, d);
+	if (entry == entry->pool->root) return;
+	add_number(&d->servers, c->worker->core.view->snapshot->routes_digest);
+	add_number(&d->placement, c->worker->core.view->snapshot->routes_digest);
+}
+
+struct key_digests key_servers_digests(const struct client_conn *c)
 {
 	const char *user = c->session.user ? redis_user_name(c->session.user) : "";
-	uint64_t digest = XXH3_64bits(user, strlen(user));
-	client_each_database(c, add_to_digest, &digest);
-	return digest;
+	const struct route *home = worker_entry(c->worker, c->home);
+	struct key_digests d = { .names = XXH3_64bits(user, strlen(user)) };
+	for (uint32_t i = 0; home && i < home->pool->spec->database_count; i++) {
+		const struct database_spec *database = &home->pool->spec->databases[i];
+		const char *pool = database->pool ? database->pool : "";
+		d.names = XXH3_64bits_withSeed(pool, strlen(pool), d.names + database->number);
+	}
+	client_each_database(c, add_database, &d);
+	return d;
 }

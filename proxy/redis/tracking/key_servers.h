@@ -10,6 +10,13 @@
 
 enum { KEY_SERVERS_MAX = 4 };
 
+/* Of all databases of a client. */
+struct key_digests {
+	uint64_t names;	    /* its user, and what its databases are */
+	uint64_t servers;   /* the routes, the rings and their servers */
+	uint64_t placement; /* the same, and the slots of a Cluster */
+};
+
 /* NULL: keys behind `entry` can be tracked. Else the reason. */
 const char *key_servers_obstacle(const struct route *entry);
 /* The servers at which the key can change: two while it moves. Returns how many; 0: none answers.
@@ -19,7 +26,6 @@ uint32_t key_servers_find(const struct snapshot_view *view, const struct route *
 /* Calls fn for each server behind `entry` that is not ejected, perhaps twice. */
 void key_servers_each(const struct snapshot_view *view, const struct route *entry,
 		      void (*fn)(struct dest *d, void *ctx), void *ctx);
-/* Changes with the client's user, and whenever a key of its databases may get another server. */
-uint64_t key_servers_digest(const struct client_conn *c);
+struct key_digests key_servers_digests(const struct client_conn *c);
 
 #endif

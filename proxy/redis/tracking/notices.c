@@ -50,10 +50,12 @@ void notice_all(struct tracking *t, enum notice_cause cause)
 	add(t, (struct slice){ 0 }, cause);
 }
 
+/* `tracking_max` and `pipeline_max` bound the notices of keys that the client has read. */
 void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
 {
 	if (cause == NOTICE_OF_WAIT) resp_put_bulk(&t->after_wait, key);
-	else if (t->notices.n > NOTICES_MAX_BYTES) notice_all(t, cause);
+	else if (t->notices.n > NOTICES_MAX_BYTES && !LIST_EMPTY(&t->listenings))
+		notice_all(t, cause);
 	else add(t, key, cause);
 	tracking_mark_due(t);
 }
@@ -117,9 +119,10 @@ void notices_place(struct tracking *t)
 	scratch_fini(&text);
 }
 
-/* When the oldest request without a reply began. A command that waits is the client's last. */
-static uint64_t open_since_us(const struct client_conn *c)
+/* A command that waits is the client's last. */
+uint64_t notices_open_since_us(const struct tracking *t)
 {
+	const struct client_conn *c = t->client;
 	if (!c->last || (c->waiter && c->in_flight == 1)) return UINT64_MAX;
 	return c->last->client_next->start_us;
 }
@@ -127,7 +130,7 @@ static uint64_t open_since_us(const struct client_conn *c)
 /* Appends the keys that are to be sent now, and keeps the notices that still wait. */
 static void take_due(struct tracking *t, struct scratch *keys)
 {
-	const uint64_t open_us = open_since_us(t->client), now_us = tracking_now(t);
+	const uint64_t open_us = notices_open_since_us(t), now_us = tracking_now(t);
 	size_t done = 0;
 	struct notice n;
 	for (size_t at = 0; at < t->notices.n; at += sizeof(n) + n.bytes) {

@@ -5,7 +5,8 @@
  * gets the notice ahead of them.
  *
  * Threads:   the worker's own.
- * Errors:    too many notices become one for all keys. A client that does not read is closed.
+ * Errors:    too many notices from BCAST or scripts become one for all keys. A client that does not
+ *            read is closed.
  */
 #ifndef TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
 #define TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
@@ -24,6 +25,8 @@ enum notice_cause {
 /* These two only take note, so any callback may call them. `key`: as the client names it. */
 void notice_key(struct tracking *t, struct slice key, enum notice_cause cause);
 void notice_all(struct tracking *t, enum notice_cause cause);
+/* When the client's oldest request without a reply began; UINT64_MAX: there is none. */
+uint64_t notices_open_since_us(const struct tracking *t);
 /* Before the client's next command. */
 void notices_place(struct tracking *t);
 /* Before clients are flushed: writes what is due. May close clients. */

@@ -1,7 +1,6 @@
 #include "proxy/redis/tracking/read_keys.h"
 
 #include "proxy/redis/tracking/key_servers.h"
-#include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/session/replies.h"
 
@@ -10,16 +9,18 @@ enum { KEY_SHARE = 16 }; /* one key may take so much of the memory */
 struct key_at_server {
 	struct tracked_key tracked; /* must be first */
 	struct read_key *key;
-	struct dest *dest; /* a client forgets all keys when its servers change */
+	struct dest *dest; /* of the newest view: read_keys_adopt() */
 };
 
 /* Behind `servers` lie the number of the database and the name: the key of the hash table. */
 struct read_key {
 	UT_hash_handle hh;
 	TAILQ_ENTRY(read_key) by_age;
+	TAILQ_ENTRY(read_key) by_read; /* in tracking.cached, while it has a generation */
 	struct tracking *owner;
-	uint64_t generation; /* the owner's at the last read; 0: it is not read yet */
-	uint64_t awaited_until_us;
+	uint64_t generation; /* the owner's at the last read; 0: the client does not have the key */
+	uint64_t read_us, awaited_until_us;
+	uint16_t listener; /* of its database */
 	uint8_t prefix_bytes;
 	uint8_t server_count;
 	bool is_read_plainly; /* not only by scripts */
@@ -44,7 +45,13 @@ static size_t bytes_of(const struct read_key *k)
 
 static bool is_cached(const struct read_key *k)
 {
-	return k->generation == k->owner->generation;
+	return k->generation != 0;
+}
+
+static void set_uncached(struct read_key *k)
+{
+	if (is_cached(k)) TAILQ_REMOVE(&k->owner->cached, k, by_read);
+	k->generation = 0;
 }
 
 /* Leaves the key of the hash table in worker_tracking.name. */
@@ -65,6 +72,7 @@ static void drop(struct read_key *k)
 	for (uint32_t i = 0; i < k->server_count; i++) tracked_key_forget(&k->servers[i].tracked);
 	all_of(t)->key_bytes -= bytes_of(k);
 	TAILQ_REMOVE(&all_of(t)->keys, k, by_age);
+	set_uncached(k);
 	HASH_DELETE(hh, t->keys, k);
 	t->key_count--;
 	metric_sub(&t->metrics[POOL_tracking_keys], 1);
@@ -77,6 +85,27 @@ static void invalidate(struct read_key *k)
 	if (is_cached(k))
 		notice_key(k->owner, key_behind(name_of(k), k->prefix_bytes), NOTICE_REPORTED);
 	drop(k);
+}
+
+void read_keys_invalidate(struct tracking *t, uint64_t since_us, enum notice_cause cause)
+{
+	for (struct read_key *k;
+	     (k = TAILQ_LAST(&t->cached, cached_keys)) && k->read_us >= since_us;) {
+		notice_key(t, key_behind(name_of(k), k->prefix_bytes), cause);
+		set_uncached(k);
+	}
+}
+
+void read_keys_invalidate_all(struct tracking *t, enum notice_cause cause)
+{
+	read_keys_invalidate(t, 0, cause);
+	notice_all(t, cause);
+}
+
+void read_keys_on_flush(struct tracking *t, enum notice_cause cause)
+{
+	read_keys_invalidate(t, notices_open_since_us(t), cause);
+	notice_all(t, cause);
 }
 
 static void on_event(struct tracked_key *tracked, enum track_event event)
@@ -92,8 +121,12 @@ static void on_event(struct tracked_key *tracked, enum track_event event)
 	if (event == TRACK_CHANGED &&
 	    own_writes_check(t, tracked_key_link(tracked), name_of(k), k->prefix_bytes))
 		return;
-	if (event == TRACK_FLUSHED && is_cached(k)) notice_all(t, NOTICE_REPORTED);
-	invalidate(k);
+	if (event != TRACK_FLUSHED) {
+		invalidate(k);
+		return;
+	}
+	if (k->generation == t->generation) read_keys_on_flush(t, NOTICE_REPORTED);
+	drop(k);
 }
 
 /* After find(). NULL: the key has no server. */
@@ -107,6 +140,7 @@ static struct read_key *add(struct tracking *t, const struct route *entry, struc
 	if (count == 0 || key.n > most / KEY_SHARE) return NULL;
 	struct read_key *k = xmalloc(sizeof(*k) + count * sizeof(k->servers[0]) + all->name.n);
 	*k = (struct read_key){ .owner = t,
+				.listener = t->client->listener,
 				.prefix_bytes = t->client->session.prefix_bytes,
 				.server_count = (uint8_t)count };
 	const char *name = memcpy(&k->servers[count], all->name.p, all->name.n);
@@ -166,7 +200,10 @@ void read_keys_on_read(struct tracking *t, struct slice key, bool by_script)
 		if (k) drop(k);
 		return;
 	}
+	set_uncached(k);
 	k->generation = t->generation;
+	k->read_us = tracking_now(t);
+	TAILQ_INSERT_TAIL(&t->cached, k, by_read);
 	k->is_read_plainly |= !by_script;
 	TAILQ_REMOVE(&all_of(t)->keys, k, by_age);
 	TAILQ_INSERT_TAIL(&all_of(t)->keys, k, by_age);
@@ -182,6 +219,25 @@ void read_keys_forget(struct tracking *t, struct slice key)
 {
 	struct read_key *k = find(t, key);
 	if (k) drop(k);
+}
+
+/* A key with two servers is moving. A step of its move may change it without a report. */
+static bool has_same_server(const struct read_key *k)
+{
+	const struct worker *w = k->owner->client->worker;
+	const struct route *entry = worker_entry(w, k->listener);
+	struct dest *dests[KEY_SERVERS_MAX];
+	return entry && k->server_count == 1 &&
+	       key_servers_find(w->core.view, entry, name_of(k), dests) == 1 &&
+	       dests[0] == k->servers[0].dest;
+}
+
+void read_keys_adopt(struct tracking *t)
+{
+	struct read_key *k = NULL, *next = NULL;
+	HASH_ITER (hh, t->keys, k, next) {
+		if (!has_same_server(k)) invalidate(k);
+	}
 }
 
 bool read_keys_clear(struct tracking *t)

@@ -2,7 +2,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/clients/select.h"
-#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/read_keys.h"
 #include "proxy/retry/replica_readers.h"
 
 static void invalidate_in_database(const struct client_conn *c, const struct route *entry,
@@ -28,7 +28,7 @@ static void on_answer(struct core *core, uint32_t client, const struct server_po
 	if (resp_next_command(&w->tracking->parser, &pool->limits, &command, &cmd) &&
 	    cmd.key_count > 0)
 		client_each_database(t->client, invalidate_in_database, &cmd);
-	else notice_all(t, NOTICE_REPORTED);
+	else read_keys_invalidate_all(t, NOTICE_REPORTED);
 }
 
 void replica_answers_watch(const struct tracking *t)

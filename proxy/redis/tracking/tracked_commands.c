@@ -123,7 +123,7 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	if (info->route == OP_REFUSED || (cmd->key_count == 0 && !flushes)) return;
 	t->used_us = tracking_now(t);
 	t->knows_whole_keys |= t->client->session.prefix_bytes == 0;
-	if (flushes) notice_all(t, NOTICE_OF_COMMAND);
+	if (flushes) read_keys_on_flush(t, NOTICE_OF_COMMAND);
 	const uint32_t tracked = tracked_count(walk, cmd);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		if (may_read(cmd)) own_writes_forget(t, command_key(cmd, i));

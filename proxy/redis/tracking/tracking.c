@@ -70,18 +70,30 @@ bool tracking_must_wait(struct client_conn *c, const struct command *cmd)
 
 /* --- on and off ---------------------------------------------------------------------------- */
 
+/* With BCAST, and after some scripts, the proxy does not know the client's keys. */
+static bool has_unknown_keys(const struct tracking *t)
+{
+	return t->mode.is_broadcast || !LIST_EMPTY(&t->listenings);
+}
+
+static void invalidate_reads(struct tracking *t, uint64_t since_us)
+{
+	if (has_unknown_keys(t)) read_keys_invalidate_all(t, NOTICE_REPORTED);
+	else read_keys_invalidate(t, since_us, NOTICE_REPORTED);
+}
+
 /* The client gets a miss for this failure, and would keep that. */
 static void on_failure_as_miss(struct core *core, uint32_t client)
 {
 	struct tracking *t = tracking_find(worker_of(core), client);
-	if (t && t->mode.is_on) notice_all(t, NOTICE_REPORTED);
+	if (t && t->mode.is_on) invalidate_reads(t, notices_open_since_us(t));
 }
 
 void tracking_on_failed_write(struct client_conn *c)
 {
 	if (!c->tracking->skips_own) return;
 	own_writes_clear(tracking_of(c));
-	notice_all(tracking_of(c), NOTICE_REPORTED);
+	invalidate_reads(tracking_of(c), 0);
 }
 
 /* False: the error is in `a`. */
@@ -100,14 +112,19 @@ static bool may_switch_on(struct local_reply *a, const struct tracking *t,
 	return false;
 }
 
+static void forget_writes(struct tracking *t)
+{
+	own_writes_clear(t);
+	if (t->foresight.step != FORESIGHT_BEGUN) t->foresight.step = FORESIGHT_NONE;
+}
+
 /* True: the client may have had keys in its cache. */
 static bool forget_keys(struct tracking *t)
 {
-	const bool has_listened = !LIST_EMPTY(&t->listenings);
+	const bool had_unknown_keys = has_unknown_keys(t);
 	broadcast_leave(t);
-	own_writes_clear(t);
-	if (t->foresight.step != FORESIGHT_BEGUN) t->foresight.step = FORESIGHT_NONE;
-	return read_keys_clear(t) || has_listened || t->mode.is_broadcast;
+	forget_writes(t);
+	return read_keys_clear(t) || had_unknown_keys;
 }
 
 void tracking_switch_off(struct client_conn *c)
@@ -141,7 +158,7 @@ static void answer_tracking(struct local_reply *a, struct tracking *t, const str
 	key_prefixes_fini(&t->prefixes);
 	t->prefixes = prefixes;
 	t->mode = mode;
-	t->servers_digest = key_servers_digest(c);
+	t->digests = key_servers_digests(c);
 	t->used_us = tracking_now(t); /* no invalidation comes before this reply */
 	tracking_count_at(t, client_pool_slot(c, entry->pool)->m);
 	c->worker->core.routes.on_failure_as_miss = on_failure_as_miss;
@@ -222,13 +239,20 @@ bool tracking_binds(const struct client_conn *c)
 	       client_has_channel(c, SLICE(INVALIDATE_CHANNEL));
 }
 
+/* A client with BCAST listens to all nodes of a Cluster, so it hears of a key in any slot. */
 static void follow_databases(struct tracking *t)
 {
-	const uint64_t digest = key_servers_digest(t->client);
-	if (digest == t->servers_digest) return;
-	t->servers_digest = digest;
-	if (forget_keys(t)) notice_all(t, NOTICE_REPORTED);
-	if (t->mode.is_broadcast) broadcast_join(t);
+	const struct key_digests was = t->digests, is = key_servers_digests(t->client);
+	const bool has_moved =
+	    t->mode.is_broadcast ? is.servers != was.servers : is.placement != was.placement;
+	t->digests = is;
+	if (is.names != was.names || (has_moved && has_unknown_keys(t))) {
+		invalidate_reads(t, 0);
+		forget_keys(t);
+		if (t->mode.is_broadcast) broadcast_join(t);
+	} else if (has_moved) {
+		read_keys_adopt(t);
+	}
 }
 
 static void follow_snapshot(struct tracking *t)

@@ -26,6 +26,7 @@ struct tracking *tracking_get(struct client_conn *c)
 	}
 	struct tracking *t = xmalloc(sizeof(*t));
 	*t = (struct tracking){ .client = c, .id = c->id, .generation = 1 };
+	TAILQ_INIT(&t->cached);
 	io_timer_init(&t->wake, &w->core.loop, on_wake, c);
 	HASH_ADD(hh, w->tracking->by_id, id, sizeof(t->id), t);
 	c->tracking = &t->mode;

@@ -7,7 +7,7 @@
 #ifndef TWINRING_PROXY_REDIS_TRACKING_TRACKING_STATE_H
 #define TWINRING_PROXY_REDIS_TRACKING_TRACKING_STATE_H
 
-#include "proxy/session/client_state.h"
+#include "proxy/redis/tracking/key_servers.h"
 
 /* How often invalidations that wait are sent ahead, and lost links are looked at. */
 enum { TRACKING_TICK_US = 250000 };
@@ -43,9 +43,9 @@ struct tracking {
 	uint64_t links_due_us; /* CLIENT TRACKING waits for links until then; 0: it does not wait */
 	uint64_t script_due_us; /* the same for a script */
 	struct io_timer wake;
-	uint64_t servers_digest; /* key_servers.h */
-	uint64_t *metrics;	 /* while it is on: of its pool */
-	uint64_t used_us;	 /* when its last command with keys began */
+	struct key_digests digests;
+	uint64_t *metrics; /* while it is on: of its pool */
+	uint64_t used_us;  /* when its last command with keys began */
 
 	/* notices.c */
 	struct scratch notices;
@@ -58,7 +58,8 @@ struct tracking {
 	LIST_ENTRY(tracking) due;
 	uint64_t generation; /* 1 + how often it was told to forget everything */
 
-	struct read_key *keys; /* read_keys.c */
+	struct read_key *keys;			  /* read_keys.c */
+	TAILQ_HEAD(cached_keys, read_key) cached; /* those that it may have, by their last reads */
 	uint64_t key_count;
 	struct own_write *own_writes; /* own_writes.c */
 	uint32_t open_checks;	      /* of own_writes.c, at servers */

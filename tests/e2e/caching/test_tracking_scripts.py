@@ -131,7 +131,7 @@ def test_the_reports_of_a_whole_server_end_with_an_invalidation_of_everything(wo
     c = Tracked(world.add(proxy.raw()), "ON")
     keeps(c, ("EVAL", HIDDEN, 1, "named", "hidden"))
     world.add(server.raw()).resp_all([("SET", f"many{i}", 1) for i in range(12000)])
-    assert len(c.hears(ALL)) <= 10001
+    assert len(c.hears(ALL)) <= 10002  # the reports, the key in KEYS, and "everything"
 
     def check():
         c.holds("last")

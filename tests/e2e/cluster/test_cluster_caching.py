@@ -1,11 +1,15 @@
 """`local_cache` and CLIENT TRACKING in a Cluster pool: no old value stays when keys move."""
 
 import itertools
+import json
+import os
 import random
 import re
+import subprocess
 
 import pytest
 
+from harness.client_programs import HERE
 from harness.env import wait_for
 from harness.redis_cluster import RedisCluster, key_in, servers
 from harness.slot_move import SlotMove
@@ -149,6 +153,20 @@ def test_random_pipelines_get_the_replies_of_one_redis_while_slots_move(world, c
     assert cache_count(proxy, "hits_total") > 100
 
 
+@pytest.mark.parametrize("options", [{}, {"transactions": "per_server"}], ids=["default", "split"])
+def test_the_cached_mget_of_rueidis_needs_split_transactions(world, cluster, options):
+    c, keys = client(world, start(world, cluster, **options), "ON", "OPTIN"), ["r1", "r2", "r3"]
+    c("MSET", *(word for key in keys for word in (key, "v")))
+    reply = c.many([("CLIENT", "CACHING", "YES"), ("MULTI",), *(("PTTL", key) for key in keys),
+                    ("MGET", *keys), ("EXEC",)])[-1]
+    if not options:
+        assert "CROSSSLOT" in str(reply)
+        return
+    assert reply[-1] == [b"v"] * 3
+    cluster.owner(keys[1]).ask("SET", keys[1], "new")
+    c.hears(keys[1])
+
+
 @MODES
 def test_noloop_hides_own_writes_alone(world, cluster, move, options):
     proxy = start(world, cluster)
@@ -217,24 +235,47 @@ def test_a_miss_is_not_kept_between_the_first_two_steps(world, cluster, cached, 
     becomes(read, move.a, b"new")
 
 
-def test_a_large_cluster_is_asked_each_second_where_keys_are_cached(world):
-    """Else a miss would outlast the beginning of a move by a second for every four primaries."""
-    cluster = RedisCluster(world, primaries=12, replicas=0)
-    proxy = start(world, cluster)
-    read, key = CachingClient(client(world, proxy, "ON")), key_in(0)
-    assert keep(proxy, read, key) is None
-    cached_at, *others = cluster.nodes
+@pytest.mark.parametrize("kind", ["keys", "bcast"])
+def test_a_move_costs_only_the_keys_of_its_slot(world, cluster, kind):
+    """Also when a script follows the slot before the proxy knows of the move."""
+    proxy = start(world, cluster, **CACHE)
+    c, plain = client(world, proxy, "ON", *["BCAST"] * (kind == "bcast")), client(world, proxy)
+    calm = [key_in(slot, "stays").decode() for slot in (5000, 10000, 15000)]
 
-    def asked(node):
-        stats = node.info("INFO", "commandstats").get("cmdstat_cluster|nodes", "0")
-        return int(re.search(r"\d+", stats)[0])
+    def check():
+        move = world.add(SlotMove(cluster, next(FREE_SLOTS)))
+        for key in (*calm, move.a):
+            keep(proxy, plain, key)
+            c.holds(key)
+        move.begin()
+        plain("EVAL", SET, 1, move.a, "new")
+        see_move(proxy, c)
+        move.finish()
+        wait_for(lambda: not proxy.metric("twinring_cluster_slots_moving"), 30, "the end")
+        heard, lost = c.hears(move.a), cache_count(proxy, "invalidations_total")
+        unless_disturbed(set(heard) == {move.a}, heard)
+        unless_disturbed(cache_count(proxy, "keys") >= len(calm))
+        plain.many([("GET", key) for key in calm])
+        unless_disturbed(cache_count(proxy, "invalidations_total") == lost)
+    undisturbed(check)
 
-    def is_asked_most():
-        for node in cluster.nodes:
-            node.ask("CONFIG", "RESETSTAT")
-        wait_for(lambda: asked(cached_at) >= 5, 30, "five rounds")
-        return max(map(asked, others)) <= 3
-    assert is_asked_most() or is_asked_most()
+
+@pytest.mark.parametrize("package", ["redis5", "redis6"])
+def test_node_redis_keeps_no_old_value_while_slots_move(world, cluster, node_clients, package):
+    proxy, slots = start(world, cluster, threads=2), [next(FREE_SLOTS) for _ in range(20)]
+    keys = [key_in(slot, i).decode() for slot in (*slots, 6000, 16000) for i in "abc"]
+    with subprocess.Popen(["node", HERE / "node/node_redis_reads.js", package,
+                           "redis://{}:{}".format(*proxy.addr()), *keys], text=True,
+                          env={**os.environ, **node_clients}, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as node:
+        assert node.stdout.readline() == "up\n"
+        for slot in slots:
+            move = world.add(SlotMove(cluster, slot))
+            move.begin(move.a)
+            see_move(proxy, client(world, proxy))
+            move.finish()
+        said = json.loads(node.communicate(timeout=60)[0])
+    assert said["reads"] > 0 and said["old"] == []
 
 
 @pytest.mark.parametrize("write", ["set", "script", "other key", "transaction"])
@@ -297,6 +338,17 @@ def test_the_result_of_a_script_at_the_target_is_not_kept(world, cluster, move):
         c.heard.clear()
         c("PING")
         assert {ALL, move.a} & set(c.heard)
+
+
+def test_redis_refuses_or_breaks_off_scripts_in_a_moving_slot(world, cluster, move):
+    pop = "redis.call('RPOP', KEYS[1]) return redis.call('SET', ARGV[1], 'active')"
+    c = client(world, world.proxy({"p": cluster.pool(timeout_ms=500)}))
+    c("RPUSH", move.a, "first job", "second job")
+    move.begin()
+    assert "TRYAGAIN" in str(c("EVAL", pop, 2, move.a, move.b, move.b))
+    assert c("LLEN", move.a) == 2
+    assert isinstance(c("EVAL", pop, 1, move.a, move.b), Exception)
+    assert (c("LLEN", move.a), c("EXISTS", move.b)) == (1, 0)
 
 
 # --- the owner changes at once -------------------------------------------------------------------

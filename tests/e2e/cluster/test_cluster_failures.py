@@ -310,6 +310,7 @@ def test_a_node_that_has_heard_half_of_a_failover_is_not_believed(world):
     relay.down.mutate = lie
 
     def has_counted_after_lies():
+        third.ask("CLUSTER", "SETSLOT", 16383, "STABLE")  # a sign of a change
         counts.add(c.resp("DBSIZE"))
         return len(lies) >= 4
     wait_for(has_counted_after_lies, 30, "four answers")

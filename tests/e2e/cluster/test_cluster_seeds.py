@@ -312,6 +312,26 @@ def test_a_cluster_that_is_made_anew_at_its_seeds_is_followed(world):
     wait_for(lambda: c.resp("SET", "k", 1) == OK, 20, "the new Cluster")
 
 
+@pytest.mark.slow
+def test_a_new_cluster_behind_the_name_is_found_while_the_old_nodes_are_silent(world):
+    old, dns = RedisCluster(world, replicas=0, primaries=1), world.add(Dns(world))
+    new = world.add(Node(old))
+    new.host, new.port = "127.0.0.2", old.nodes[0].port
+    new.argv = [*new.arguments(), "--cluster-announce-ip", new.host]
+    new.restart()
+    new.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    dns.names["seeds.test"] = ["127.0.0.1"]
+    seeds = [f"seeds.test:{new.port}:1"]
+    proxy = world.proxy_unstarted({"p": {**old.pool(timeout_ms=1000), "servers": seeds}})
+    proxy.argv = [*dns.run, *proxy.argv]
+    c = world.add(proxy.launch().raw())
+    wait_for(lambda: c.resp("SET", "k", 1) == OK, 10, "the old Cluster")
+    old.nodes[0].pause()
+    dns.names["seeds.test"] = [new.host]
+    wait_for(lambda: c.resp("SET", "k", 2) == OK, 20, "the new Cluster")
+    assert new.ask("GET", "k") == b"2"
+
+
 def test_an_upgrade_keeps_the_cluster_whose_seed_has_left(world):
     cluster = RedisCluster(world, primaries=1)
     primary, seed = cluster.nodes

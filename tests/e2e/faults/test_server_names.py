@@ -17,7 +17,10 @@ from harness.dns import Dns
 from harness.env import wait_for
 from harness.operated import CTL
 from harness.proxy import Proxy, pool
+from harness.redis_cluster import RedisCluster
+from harness.sentinels import copies
 from harness.servers import Memcached, Redis
+from harness.tracking import Tracked, reload
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
 # The C library sorts the addresses of a name. It keeps these in the order of the answer.
@@ -146,6 +149,51 @@ def test_a_name_that_is_gone_is_not_served_until_it_is_back(world, dns):
     assert not holds(one, "k") and "no new connection goes to its last address" in proxy.log()
     dns.names = {"a.test": [ONE]}
     wait_for(lambda: ask(proxy, "SET", "k", "v") == OK, 10, "the name to be back")
+
+
+@pytest.mark.parametrize("kind", ["ring", "replicas", "cluster"])
+def test_a_name_that_dns_denies_keeps_its_open_connections(world, dns, kind):
+    dns.names = {"a.test": ["127.0.0.1"], "b.test": ["127.0.0.1"]}
+    if kind == "cluster":
+        spec_of_pool = RedisCluster(world, replicas=0, primaries=1, hostname="a.test").pool()
+    elif kind == "replicas":
+        primary, replica = copies(world, 2)
+        spec_of_pool = {**pool("redis", [], promoted_by="other"), "servers": [
+            {"name": "s0", "host": "a.test", "port": primary.port,
+             "replicas": [f"b.test:{replica.port}"]}]}
+    else:
+        spec_of_pool = pool("redis", [f"a.test:{world.redis(1)[0].port}"])
+    proxy = behind(dns, world.proxy_unstarted({"p": spec_of_pool}, threads=1,
+                                              proxy_options={"resolve_interval_ms": 1000}))
+    c, subscriber = Tracked(world.add(proxy.raw())), world.add(proxy.raw())
+    wait_for(lambda: c("SET", "k", 1) == b"OK", 30, "a write")
+    subscriber.resp("SUBSCRIBE", "news")
+    assert c("CLIENT", "TRACKING", "ON") == b"OK"
+    c.holds("k")
+    dns.names = {}
+    wait_for(lambda: "no new connection goes" in proxy.log(), 40, "the negative answer")
+    reload(proxy, {"p": {**spec_of_pool, "timeout_ms": 9000}})
+    asked = dns.questions
+    wait_for(lambda: dns.questions > asked, 40, "another lookup")
+    c.holds("k")
+    assert c.many([("INCR", "k"), ("PUBLISH", "news", "hello")]) == [2, 1]
+    assert b"hello" in subscriber.resp_raw()
+
+
+@pytest.mark.slow
+def test_no_nanny_votes_against_a_healthy_server_whose_name_dns_denies(world, dns, plane):
+    one, _, _ = start(world, ONE, TWO, THREE, kind=Memcached)
+    dns.names = {"a.test": [ONE], "b.test": [TWO], "c.test": [THREE]}
+    plane.set_spec({**spec("memcached", []), "servers": named(one.port, "a", "b", "c")})
+    agent = plane.agent(run=dns.run, nanny=True)
+    wait_for(lambda: f"a.test: is {ONE}" in agent.log(), 10, "the first lookup")
+    del dns.names["a.test"]
+    wait_for(lambda: "no new connection goes" in agent.log(), 40, "the negative answer")
+    time.sleep(12)
+    assert not plane.ejected()
+    one.kill()
+    one.restart()  # somebody else's server has the address now
+    wait_for(lambda: set(plane.ejected()) == {"a"}, 30, "the ejection")
 
 
 @pytest.mark.parametrize("failure", ["error", "silent"])
