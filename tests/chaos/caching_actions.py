@@ -3,15 +3,21 @@
 import json
 import signal
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import redis
+from copy_states import has_whole_aof
 from faults import Faults
 from harness.judge import INF, Violation
+from harness.wire import Raw, command
+from replica_actions import recovers
 from settings import STORE
 from steps import until
 
 UPGRADE_S = 60
+SLOW_SCRIPT = """local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
+local last = now() + ARGV[1] while now() < last do end"""
 
 
 def serving_pid(proxy):
@@ -76,6 +82,42 @@ class CachingFaults(Faults):
         except redis.RedisError as e:
             self.journal.write(f"{copy.address} closes nothing: {e}")
 
+    def slow_command(self):
+        """A script keeps a server busy for longer than a link for reports may be silent."""
+        copy, seconds = self.box(), self.random.choice([1, 2, 4.5])
+        if not self.free(self.system.box_at(copy.address).address, copy.program.name):
+            return
+        self.say(f"{copy.program.name}: a script of {seconds} s")
+        self.counts["slow commands"] += 1
+        with suppress(OSError), Raw(copy.addr, 1) as server:
+            server.send(command("EVAL_RO", SLOW_SCRIPT, 0, seconds))
+            yield seconds
+
+    def power_cut(self):
+        """A host and all copies of a server die without a word to the others."""
+        host, box = self.host(), self.random.choice(self.system.boxes[STORE])
+        copies, seconds = self.system.copies_of(box), self.random.choice([1, 3, 8])
+        programs = [host.proxy, host.agent, *(copy.program for copy in copies)]
+        names = [box.address, *(program.name for program in programs)]
+        if not self.free(*names) or not all(map(has_whole_aof, copies)):
+            return
+        with self.reserve(*names), self.silent_agent():
+            self.say(f"{host.id} and {box.address}: power cut, {seconds} s")
+            self.counts["power cuts"] += 1
+            rules = [rule for copy in copies
+                     for rule in self.system.network.isolate(copy.ip, copy.port, host.number)]
+            for program in programs:
+                program.kill()
+            host.empty_run_dir()
+            yield seconds
+            self.system.network.mend(rules)
+            for program in self.random.sample(programs, len(programs)):
+                program.start()
+                yield self.random.uniform(0, 1)
+            if self.run.arguments.replicas:
+                yield from recovers(self, box)
+        self.journal.write(f"{host.id} and {box.address}: back")
+
     def resize_cache(self):
         memory = self.random.choice(["1m", "8m", "64m"])
         yield from self.ctl("pool", "set", STORE, f"local_cache.memory={memory}")
@@ -85,6 +127,7 @@ def tables(operator):
     """As Chaos.plan() takes them: (seconds between two actions, [(how often, action)], actor)."""
     faults = [(3, CachingFaults.reload), (3, CachingFaults.take_over),
               (4, CachingFaults.close_connections), (3, CachingFaults.cut_from_box),
+              (3, CachingFaults.slow_command), (2, CachingFaults.power_cut),
               (1, CachingFaults.resize_cache)]
     operations = [(1, operator.change_and_abort), (1, operator.eject)]
     return (6, faults, CachingFaults), (25, operations, operator)
