@@ -424,6 +424,10 @@ static bool dest_may_go_down(const struct dest *d)
 /* A worker that counts alone takes requests that fail together for one failure. */
 static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
 {
+	/* A name that DNS denies says nothing against the connections that are open. */
+	if (e == ERR_UNRESOLVED && d->state == DEST_READY && d->server->addr.len > 0 &&
+	    stats_server_sum(d->server->stats, SERVER_server_connections) > 0)
+		return;
 	const uint32_t limit = d->pool->spec->server_failure_limit;
 	const uint32_t of_all = stats_server_fail(d->server->stats, e, requests);
 	if (d->server->name) host_name_on_failure(d->server->name);

@@ -1,6 +1,6 @@
 """Servers that are given by DNS name: they move, swap addresses, vanish, or have several addresses.
 
-The proxy's periodic lookup is 30 s away in all these tests, so it helps none of them."""
+Unless a test sets it, the proxy's periodic lookup is 30 s away, and does not help."""
 
 import contextlib
 import os
@@ -178,6 +178,22 @@ def test_a_name_that_dns_denies_keeps_its_open_connections(world, dns, kind):
     c.holds("k")
     assert c.many([("INCR", "k"), ("PUBLISH", "news", "hello")]) == [2, 1]
     assert b"hello" in subscriber.resp_raw()
+
+
+@pytest.mark.parametrize("options", [{}, {"auto_eject_hosts": True}], ids=["plain", "ejecting"])
+def test_connections_that_dns_prevents_do_not_mark_a_connected_server_down(world, dns, options):
+    [one] = start(world, ONE)
+    dns.names = {"a.test": [ONE]}
+    pools = {"p": pool("redis", [f"a.test:{one.port}"], server_connections=7, **options)}
+    proxy = behind(dns, world.proxy_unstarted(pools, threads=1,
+                                              proxy_options={"resolve_interval_ms": 1000}))
+    c, other = world.add(proxy.raw()), world.add(proxy.raw())
+    assert c.resp("SET", "k", 1) == OK
+    dns.names = {}
+    wait_for(lambda: "no new connection goes" in proxy.log(), 40, "the negative answer")
+    for _ in range(5):
+        assert b"Host is down" in other.resp("GET", "k")  # it needs another connection
+    assert c.resp("SET", "k", 2) == OK
 
 
 @pytest.mark.slow
