@@ -90,7 +90,7 @@ class CachingFaults(Faults):
         self.say(f"{copy.program.name}: a script of {seconds} s")
         self.counts["slow commands"] += 1
         with suppress(OSError), Raw(copy.addr, 1) as server:
-            server.send(command("EVAL_RO", SLOW_SCRIPT, 0, seconds))
+            server.send(command("EVAL_RO", SLOW_SCRIPT, 0, str(seconds)))
             yield seconds
 
     def power_cut(self):

@@ -86,7 +86,7 @@ class Faults:
     def slow_command(self):
         """Some are longer than the node timeout, and cause a failover."""
         with self.primary().raw(timeout=120) as c:
-            c.resp("EVAL_RO", SLOW_SCRIPT, 0, self.dice.choice([1, 2, 4.5]))
+            c.resp("EVAL_RO", SLOW_SCRIPT, 0, self.dice.choice(["1", "2", "4.5"]))
 
     def cut_power(self, nodes):
         """The nodes are silent first, as without power. They come back in any order."""
