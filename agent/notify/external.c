@@ -2,11 +2,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -91,11 +89,17 @@ CURL *curl_loop_easy(void)
 {
 	CURL *e = curl_easy_init();
 	if (!e) return NULL;
+#if CURL_AT_LEAST_VERSION(7, 85, 0)
 	curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
+#else
+	curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+#endif
 	curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L);
 	curl_easy_setopt(e, CURLOPT_PROXY, "");
 	curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
 	curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a lookup that hangs */
+#endif
 	curl_easy_setopt(e, CURLOPT_USERAGENT, "twinring-agent");
 	curl_easy_setopt(e, CURLOPT_OPENSOCKETFUNCTION, curl_loop_open);
 	return e;
@@ -137,12 +141,16 @@ void curl_loop_fini(struct curl_loop *c)
 struct child {
 	struct child_events events; /* zeros: nobody wants to know */
 	pid_t pid;		    /* also its process group */
-	int pidfd, out_fd;
-	struct io_watch exit, out;
+	int out_fd;
+	struct io_watch out;
+	/* Linux before 5.3, and some sandboxes, have no descriptor that tells of a process's end.
+	 */
+	struct io_timer exit;
 };
 
 enum {
-	CHILD_FREE_WAIT_MS = 1000,
+	CHILD_LOOK_US = 10000,
+	CHILD_FREE_LOOKS = 100,
 	CHILD_CHUNK_BYTES = 4096,
 	CHILD_LAST_READS = 17, /* all that a pipe of 64 KiB holds, and its end */
 };
@@ -162,11 +170,17 @@ static void child_on_output(int fd, short what, void *owner)
 
 static void child_clear(struct child *c)
 {
-	io_watch_stop(&c->exit);
+	io_timer_stop(&c->exit);
 	io_watch_stop(&c->out);
-	io_close(c->pidfd);
 	io_close(c->out_fd);
 	free(c);
+}
+
+static bool child_has_ended(const struct child *c)
+{
+	siginfo_t info = { 0 };
+	return waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+	       info.si_pid != 0;
 }
 
 static void child_on_exit(int fd, short what, void *owner)
@@ -174,6 +188,10 @@ static void child_on_exit(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct child *c = owner;
 	int status;
+	if (!child_has_ended(c)) {
+		io_timer_set(&c->exit, CHILD_LOOK_US);
+		return;
+	}
 	/* While it is not reaped its group's id cannot be another's. Its children go, too. */
 	kill(-c->pid, SIGKILL);
 	if (waitpid(c->pid, &status, WNOHANG) != c->pid) return;
@@ -207,38 +225,25 @@ static int child_spawn(char *const argv[], int out_fd, pid_t *pid_out)
 	return e;
 }
 
-/* Also the descriptor that tells of its end. */
-static int child_spawn_watched(char *const argv[], int out_fd, pid_t *pid_out, int *pidfd_out)
-{
-	int e = child_spawn(argv, out_fd, pid_out);
-	if (e) return e;
-	*pidfd_out = pidfd_open(*pid_out, 0);
-	if (*pidfd_out >= 0) return 0;
-	e = errno;
-	kill(-*pid_out, SIGKILL);
-	waitpid(*pid_out, NULL, 0);
-	return e;
-}
-
 int child_start(struct io_loop *l, char *const argv[], const struct child_events *events,
 		struct child **child_out)
 {
-	int out[2], pidfd = -1;
+	int out[2];
 	pid_t pid;
 	*child_out = NULL;
 	if (pipe2(out, O_CLOEXEC) != 0) return errno;
 	fcntl(out[0], F_SETFL, O_NONBLOCK); /* ours alone: few programs expect that of theirs */
-	int e = child_spawn_watched(argv, out[1], &pid, &pidfd);
+	int e = child_spawn(argv, out[1], &pid);
 	io_close(out[1]);
 	if (e) {
 		io_close(out[0]);
 		return e;
 	}
 	struct child *c = xcalloc(1, sizeof(*c));
-	*c = (struct child){ .events = *events, .pid = pid, .pidfd = pidfd, .out_fd = out[0] };
-	io_watch_init(&c->exit, l, pidfd, child_on_exit, c);
+	*c = (struct child){ .events = *events, .pid = pid, .out_fd = out[0] };
+	io_timer_init(&c->exit, l, child_on_exit, c);
 	io_watch_init(&c->out, l, out[0], child_on_output, c);
-	io_watch_set(&c->exit, IO_READ);
+	io_timer_set(&c->exit, CHILD_LOOK_US);
 	io_watch_set(&c->out, IO_READ);
 	*child_out = c;
 	return 0;
@@ -263,9 +268,8 @@ void child_forget(struct child **c)
 void child_free(struct child **c)
 {
 	if (!*c) return;
-	struct pollfd gone = { .fd = (*c)->pidfd, .events = POLLIN };
 	child_kill(*c);
-	poll(&gone, 1, CHILD_FREE_WAIT_MS);
+	for (int i = 0; i < CHILD_FREE_LOOKS && !child_has_ended(*c); i++) usleep(CHILD_LOOK_US);
 	waitpid((*c)->pid, NULL, WNOHANG);
 	child_clear(*c);
 	*c = NULL;
