@@ -30,14 +30,22 @@ static const char *newest_setting(const struct pool_spec *p)
 	return p->sentinel_password_env ? "sentinel_auth.password_env" : NULL;
 }
 
+static bool has_arm_hash(const struct pool_spec *p)
+{
+	return hash_kind_on_x86(p->hash) != p->hash;
+}
+
 struct old_agents old_agents_for(const struct pool_spec *p)
 {
-	const uint32_t format = newest_setting(p) ? RING_BODY_FORMAT : RING_BODY_FORMAT_REPLICAS;
+	const uint32_t format = has_arm_hash(p)	    ? RING_BODY_FORMAT
+				: newest_setting(p) ? RING_BODY_FORMAT_OPTIONS
+						    : RING_BODY_FORMAT_REPLICAS;
 	return (struct old_agents){ .format = format };
 }
 
 const char *old_agents_setting(const struct pool_spec *p)
 {
+	if (has_arm_hash(p)) return hash_kind_name(p->hash);
 	if (newest_setting(p)) return newest_setting(p);
 	if (pool_replication_setting(p)) return pool_replication_setting(p);
 	if (p->distribution == RING_DYNOMITE) return "distribution: dynomite";

@@ -165,7 +165,7 @@ static bool nutcracker_servers(const struct pool_spec *p, struct scratch *out, c
 static void nutcracker_options(const struct pool_spec *p, struct scratch *out)
 {
 	char tag[3] = { p->cut.tag[0], p->cut.tag[1], '\0' };
-	yaml_text(out, "hash", hash_kind_name(p->hash));
+	yaml_text(out, "hash", hash_kind_name(hash_kind_on_x86(p->hash)));
 	yaml_text(out, "distribution", nutcracker_distribution(p->distribution));
 	if (tag[0] != '\0') yaml_text(out, "hash_tag", tag);
 	if (p->timeout_ms != 0) yaml_number(out, "timeout", p->timeout_ms);

@@ -10,6 +10,7 @@
  * settings under their own names, a server as a mapping with `replicas` or `rack`, and beside the
  * pools `proxy: {rack: NAME}`.
  */
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/un.h>
 
@@ -330,6 +331,17 @@ static void nutcracker_directive(struct nutcracker_pool *np, const struct node *
 
 /* --- pools --------------------------------------------------------------------------------- */
 
+/* A twemproxy on this machine has hashed bytes above 127 otherwise than one on x86. */
+static void nutcracker_name_arm_hash(const struct nutcracker_pool *np, const struct node *n)
+{
+	const enum hash_kind arm = hash_kind_on_arm(np->pool->hash);
+	if (CHAR_MIN == 0 && arm != np->pool->hash && np->pool->server_count > 1)
+		report_warning(np->report, n, AT_KEY,
+			       "pool '%.60s': if twemproxy on ARM has placed keys with bytes above "
+			       "127, write 'hash: %s'",
+			       n->key, hash_kind_name(arm));
+}
+
 static void nutcracker_pool_finish(struct nutcracker_pool *np, const struct node *n)
 {
 	struct pool_spec *p = np->pool;
@@ -348,6 +360,7 @@ static void nutcracker_pool_finish(struct nutcracker_pool *np, const struct node
 		pool_read_servers(p, n, np->servers, np->server_count, nutcracker_server_read,
 				  np->report);
 	pool_finish(p, n, np->report);
+	nutcracker_name_arm_hash(np, n);
 	pool_check_no_coordinator(p, "a storage pool that an agent serves from a tree", n,
 				  np->report);
 }

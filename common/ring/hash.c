@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <zlib.h>
 
+static hash_fn dynomite_fnv1_32, dynomite_fnv1_64, dynomite_fnv1a_32, dynomite_fnv1a_64;
+static hash_fn dynomite_hsieh, one_at_a_time_unsigned;
+
 static const struct {
 	const char *name;
 	hash_fn *fn;
@@ -21,7 +24,30 @@ static const struct {
 	[HASH_HSIEH] = { "hsieh", hash_hsieh },
 	[HASH_MURMUR] = { "murmur", hash_murmur },
 	[HASH_JENKINS] = { "jenkins", hash_jenkins },
+	[HASH_FNV1A_64_ARM] = { "fnv1a_64_arm", dynomite_fnv1a_64 },
+	[HASH_ONE_AT_A_TIME_ARM] = { "one_at_a_time_arm", one_at_a_time_unsigned },
+	[HASH_FNV1_64_ARM] = { "fnv1_64_arm", dynomite_fnv1_64 },
+	[HASH_FNV1_32_ARM] = { "fnv1_32_arm", dynomite_fnv1_32 },
+	[HASH_FNV1A_32_ARM] = { "fnv1a_32_arm", dynomite_fnv1a_32 },
+	[HASH_HSIEH_ARM] = { "hsieh_arm", dynomite_hsieh },
 };
+
+/* By the order of enum hash_kind, from HASH_FNV1A_64_ARM on. */
+static const enum hash_kind x86_kinds[HASH_KIND_MAX - HASH_FNV1A_64_ARM] = {
+	HASH_FNV1A_64, HASH_ONE_AT_A_TIME, HASH_FNV1_64, HASH_FNV1_32, HASH_FNV1A_32, HASH_HSIEH,
+};
+
+enum hash_kind hash_kind_on_x86(enum hash_kind kind)
+{
+	return kind >= HASH_FNV1A_64_ARM ? x86_kinds[kind - HASH_FNV1A_64_ARM] : kind;
+}
+
+enum hash_kind hash_kind_on_arm(enum hash_kind kind)
+{
+	for (enum hash_kind arm = HASH_FNV1A_64_ARM; arm < HASH_KIND_MAX; arm++)
+		if (hash_kind_on_x86(arm) == kind) return arm;
+	return kind;
+}
 
 bool hash_kind_parse(struct slice name, enum hash_kind *kind_out)
 {
@@ -191,11 +217,11 @@ uint32_t hash_crc32(struct slice key)
 
 /* --- Bob Jenkins' one-at-a-time and lookup3 (the little-endian form) ----------------------- */
 
-uint32_t hash_one_at_a_time(struct slice key)
+static inline uint32_t one_at_a_time(struct slice key, uint32_t mask)
 {
 	uint32_t h = 0;
 	for (size_t i = 0; i < key.n; i++) {
-		h += hash_signed_byte(key.p[i]);
+		h += hash_signed_byte(key.p[i]) & mask;
 		h += h << 10;
 		h ^= h >> 6;
 	}
@@ -203,6 +229,16 @@ uint32_t hash_one_at_a_time(struct slice key)
 	h ^= h >> 11;
 	h += h << 15;
 	return h;
+}
+
+uint32_t hash_one_at_a_time(struct slice key)
+{
+	return one_at_a_time(key, UINT32_MAX);
+}
+
+static uint32_t one_at_a_time_unsigned(struct slice key)
+{
+	return one_at_a_time(key, UINT8_MAX);
 }
 
 struct jenkins_state {
@@ -363,12 +399,7 @@ static uint32_t dynomite_hsieh(struct slice key)
 
 hash_fn *hash_kind_dynomite_fn(enum hash_kind kind)
 {
-	static hash_fn *const own[HASH_KIND_MAX] = {
-		[HASH_FNV1_32] = dynomite_fnv1_32,   [HASH_FNV1_64] = dynomite_fnv1_64,
-		[HASH_FNV1A_32] = dynomite_fnv1a_32, [HASH_FNV1A_64] = dynomite_fnv1a_64,
-		[HASH_HSIEH] = dynomite_hsieh,
-	};
-	return own[kind] ? own[kind] : hash_kind_fn(kind);
+	return hash_kind_fn(kind == HASH_ONE_AT_A_TIME ? kind : hash_kind_on_arm(kind));
 }
 
 /* --- Austin Appleby's MurmurHash2, 32 bits, read as little-endian -------------------------- */

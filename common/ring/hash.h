@@ -26,6 +26,13 @@ enum hash_kind {
 	HASH_HSIEH,
 	HASH_MURMUR,
 	HASH_JENKINS,
+	/* twemproxy's on ARM, where `char` is unsigned. Its other hashes are the same there. */
+	HASH_FNV1A_64_ARM,
+	HASH_ONE_AT_A_TIME_ARM,
+	HASH_FNV1_64_ARM,
+	HASH_FNV1_32_ARM,
+	HASH_FNV1A_32_ARM,
+	HASH_HSIEH_ARM,
 	HASH_KIND_MAX
 };
 
@@ -40,6 +47,10 @@ const char *hash_kind_name(enum hash_kind kind);
 /* The function itself, for callers that hash many keys the same way. Never NULL for a valid kind.
  */
 hash_fn *hash_kind_fn(enum hash_kind kind);
+
+/* What twemproxy computes under the same name on ARM, and on x86. That may be `kind` itself. */
+enum hash_kind hash_kind_on_arm(enum hash_kind kind);
+enum hash_kind hash_kind_on_x86(enum hash_kind kind);
 
 /* The function as Dynomite has it. Its fnv* and hsieh take all bytes as unsigned, so they differ
  * from twemproxy's for keys with bytes from 0x80 up. */

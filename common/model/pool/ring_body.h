@@ -23,9 +23,12 @@ enum {
 	/* The pool has a setting for replicas. The checksum begins with the format, so programs
 	 * that do not know it refuse the body. */
 	RING_BODY_FORMAT_REPLICAS = 3,
-	/* The highest that this program knows: the pool has an option that came with 0.3.0. These
-	 * place no key, so the checksum does not show it, and an older agent ignores them. */
-	RING_BODY_FORMAT = 4,
+	/* The pool has an option that came with 0.3.0. These place no key, so the checksum does not
+	 * show it, and an older agent ignores them. */
+	RING_BODY_FORMAT_OPTIONS = 4,
+	/* The highest that this program knows: the pool has a hash of ARM. Older programs do not
+	 * know its name, and refuse the body. */
+	RING_BODY_FORMAT = 5,
 };
 
 /* Write the body over *out and its name to hex_out. Ejections are left out. ERR_INVALID: larger

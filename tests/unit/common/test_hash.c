@@ -45,6 +45,23 @@ START_TEST(golden_text_keys)
 }
 END_TEST
 
+START_TEST(golden_servers_on_arm)
+{
+	const enum hash_kind kind = hash_kind_on_arm((enum hash_kind)_i);
+	json_t *root = json_load_file("tests/data/twemproxy_arm.json", 0, NULL), *key;
+	const char *want = json_string_value(
+	    json_object_get(json_object_get(root, "servers"), hash_kind_name((enum hash_kind)_i)));
+	size_t i;
+
+	ck_assert_uint_eq(hash_kind_on_x86(kind), (unsigned)_i);
+	ck_assert_uint_eq(json_array_size(json_object_get(root, "keys")), strlen(want));
+	json_array_foreach (json_object_get(root, "keys"), i, key)
+		ck_assert_uint_eq(hash_key(kind, slice_of(json_string_value(key))) % 7,
+				  (unsigned)(want[i] - '0'));
+	json_decref(root);
+}
+END_TEST
+
 START_TEST(golden_binary_keys)
 {
 	const enum hash_kind kind = (enum hash_kind)_i;
@@ -314,8 +331,9 @@ int main(void)
 {
 	Suite *s = suite_create("hash");
 	TCase *t = tcase_create("hash");
-	tcase_add_loop_test(t, golden_text_keys, 0, HASH_KIND_MAX);
-	tcase_add_loop_test(t, golden_binary_keys, 0, HASH_KIND_MAX);
+	tcase_add_loop_test(t, golden_text_keys, 0, HASH_FNV1A_64_ARM);
+	tcase_add_loop_test(t, golden_binary_keys, 0, HASH_FNV1A_64_ARM);
+	tcase_add_loop_test(t, golden_servers_on_arm, 0, HASH_FNV1A_64_ARM);
 	tcase_add_test(t, names_round_trip);
 	tcase_add_test(t, null_empty_key);
 	tcase_add_test(t, md5_equals_libcrypto);
