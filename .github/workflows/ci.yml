@@ -1,0 +1,31 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  debian:
+    strategy:
+      fail-fast: false
+      matrix:
+        version: ["12", "13"]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:${{ matrix.version }}
+      # The tests of broken networks make namespaces, and all tests keep their files in /dev/shm.
+      options: --init --privileged --shm-size 4g
+    steps:
+      - name: Install git for the checkout
+        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the tests build earlier releases
+          persist-credentials: false
+      - name: Lint and test
+        run: git config --global --add safe.directory "$PWD" && .ci/run
