@@ -25,21 +25,25 @@ pkgs := libevent libevent_pthreads jansson yaml-0.1 openssl zlib libxxhash libbs
 pkg_cflags := $(shell pkg-config --cflags $(pkgs) 2>/dev/null)
 LDLIBS := $(shell pkg-config --libs $(pkgs) 2>/dev/null) -lm -lresolv
 # only what runs the agent links these; the proxy never does
-AGENT_LDLIBS := $(shell pkg-config --libs libcurl 2>/dev/null) -lzookeeper_mt
+ZOOKEEPER ?= 1
+ZK_LDLIBS := $(if $(filter 0,$(ZOOKEEPER)),,-lzookeeper_mt)
+AGENT_LDLIBS := $(shell pkg-config --libs libcurl 2>/dev/null) $(ZK_LDLIBS)
 
 sources = $(sort $(shell find $(1) -name '*.c'))
 obj = $(patsubst %.c,$(B)/%.o,$(wildcard $(1)))
 PAGE   := $(B)/common/net/page/files.o
 LUA    := common/proto/redis/lua
 COMMON := $(call obj,$(call sources,common)) $(PAGE) $(B)/lua/scripts.o
-AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,$(call sources,agent)))
+UNUSED_STORE := $(B)/agent/store/$(if $(ZK_LDLIBS),store_without_zk,store_zk).o
+AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/% $(UNUSED_STORE),$(call obj,$(call sources,agent)))
 PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,$(call sources,proxy)))
 
 Q := $(if $(V),,@)
 say = $(if $(V),,@printf '  %-6s %s\n' $(1) $@)
 
-.PHONY: all
-all: $(B)/twinring-proxy $(B)/twinring-agent $(B)/twinringctl ## build the programs into build/$(MODE)
+.PHONY: all proxy
+all: $(B)/twinring-proxy $(B)/twinring-agent $(B)/twinringctl ## build the programs into build/$(MODE); ZOOKEEPER=0 leaves out ZooKeeper's client
+proxy: $(B)/twinring-proxy ## build only the proxy, which needs neither curl nor ZooKeeper's client
 
 $(B)/twinring-proxy: $(B)/proxy/main.o $(PROXY) $(COMMON)
 $(B)/twinring-proxy:
@@ -56,7 +60,7 @@ CTL_AGENT := $(filter $(B)/agent/store/% $(B)/agent/view/% $(B)/agent/change/% \
 	$(B)/agent/server/redis_memory.o,$(AGENT))
 $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ -lzookeeper_mt $(LDLIBS)
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ $(ZK_LDLIBS) $(LDLIBS)
 
 $(B)/%.o: %.c
 	$(call say,CC)
@@ -65,6 +69,11 @@ $(B)/%.o: %.c
 
 # make does not see that a flag has changed: what names the version depends on this file.
 $(call obj,$(shell grep -rls --include='*.c' TWINRING_VERSION agent common proxy tests/unit)): Makefile
+
+# After a change of ZOOKEEPER the other object is new, so the programs are linked again.
+$(call obj,agent/store/store_zk.c agent/store/store_without_zk.c): $(B)/zookeeper-$(ZOOKEEPER)
+$(B)/zookeeper-$(ZOOKEEPER):
+	@mkdir -p $(@D) && rm -f $(B)/zookeeper-* && touch $@
 
 $(PAGE): $(wildcard common/net/page/*)
 	$(call say,EMBED)
@@ -341,10 +350,14 @@ DIVERT := dpkg-divert --local --rename --divert $(NUTCRACKER_PATH).twemproxy
 DYNOMITE_PATH ?= $(PREFIX)/sbin/dynomite
 dynomite = $(DESTDIR)$(DYNOMITE_PATH)
 
-.PHONY: install uninstall install-list
+.PHONY: install install-proxy uninstall install-list
 install-list: ## list what install writes, one path a line
 	@printf '%s\n' $(foreach entry,$(INSTALL),$(lastword $(subst :, ,$(entry)))) $(DOC_FILES)
 install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1, DYNOMITE=1 also in place of those
+install-proxy: proxy ## the same for the proxy alone
+install-proxy: INSTALL := $(foreach entry,$(INSTALL),\
+	$(if $(findstring /twinring-agent,$(entry))$(findstring /twinringctl,$(entry))$(findstring /twinring-leave,$(entry)),,$(entry)))
+install install-proxy:
 	@for entry in $(INSTALL); do \
 		from=$${entry#*:}; to=$(DESTDIR)$${from#*:}; from=$${from%%:*}; \
 		install -D -m $${entry%%:*} $$from $$to && echo "  $$to" || exit 1; \

@@ -62,6 +62,17 @@ all) want="$build $test $long $lint" ;;
 *) echo "usage: $0 [-n] [build|demo|unit|check|long|lint|ci|bench|alerts|deb|check-deb|all]" >&2; exit 2 ;;
 esac
 
+# Elsewhere the user installs them, and the build says what is still missing.
+if ! command -v apt-get >/dev/null 2>&1; then
+	{
+		echo "This system has no apt. Twinring needs glibc, gcc, make, pkg-config, and the headers of:"
+		sed -n '/^## Other systems/,/^### /{/^|/p;}' "$(dirname "$0")/doc/start/install.md"
+		# shellcheck disable=SC2086 # it joins the lines
+		[ "$want" = "$build" ] || echo "This step also needs what Debian calls:" ${want#"$build"}
+	} >&2
+	exit 0
+fi
+
 missing=
 for package in $want; do
 	dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q ' installed$' ||

@@ -6,6 +6,7 @@
 #   NO_SERVICES=1 deploy/install-packages.sh ...        their services do not start
 set -euo pipefail
 
+command -v apt-get >/dev/null || { echo "$0: this system has no apt" >&2; exit 1; }
 as_root=()
 if [ "$(id -u)" != 0 ]; then
 	command -v sudo >/dev/null || { echo "$0: needs root or sudo" >&2; exit 1; }

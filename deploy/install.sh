@@ -7,6 +7,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 echo "== what the build needs"
+command -v apt-get >/dev/null || {
+	deploy/install-deps.sh build
+	echo "Install these, and then run: make && sudo make install" >&2
+	exit 1
+}
 deploy/install-deps.sh deb
 echo "== build: one or two minutes"
 log=$(mktemp)
