@@ -207,6 +207,10 @@ static enum ctl_exit parse_command_word(struct parse *p, const char *word)
 	}
 	a->command = command_find(p, word, NULL);
 	if (a->command != NULL) return CTL_OK;
+	if (strcmp(word, "help") == 0) {
+		*p->want = WANT_HELP;
+		return CTL_OK;
+	}
 	if (command_is_group(p, word)) {
 		snprintf(p->first, sizeof(p->first), "%s", word);
 		return CTL_OK;
