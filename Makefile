@@ -422,6 +422,10 @@ docs: all $(DOC_TESTS) ## write all pages that are made from tables of the code
 	@$(B)/twinringctl completion bash >deploy/completion/twinringctl.bash
 	@$(B)/twinringctl completion zsh >deploy/completion/twinringctl.zsh
 
+.PHONY: site
+site: ## build the manual as a web site with search, into build/site; installs mkdocs
+	@deploy/install-deps.sh site && deploy/tools/make_site.py build/site
+
 compile_commands.json: Makefile $(patsubst $(B)/%.o,%.c,$(filter-out $(PAGE) $(B)/lua/%,$(COMMON))) $(PROXY:$(B)/%.o=%.c) $(AGENT:$(B)/%.o=%.c) $(CTL:$(B)/%.o=%.c) ## for editors
 	@/usr/bin/python3 -c 'import json, os, sys; at = sys.argv.index("--"); print(json.dumps([ \
 		{"directory": os.getcwd(), "file": f, "arguments": sys.argv[1:at] + ["-c", f]} \
