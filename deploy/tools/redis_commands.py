@@ -94,7 +94,9 @@ def main() -> None:
     commands = read_commands()
     reasons = dict(re.findall(r'\[WHY_(\w+)\] = "(.*)"', TABLE.with_suffix(".c").read_text()))
     print(HEAD)
-    print("## Refused\n\nThese get an error with the reason. The connection stays open.\n")
+    print("## Refused\n\nThese get an error with the reason. The connection stays open. "
+          "Behind a route, [some more](../guides/routes.md#which-type) are refused: blocking "
+          "commands, `WATCH`, `WAIT` and those for all keys.\n")
     refused = [c for c in commands if c.route == "OP_REFUSED"]
     print(table("reason", refused, lambda c: reasons[c.why]))
     print("\nSubcommands that are not on this page are refused, too.\n")
