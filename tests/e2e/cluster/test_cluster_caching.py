@@ -264,6 +264,13 @@ def test_a_move_costs_only_the_keys_of_its_slot(world, cluster, kind):
 def test_node_redis_keeps_no_old_value_while_slots_move(world, cluster, node_clients, package):
     proxy, slots = start(world, cluster, threads=2), [next(FREE_SLOTS) for _ in range(20)]
     keys = [key_in(slot, i).decode() for slot in (*slots, 6000, 16000) for i in "abc"]
+
+    def goes_on():
+        """The next change would invalidate an old value, so the client must show it first."""
+        def rounds():
+            return int(cluster.owner(keys[-1]).ask("GET", keys[-1]) or 0)
+        wanted = rounds() + 3
+        wait_for(lambda: node.poll() is not None or rounds() >= wanted, 30, "three rounds")
     with subprocess.Popen(["node", HERE / "node/node_redis_reads.js", package,
                            "redis://{}:{}".format(*proxy.addr()), *keys], text=True,
                           env={**os.environ, **node_clients}, stdin=subprocess.PIPE,
@@ -272,8 +279,9 @@ def test_node_redis_keeps_no_old_value_while_slots_move(world, cluster, node_cli
         for slot in slots:
             move = world.add(SlotMove(cluster, slot))
             move.begin(move.a)
-            see_move(proxy, client(world, proxy))
+            goes_on()
             move.finish()
+            goes_on()
         said = json.loads(node.communicate(timeout=60)[0])
     assert said["reads"] > 0 and said["old"] == []
 
