@@ -6,6 +6,7 @@
 #include "agent/coordinate/eject/emptying.h"
 #include "agent/coordinate/lost_servers.h"
 #include "agent/coordinate/spec/dns_spec.h"
+#include "agent/coordinate/spec/old_programs.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/replica_edits.h"
 #include "agent/coordinate/spec/shared_servers.h"
@@ -319,6 +320,8 @@ static void set_jobs(struct managed_pool *mp)
 				  .watch = k->restarts,
 				  .primaries = mp->primary_watch,
 				  .discard = wishes_discard(&k->wishes, mp) };
+	plan.has_checkpoints =
+	    mp->state.transition->rules.storage && old_programs_know_checkpoints(mp->c->mirror);
 	jobs_set(k->jobs, &plan);
 	restart_watch_set(k->restarts, &mp->state, plan.ring, plan.next, mp->primary_watch);
 	label_lists_fini(&lists);

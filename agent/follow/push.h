@@ -54,6 +54,7 @@ struct push_proxy {
 	const char *client_name;  /* of its connections to Redis; "": not told. As long as name */
 	uint32_t ring_format;	  /* the highest that it knows: ring_body.h; 0: not known yet */
 	bool lacks_final_dot;	  /* too old for a server's name with a final dot */
+	bool knows_checkpoints;	  /* it has said so: see redis_checkpoint.h */
 };
 
 /* NULL: *where_out says why. Functions in `events` may be NULL. The directory may be created later.

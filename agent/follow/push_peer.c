@@ -26,9 +26,10 @@ struct push_peer {
 	bool takes_changes;  /* it knows topology.change */
 	bool marks_stop;
 	int pid;
-	uint32_t ring_format; /* see struct push_proxy */
-	bool lacks_final_dot; /* the same */
-	uint64_t running;     /* version; 0: unknown */
+	uint32_t ring_format;	/* see struct push_proxy */
+	bool lacks_final_dot;	/* the same */
+	bool knows_checkpoints; /* the same */
+	uint64_t running;	/* version; 0: unknown */
 	char error[256];
 	char unsaved[256];	  /* what it runs is not kept for its next start: why */
 	char no_pool[256];	  /* listeners of it whose pools do not exist         */
@@ -398,6 +399,7 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	const json_int_t format = json_integer_value(json_object_get(hello, "ring_format"));
 	p->ring_format = format > 1 && format <= UINT32_MAX ? (uint32_t)format : 1;
 	p->lacks_final_dot = !json_is_true(json_object_get(hello, "final_dot"));
+	p->knows_checkpoints = json_is_true(json_object_get(hello, "checkpoints"));
 	p->takes_labelled = json_is_true(json_object_get(hello, "takes_labelled"));
 	p->takes_changes = json_is_true(json_object_get(hello, "takes_changes"));
 	p->marks_stop = json_is_true(json_object_get(hello, "marks_stop"));
@@ -550,6 +552,7 @@ void push_peer_describe(const struct push_peer *p, struct push_proxy *out)
 				    .client_name = p->client_name,
 				    .ring_format = p->ring_format,
 				    .lacks_final_dot = p->lacks_final_dot,
+				    .knows_checkpoints = p->knows_checkpoints,
 				    .blocked_on = p->blocked_on,
 				    .listens = p->listens };
 	uint64_t since = p->lost_us > p->env->since_us ? p->lost_us : p->env->since_us;

@@ -55,6 +55,15 @@ static bool report_final_dot(const struct registration *r)
 	return true;
 }
 
+static bool report_checkpoints(const struct registration *r)
+{
+	struct push_proxy proxies[PUSH_PROXIES_MAX];
+	const uint32_t count = push_list(r->host->push, proxies, PUSH_PROXIES_MAX);
+	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++)
+		if (!proxies[i].knows_checkpoints) return false;
+	return true;
+}
+
 /* The highest of all pools, and the lineage that it counts in: what a tree that was made anew or
  * restored has to go beyond before we follow it. */
 static uint64_t report_epoch(const struct registration *r, const char **lineage_out)
@@ -83,6 +92,7 @@ static void report_self(struct registration *r)
 	    r->armed, "proxies", report_proxies(r));
 	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
 	json_object_set_new(doc, "final_dot", json_boolean(report_final_dot(r)));
+	json_object_set_new(doc, "checkpoints", json_boolean(report_checkpoints(r)));
 	if (r->is_stopped) json_object_set_new(doc, "stopped", json_true());
 	if (r->faults.report) json_object_set(doc, "faults", r->faults.report);
 	if (json_object_size(r->faults.dns_warnings) > 0)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/move/mover_batch.h"
+#include "agent/move/mover_checkpoint.h"
 #include "agent/move/mover_eta.h"
 #include "agent/move/mover_half_copies.h"
 #include "agent/move/mover_impl.h"
@@ -123,6 +124,7 @@ static void turn_nodes(struct mover *m, uint64_t now)
 		if (!m->paused) turn_after_keys(m, now);
 		return;
 	}
+	mover_checkpoint_turn(m, now);
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
 		mover_half_copies_turn(n, now);
@@ -130,7 +132,8 @@ static void turn_nodes(struct mover *m, uint64_t now)
 		mover_node_turn(n, now);
 		all_done &= n->scan == SCAN_DONE;
 	}
-	if (all_done && !m->over) job_ended(m);
+	if (all_done && !m->over && !mover_checkpoint_runs(m) && mover_redis_refuse_dumps(m))
+		job_ended(m);
 }
 
 static void turn_second(struct mover *m, uint64_t now)
@@ -199,6 +202,7 @@ static void mover_on_send_timer(int fd, short what, void *owner)
 	if (!mover_awake(m)) return;
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		mover_replicas_turn(&m->nodes[i]);
+		mover_checkpoint_more(&m->nodes[i]);
 		mover_node_list_more(&m->nodes[i]);
 		mover_save_drop_more(&m->nodes[i]);
 	}

@@ -59,6 +59,7 @@ struct mover_limits {
 	uint32_t latency_max_ms;  /* 0: clients are not spared at all: see mover_latency.h */
 	uint32_t next_keys_per_s; /* MOVER_MOVE: of a cache's sweep; only for the estimate */
 	bool accepts_unprotected; /* keys also move to a primary that has no replica in step */
+	bool may_checkpoint;	  /* a store's move, and no proxy is too old: mover_checkpoint.h */
 };
 
 struct mover_plan {

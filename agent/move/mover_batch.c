@@ -1,5 +1,6 @@
 #include "agent/move/mover_batch.h"
 
+#include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_redis.h"
 #include "agent/move/mover_requests.h"
@@ -79,25 +80,29 @@ static void on_unlisted(void *ctx, const struct server_answer *a)
 	(void)ctx, (void)a;
 }
 
-/* An entry in the list by tag can take more memory than its key. */
-static void unlist_keys(const struct mover_batch *b, const struct redis_import *im)
+void mover_unlist_keys(struct mover_node *n, struct redis_texts keys)
 {
-	const struct mover *m = b->node->m;
+	const struct mover *m = n->m;
+	const struct redis_import im = mover_import(m);
 	const struct pool_spec *old = &m->pools->pools[m->back];
 	const struct hash_cut *cut = redis_tags_cut(old, &m->pools->pools[!m->back]);
-	const struct mover_key *k = STAILQ_FIRST(&b->keys);
 	struct scratch entries = { 0 }, request = { 0 };
 	uint64_t count = 0;
-	for (uint32_t i = 0; cut && i < b->sent; i++, k = STAILQ_NEXT(k, batch_link)) {
+	while (cut && keys.bytes.n > 0) {
+		const struct slice key = resp_text(resp_next_value(&keys.bytes));
+		struct mover_node *src, *dst;
 		struct redis_tag tag;
-		if (!redis_tag_of(mover_key_slice(k), cut, old, k->src->spec, &tag)) continue;
-		redis_tags_put_entry(&entries, &tag, mover_key_slice(k));
+		if (!mover_key_moves(m, key, &src, &dst) ||
+		    !redis_tag_of(key, cut, old, src->spec, &tag))
+			continue;
+		redis_tags_put_entry(&entries, &tag, key);
 		count++;
 	}
 	if (count == 0) return;
-	redis_tags_put_remove(&request, im,
+	redis_tags_put_remove(&request, &im,
 			      &(struct redis_texts){ scratch_slice(&entries), count });
-	server_conn_ask(b->node->sink, SERVER_RESP, scratch_slice(&request), on_unlisted, NULL);
+	if (server_conn_up(n->sink))
+		server_conn_ask(n->sink, SERVER_RESP, scratch_slice(&request), on_unlisted, NULL);
 	scratch_fini(&entries);
 	scratch_fini(&request);
 }
@@ -117,13 +122,17 @@ static void batch_send(struct mover_batch *b, uint64_t now_us)
 		batch_on_answer(b, &(struct server_answer){ .why = "not connected" });
 		return;
 	}
-	if (b->step == BATCH_RELEASE) unlist_keys(b, &im);
 	redis_batch_put_head(&request, b->step, &im, n->m->move_max_bytes, b->sent);
+	const size_t head_bytes = request.n;
 	const struct mover_key *k = STAILQ_FIRST(&b->keys);
 	for (uint32_t i = 0; i < b->sent; i++, k = STAILQ_NEXT(k, batch_link)) {
 		resp_put_bulk(&request, mover_key_slice(k));
 		if (k->value.n > 0) scratch_puts(&request, scratch_slice(&k->value));
 	}
+	if (b->step == BATCH_RELEASE)
+		mover_unlist_keys(
+		    n, (struct redis_texts){ { request.p + head_bytes, request.n - head_bytes },
+					     b->sent });
 	mover_script_ask(n, c, &request, batch_on_answer, b);
 }
 

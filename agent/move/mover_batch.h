@@ -21,5 +21,8 @@ void mover_batches_init(struct mover_node *n);
 void mover_batch_add(struct mover_key *k, enum redis_batch_step step, server_answer_fn fn);
 /* Send the batches that may go now. In each turn, and by mover.send_timer. */
 void mover_batches_send(struct mover *m);
+/* Take keys that have left their sources off the list by tag at `n`: an entry can take more memory
+ * than its key. */
+void mover_unlist_keys(struct mover_node *n, struct redis_texts keys);
 
 #endif

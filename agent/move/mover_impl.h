@@ -14,6 +14,7 @@
 #include "agent/move/mover_notes.h"
 #include "agent/move/pace.h"
 #include "agent/move/spool.h"
+#include "agent/server/redis_memory.h"
 #include "agent/server/replica_wait.h"
 #include "common/base/list.h"
 #include "common/base/slice.h"
@@ -148,6 +149,48 @@ struct mover_half_copies {
 	struct slice key, unchecked;   /* point into `keys` */
 };
 
+/* The steps of a checkpoint, in order. */
+enum checkpoint_step {
+	STEP_NO_CHECKPOINT,
+	STEP_LIST,	/* the targets list their records */
+	STEP_COPY_KEYS, /* their replicas get the keys */
+	STEP_SAVE_TARGETS,
+	STEP_DROP,	 /* the sources delete the kept copies */
+	STEP_COPY_DROPS, /* ... and so do their replicas */
+	STEP_SAVE_SOURCES,
+	STEP_NOTE, /* the sources note that they have saved */
+	STEP_FREE, /* the targets delete the records */
+};
+
+/* A job's state in mover_checkpoint.c. */
+struct mover_checkpoint {
+	enum checkpoint_step step;
+	bool only_notes; /* it frees nothing: the sources save, and note that */
+	bool has_failed; /* a server may have restarted, or has not done its step */
+	size_t name_bytes;
+	uint64_t records_id; /* that the targets get */
+	uint64_t retry_us;
+	uint32_t count; /* that the job has begun */
+};
+
+struct name_queue {
+	struct scratch bytes; /* bulk strings */
+	size_t taken;
+};
+
+/* A server's state in mover_checkpoint.c. */
+struct node_checkpoint {
+	struct redis_memory memory;
+	int64_t record_count, lasting_count; /* its records; those that the last checkpoint left */
+	int64_t given_count, given_before; /* keys that it gave away; before the last checkpoint */
+	uint64_t looked_us;
+	double added_bytes, key_bytes; /* guesses: of the keys since that look; of the last key */
+	bool is_looking;
+	bool has_work, is_asked; /* in this step: requests are to be sent; one is under way */
+	char cursor[REDIS_CURSOR_MAX];
+	struct name_queue to_drop, to_free; /* as a source; as a target */
+};
+
 /* One key that is being worked on. */
 struct mover_key {
 	LIST_ENTRY(mover_key) link;   /* of src->busy */
@@ -245,10 +288,12 @@ struct mover_node {
 	struct mover_latency latency;
 	struct mover_rate rate;
 	struct mover_half_copies half_copies;
+	struct node_checkpoint checkpoint;
 	struct mover_batch batches[BATCH_STEPS];
 	bool has_listed_last;		   /* no batch was sent since the last SCAN */
 	LIST_HEAD(, mover_script) scripts; /* see mover_script.h */
-	bool refuses_digests;
+	bool refuses_digests, refuses_to_save;
+	enum { DUMPS_TAKEN, DUMPS_ASKED, DUMPS_REFUSED } dumps; /* mover_redis_refuse_dumps() */
 
 	enum scan_state scan;
 	uint64_t rest_until_us;
@@ -351,6 +396,7 @@ struct mover {
 	bool strays; /* see mover_plan.unswept */
 	bool keeps_both;
 	enum mover_stage stage;
+	struct mover_checkpoint checkpoint;
 	char *mark;
 	uint64_t move_max_bytes;
 	struct mover_limits limits;

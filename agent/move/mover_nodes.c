@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_batch.h"
+#include "agent/move/mover_checkpoint.h"
 #include "agent/move/mover_half_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_outcome.h"
@@ -112,6 +113,7 @@ void mover_nodes_free(struct mover *m)
 		}
 		mover_scripts_free(n);
 		mover_half_copies_free(n);
+		mover_checkpoint_fini(n);
 		mover_events_free(n);
 		spool_fini(&n->spool);
 		scratch_fini(&n->functions);
@@ -230,7 +232,7 @@ static void node_on_down(void *ctx, const char *why)
 {
 	struct mover_node *n = ctx;
 	n->identity[0] = '\0'; /* it may have been restarted */
-	n->was_down = true;
+	n->was_down = n->m->checkpoint.has_failed = true;
 	n->set_up.has_broken |= n->m->ready;
 	if (n->m->stage == STAGE_DROP) n->save = DROP_ANY;
 	else if (n->save != SAVE_DONE) n->save = SAVE_RUN;

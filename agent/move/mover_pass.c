@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/mover_checkpoint.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_left.h"
@@ -268,9 +269,11 @@ static void node_work(struct mover_node *n, uint64_t now)
 	mover_node_list_more(n);
 	if (needs_time && !mover_node_has_time(n, now)) return;
 	while (!m->over && server_conn_up(n->conn) && key_may_begin(n, now)) {
-		mover_key_moves(m, spool_key(&n->spool, spool_first(&n->spool)), &owner, &dst);
+		const struct slice key = spool_key(&n->spool, spool_first(&n->spool));
+		mover_key_moves(m, key, &owner, &dst);
 		if (m->kind == MOVER_MOVE && dst->incoming >= MOVER_INCOMING_MAX) return;
 		if (m->kind == MOVER_MOVE && needs_time && !mover_node_has_time(dst, now)) return;
+		if (!mover_checkpoint_admits(n, dst, key.n)) return;
 		rate_take(&n->rate);
 		key_begin(n, owner, dst);
 	}

@@ -103,7 +103,8 @@ static void forget_moved(struct mover_node *n)
 	} names[] = { { REDIS_MOVED_PREFIX, false }, { REDIS_MOVED_PREFIX, true },
 		      { REDIS_KEPT_PREFIX, false },  { REDIS_KEPT_PREFIX, true },
 		      { REDIS_PARTS_PREFIX, false }, { REDIS_PARTS_PREFIX, true },
-		      { REDIS_ROOM_PREFIX, false },  { REDIS_TAGS_PREFIX, true } };
+		      { REDIS_ROOM_PREFIX, false },  { REDIS_TAGS_PREFIX, true },
+		      { REDIS_SAVED_PREFIX, false }, { REDIS_SAVED_PREFIX, true } };
 	struct redis_import im = mover_import(n->m);
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		struct scratch name = { 0 }, request = { 0 };
@@ -472,6 +473,35 @@ static void redis_work(struct mover_key *k)
 	k->records_id = redis_import_records_id(m->storage, k->dst->records_id);
 	if (!mover_replicas_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->sink))
 		mover_batch_add(k, BATCH_DUMP, on_dumped);
+}
+
+static void refused_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	int64_t deleted;
+	n->dumps = !a->why && resp_integer(a->bytes, &deleted) ? DUMPS_REFUSED : DUMPS_TAKEN;
+}
+
+/* A source may have evicted a key whose dump is still on its way, and a delete in DRAIN leaves no
+ * record. Without their id, the records refuse that dump. */
+bool mover_redis_refuse_dumps(struct mover *m)
+{
+	const struct redis_import im = mover_import(m);
+	struct scratch name = { 0 };
+	bool all = true;
+	if (m->protocol != PROTOCOL_REDIS || m->kind != MOVER_MOVE || m->storage) return true;
+	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
+	for (struct mover_node *n = m->nodes; n < m->nodes + m->node_count; n++) {
+		if (!n->conn || !n->in[!m->back] || n->lost) continue;
+		all &= n->dumps == DUMPS_REFUSED;
+		if (n->dumps != DUMPS_TAKEN || !server_conn_up(n->conn)) continue;
+		n->dumps = DUMPS_ASKED;
+		server_conn_ask_words(
+		    n->conn, refused_on_answer, n,
+		    RESP_WORDS(SLICE("HDEL"), scratch_slice(&name), SLICE(REDIS_RECORDS_ID_KEY)));
+	}
+	scratch_fini(&name);
+	return all;
 }
 
 /* Old copies are deleted until a scan finds none. A move needs no second scan: a store scans its

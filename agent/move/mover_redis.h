@@ -19,5 +19,8 @@ struct slice mover_text(struct slice answer);
 uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys);
 /* The job fails: the server was restarted, or another transition has begun. */
 void mover_mark_gone(struct mover_node *n);
+/* In each turn after the last key of a cache has moved. True: the targets refuse all dumps that are
+ * on their way, or the job needs no such step. */
+bool mover_redis_refuse_dumps(struct mover *m);
 
 #endif

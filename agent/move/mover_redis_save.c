@@ -147,6 +147,18 @@ static void save_await_aof(struct mover_node *n)
 	save_step(n, changed ? SAVE_SYNC : SAVE_DONE, AOF_SYNC_US);
 }
 
+/* A source without save points may have a snapshot, say from a backup job, which a restart loads.
+ */
+static bool has_snapshot_to_replace(const struct mover_node *n, struct slice info)
+{
+	static const char *const counts[] = { "rdb_saves", "rdb_last_load_keys_loaded" };
+	char count[24];
+	for (size_t i = 0; n->m->checkpoint.step == STEP_SAVE_SOURCES && i < 2; i++)
+		if (redis_info_copy(info, counts[i], count, sizeof(count)) && count[0] != '0')
+			return true;
+	return false;
+}
+
 static void save_on_how(struct mover_node *n, struct slice answer)
 {
 	bool moves = n->m->kind == MOVER_MOVE;
@@ -155,7 +167,7 @@ static void save_on_how(struct mover_node *n, struct slice answer)
 	else if (redis_info_is(answer, "aof_enabled", "1")) save_await_aof(n);
 	else if (!moves && redis_info_is(answer, "rdb_changes_since_last_save", "0"))
 		save_step(n, SAVE_DONE, 0);
-	else save_step(n, SAVE_CONFIG, 0);
+	else save_step(n, has_snapshot_to_replace(n, answer) ? SAVE_SNAPSHOT : SAVE_CONFIG, 0);
 }
 
 /* With an empty `save` the server writes no snapshots. A server that does not say may write some.
@@ -175,8 +187,10 @@ static void save_on_snapshot(struct mover_node *n, struct slice answer)
 	} else if (redis_refuses_command(answer)) {
 		log_warn("%s: it cannot be told to save the keys that it got: %.*s", n->name,
 			 (int)text.n, text.p);
+		n->refuses_to_save = true;
 		save_step(n, SAVE_DONE, 0);
 	} else { /* another snapshot is under way, or there is no memory to begin one */
+		n->m->checkpoint.has_failed |= !says(text, "in progress");
 		mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
 		save_step(n, SAVE_SNAPSHOT, SECOND_US);
 	}
@@ -202,6 +216,7 @@ static void save_on_wait(struct mover_node *n, struct slice answer)
 	} else if (redis_info_is(answer, "rdb_last_bgsave_status", "ok")) {
 		save_step(n, SAVE_DONE, 0);
 	} else {
+		n->m->checkpoint.has_failed = true;
 		mover_error(n, "its snapshot could not be written");
 		save_step(n, SAVE_SNAPSHOT, RETRY_US);
 	}
@@ -454,7 +469,7 @@ static bool sources_are_empty(struct mover *m)
 	return stayed == 0;
 }
 
-bool mover_save_turn(struct mover *m, uint64_t now_us)
+static void all_go_on(struct mover *m, uint64_t now_us)
 {
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
@@ -463,6 +478,17 @@ bool mover_save_turn(struct mover *m, uint64_t now_us)
 		if (m->stage == STAGE_SAVE && !n->names[!m->back]) n->save = SAVE_DONE;
 		save_go_on(n);
 	}
+}
+
+bool mover_save_all(struct mover *m, uint64_t now_us)
+{
+	all_go_on(m, now_us);
+	return all_at(m, SAVE_DONE);
+}
+
+bool mover_save_turn(struct mover *m, uint64_t now_us)
+{
+	all_go_on(m, now_us);
 	if (m->stage == STAGE_DROP) {
 		if (!all_at(m, DROP_DONE)) return false;
 		if (!m->revived) return sources_are_empty(m);

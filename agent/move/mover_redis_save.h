@@ -13,6 +13,8 @@
 /* If another process of this target has taken the mark, the keys that it got may be lost, and the
  * job fails. A mark of an earlier release names no process: then the present one is noted. */
 void mover_save_check_run(struct mover_node *n);
+/* In a checkpoint: each server goes on from its `save`. True: all have saved. */
+bool mover_save_all(struct mover *m, uint64_t now_us);
 /* STAGE_SAVE and STAGE_DROP; true: both are done. */
 bool mover_save_turn(struct mover *m, uint64_t now_us);
 /* Between two turns: go on deleting copies, if this server is at that step and has time. */

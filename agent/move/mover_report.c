@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/mover_checkpoint.h"
 #include "agent/move/mover_eta.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
@@ -102,7 +103,7 @@ static const char *state_name(const struct mover *m)
 		if (m->stage == STAGE_SET_UP && n->flush.told_left_s > 0) return "waiting";
 		if (n->copies.retry_us || n->copies.is_unprotected) return "waiting";
 	}
-	return m->stage >= STAGE_SAVE ? "saving" : "running";
+	return m->stage >= STAGE_SAVE || mover_checkpoint_runs(m) ? "saving" : "running";
 }
 
 static bool is_silent(const struct mover_node *n)

@@ -52,7 +52,7 @@ static bool has_request_under_way(const struct mover_node *n)
 {
 	for (unsigned step = 0; step < BATCH_STEPS; step++)
 		if (n->batches[step].sent > 0) return true;
-	return n->scan_asked || n->dropping > 0;
+	return n->scan_asked || n->dropping > 0 || n->checkpoint.is_asked;
 }
 
 bool mover_may_send(struct mover_node *n, uint64_t now_us)

@@ -1,5 +1,8 @@
 #include "agent/server/redis_memory.h"
 
+#include <stdlib.h>
+
+#include "common/base/clock.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/redis_tags.h"
@@ -15,11 +18,26 @@ static uint64_t less(uint64_t bytes, uint64_t part)
 	return bytes > part ? bytes - part : 0;
 }
 
-static void memory_on_info(void *ctx, const struct server_answer *a)
+static void read_load(struct redis_memory *m, struct slice info)
 {
-	struct redis_memory *m = ctx;
-	if (a->why) return;
-	struct slice info = resp_text(a->bytes);
+	char user[24], system[24];
+	m->commands_per_s = number_of(info, "instantaneous_ops_per_sec");
+	if (!redis_info_copy(info, "used_cpu_user", user, sizeof(user)) ||
+	    !redis_info_copy(info, "used_cpu_sys", system, sizeof(system)))
+		return;
+	const double seconds = strtod(user, NULL) + strtod(system, NULL);
+	const uint64_t cpu_us = seconds > 0 && seconds < 1e10 ? (uint64_t)(seconds * 1e6) : 0;
+	const uint64_t now_us = clock_now_us();
+	if (m->read_us != 0 && now_us > m->read_us)
+		m->cpu_percent = (uint32_t)(less(cpu_us, m->cpu_us) * 100 / (now_us - m->read_us));
+	m->cpu_us = cpu_us;
+	m->read_us = now_us;
+}
+
+void redis_memory_read(struct redis_memory *m, struct slice reply)
+{
+	struct slice info = resp_text(reply);
+	read_load(m, info);
 	m->used_bytes =
 	    less(number_of(info, "used_memory"), number_of(info, "mem_not_counted_for_evict"));
 	m->is_known = m->used_bytes > 0;
@@ -38,6 +56,11 @@ static void memory_on_info(void *ctx, const struct server_answer *a)
 	}
 	const double part = m->keys > 0 ? (double)m->keys / all_keys : 0;
 	m->data_bytes = (uint64_t)((double)less(m->used_bytes, own_bytes) * part);
+}
+
+static void memory_on_info(void *ctx, const struct server_answer *a)
+{
+	if (!a->why) redis_memory_read(ctx, a->bytes);
 }
 
 static void memory_on_names(void *ctx, const struct server_answer *a)
@@ -59,6 +82,11 @@ void redis_memory_init(struct redis_memory *m, const struct pool_spec *ring,
 	const struct hash_cut *cut = redis_tags_cut(ring, next);
 	*m = (struct redis_memory){ .database = ring->redis_db };
 	if (cut) m->tag_opener[0] = cut->tag[0] ? cut->tag[0] : cut->stop[0];
+}
+
+void redis_memory_ask_again(struct redis_memory *m, struct server_conn *c)
+{
+	server_conn_command(c, memory_on_info, m, "INFO");
 }
 
 void redis_memory_ask(struct redis_memory *m, struct server_conn *c)

@@ -22,8 +22,11 @@ struct redis_memory {
 	uint64_t keys, data_bytes;
 	uint32_t name_bytes; /* of a key, on average */
 	double tagged_part;  /* of the keys, 0..1: a change lists them by their hash tags */
+	uint64_t commands_per_s;
+	uint32_t cpu_percent; /* of one core, between the last two answers; 0: there was one */
 
 	/* Private. */
+	uint64_t cpu_us, read_us;
 	uint32_t database;
 	char tag_opener[2];
 };
@@ -33,5 +36,9 @@ void redis_memory_init(struct redis_memory *m, const struct pool_spec *ring,
 		       const struct pool_spec *next);
 /* `m` is complete when a request that is sent after this call is answered. */
 void redis_memory_ask(struct redis_memory *m, struct server_conn *c);
+/* Only its INFO once more, for `cpu_percent`. */
+void redis_memory_ask_again(struct redis_memory *m, struct server_conn *c);
+/* Take what an answer to INFO tells. `INFO memory` tells the use, the limit and `evicts`. */
+void redis_memory_read(struct redis_memory *m, struct slice reply);
 
 #endif

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 
 #include "agent/server/primary_topology.h"
+#include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/client/server_round.h"
 
+enum { CPU_SAMPLE_US = 250000, IDLE_COMMANDS_PER_S = 20 };
 enum { LOOK_MS = 1500, LOOK_SERVERS = 250, ANSWER_MAX = 262144 };
 
 struct memory_call {
@@ -52,6 +54,23 @@ static struct memory_call *ask_ring(struct server_round *round, const struct pea
 	return calls;
 }
 
+/* A second answer tells how busy a server is. */
+static void sample_cpu(struct server_round *round, struct memory_call *calls, uint32_t count)
+{
+	bool has_slept = false;
+	for (struct memory_call *c = calls; c < calls + count; c++) {
+		if (c->memory.commands_per_s <= IDLE_COMMANDS_PER_S ||
+		    !server_conn_up(c->call.conn))
+			continue;
+		if (!has_slept) clock_sleep_us(CPU_SAMPLE_US);
+		has_slept = true;
+		c->call.is_over = false;
+		redis_memory_ask_again(&c->memory, c->call.conn);
+		server_conn_command(c->call.conn, call_on_end, c, "PING");
+	}
+	if (has_slept) server_round_wait(round, LOOK_MS);
+}
+
 static const struct redis_memory *memory_of(void *ctx, const struct server_spec *s, bool is_source)
 {
 	const struct memory_calls *c = ctx;
@@ -72,6 +91,7 @@ void peak_look(struct peak_question q, const json_t *filled, struct peaks *out)
 	struct memory_calls calls = { &q, filled, ask_ring(round, &q, from->pools),
 				      ask_ring(round, &q, to->pools) };
 	server_round_wait(round, LOOK_MS);
+	sample_cpu(round, calls.sources, q.from->server_count);
 	server_round_free(&round);
 	topology_free(&from);
 	topology_free(&to);

@@ -8,13 +8,10 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
+#include "common/proto/redis/redis_checkpoint.h"
 
-/* What Redis 7.0 with jemalloc needs for each key besides its name, rounded up. */
-enum {
-	RECORD_BYTES = 80,
-	KEPT_BYTES = 32,    /* for the longer name of a kept copy */
-	LISTED_BYTES = 150, /* for its entry in the list by hash tags */
-};
+/* What Redis 7.0 needs for an entry in the list by hash tags besides its text, rounded up. */
+enum { LISTED_BYTES = 150 };
 
 enum { MIB = 1 << 20, BUFFER_BYTES = 256 << 10, SHOWN_MAX = 20 };
 
@@ -87,9 +84,9 @@ static void add_sample(struct key_traffic *source, struct key_traffic *target)
 	const double bytes = (double)m->data_bytes / source->samples;
 	const double listed_bytes = keys * m->tagged_part * (LISTED_BYTES + 1.5 * m->name_bytes);
 	source->out_bytes += bytes;
-	source->kept_bytes += keys * KEPT_BYTES;
+	source->kept_bytes += keys * REDIS_KEPT_BYTES;
 	target->in_bytes += bytes;
-	target->record_bytes += keys * (RECORD_BYTES + (double)m->name_bytes);
+	target->record_bytes += keys * (REDIS_RECORD_BYTES + (double)m->name_bytes);
 	target->listed_bytes += listed_bytes;
 }
 
@@ -109,6 +106,18 @@ static void add_samples(const struct ring *from, const struct ring *to, struct k
 	free(sources);
 }
 
+/* The memory that a store's server needs if checkpoints free its records and kept copies. They also
+ * shorten the list by tag. `peak`: without checkpoints. */
+static double need_with_checkpoints(const struct peak_question *q, const struct key_traffic *t,
+				    double peak)
+{
+	const struct redis_memory *m = t->memory;
+	double need = (double)(m->used_bytes - (t->is_emptied ? m->data_bytes : 0));
+	need += fmax(t->listed_bytes, q->is_abort ? 0 : t->in_bytes);
+	if (t->in_bytes > 0 && !q->is_abort) need += t->in_bytes * spare_part + BUFFER_BYTES;
+	return fmin(peak, need + (double)redis_checkpoint_due_bytes((uint64_t)need));
+}
+
 static struct peak peak_of(const struct peak_question *q, const struct key_traffic *t)
 {
 	const struct redis_memory *m = t->memory;
@@ -121,9 +130,16 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 	/* The list by tag shrinks as the mover brings keys. Those that clients move stay listed. */
 	peak += fmax(gain - t->listed_bytes * (q->is_store ? 1 - clients_part : 1), 0);
 	if (q->is_store && t->in_bytes > 0) peak += t->in_bytes * spare_part + BUFFER_BYTES;
-	/* On the way forward a full cache evicts its records. */
-	const double needed = q->is_store || q->is_abort ? peak : peak - t->record_bytes;
+	double needed =
+	    q->is_store ? peak : peak - t->record_bytes; /* a cache evicts its records */
+	/* A server that evicts would lose keys if a checkpoint came late. */
+	if (q->is_store && !q->has_old_proxies && !m->evicts && m->limit_bytes > 0) {
+		const double full = (double)m->limit_bytes * (CHECKPOINT_FULL_PERCENT + 1) / 100;
+		needed = need_with_checkpoints(q, t, peak);
+		peak = fmax(needed, fmin(peak, full));
+	}
 	struct peak p = { .server = t->server,
+			  .cpu_percent = t->out_bytes > 0 ? m->cpu_percent : 0,
 			  .used_bytes = m->used_bytes,
 			  .peak_bytes = (uint64_t)peak,
 			  .limit_bytes = m->limit_bytes,

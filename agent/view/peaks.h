@@ -1,8 +1,9 @@
 /* peaks.h - the most memory that each Redis server will use while keys move, and whether it fits.
  *
  * A target needs room for its new keys, and for a record of each. A store's source frees nothing
- * until the end, and the names of its kept copies are longer. These are estimates: they take the
- * keys of a source to be of one size and evenly spread, and clients to add none.
+ * at first, and the names of its kept copies are longer. Checkpoints (redis_checkpoint.h) bound
+ * both when a server is nearly full. These are estimates: they take the keys of a source to be of
+ * one size and evenly spread, and clients to add none.
  *
  * Threads:   any. Pure.
  * Ownership: the result points into the pools; peaks_fini() frees it.
@@ -28,6 +29,7 @@ struct peak {
 	uint64_t used_bytes, peak_bytes, limit_bytes;
 	uint64_t needed_bytes; /* the maxmemory that is enough */
 	enum peak_verdict verdict;
+	uint32_t cpu_percent; /* of a source: see struct redis_memory. Else 0 */
 };
 
 struct peaks {
@@ -38,6 +40,7 @@ struct peaks {
 struct peak_question {
 	const struct pool_spec *from, *to; /* in an abort: the next ring, and the one in force */
 	bool is_store, is_abort;
+	bool has_old_proxies; /* so a store has no checkpoints */
 	/* `server` is of `from` or `to`. NULL: not known; or it is a source that nobody will read.
 	 */
 	const struct redis_memory *(*memory_of)(void *ctx, const struct server_spec *server,

@@ -15,7 +15,7 @@ from settings import CACHE, STORE
 AT_REST = ("ok", "undone", "rejected")
 # Of a transition, on its servers.
 MARKS = (b"twinring:epoch", b"twinring:moved:", b"twinring:kept:", b"twinring:tags:", b"twinring:part:",
-         b"twinring:parts:", b"twinring:room:")
+         b"twinring:parts:", b"twinring:room:", b"twinring:saved:")
 # They stay on each server of a store.
 OURS = (b"twinring:label", b"twinring:copies", b"twinring:progress")
 TRACED_KEYS = 10

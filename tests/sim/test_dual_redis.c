@@ -743,7 +743,7 @@ START_TEST(keys_that_a_cache_cannot_hold_are_dropped_by_writes)
 	sim_send(NEW, ":0\r\n");
 	asked_unlink(OLD, k);
 	sim_send(OLD, ":1\r\n");
-	asked_all(NEW, "HSET twinring:moved:7 %s 1;SET %s x", k, k);
+	asked_all(NEW, "HSET twinring:moved:7 %s 7.3;SET %s x", k, k);
 	sim_send(NEW, ":0\r\n+OK\r\n");
 	sim_expect(d, "+OK\r\n");
 	nothing_left();

@@ -44,3 +44,19 @@ enum old_programs old_programs_without_final_dot(struct mirror *m)
 	if (found) return OLD_PROGRAMS_FOUND;
 	return pending ? OLD_PROGRAMS_NOT_READ_YET : OLD_PROGRAMS_NONE;
 }
+
+/* This runs in each pass of a store's transition, so it does not parse the registrations. */
+bool old_programs_know_checkpoints(struct mirror *m)
+{
+	const struct slice claim = SLICE("\"checkpoints\":true");
+	char path[STORE_PATH_MAX];
+	const struct mirror_node *agents = mirror_list(m, "agents");
+	bool all_know = agents->state == MIRROR_OK;
+	for (uint32_t i = 0; i < agents->count; i++) {
+		snprintf(path, sizeof(path), "agents/%.255s", agents->names[i]);
+		const struct mirror_node *n = mirror_data(m, path);
+		all_know &= n->state == MIRROR_OK && n->data.n > 0 &&
+			    memmem(n->data.p, n->data.n, claim.p, claim.n) != NULL;
+	}
+	return all_know;
+}

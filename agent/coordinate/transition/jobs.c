@@ -68,6 +68,7 @@ struct jobs {
 	struct topology *ring, *next;
 	struct pool_state state;
 	struct moving_spec moving;
+	bool has_checkpoints;
 	bool redis, paused, promote;
 	char mark[40];
 	bool is_marking; /* see jobs_marking() */
@@ -264,17 +265,21 @@ static struct mover_limits jobs_limits(const struct jobs *j, enum mover_kind kin
 		.latency_max_ms = m->latency_max_ms,
 		.next_keys_per_s = m->scrub_keys_per_s,
 		.accepts_unprotected = m->accept_worse && j->ring->pools[0].write_copies_min < 2,
+		.may_checkpoint = j->has_checkpoints && j->redis && kind == MOVER_MOVE,
 	};
 }
 
 /* Movers that run follow a changed pace at once. */
-static void jobs_set_pace(struct jobs *j, const struct moving_spec *m)
+static void jobs_set_pace(struct jobs *j, const struct jobs_plan *plan)
 {
+	const struct moving_spec *m = plan->moving;
+	const bool had_checkpoints = j->has_checkpoints;
 	const struct moving_spec was = j->moving;
 	j->moving = *m;
+	j->has_checkpoints = plan->has_checkpoints;
 	if (was.keys_per_s == m->keys_per_s && was.scrub_keys_per_s == m->scrub_keys_per_s &&
 	    was.bytes_per_s == m->bytes_per_s && was.latency_max_ms == m->latency_max_ms &&
-	    was.accept_worse == m->accept_worse)
+	    was.accept_worse == m->accept_worse && had_checkpoints == j->has_checkpoints)
 		return;
 	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
 		const struct mover_limits limits = jobs_limits(j, mover_jobs[i].kind);
@@ -497,7 +502,8 @@ static void check_on_surveyed(void *ctx, const struct surveyed *servers, uint32_
 					    .has_data = j->told,
 					    .had_data = j->told_before,
 					    .discard = j->discard,
-					    .accept_worse = j->moving.accept_worse };
+					    .accept_worse = j->moving.accept_worse,
+					    .has_checkpoints = j->has_checkpoints };
 	target_check(&question, &answer);
 	if (MUTATED(NOTARGETCHECK)) answer.ok = true;
 	check_be_sure(j, &answer);
@@ -657,7 +663,7 @@ static void jobs_keep(struct jobs *j, const struct jobs_plan *plan)
 	j->ring = tree_ring_copy(plan->state, plan->ring, plan->ring, false);
 	j->next = tree_ring_copy(plan->state, plan->ring, plan->next, true);
 	pool_state_copy(&j->state, plan->state);
-	jobs_set_pace(j, plan->moving);
+	jobs_set_pace(j, plan);
 	jobs_set_abandoned(j, plan->abandoned);
 	j->watch = plan->watch;
 	j->primaries = plan->primaries;

@@ -316,9 +316,13 @@ static void check_memory(const struct target_question *q, struct target_answer *
 	struct memory_facts facts = { q, out->has_data };
 	struct scratch text = { 0 };
 	struct peaks peaks;
-	peaks_find(
-	    &(struct peak_question){ q->ring, q->next, is_store(q), false, memory_of, &facts },
-	    &peaks);
+	const struct peak_question question = { .from = q->ring,
+						.to = q->next,
+						.is_store = is_store(q),
+						.has_old_proxies = !q->has_checkpoints,
+						.memory_of = memory_of,
+						.ctx = &facts };
+	peaks_find(&question, &peaks);
 	for (const struct peak *p = peaks.items; p < peaks.items + peaks.count; p++) {
 		if (p->verdict == PEAK_FITS) continue;
 		scratch_clear(&text);

@@ -2,6 +2,8 @@
 
 #include "agent/view/out.h"
 
+enum { BUSY_PERCENT = 50 };
+
 void peak_notes(const struct ctl *c, const char *pool, const struct spec *spec,
 		const struct peaks *peaks)
 {
@@ -12,6 +14,11 @@ void peak_notes(const struct ctl *c, const char *pool, const struct spec *spec,
 	}
 	for (uint32_t i = 0; i < peaks->count; i++) {
 		const struct peak *p = &peaks->items[i];
+		if (p->cpu_percent > BUSY_PERCENT)
+			out_note("%s: %s uses %u %% of a core. The first write of each moving key "
+				 "costs it "
+				 "about 4 times as much as now, so it may answer late",
+				 pool, p->server->ring_name, p->cpu_percent);
 		if (p->verdict == PEAK_FITS) continue;
 		const bool waits = p->verdict == PEAK_LACKS_ROOM && !spec->moving.accept_worse;
 		scratch_clear(&text);

@@ -66,17 +66,20 @@ static void put_script(struct scratch *out, const char *script)
 }
 #endif
 
-/* 1 for a store, else the id of the records; then '@' and `read_ms`, if there is one. */
+/* The id of the records; for a store "1", and ':' and the id if there is one. Then '@' and
+ * `read_ms`, if there is one. */
 static void put_kind(struct scratch *out, const struct redis_import *im)
 {
-	const int64_t kind = im->keep ? 1 : (int64_t)im->records_id;
-	char text[48];
-	if (im->read_ms == 0) {
-		redis_import_put_number(out, kind);
-		return;
-	}
-	snprintf(text, sizeof(text), "%lld@%llu", (long long)kind, (unsigned long long)im->read_ms);
-	resp_put_bulk(out, slice_of(text));
+	const unsigned long long id = im->records_id;
+	char text[64];
+	int n = 1;
+	text[0] = '1';
+	if (!im->keep) n = snprintf(text, sizeof(text), "%llu", id);
+	else if (id != 0) n = snprintf(text, sizeof(text), "1:%llu", id);
+	if (im->read_ms != 0)
+		n += snprintf(text + n, sizeof(text) - (size_t)n, "@%llu",
+			      (unsigned long long)im->read_ms);
+	resp_put_bulk(out, (struct slice){ text, (size_t)n });
 }
 
 void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
@@ -121,7 +124,7 @@ void redis_import_put_restore(struct scratch *out, struct slice key, const struc
 	redis_import_put_eval(out, lua_import_restore, key, im, 4);
 	redis_import_put_number(out, dump->left_ms);
 	redis_import_put_number(out, dump->given);
-	redis_import_put_number(out, dump->absent ? 2 : dump->dropped);
+	redis_import_put_number(out, dump->unknown ? 3 : dump->absent ? 2 : dump->dropped);
 	resp_put_head(out, '$', dump->value.n - 2);
 }
 
@@ -185,7 +188,9 @@ enum redis_import_result redis_import_read(enum redis_import_step step, struct s
 	*dump_out = redis_dump_none();
 	dump_out->given =
 	    slice_eq(reply, SLICE("+GIVEN\r\n")) || slice_eq(resp_text(reply), SLICE("GIVEN"));
-	dump_out->absent = resp_is_nil(reply) || dump_out->given;
+	dump_out->unknown =
+	    slice_eq(reply, SLICE("+UNKNOWN\r\n")) || slice_eq(resp_text(reply), SLICE("UNKNOWN"));
+	dump_out->absent = resp_is_nil(reply) || dump_out->given || dump_out->unknown;
 	if (dump_out->absent) return IMPORT_ABSENT;
 	return read_dump(reply, dump_out);
 }

@@ -23,7 +23,8 @@
  * A cache may evict these records, and a late restore would then bring a deleted key back. So its
  * records have an id. Whoever moves a key names the id that it knew before the dump. The target
  * refuses another id, and tells the right one; the key is then dumped again. So restore itself may
- * evict the records of a cache that is nearly full: lua/parts/bound_records.lua.
+ * evict the records of a cache that is nearly full: lua/parts/bound_records.lua. A store that is
+ * nearly full frees records by checkpoints, and then has an id, too: redis_checkpoint.h.
  *
  * On the way back, after an abort, the servers that were the targets are the sources. Of a key that
  * they were given their word counts until it has moved back, also that they have deleted it:
@@ -61,9 +62,9 @@
 /* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here. A value is
  * "1", or the mark under which the key was released */
 #define REDIS_MOVED_PREFIX	 RESP_OWN_PREFIX "moved:"
-/* In a cache, a field of that hash: the id of the records */
+/* A field of that hash: the id of the records */
 #define REDIS_RECORDS_ID_KEY	 RESP_OWN_PREFIX "id"
-/* ... and another one: the bytes of the records that the server took while it was full */
+/* In a cache another one: the bytes of the records that the server took while it was full */
 #define REDIS_RECORDS_EXCESS_KEY RESP_OWN_PREFIX "excess"
 /* + epoch, and "-r" as above: set of the marks under which copies were kept.
  * + mark + ":" + key: such a copy */
@@ -72,6 +73,8 @@
 #define REDIS_PART_PREFIX	 RESP_OWN_PREFIX "part:"
 /* + epoch: how many keys this server of a store may take while it is full */
 #define REDIS_ROOM_PREFIX	 RESP_OWN_PREFIX "room:"
+/* + epoch, and "-r" as above: the mark under which this source of a store has saved */
+#define REDIS_SAVED_PREFIX	 RESP_OWN_PREFIX "saved:"
 
 /* These two outlast the transition. Agents up to 0.3.0 delete all names with a second colon. */
 /* + 40 digits: the source's value of a key that the target had, too */
@@ -116,8 +119,7 @@ struct redis_import {
 static inline uint64_t redis_import_records_id(bool storage, uint64_t learnt)
 {
 	enum { NO_SUCH_ID = 2 };
-	if (storage) return 0;
-	return learnt != 0 ? learnt : NO_SUCH_ID;
+	return storage || learnt != 0 ? learnt : NO_SUCH_ID;
 }
 
 enum redis_import_step { IMPORT_DUMP, IMPORT_RESTORE, IMPORT_UNLINK, IMPORT_PIECE, IMPORT_TAG };
@@ -132,6 +134,7 @@ struct redis_dump {
 			     * target has is out of date. Set with IMPORT_ABSENT, too */
 	bool dropped;	    /* the source has a value, but it is given up */
 	bool absent;	    /* the source has said that it has no value: restore also releases */
+	bool unknown;	    /* ... and no snapshot has one: the key needs no record */
 	bool is_plain;	    /* only in a batch: `value` is the text of a string, and no dump */
 	enum redis_usage usage; /* only in a batch, too */
 	uint32_t usage_value;	/* seconds, or the logarithmic counter of Redis */

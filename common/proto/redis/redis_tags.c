@@ -67,7 +67,8 @@ void redis_tags_put_begin(struct scratch *out, const struct redis_import *im, co
 void redis_tags_put_add(struct scratch *out, const struct redis_import *im, const char *run,
 			const struct redis_texts *entries)
 {
-	put_eval(out, lua_tags_add, im, run, entries->count);
+	put_eval(out, lua_tags_add, im, run, 1 + entries->count);
+	redis_import_put_number(out, im->keep);
 	scratch_puts(out, entries->bytes);
 }
 

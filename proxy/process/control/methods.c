@@ -105,6 +105,7 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	json_object_set_new(*result_out, "takes_changes", json_true());
 	json_object_set_new(*result_out, "ring_format", json_integer(RING_BODY_FORMAT));
 	json_object_set_new(*result_out, "final_dot", json_true());
+	json_object_set_new(*result_out, "checkpoints", json_true());
 	json_object_set_new(*result_out, "marks_stop", json_true());
 	return ERR_NONE;
 }

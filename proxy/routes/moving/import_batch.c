@@ -14,7 +14,7 @@ struct flow_list {
 
 /* The flows of a batch, by what they do after an answer. */
 struct batch_parts {
-	struct flow_list next_step, alone, ended;
+	struct flow_list next_step, alone, ended, unknown;
 };
 
 static void list_add(struct flow_list *list, struct redis_flow *f)
@@ -115,8 +115,7 @@ static void on_restore(struct flow *flow, const struct answer *a)
 	struct redis_flow *flows = (struct redis_flow *)flow;
 	struct batch_parts parts = { 0 };
 	struct resp_cursor results;
-	if (!a->err && !flows->transition->rules.storage &&
-	    redis_import_read_records_id(a->bytes, &flow->owner->records_id)) {
+	if (!a->err && redis_import_read_records_id(a->bytes, &flow->owner->records_id)) {
 		dump(flows);
 		return;
 	}
@@ -170,6 +169,8 @@ static void on_dump(struct flow *flow, const struct answer *a)
 		f->key.absent = result == IMPORT_ABSENT;
 		if (result != IMPORT_OK && !f->key.absent) {
 			list_add(&parts.alone, f);
+		} else if (f->key.absent && value.unknown) {
+			list_add(&parts.unknown, f);
 		} else if (f->key.absent && !imports_has_writer(&f->key.turn)) {
 			list_add(&parts.ended, f);
 		} else {
@@ -187,6 +188,7 @@ static void on_dump(struct flow *flow, const struct answer *a)
 	if (flows != NULL) dump(flows); /* the script has left them out */
 	go_alone(parts.alone.first);
 	end_all(parts.ended.first, (struct import_end){ .how = IMPORT_MOVED, .unrecorded = true });
+	end_all(parts.unknown.first, (struct import_end){ .how = IMPORT_MOVED });
 }
 
 static void dump(struct redis_flow *flows)

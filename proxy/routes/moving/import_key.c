@@ -187,7 +187,8 @@ static void on_restore(struct flow *flow, const struct answer *a)
 		begin_pieces(f, result);
 	} else if (is_full(a) && has_value) {
 		leave_at_source(f, a);
-	} else if (result == IMPORT_FAILED && f->key.absent && !imports_has_writer(&f->key.turn)) {
+	} else if (result == IMPORT_FAILED && f->key.absent && !imports_has_writer(&f->key.turn) &&
+		   !redis_import_read_records_id(a->bytes, &flow->owner->records_id)) {
 		/* A full owner cannot record that there is no such key: for reads it need not. */
 		end_absent(f, false);
 	} else {
@@ -250,6 +251,7 @@ static void on_dump(struct flow *flow, const struct answer *a)
 	if (is_timed && !import_clock_stamp(&f->key.turn, dump)) return;
 	f->key.absent = result == IMPORT_ABSENT;
 	if (f->key.absent && f->key.is_recorded) release(f);
+	else if (f->key.absent && value.unknown && !key_of(f)->back) end_absent(f, true);
 	else if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))
 		restore(f, &value, a->buf);
 	else if (f->key.absent) end_absent(f, false);

@@ -180,7 +180,7 @@ void imports_record_again(struct redis_flow *f)
 	resp_put_bulk(out, SLICE("HSET"));
 	resp_put_bulk(out, scratch_slice(&name));
 	resp_put_bulk(out, f->key.turn.key->name);
-	resp_put_bulk(out, SLICE("1"));
+	resp_put_bulk(out, slice_of(im.mark));
 	scratch_fini(&name);
 	flow_ask(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
 		 request_unheeded(f->base.core));
@@ -222,7 +222,7 @@ void imports_fail_by_server(struct import_turn *turn, const struct answer *a)
 {
 	const struct redis_flow *f = turn->flow;
 	const bool is_cache = !f->transition->rules.storage;
-	if (is_cache && redis_import_read_records_id(a->bytes, &f->base.owner->records_id)) {
+	if (redis_import_read_records_id(a->bytes, &f->base.owner->records_id)) {
 		imports_end(turn, &(struct import_end){ .how = IMPORT_UNFINISHED });
 		return;
 	}

@@ -27,7 +27,7 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 bool imports_has_writer(const struct import_turn *turn);
 /* After the source has let the flow's key go, and ahead of the client's command. A cache may have
  * lost the key's record since the restore, and somebody else may have dumped the key under the new
- * id of the records. Nobody waits for the answer. */
+ * id of the records. This also releases the key. Nobody waits for the answer. */
 void imports_record_again(struct redis_flow *f);
 /* The leader and its followers may be gone afterwards. */
 void imports_end(struct import_turn *turn, const struct import_end *end);

@@ -37,7 +37,7 @@ struct import_end {
 	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
 	const char *server; /* ... and at whom; ring name                                     */
 	bool brought;	    /* MOVED: the source had the key until now                        */
-	bool unrecorded;    /* MOVED: the owner does not count the key as moved               */
+	bool unrecorded;    /* MOVED: the owner lacks the record that a write would need      */
 	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
 };
 

@@ -1,5 +1,6 @@
 """A Redis cache may evict any key while keys move: a client's, or one of ours."""
 
+import itertools
 import threading
 
 import pytest
@@ -88,6 +89,63 @@ def test_a_late_batch_of_the_mover_undoes_no_delete(world, evicted):
     cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
     cache.wait_at_rest()
     assert client.resp("EXISTS", *keys) == b":0\r\n"
+
+
+def test_a_late_value_of_an_evicted_key_undoes_no_delete_in_drain(world):
+    """The slow proxy cannot acknowledge `drain`, but the other one follows."""
+    old, new = world.redis(2)
+    relay = world.add(ChaosRelay(new.addr))
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 1})
+    slow, other = (world.add(proxy.raw(timeout=60)) for proxy in cache.proxies)
+    other.resp("MSET", *(word for i in range(200) for word in (b"k%d" % i, "v")))
+    cache.begin("replace", "p", "s0", relay.text)
+    cache.wait(lambda: decode(new.call("KEYS", "k*")), "the first keys to move")
+    assert set(slow.resp("PERSIST", b"k%d" % i) for i in range(20)) == {b":0\r\n"}
+    old.call("SET", "late", OLD)  # the mover has listed the keys
+    gate = Gate(relay)
+    slow.send(command("PERSIST", "late"))
+    gate.wait()
+    old.call("UNLINK", "late")
+    cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    cache.wait_phase("drain")
+    (records,) = decode(new.call("KEYS", "twinring:moved:*"))
+    probes = (b"probe%d" % i for i in itertools.count())
+
+    def deletes_without_record():
+        key = next(probes)
+        return other.resp("DEL", key) and new.call("HEXISTS", records, key) == b":0\r\n"
+    wait_for(deletes_without_record, 20, "the other proxy to follow")
+    assert other.resp("DEL", "late") == b":0\r\n"
+    gate.open()
+    assert slow.resp_raw() == b":0\r\n"
+    assert other.resp("GET", "late") == b"$-1\r\n"
+
+
+def test_a_snapshot_brings_no_more_back_than_at_a_plain_cache(world):
+    """The new server has evicted its records, and the old one restarts from a snapshot."""
+    old, plain = (world.redis(1, options=["--dbfilename", name])[0] for name in ("old", "plain"))
+    new, = world.redis(1)
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 1})
+    client = world.add(cache.proxies[0].raw(timeout=60))
+    keys = [b"k%d" % i for i in range(200)]
+    for call in client.resp, plain.call:
+        call("MSET", *(word for key in keys for word in (key, OLD)))
+    cache.begin("replace", "p", "s0", new.text)
+    cache.wait_phase("dual")
+    for server, call in (old, client.resp), (plain, plain.call):
+        assert call("DEL", *keys[:50]) == b":50\r\n"
+        assert server.call("SAVE") == b"+OK\r\n"
+        assert call("DEL", *keys[50:100]) == b":50\r\n"
+        assert call("MSET", *(word for key in keys[100:150] for word in (key, "new"))) == b"+OK\r\n"
+    evict_ours(new, "twinring:moved:*")
+    for server in old, plain:
+        server.kill()
+        server.restart()
+    cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    cache.wait_at_rest()
+    assert decode(plain.call("MGET", *keys)) == [None] * 50 + [OLD] * 150
+    values = decode(client.resp("MGET", *keys))
+    assert values[:50] == [None] * 50 and values[100:150] == [b"new"] * 50
 
 
 @pytest.mark.short_timeouts

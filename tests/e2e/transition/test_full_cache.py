@@ -35,6 +35,20 @@ def test_the_records_of_a_move_evict_no_keys(world):
     assert decode(new.call("DBSIZE")) > keys * 0.99
 
 
+def test_the_records_of_an_abort_evict_no_keys(world):
+    old, new = evicting_servers(world, "allkeys-lru")
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 10000})
+    keys = 50000
+    old.call("EVAL", f"for i = 1, {keys} do redis.call('SET', 'k' .. i, ARGV[1]) end", 0, "v" * 50)
+    assert old.call("CONFIG", "SET", "maxmemory", info(old, "used_memory") * 100 // 92) == OK
+    cache.begin("replace", "p", "s0", new.text)
+    cache.wait(lambda: decode(new.call("DBSIZE")) > keys * 0.6, "most keys to move")
+    cache.abort()
+    cache.wait_at_rest("undone")
+    assert info(old, "evicted_keys") < keys // 100
+    assert decode(old.call("DBSIZE")) > keys * 0.99
+
+
 @pytest.mark.parametrize("is_full", [False, True])
 def test_clients_writes_leave_few_records_only_at_a_full_cache(world, is_full):
     old, new = evicting_servers(world, "allkeys-lru")

@@ -2,10 +2,12 @@
 
 import json
 import re
+import time
 
 import pytest
 
 from harness.operated import OperatedPool
+from harness.relay import ChaosRelay
 from harness.wire import decode
 
 OK = b"+OK\r\n"
@@ -42,7 +44,7 @@ def wait_for_advice(pool):
     ("{user%d}:cart", 100, {"hash_tag": "{}"})], ids=["sessions", "tiny", "long names", "tags"])
 def test_a_store_waits_for_the_memory_that_it_names(world, name, value_bytes, options):
     pool, old, new = filled_pool(world, "storage", name, value_bytes, **options)
-    limit(new, info(old, "used_memory") * 100 // 90)
+    limit(new, info(old, "used_memory") * 95 // 100)
     said = pool.warnings("replace", "p", "s0", new.text, "--dry-run")
     assert "memory at the peak" in said and "The change waits for that" in said
     peaks = json.loads(pool.ctl("replace", "p", "s0", new.text, "--dry-run", "--json"))["peaks"]
@@ -96,6 +98,25 @@ def test_a_store_waits_for_a_full_source_that_would_evict(world):
     limit(old, wait_for_advice(pool))
     pool.wait_at_rest()
     assert decode(new.call("DBSIZE")) >= KEYS
+
+
+@pytest.mark.parametrize("cores", [0.1, 0.9])
+def test_a_busy_source_is_warned_of(world, cores):
+    """A relay makes the figures up: a test cannot be sure of half a core."""
+    def with_load(data):
+        head = re.match(rb"\$(\d+)(?=\r\n# Server)", data)
+        if not head:
+            return data
+        rest = re.sub(rb"(?<=\nused_cpu_user:).*", b"%f\r" % (time.monotonic() * cores),
+                      re.sub(rb"(?<=instantaneous_ops_per_sec:)\d+", b"9999", data[head.end():]))
+        return b"$%d" % (int(head[1]) + len(rest) - len(data) + head.end()) + rest
+    old, new = world.redis(2)
+    relay = world.add(ChaosRelay(old.addr))
+    pool = OperatedPool(world, "redis", [relay.text], mode="storage")
+    old.call("SET", "key", "v")
+    relay.down.mutate = with_load
+    pool.wait(lambda: (cores > 0.5) == bool(re.search(r"s0 uses \d+ % of a core", pool.warnings(
+        "replace", "p", "s0", new.text, "--dry-run"))), "the right warning")
 
 
 def test_a_cache_never_waits(world):

@@ -830,7 +830,7 @@ START_TEST(redis_moves)
 	plan.mark = "7.5";
 	ck_assert_int_eq(run_plan(&plan), moving);
 	ck_assert(job.ok);
-	ck_assert_int_eq(redis_number(&clients[2], "DBSIZE", ""), 1 + 1); /* epoch, moved:7 */
+	ck_assert_int_eq(redis_number(&clients[2], "DBSIZE", ""), 1); /* the mark, and no record */
 }
 END_TEST
 

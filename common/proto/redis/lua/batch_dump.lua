@@ -6,6 +6,7 @@ local keys = { unpack(ARGV, 5) }
 --wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/find.lua
+--include parts/absence.lua
 --include parts/dump.lua
 --include parts/each.lua
 
@@ -42,7 +43,8 @@ return each(1, #keys, 1, function(i)
 	end
 	local name, kind, given = find(move, keys[i])
 	if kind == 'none' then
-		return given == 1 and { ok = 'GIVEN' }
+		local word = absence(move, given)
+		return word and { ok = word }
 	end
 	if kind == 'string' and given == 0 and not usage_word then
 		local answer, size = read_plain(name)

@@ -13,6 +13,7 @@ local PREFIXES = {
 	REDIS_TAGS_PREFIX,
 	REDIS_PARTS_PREFIX,
 	REDIS_ROOM_PREFIX,
+	REDIS_SAVED_PREFIX,
 }
 local EARLIER_STEPS = 64 -- of a change whose last step is not known
 local EMPTY_EPOCHS = 4 -- in a row: no earlier one has left anything

@@ -43,7 +43,8 @@ local function drop_some(forward)
 		if exists(REDIS_PARTS_PREFIX .. id) then
 			return drop_half_copies(id)
 		end
-		redis.call('UNLINK', REDIS_MOVED_PREFIX .. id, REDIS_TAGS_PREFIX .. id, REDIS_ROOM_PREFIX .. id)
+		redis.call('UNLINK', REDIS_MOVED_PREFIX .. id, REDIS_TAGS_PREFIX .. id)
+		redis.call('UNLINK', REDIS_ROOM_PREFIX .. id, REDIS_SAVED_PREFIX .. id)
 	end
 end
 

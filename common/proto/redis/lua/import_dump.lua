@@ -1,12 +1,24 @@
 -- At the source. Returns a key's dump, its milliseconds to live and `given` (see find()). Without
--- such a key it returns nil, or 'GIVEN'.
+-- such a key it answers as absence() does.
 local key = KEYS[1]
 local max_bytes = tonumber(ARGV[3])
 local is_recorded = ARGV[4] == '1' -- the target has just shown its record of the key
 
 --wrap parts/quietly.lua
+
+-- The short way: a string on its way forward. It comes before the parts, because each call of a
+-- script defines their functions anew. That takes a fifth of the time.
+if KEYS[3]:sub(-1) ~= 'r' and redis.call('GET', KEYS[2]) == ARGV[1] then
+	local is_string = redis.call('TYPE', key).ok == 'string'
+	local value = is_string and redis.call('STRLEN', key) <= max_bytes and redis.pcall('DUMP', key)
+	if type(value) == 'string' then
+		return { value, redis.call('PTTL', key), 0 }
+	end
+end
+
 --include parts/move.lua
 --include parts/find.lua
+--include parts/absence.lua
 --include parts/dump.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
@@ -16,7 +28,7 @@ end
 move.is_recorded = is_recorded
 local name, kind, given = find(move, key)
 if kind == 'none' then
-	return given == 1 and 'GIVEN'
+	return absence(move, given)
 end
 local value = dump(name, kind, max_bytes)
 if not value then

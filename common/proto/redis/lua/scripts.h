@@ -10,6 +10,7 @@
 extern const char lua_import_dump[], lua_import_restore[], lua_import_unlink[];
 extern const char lua_batch_dump[], lua_batch_restore[], lua_batch_unlink[];
 extern const char lua_batch_release[];
+extern const char lua_checkpoint_drop[], lua_checkpoint_note[], lua_checkpoint_free[];
 extern const char lua_piece_read[], lua_piece_write[], lua_piece_list[], lua_piece_drop[];
 extern const char lua_heal_poll[], lua_heal_note[], lua_heal_scan[], lua_heal_look[];
 extern const char lua_heal_put[], lua_heal_clear[];

@@ -4,14 +4,11 @@
 -- as much memory as a small key, and a cache would evict clients' keys to keep it. So a cache that
 -- is nearly full evicts the records when they take more than a hundredth of its memory: see
 -- wrong_records().
---
--- On the way back the records stay. Without its record, a key that has come back would count as
--- deleted at the other side.
 local function bound_records(move, added, key)
 	local always_kept = 1024 -- each eviction makes the values on their way be read again
 	local look_every = 256
 	local field_bytes = 80 -- what a field of a hash costs besides its name
-	if move.store or move.forward_id then
+	if move.store then
 		return
 	end
 	local count = redis.call('HLEN', move.records)

@@ -10,13 +10,13 @@ local function begin_move(keys, args)
 	end
 	local id = keys[3]:match('[^:]*$')
 	local forward_id = id:match('^(.*)%-r$')
-	local kind, read_ms = args[2]:match('^(%d+)@?(%d*)$')
+	local kind, store_id, read_ms = args[2]:match('^(%d+):?(%d*)@?(%d*)$')
 	return {
 		records = keys[3], -- hash of the keys that were moved to this server
 		marks = keys[4], -- set of the marks under which this server has kept copies
 		mark = args[1],
 		store = kind == '1', -- a storage pool: the source keeps a copy
-		records_id = tonumber(kind) > 1 and kind, -- a cache: see wrong_records()
+		records_id = kind == '1' and store_id or kind ~= '0' and kind, -- see wrong_records()
 		read_ms = tonumber(read_ms), -- of struct redis_import, or nil
 		id = id, -- '7' on the way forward, '7-r' on the way back
 		forward_id = forward_id, -- '7' on the way back, else nil

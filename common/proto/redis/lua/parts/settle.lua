@@ -35,9 +35,9 @@ local function take_kept_copies(move, key, given)
 		local copy = kept_name(mark, key)
 		if exists(copy) then
 			found = true
-			if given then
+			if given or exists(key) then
 				redis.call('UNLINK', copy)
-			elseif not exists(key) then
+			else
 				redis.call('RENAME', copy, key)
 			end
 		end

@@ -11,6 +11,10 @@ local function unlink(move, key)
 		return 0 -- this server is also the target, under another name
 	end
 	if not move.store then
+		-- The other side may evict its record. This one would then say that the key is deleted.
+		if move.forward_id then
+			redis.call('HDEL', REDIS_MOVED_PREFIX .. move.forward_id, key)
+		end
 		return redis.call('UNLINK', key)
 	end
 	local copy = kept_name(move.mark, key)

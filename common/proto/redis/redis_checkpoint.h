@@ -1,0 +1,51 @@
+/* redis_checkpoint.h - the scripts with which a store frees kept copies and records while keys
+ * move.
+ *
+ * A record (redis_import.h) is needed only while the source has the key or a kept copy, in memory
+ * or on disk, or while a dump of the key is on its way. So a checkpoint lists the records, and
+ * then:
+ *
+ *   drop  at the source, after the target has saved: delete the kept copies of the listed keys
+ *   note  at the source, after it has saved, too: from now on a key that it lacks needs no record
+ *   free  at the target, after that save: delete the records, and refuse the dumps on their way
+ *
+ * Proxies up to 0.3.0 name no id of a store's records, so their dumps cannot be refused. There must
+ * be no checkpoint while such a proxy runs.
+ *
+ * Threads:   any.
+ * Ownership: nothing is kept; requests are appended to the caller's buffer.
+ * Errors:    as in redis_import.h.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_CHECKPOINT_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_CHECKPOINT_H
+
+#include "common/proto/redis/redis_import.h"
+
+/* What Redis 7.0 with jemalloc needs for each key, rounded up. */
+enum {
+	REDIS_RECORD_BYTES = 80, /* for its record, besides its name */
+	REDIS_KEPT_BYTES = 32,	 /* for the longer name of its kept copy */
+};
+
+enum {
+	/* A checkpoint is due when a server uses so much of its maxmemory ... */
+	CHECKPOINT_FULL_PERCENT = 95,
+	/* ... and records and names take a hundredth of it, but at least this. */
+	CHECKPOINT_MIN_BYTES = 64 << 10,
+};
+
+static inline uint64_t redis_checkpoint_due_bytes(uint64_t limit_bytes)
+{
+	return limit_bytes / 100 > CHECKPOINT_MIN_BYTES ? limit_bytes / 100 : CHECKPOINT_MIN_BYTES;
+}
+
+enum redis_checkpoint_script {
+	CHECKPOINT_DROP, /* answers with those keys that the source does not have */
+	CHECKPOINT_NOTE, /* takes no keys */
+	CHECKPOINT_FREE, /* im->records_id is the new id */
+};
+
+void redis_checkpoint_put(struct scratch *out, enum redis_checkpoint_script script,
+			  const struct redis_import *im, const struct redis_texts *keys);
+
+#endif
