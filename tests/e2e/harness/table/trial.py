@@ -304,7 +304,11 @@ class Trial:
         if self.primary.is_disk_broken or self.replica.is_disk_broken:
             self.primary.mend_disk()
             self.replica.mend_disk()
-            if self.cell.primary == rules.BROKEN or not self.stays_down():
+            if self.cell.primary == rules.BROKEN:
+                return
+            if not self.stays_down():
+                if self.cell.primary in rules.RESTARTED:  # the replica is fit now: rule 3
+                    self.excuse_writes_up_to(self.sent_before_failure)
                 return
         if self.cell.primary in rules.UNREACHABLE:
             self.primary.crash()
