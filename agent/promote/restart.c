@@ -30,11 +30,16 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	const struct copy *primary = case_primary(c);
 	const struct replica_view *v = &copy->view;
 	if (!copy->is_answering || v->is_loading || v->has_bad_label) return false;
+	/* A tree from a backup may not list a later primary. Then the label names another process.
+	 */
+	if (c->record.is_doubted && strcmp(v->label.process, c->record.primary.process) != 0)
+		return false;
 	/* Another Redis, with other keys, may have got the address. */
 	if (copy == primary)
 		return v->has_label ? progress_is_known(c, copy) : !replica_view_has_data(v);
 	/* Its files may still exist, and only they have what it acknowledged alone. */
-	if (c->record.alone && !progress_is_known(c, primary)) return false;
+	if ((c->record.alone || c->record.is_doubted) && !progress_is_known(c, primary))
+		return false;
 	return c->settings.is_automatic && copy->is_listed && progress_is_known(c, copy) &&
 	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
 }
@@ -51,7 +56,7 @@ static bool wins_tie(const struct server_case *c, const struct copy *a, const st
 const struct copy *restart_leader(const struct server_case *c)
 {
 	const struct copy *best = NULL;
-	if (c->record.is_doubted || !restart_has_happened(c)) return NULL;
+	if (!restart_has_happened(c)) return NULL;
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
 		if (may_lead(c, copy) && !restart_obstacle(c, copy) &&

@@ -92,6 +92,14 @@ def help_pool(system, operator, pool, status):
             yield from operator.ctl("transition", "abort", pool, "--yes")
 
 
+def help_after_backup(operator):
+    """If the tree has missed a promotion and that primary has restarted, an operator must choose."""
+    shown = yield from operator.ask_json("servers", STORE)
+    for server in shown[0]["servers"] if shown else []:
+        if "from a backup; all copies answer" in (server.get("why") or ""):
+            yield from operator.ctl("promote", "--lose-writes", STORE, server["server"])
+
+
 def come_to_rest(system, operator, seconds):
     """See to each pool until it is at rest, and has been for LOOKS. Returns what still is not, by pool."""
     end, calm = time.monotonic() + seconds, 0
@@ -103,6 +111,8 @@ def come_to_rest(system, operator, seconds):
         calm = 0 if left else calm + 1
         if calm > LOOKS or time.monotonic() > end:
             return left
+        if STORE in left:
+            yield from help_after_backup(operator)
         for pool in left:
             if statuses[pool]:
                 yield from help_pool(system, operator, pool, statuses[pool])
@@ -139,7 +149,7 @@ def marks_left(system, ring):
     goes when the box is taken in again."""
     end = time.monotonic() + CLEANED_S
     while True:
-        found = [Violation("MARK", key.decode(), f"is left on {box.address}", None)
+        found = [Violation("MARK", key.decode(errors="replace"), f"is left on {box.address}", None)
                  for box in system.boxes[STORE] if box.address in ring
                  for key in box.redis().scan_iter(match="twinring:*", count=5000) if key.startswith(MARKS)]
         if not found or time.monotonic() > end:

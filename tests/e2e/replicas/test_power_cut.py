@@ -39,6 +39,24 @@ def test_the_copy_that_saved_the_most_leads(world, plane, saves, leader):
 
 
 @slow
+def test_the_tree_comes_back_from_a_backup_too(world, plane):
+    fleet = fleet_of(world, plane)
+    primary, (replica,), saved = fleet.primary(), fleet.replicas(), plane.raw("pools/p/primaries")
+    replica.kill()
+    replica.restart()
+    fleet.wait_whole()
+    for copy, count in ((primary, 10), (replica, 100)):
+        fleet.put(0, count)
+        assert copy.call("SAVE") == OK
+    fleet.agents[0].stop()
+    plane.put("pools/p/primaries", saved)
+    fleet.cut_power(primary, replica)
+    fleet.wait_whole()
+    assert "nobody is promoted until all copies" in fleet.agents[0].log()
+    assert fleet.primary() is replica and keys(primary) == 100
+
+
+@slow
 def test_nobody_leads_until_the_last_copy_is_back(world, plane):
     fleet = fleet_of(world, plane, copies=3)
     primary, (early, late) = fleet.primary(), fleet.replicas()

@@ -401,7 +401,7 @@ START_TEST(test_the_replica_with_the_most_does_not_always_lead)
 	b->view.traits.persists = _i != 1;
 	if (_i == 2) primary_record_add_damaged(&c.record, b->address);
 	if (_i == 3) silence(d);
-	c.record.is_doubted = _i == 4;
+	if (_i == 4) c.record.is_doubted = true, SET(b->view.label.process, "unlisted");
 	if (_i == 5) c.record.alone = true, a->view.has_label = false, a->view.key_count = 0;
 	pass(3 * SECOND_US);
 	ck_assert_int_eq(next(), STEP_NONE);
