@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/param.h>
 #include <sys/syscall.h>
@@ -344,11 +346,15 @@ bool io_host_answers(int fd)
 	const int one_s = 1;
 	struct tcp_info info;
 	socklen_t size = sizeof(info);
-	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
+	int queued =
+	    0; /* bytes that are not acknowledged, also those that could not leave this host */
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+	    ioctl(fd, SIOCOUTQ, &queued) != 0)
+		return false;
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &one_s, sizeof(one_s));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &one_s, sizeof(one_s));
 	/* One keepalive may be on its way. */
-	return info.tcpi_state == TCP_ESTABLISHED && info.tcpi_unacked == 0 && info.tcpi_probes < 2;
+	return info.tcpi_state == TCP_ESTABLISHED && queued == 0 && info.tcpi_probes < 2;
 }
 
 void io_outlast_break(int fd, uint32_t ms)

@@ -177,7 +177,9 @@ static void make_next_state(struct managed_pool *mp, const struct pool_spec *poo
 static void chain_health(struct managed_pool *mp, struct chain *chain)
 {
 	char path[STORE_PATH_MAX];
-	json_t *doc = spec_to_policy(options_wanted(mp));
+	const struct spec *wanted = options_wanted(mp);
+	/* Without `fall`, nannies take the default of a cache. */
+	json_t *doc = wanted->health.waits_for_busy ? spec_to_json(wanted) : spec_to_policy(wanted);
 	if (pool_is_cluster(options_wanted(mp)->pool))
 		json_object_set_new(doc, "health",
 				    json_pack("{s:s}", "probe", probe_kind_name(PROBE_NONE)));

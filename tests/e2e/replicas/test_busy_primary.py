@@ -101,7 +101,8 @@ def test_an_operator_need_not_wait_for_a_hung_primary(world, plane):
 @pytest.mark.parametrize("busy_s", [0, 4])
 def test_a_dead_host_is_not_waited_for(own_network, world, busy_s):
     plane = Plane(world, world.add(Ensemble(world.dir, "zk")).launch())
-    fleet = Fleet(world, plane, health=None).start().write()
+    fleet = Fleet(world, plane, health=None).start(agents=3).write()
+    assert plane.read("pools/p/health")["fall"] == 3, "else the nannies hold the promotion up"
     old = fleet.primary()
     if busy_s:
         old.pause()
