@@ -152,12 +152,13 @@ def test_a_large_replica_that_follows_needs_no_full_copy(world, plane):
 
 @slow
 def test_a_replica_in_the_middle_of_its_handshake_joins(world, plane):
-    """Redis 7.0 would wait a minute for the reply to an AUTH that it has never sent."""
+    """Redis 7.0 would wait its `repl-timeout` for the reply to an AUTH that it has never sent."""
     fleet = Fleet(world, plane)
     primary, replica = fleet.copies["s0"]
     network = fleet.copies["s0"][0] = world.add(Network(primary.addr))
     network.call = primary.call
     network.delay_replicas(6)
+    assert replica.call("CONFIG", "SET", "repl-timeout", 3600) == OK
     assert replica.call("REPLICAOF", *network.addr) == OK
     wait_for(lambda: network.to_replicas, patience(20), "the handshake")
     network.replica_delay = 0
