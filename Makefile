@@ -34,8 +34,7 @@ obj = $(patsubst %.c,$(B)/%.o,$(wildcard $(1)))
 PAGE   := $(B)/common/net/page/files.o
 LUA    := common/proto/redis/lua
 COMMON := $(call obj,$(call sources,common)) $(PAGE) $(B)/lua/scripts.o
-UNUSED_STORE := $(B)/agent/store/$(if $(ZK_LDLIBS),store_without_zk,store_zk).o
-AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/% $(UNUSED_STORE),$(call obj,$(call sources,agent)))
+AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,$(call sources,agent)))
 PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,$(call sources,proxy)))
 
 Q := $(if $(V),,@)
@@ -70,8 +69,8 @@ $(B)/%.o: %.c
 # make does not see that a flag has changed: what names the version depends on this file.
 $(call obj,$(shell grep -rls --include='*.c' TWINRING_VERSION agent common proxy tests/unit)): Makefile
 
-# After a change of ZOOKEEPER the other object is new, so the programs are linked again.
-$(call obj,agent/store/store_zk.c agent/store/store_without_zk.c): $(B)/zookeeper-$(ZOOKEEPER)
+$(B)/agent/store/store_zk.o: std += $(if $(ZK_LDLIBS),,-DWITHOUT_ZOOKEEPER)
+$(B)/agent/store/store_zk.o: $(B)/zookeeper-$(ZOOKEEPER)
 $(B)/zookeeper-$(ZOOKEEPER):
 	@mkdir -p $(@D) && rm -f $(B)/zookeeper-* && touch $@
 

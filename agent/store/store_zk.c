@@ -10,6 +10,32 @@
  */
 #include "agent/store/store_zk.h"
 
+#ifdef WITHOUT_ZOOKEEPER
+
+#include <stdio.h>
+
+enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest,
+		      uint32_t session_ms, const struct store_events *events,
+		      struct store **store_out, struct err_at *where_out)
+{
+	(void)l, (void)servers, (void)digest, (void)session_ms, (void)events;
+	*store_out = NULL;
+	if (where_out != NULL)
+		*where_out = (struct err_at){
+			"source",
+			"this program was built without ZooKeeper's client (ZOOKEEPER=0), "
+			"so it cannot use 'zk:'; use 'file:', or build it again"
+		};
+	return ERR_INVALID;
+}
+
+void store_zk_share_open_tree(struct store *s)
+{
+	(void)s;
+}
+
+#else
+
 #include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -1135,3 +1161,5 @@ static void zk_handle_drop(struct zk_handle *h)
 	pthread_mutex_unlock(&h->lock);
 	zk_keeper_do(h->keeper, h, true);
 }
+
+#endif

@@ -1,7 +1,8 @@
 -- Store notes, and say for which racks the worker has open writes. Returns 1; or 2 if it has
 -- dropped a note; or 0 if the store has another run id than the worker knows.
 -- ARGV: the worker, a unique text, that run id or '', and a number of racks. For each of these: its
--- name, and the age of the oldest open write or ''. Then for each note: rack, place, age, kinds, key.
+-- name, and the age of the oldest open write or ''. Then for each note: rack, place, age, kinds
+-- and key.
 --   place    where the note goes
 --   note     to the notes; without room, to the flag
 --   report   to the reports; without room, to the flag
