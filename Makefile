@@ -70,9 +70,10 @@ $(B)/%.o: %.c
 $(call obj,$(shell grep -rls --include='*.c' TWINRING_VERSION agent common proxy tests/unit)): Makefile
 
 $(B)/agent/store/store_zk.o: std += $(if $(ZK_LDLIBS),,-DWITHOUT_ZOOKEEPER)
-$(B)/agent/store/store_zk.o: $(B)/zookeeper-$(ZOOKEEPER)
-$(B)/zookeeper-$(ZOOKEEPER):
-	@mkdir -p $(@D) && rm -f $(B)/zookeeper-* && touch $@
+$(B)/agent/store/store_zk.o: $(if $(wildcard $(B)/zookeeper-$(ZOOKEEPER)),,zookeeper-choice)
+.PHONY: zookeeper-choice
+zookeeper-choice:
+	@mkdir -p $(B) && rm -f $(B)/zookeeper-* $(B)/agent/store/store_zk.o && touch $(B)/zookeeper-$(ZOOKEEPER)
 
 $(PAGE): $(wildcard common/net/page/*)
 	$(call say,EMBED)
