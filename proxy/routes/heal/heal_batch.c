@@ -10,6 +10,9 @@
 enum {
 	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
 	RUNNING_MAX = 4,
+	/* Clients wait behind our scripts. After a step this slow, batches run one at a time. */
+	SLOW_STEP_US = 250000,
+	SLOW_FOR_US = 10000000,
 	OUR_STATE = '!',   /* we have just written the copy, so its next state is no change */
 	SUSPECTS_MAX = 64, /* of one rack in a second */
 };
@@ -46,8 +49,9 @@ static void go_on(struct heal_batch *b);
 
 static void start_due_batches(struct healer *h)
 {
+	const uint32_t running_max = core_now(h->core) < h->slow_until_us ? 1 : RUNNING_MAX;
 	for (struct heal_batch *b = TAILQ_FIRST(&h->batches);
-	     b != NULL && h->running < RUNNING_MAX;) {
+	     b != NULL && h->running < running_max;) {
 		if (!b->is_due) {
 			b = TAILQ_NEXT(b, entry);
 			continue;
@@ -256,7 +260,9 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 	else if (b->era == h->era && b->step != STEP_DONE) take_look(call, reply->server, elements);
 	free(call);
 	if (--b->pending > 0) return;
-	b->busy_us += core_now(h->core) - b->asked_us;
+	const uint64_t step_us = core_now(h->core) - b->asked_us;
+	b->busy_us += step_us;
+	if (step_us > SLOW_STEP_US) h->slow_until_us = core_now(h->core) + SLOW_FOR_US;
 	go_on(b);
 	start_due_batches(h);
 }
