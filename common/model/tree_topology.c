@@ -53,7 +53,7 @@ static json_t *tree_pool_json(const struct tree_pool *p, bool in_next)
 static json_t *tree_transition_json(const struct tree_pool *p)
 {
 	const struct transition_rules *rules = &p->state->transition->rules;
-	json_t *out = settings_to_json(&transition_rules_settings, rules);
+	json_t *out = transition_rules_to_json(rules);
 	/* A return waits for no lease to end, so a lease would only stop proxies. */
 	const uint32_t lease_ms = pool_state_is_returning(p->state) ? 0 : p->state->lease_ms;
 	json_object_set_new(out, "lease_ms", json_integer(lease_ms));

@@ -254,7 +254,7 @@ static json_t *ejection_to_json(const struct ejection *e, enum detail detail)
 static json_t *transition_to_json(const struct state_transition *t)
 {
 	json_t *out = settings_to_json(&transition_settings, t);
-	json_t *rules = settings_to_json(&transition_rules_settings, &t->rules);
+	json_t *rules = transition_rules_to_json(&t->rules);
 	json_object_update(out, rules);
 	json_decref(rules);
 	return out;

@@ -66,7 +66,7 @@ json_t *pool_spec_to_json(const struct pool_spec *p)
 
 static json_t *transition_to_json(const struct transition *t)
 {
-	json_t *out = settings_to_json(&transition_rules_settings, &t->rules);
+	json_t *out = transition_rules_to_json(&t->rules);
 	json_object_set_new(out, "lease_ms", json_integer(t->lease_ms));
 	json_object_set_new(out, "next", pool_spec_to_json(t->next));
 	return out;

@@ -205,6 +205,7 @@ static const struct setting rules_items[] = {
 	{ .key = "slices", .type = SETTING_CUSTOM, FIELD(phases), .ops = &slices_ops },
 	{ .key = "mode", .type = SETTING_CUSTOM, FIELD(storage), .ops = &mode_ops },
 	{ .key = "promote", .type = SETTING_BOOL, FIELD(promote), .def = "false" },
+	{ .key = "after_restart", .type = SETTING_BOOL, FIELD(after_restart), .def = "false" },
 	{ .key = "mark", .type = SETTING_NAME, FIELD(mark), .max = 40 },
 	{ .key = "lost", .type = SETTING_CUSTOM, FIELD(lost), .ops = &lost_ops },
 	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(hold_park_ms), .max = HOLD_PARK_MAX_MS,
@@ -218,3 +219,10 @@ const struct settings transition_rules_settings = {
 	.title = "transition", .items = rules_items, .count = COUNT(rules_items),
 };
 /* clang-format on */
+
+json_t *transition_rules_to_json(const struct transition_rules *rules)
+{
+	json_t *out = settings_to_json(&transition_rules_settings, rules);
+	if (!rules->after_restart) json_object_del(out, "after_restart");
+	return out;
+}

@@ -44,8 +44,10 @@ struct transition_rules {
 	enum phase phases[TRANSITION_SLICES]; /* of each sixteenth of the moving keys       */
 	bool storage; /* nothing may be lost; else a cache, where misses are allowed  */
 	bool promote; /* memcached: the targets have meta commands and cas            */
-	char *mark;   /* Redis: imports are made under it; NULL or "": none           */
-	char **lost;  /* servers, by ring name, that are dead for good                */
+	/* Redis: a server has restarted, and may have keys again that had left it. */
+	bool after_restart;
+	char *mark;  /* Redis: imports are made under it; NULL or "": none           */
+	char **lost; /* servers, by ring name, that are dead for good                */
 	uint32_t lost_count;
 	uint32_t hold_park_ms;	 /* a write waits so long for HOLD to end                        */
 	uint64_t move_max_bytes; /* Redis: larger keys go in pieces of at most this size       */
@@ -59,6 +61,8 @@ struct transition {
 };
 
 extern const struct settings transition_rules_settings; /* struct transition_rules */
+/* Without `after_restart` while that is false: proxies of 0.3.0 refuse it. */
+json_t *transition_rules_to_json(const struct transition_rules *rules);
 
 /* "hold-r"; NULL for a value that is no phase. */
 const char *phase_name(enum phase p);

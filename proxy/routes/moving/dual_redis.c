@@ -48,7 +48,9 @@ static enum redis_rule dual_redis_rule(const struct dual_way *way, const struct 
 	const enum phase phase = way->phase;
 	if (way->fenced && !MUTATED(NOFENCE)) return REDIS_REFUSE;
 	if (MUTATED(NOHOLD) && (phase == PHASE_HOLD || phase == PHASE_HOLD_R)) return REDIS_IMPORT;
-	return rules[phase][info->access == OP_READ && !tags ? 0 : 1];
+	const enum redis_rule rule = rules[phase][info->access == OP_READ && !tags ? 0 : 1];
+	/* A source that has loaded a snapshot has old values of keys that have left it. */
+	return rule == REDIS_HELD && way->transition->rules.after_restart ? REDIS_PARK : rule;
 }
 
 /* --- scripts ------------------------------------------------------------------------------- */
