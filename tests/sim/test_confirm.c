@@ -308,6 +308,8 @@ START_TEST(write_copies_min_beats_the_primary)
 	sim_send(PRIMARY, "+OK\r\n" ONE ":1\r\n");
 	asked(PRIMARY, COPIES "|" CHECK(250));
 	sim_send(PRIMARY, "$1\r\n1\r\n" NOT_COUNTED);
+	asked(PRIMARY, COPIES "|" CHECK(250));
+	sim_send(PRIMARY, "$1\r\n1\r\n" NOT_COUNTED);
 	sim_expect(c, UNCONFIRMED);
 	stop();
 }
