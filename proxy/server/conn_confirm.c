@@ -13,7 +13,7 @@
 
 enum {
 	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
-	WAIT_PART_MS = 250,	  /* then the proxy asks whether one copy has become enough */
+	WAIT_PART_MS = 1000,	  /* then the proxy asks whether one copy has become enough */
 	WAIT_LAGGING_MS = 100,	  /* the same while the connection lags */
 	RECHECK_US = 10000000,	  /* far longer than a coordinator needs to give a replica up */
 	LARGE_REPLY_BYTES = 8192, /* smaller replies are held even when memory is short */

@@ -150,12 +150,12 @@ START_TEST(the_primary_says_how_many_copies_are_needed)
 	asked(PRIMARY, "SET k 2|" COPIES "|" INCR);
 	sim_send(PRIMARY, "+OK\r\n" TWO ":2\r\n");
 	silent(c);
-	asked(PRIMARY, COPIES "|" CHECK(250));
+	asked(PRIMARY, COPIES "|" CHECK(500));
 	sim_send(PRIMARY, TWO COUNTED);
 	sim_expect(c, "+OK\r\n");
 	/* It has been dropped: the WAIT that is under way does not count. */
 	sim_send(c, "SET k 3\r\n");
-	asked(PRIMARY, "SET k 3|" COPIES "|" INCR "|WAIT 1 250");
+	asked(PRIMARY, "SET k 3|" COPIES "|" INCR "|WAIT 1 500");
 	sim_send(PRIMARY, "+OK\r\n" ONE ":3\r\n");
 	sim_expect(c, "+OK\r\n");
 	sim_send(c, "SET k 4\r\n");
@@ -185,7 +185,7 @@ START_TEST(a_full_server_counts_by_script)
 {
 	struct sock *c = start_protected("");
 	sim_send(c, "DEL k\r\n");
-	asked(PRIMARY, "DEL k|" COPIES "|" INCR "|WAIT 1 250");
+	asked(PRIMARY, "DEL k|" COPIES "|" INCR "|WAIT 1 500");
 	sim_send(PRIMARY, ":1\r\n" TWO FULL ":1\r\n");
 	silent(c);
 	for (int i = 0; i < 2; i++) {
@@ -195,7 +195,7 @@ START_TEST(a_full_server_counts_by_script)
 		if (i == 1) sim_pass_ms(2100);
 		sim_send(c, "DEL k\r\n");
 	}
-	asked(PRIMARY, "DEL k|" COPIES "|" INCR "|WAIT 1 250");
+	asked(PRIMARY, "DEL k|" COPIES "|" INCR "|WAIT 1 500");
 	sim_send(PRIMARY, ":1\r\n" TWO ":3\r\n:1\r\n");
 	sim_expect(c, ":1\r\n");
 	stop();
@@ -210,7 +210,7 @@ START_TEST(writes_go_on_where_nothing_can_count)
 	ck_assert(took(PRIMARY, "INCRBY"));
 	sim_send(PRIMARY, TWO "-ERR value is not an integer\r\n:1\r\n");
 	silent(c);
-	asked(PRIMARY, COPIES "|" CHECK(250));
+	asked(PRIMARY, COPIES "|" CHECK(500));
 	sim_send(PRIMARY, TWO COUNTED);
 	sim_expect(c, "+OK\r\n");
 	stop();
@@ -233,15 +233,15 @@ START_TEST(reads_are_confirmed_without_a_write)
 {
 	struct sock *c = start_protected("    reads: confirmed\n    promoted_by: other\n");
 	sim_send(c, "GET k\r\n");
-	asked(PRIMARY, "GET k|" COPIES "|" CHECK(250));
+	asked(PRIMARY, "GET k|" COPIES "|" CHECK(500));
 	sim_send(PRIMARY, ONE TWO COUNTED);
 	sim_expect(c, ONE);
 	/* Also next to a write that a broken disk refuses. That WAIT may not cover the read. */
 	sim_send(c, "GET k\r\nSET k 2\r\n");
-	asked(PRIMARY, "GET k|SET k 2|" COPIES "|" INCR "|WAIT 1 250");
+	asked(PRIMARY, "GET k|SET k 2|" COPIES "|" INCR "|WAIT 1 500");
 	sim_send(PRIMARY, ONE "-MISCONF no\r\n" TWO "-MISCONF no\r\n:1\r\n");
 	silent(c);
-	asked(PRIMARY, COPIES "|" CHECK(250));
+	asked(PRIMARY, COPIES "|" CHECK(500));
 	sim_send(PRIMARY, TWO COUNTED);
 	sim_expect(c, ONE "-MISCONF no\r\n");
 	stop();
@@ -306,9 +306,7 @@ START_TEST(write_copies_min_beats_the_primary)
 	sim_send(c, "SET k 1\r\n");
 	asked(PRIMARY, "SET k 1|" COPIES "|" INCR);
 	sim_send(PRIMARY, "+OK\r\n" ONE ":1\r\n");
-	asked(PRIMARY, COPIES "|" CHECK(250));
-	sim_send(PRIMARY, "$1\r\n1\r\n" NOT_COUNTED);
-	asked(PRIMARY, COPIES "|" CHECK(250));
+	asked(PRIMARY, COPIES "|" CHECK(500));
 	sim_send(PRIMARY, "$1\r\n1\r\n" NOT_COUNTED);
 	sim_expect(c, UNCONFIRMED);
 	stop();

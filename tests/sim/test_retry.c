@@ -526,7 +526,7 @@ START_TEST(a_pop_is_delivered_only_if_its_primary_died_right_after_the_reply)
 	sim_send(c, blocks ? "BLPOP q 0\r\n" : "LPOP q\r\n");
 	if (story == LATE_REPLY) pass_ms(3000);
 	replies(0, "$3\r\njob\r\n");
-	pass_ms(story == CRASH_AFTER_A_SLOW_WAIT ? 230 : story == HOST_DIES ? 3000 : 5);
+	pass_ms(story == CRASH_AFTER_A_SLOW_WAIT ? 500 : story == HOST_DIES ? 3000 : 5);
 	if (story != HOST_DIES) kill_primary();
 	promote();
 	replies(1, ":1\r\n");
