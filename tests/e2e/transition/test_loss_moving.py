@@ -56,6 +56,10 @@ def test_a_new_server_has_its_keys_on_disk_when_the_ring_is_in_force(world, plan
     grow(g)
     new.kill()
     new.restart()
+    for proxy in g.proxies:
+        with proxy.raw() as c:
+            reads = [("EXISTS", f"k{i}") for i in range(KEYS)]
+            wait_for(lambda: all(r[:1] == b":" for r in c.resp_all(reads)), 20, "its return")
     assert g.check() > KEYS // 8
 
 
