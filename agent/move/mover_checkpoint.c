@@ -43,12 +43,13 @@ static bool is_target(const struct mover_node *n)
 
 /* --- when a checkpoint is due -------------------------------------------------------------- */
 
-/* What the job may add to a server before it looks again. */
+/* What the job may add to a server before it looks again. That is half of the room, as requests
+ * under way and growing tables take memory too. */
 static double allowed_bytes(const struct node_checkpoint *c)
 {
 	const double limit = (double)c->memory.limit_bytes;
-	return fmax(limit * CHECKPOINT_FULL_PERCENT / 100 - (double)c->memory.used_bytes,
-		    (double)redis_checkpoint_due_bytes(c->memory.limit_bytes));
+	const double room = limit * CHECKPOINT_FULL_PERCENT / 100 - (double)c->memory.used_bytes;
+	return fmax(room / 2, (double)redis_checkpoint_due_bytes(c->memory.limit_bytes));
 }
 
 static bool has_room(const struct node_checkpoint *c)
