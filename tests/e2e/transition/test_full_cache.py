@@ -89,16 +89,19 @@ def test_moved_keys_keep_their_idle_time_or_frequency(world, policy, word, value
         lifetime_ms = 9000000 * (i % 3)
         assert old.call("RESTORE", key, lifetime_ms, dumps[i // 2 % 2], word, usage[key]) == OK
 
-    def check(server):
-        for key in decode(server.call("KEYS", "k*")):
-            assert 1 <= decode(server.call("OBJECT", word, key)) / (usage[key] - 1) < 1.05, key
+    def changed_at(server):
+        return {key for key in decode(server.call("KEYS", "k*"))
+                if not 1 <= decode(server.call("OBJECT", word, key)) / (usage[key] - 1) < 1.05}
     cache.begin("replace", "p", "s0", new.text)
     cache.wait(lambda: len(decode(new.call("KEYS", "k*"))) >= 50, "some keys to move")
     cache.ctl("transition", "pause", "p")
     cache.wait(lambda: cache.transition().get("paused"), "the pause")
-    check(new)
+    assert changed_at(new) == set()
+    # Redis counts a DUMP as a use. The pause may have broken off a batch behind its DUMP.
+    broken_off = changed_at(old)
+    assert len(broken_off) <= 10
     cache.abort()
     cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
     cache.wait_at_rest("undone")
     assert len(decode(old.call("KEYS", "k*"))) == len(usage)
-    check(old)
+    assert changed_at(old) <= broken_off
