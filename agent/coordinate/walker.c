@@ -483,9 +483,7 @@ static void state_set_step(struct managed_pool *mp, const struct transition_choi
 	t->dirty = c->dirty;
 	t->back = c->back;
 	t->paused = c->paused;
-	/* Proxies that know checkpoints also know this flag. */
-	t->rules.after_restart = (t->rules.after_restart || k->restarted[0]) &&
-				 old_programs_know_checkpoints(mp->c->mirror);
+	t->rules.after_restart |= k->restarted[0] != 0;
 	t->rules.hold_park_ms = options_moving(mp)->hold_park_ms;
 	t->rules.move_max_bytes = options_moving(mp)->value_max_bytes;
 	if (c->new_mark) {

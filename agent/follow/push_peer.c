@@ -335,6 +335,20 @@ static bool peer_holds(struct push_peer *p)
 	return true;
 }
 
+/* The newest topology as this proxy takes it. A proxy that does not know checkpoints refuses
+ * `after_restart`. The caller owns the result. */
+static json_t *peer_topology(const struct push_peer *p)
+{
+	json_t *doc = p->env->doc, *transitions = json_object_get(doc, "transitions"), *rules;
+	const char *pool;
+	if (p->knows_checkpoints || !transitions) return json_incref(doc);
+	doc = json_copy(doc);
+	transitions = json_deep_copy(transitions);
+	json_object_foreach (transitions, pool, rules) json_object_del(rules, "after_restart");
+	json_object_set_new(doc, "transitions", transitions);
+	return doc;
+}
+
 /* Send the newest, unless one is on its way: then its answer brings us back here. */
 static void peer_apply(struct push_peer *p)
 {
@@ -345,11 +359,11 @@ static void peer_apply(struct push_peer *p)
 	p->held_us = 0;
 	p->sent = env->newest;
 	json_decref(p->sent_doc);
-	p->sent_doc = json_incref(env->doc);
+	p->sent_doc = peer_topology(p);
 	struct scratch text = { 0 };
-	json_t *change = p->takes_changes ? topology_change_between(p->base, env->doc) : NULL;
+	json_t *change = p->takes_changes ? topology_change_between(p->base, p->sent_doc) : NULL;
 	const char *method = change ? "topology.change" : "topology.apply";
-	json_text_write(change ? change : env->doc, JSON_COMPACT, &text);
+	json_text_write(change ? change : p->sent_doc, JSON_COMPACT, &text);
 	p->sent_change = change != NULL;
 	p->applying = peer_send(p, method, &text);
 	const bool is_too_large = text.n > proxy_link_params_max(method);

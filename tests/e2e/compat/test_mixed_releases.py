@@ -129,3 +129,26 @@ def test_a_cas_token_of_the_other_release_is_never_taken_wrongly(world, released
             assert not stores(writer, key, outdated)
             assert stores(writer, key, token(reader, key)) == (token(old, key) < 1 << 63)
             assert stores(writer, key, token(writer, key))
+
+
+@pytest.mark.parametrize("joins", ["proxy", "host"])
+def test_old_programs_join_a_change_that_a_restart_has_paused(world, released, joins):
+    old, new = (world.redis(1, options=["--dbfilename", name])[0] for name in ("a.rdb", "b.rdb"))
+    pool = OperatedPool(world, "redis", [old], mode="storage", moving={"keys_per_s": 1})
+    keys = [b"k%d" % i for i in range(200)]
+    world.add(pool.proxies[0].raw()).resp_all([("SET", key, key) for key in keys])
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    assert old.call("SAVE") == b"+OK\r\n"
+    old.kill()
+    old.restart()
+    pool.wait(lambda: pool.transition().get("paused"), "the pause")
+    assert '"after_restart":true' in (pool.tree / "pools/p/state").read_text().replace(" ", "")
+    for process in [pool.proxies[1]] if joins == "proxy" else [pool.agent, pool.proxies[1]]:
+        pool.run_as(process, released)
+    pool.ctl("transition", "resume", "p")
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest()
+    assert "after_restart" not in pool.agent.log()
+    for proxy in pool.proxies:
+        assert decode(world.add(proxy.raw()).resp("MGET", *keys)) == keys

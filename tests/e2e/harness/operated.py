@@ -51,8 +51,12 @@ class OperatedPool:
 
     def upgrade(self, process):
         """Start the agent or a proxy again, as the program under test."""
+        self.run_as(process, CTL.parent)
+
+    def run_as(self, process, programs):
+        """Start the agent or a proxy again, from this folder of programs."""
         process.stop()
-        self._launch(process, CTL.parent)
+        self._launch(process, programs)
 
     def ctl(self, *words):
         """Run a command that must succeed, and return its output."""
