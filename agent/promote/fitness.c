@@ -81,9 +81,8 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 {
 	const struct replica_view *v = &copy->view;
 	if (copy->forbidden[0]) SAY(why, "forbids %s", copy->forbidden);
-	else if (replica_view_has_broken_disk(v))
-		SAY(why, "cannot write to its disk; mend that, then send it %s",
-		    v->has_aof && v->has_failed_aof_rewrite ? "BGREWRITEAOF" : "BGSAVE");
+	else if (replica_view_refuses_writes(v))
+		SAY(why, "cannot write to its disk; mend that, then send it BGSAVE");
 	else if (c->now_us < copy->notes.rest_until_us)
 		SAY(why,
 		    "has not got in step in three full copies; see its log and the primary's. The "
@@ -130,17 +129,12 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	return false;
 }
 
-static bool check_following(const struct server_case *c, const struct copy_traits *primary,
-			    const struct copy *copy, char *why)
-{
-	return (primary->version == 0 || check_version(primary, &copy->view.traits, why)) &&
-	       check_health(c, copy, why) && check_damage(primary, &copy->view, why);
-}
-
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
 		   char why[REPORT_WHY_SIZE])
 {
-	return check_following(c, primary ? &primary->view.traits : &c->record.traits, copy, why) &&
+	const struct copy_traits *traits = primary ? &primary->view.traits : &c->record.traits;
+	return (traits->version == 0 || check_version(traits, &copy->view.traits, why)) &&
+	       check_health(c, copy, why) && check_damage(traits, &copy->view, why) &&
 	       check_settings(c, primary, copy, why);
 }
 
@@ -152,10 +146,23 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 			     why);
 }
 
+/* A snapshot that the copy cannot read would only empty it. Within Redis 7, each minor version has
+ * its own format; later ones mostly share theirs. */
+static bool may_catch_up(const struct server_case *c, const struct copy *copy)
+{
+	const struct copy *primary = case_primary(c);
+	const struct copy_traits *own = &copy->view.traits, *theirs = &primary->view.traits;
+	if (own->version == 0 || can_follow(own, theirs) || progress_can_resume(c, copy, primary))
+		return true;
+	return own->is_valkey == theirs->is_valkey && own->version >= 8000 &&
+	       own->version / 1000 == theirs->version / 1000;
+}
+
 bool fitness_can_follow(const struct server_case *c, const struct copy *copy)
 {
 	char why[REPORT_WHY_SIZE];
-	return check_following(c, &case_primary(c)->view.traits, copy, why);
+	return may_catch_up(c, copy) && check_health(c, copy, why) &&
+	       check_damage(&case_primary(c)->view.traits, &copy->view, why);
 }
 
 bool fitness_is_damaged(const struct server_case *c, const struct copy *copy)

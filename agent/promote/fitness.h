@@ -17,7 +17,8 @@ bool fitness_check(const struct server_case *c, const struct copy *primary, cons
 		   char why[REPORT_WHY_SIZE]);
 /* fitness_check() against the recorded primary if that answers, else against the record. */
 bool fitness_is_good(const struct server_case *c, const struct copy *copy);
-/* True if the copy is fit, or unfit only by its settings. The recorded primary answers. */
+/* True if the copy is fit, or unfit only by its settings, or by a version with which it can still
+ * take the primary's writes. The recorded primary answers. */
 bool fitness_can_follow(const struct server_case *c, const struct copy *copy);
 /* True if the copy says that it has skipped or evicted writes of its primary. */
 bool fitness_is_damaged(const struct server_case *c, const struct copy *copy);

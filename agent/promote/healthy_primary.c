@@ -7,7 +7,6 @@
 #include "agent/promote/leaving.h"
 
 enum { RELEASE_US = 5000000 }; /* proxies with the old ring still read the number of copies */
-enum { REWRITE_AGAIN_US = 60000000 };
 
 /* --- the primary --------------------------------------------------------------------------- */
 
@@ -98,26 +97,9 @@ static bool resave(const struct server_case *c, struct step *out)
 		if (!copy->is_listed || !copy->is_answering || copy->is_busy ||
 		    (copy != case_primary(c) && !case_is_follower(c, copy)))
 			continue;
-		if (replica_view_has_new_rewrite(v) || replica_view_has_new_acl_save(v))
+		if (replica_view_has_new_rewrite(v) || replica_view_has_new_acl_save(v) ||
+		    replica_view_has_lost_saved_user(v))
 			return step_order(out, STEP_RESAVE, copy);
-	}
-	return false;
-}
-
-/* Redis reports a failed rewrite until the next one, also if only its child was killed. */
-static bool retry_rewrite(const struct server_case *c, struct step *out)
-{
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		const struct replica_view *v = &copy->view;
-		if (!copy->is_listed || !copy->is_answering || copy->is_busy || v->is_loading ||
-		    !v->has_aof || !v->has_failed_aof_rewrite || v->has_failed_aof_write ||
-		    v->is_rewriting_aof ||
-		    (copy->notes.rewritten_us != 0 &&
-		     c->now_us < copy->notes.rewritten_us + REWRITE_AGAIN_US))
-			continue;
-		copy->notes.rewritten_us = c->now_us;
-		return step_order(out, STEP_REWRITE, copy);
 	}
 	return false;
 }
@@ -173,7 +155,7 @@ bool healthy_primary_next(struct server_case *c, struct step *out)
 		return true;
 	/* The primary does not go on alone while clients can still read at the old one. */
 	if ((c->dismiss_us == 0 && leaving_next(c, out)) || joining_next(c, out) ||
-	    record_traits(c, primary, out) || clear_alone(c, primary, out) || retry_rewrite(c, out))
+	    record_traits(c, primary, out) || clear_alone(c, primary, out))
 		return true;
 	return mode == CASE_IN_FORCE && healthy_primary_is_in_office(c) &&
 	       !replica_view_refuses_writes(&primary->view) && counting_next(c, out);

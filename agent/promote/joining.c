@@ -73,7 +73,7 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 	return step_record(out, &next, "replica %s %s", copy->address, what);
 }
 
-/* A copy that is unfit only by its settings is better than none. */
+/* An unfit copy that can still follow is better than none. */
 static bool is_last_resort(const struct server_case *c, const struct copy *copy)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {

@@ -5,8 +5,8 @@
  *   - If the primary may not go on alone, a silent follower that nobody can replace stays in the
  *     record: it has every acknowledged write.
  *   - A follower in a full copy may be silent for long. It stays while it is connected.
- *   - While no write waits for a replica, a follower stays if it is silent, or unfit only by its
- *     settings. It leaves before writes wait again, because WAIT counts any replica.
+ *   - While no write waits for a replica, a follower stays if it is silent, or unfit and still able
+ * to follow. It leaves before writes wait again, because WAIT counts any replica.
  *
  * Threads, ownership, errors: as server_case.h.
  */

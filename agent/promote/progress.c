@@ -31,6 +31,14 @@ static bool has_offset_of(const struct replica_view *a, const struct replica_vie
 		b->offset_before > b->role.offset);
 }
 
+bool progress_can_resume(const struct server_case *c, const struct copy *copy,
+			 const struct copy *primary)
+{
+	/* The view of a replica with a link may be the later one. */
+	return progress_is_known(c, copy) && (same_history(&primary->view, &copy->view) ||
+					      has_offset_of(&primary->view, &copy->view));
+}
+
 /* Keys with a lifetime do not count: a master drops expired ones when it loads. */
 static uint64_t lasting_keys(const struct replica_view *v)
 {

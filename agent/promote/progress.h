@@ -22,6 +22,9 @@ bool progress_contains(const struct server_case *c, const struct copy *a, const 
  * the counter. */
 bool progress_surely_contains(const struct server_case *c, const struct copy *a,
 			      const struct copy *b);
+/* True if the copy needs no full copy from `primary`, as long as that has its backlog. */
+bool progress_can_resume(const struct server_case *c, const struct copy *copy,
+			 const struct copy *primary);
 /* True if the record proves that `a` has all that `silent` has, which cannot be asked. */
 bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent);
 /* <0, 0, >0: `a` seems to have less than `b`, the same, or more. This is no proof. */

@@ -72,8 +72,6 @@ static const struct {
 	{ "cluster_enabled", "1", AT(is_cluster) },
 	{ "aof_enabled", "1", AT(has_aof) },
 	{ "aof_last_write_status", "err", AT(has_failed_aof_write) },
-	{ "aof_last_bgrewrite_status", "err", AT(has_failed_aof_rewrite) },
-	{ "aof_rewrite_in_progress", "1", AT(is_rewriting_aof) },
 	{ "rdb_last_bgsave_status", "err", AT(has_failed_snapshot) },
 };
 
@@ -140,6 +138,7 @@ static void read_info_line(struct replica_view *v, const struct info_line *line)
 	else if (is(name, "maxmemory_policy")) v->traits.eviction = eviction_of(value);
 	else if (is(name, "cmdstat_config|rewrite")) read_saves(&v->config_rewrites, value);
 	else if (is(name, "cmdstat_acl|save")) read_saves(&v->acl_saves, value);
+	else if (is(name, "cmdstat_acl|load")) v->has_loaded_acl = true;
 	else if (is(name, "cmdstat_info")) v->info_calls = redis_info_part(value, "calls");
 	else if (redis_info_database(line, &db)) read_database(v, &db);
 	else if (redis_info_replica(line, &replica)) read_replica(v, &replica);
@@ -280,12 +279,6 @@ bool replica_view_has_data(const struct replica_view *v)
 	return replica_view_data_keys(v) > 0;
 }
 
-bool replica_view_has_broken_disk(const struct replica_view *v)
-{
-	return (v->has_aof && (v->has_failed_aof_write || v->has_failed_aof_rewrite)) ||
-	       (v->has_save_points && v->has_failed_snapshot);
-}
-
 bool replica_view_refuses_writes(const struct replica_view *v)
 {
 	return (v->has_aof && v->has_failed_aof_write) ||
@@ -306,9 +299,14 @@ static bool is_new_save(const struct replica_view *v, const struct save_count *c
 	return !slice_number(take_until(&rest, '-'), &seen) || seen != count->calls;
 }
 
+bool replica_view_has_lost_saved_user(const struct replica_view *v)
+{
+	return v->has_loaded_acl && !v->saved_user[0];
+}
+
 bool replica_view_has_new_rewrite(const struct replica_view *v)
 {
-	return is_new_save(v, &v->config_rewrites, 0);
+	return !replica_view_has_lost_saved_user(v) && is_new_save(v, &v->config_rewrites, 0);
 }
 
 bool replica_view_has_new_acl_save(const struct replica_view *v)

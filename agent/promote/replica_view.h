@@ -70,9 +70,9 @@ struct replica_view {
 	uint32_t ack_count;
 	struct copy_traits traits;
 	bool is_loading, is_too_old, is_cluster;
-	bool has_aof, has_failed_aof_write, has_failed_aof_rewrite, has_failed_snapshot;
-	bool is_rewriting_aof;
+	bool has_aof, has_failed_aof_write, has_failed_snapshot;
 	struct save_count config_rewrites, acl_saves;
+	bool has_loaded_acl;
 
 	/* Keys. They cannot be read while the copy loads its data. */
 	bool knows_keys;
@@ -117,14 +117,15 @@ const struct replica_client *replica_view_replica(const struct replica_view *v,
 /* The keys without the label, the number of copies and the progress counter. */
 uint64_t replica_view_data_keys(const struct replica_view *v);
 bool replica_view_has_data(const struct replica_view *v);
-/* Its last snapshot, or its last write or rewrite of the AOF, has failed. */
-bool replica_view_has_broken_disk(const struct replica_view *v);
 /* Because of its disk it answers each write with -MISCONF. */
 bool replica_view_refuses_writes(const struct replica_view *v);
 /* True if somebody has sent this process CONFIG REWRITE, or ACL SAVE, since the coordinator last
  * did. */
 bool replica_view_has_new_rewrite(const struct replica_view *v);
 bool replica_view_has_new_acl_save(const struct replica_view *v);
+/* ACL LOAD deletes the user with SAVED_USER_PREFIX. Until that is back, no CONFIG REWRITE is new.
+ */
+bool replica_view_has_lost_saved_user(const struct replica_view *v);
 /* The user with SAVED_USER_PREFIX that belongs to this process after so many saves. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE]);

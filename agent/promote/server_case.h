@@ -39,7 +39,6 @@ struct copy_notes {
 	uint64_t revoked_us;
 	/* Since when the copy has applied no write; 0: it may have applied some. */
 	uint64_t held_us;
-	uint64_t rewritten_us; /* When the copy was last told to rewrite its AOF. */
 	/* The copy's last possible snapshot had begun by this time. */
 	uint64_t sealed_us;
 	/* The copy is or was listed, and follows the primary or is cut. */
@@ -221,7 +220,6 @@ enum step_kind {
 	STEP_PAUSE,   /* take no writes for SWITCHOVER_PAUSE_MS */
 	STEP_UNPAUSE,
 	STEP_ADJUST,  /* get the settings that a replica needs */
-	STEP_REWRITE, /* try to rewrite its AOF again */
 	STEP_DISOWN,  /* a removed copy's label stops naming it as the primary */
 	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */

@@ -90,33 +90,19 @@ static bool could_follow(const struct server_case *c, const struct copy *copy,
 	return fitness_check(c, primary, copy, why);
 }
 
-/* A primary whose disk is broken may still take writes. As a replica it would be unfit. */
-static bool would_stop_writes(const struct server_case *c, const struct copy *target)
-{
-	if (!c->settings.needs_two || replica_view_refuses_writes(&case_primary(c)->view))
-		return false;
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (c->copies[i] != target && can_take_over(c, c->copies[i], case_stale_us(c)))
-			return false;
-	return true;
-}
-
 static void explain_broken_disk(struct server_case *c, const struct copy *target)
 {
-	const bool has_target = target && !would_stop_writes(c, target);
 	const struct case_settings *s = &c->settings;
 	const int n =
 	    snprintf(c->why, sizeof(c->why), "the primary %.100s cannot write to its disk; ",
 		     c->record.primary.address);
 	char *rest = c->why + n;
 	const size_t size = sizeof(c->why) - (size_t)n;
-	c->needs_operator = has_target && !s->is_automatic;
+	c->needs_operator = target && !s->is_automatic;
 	if (c->needs_operator)
 		snprintf(rest, size, "%.400s",
 			 ADVISE(PROMOTE, .pool = s->pool, .server = s->server));
-	else if (has_target) snprintf(rest, size, "a replica is being promoted");
-	else if (target)
-		snprintf(rest, size, "its only replica cannot go on alone, so mend the disk");
+	else if (target) snprintf(rest, size, "a replica is being promoted");
 	else snprintf(rest, size, "no fit replica has all its writes, so mend the disk");
 }
 
@@ -127,9 +113,8 @@ bool switchover_begin(struct server_case *c, struct step *out)
 	const struct case_notes *n = &c->notes;
 	const struct copy *target = choose_target(c, "", case_stale_us(c));
 	const bool is_sick =
-	    c->settings.mode == CASE_IN_FORCE && replica_view_has_broken_disk(&primary->view);
-	const uint64_t retry_us =
-	    replica_view_refuses_writes(&primary->view) ? SICK_RETRY_US : RETRY_US;
+	    c->settings.mode == CASE_IN_FORCE && replica_view_refuses_writes(&primary->view);
+	const uint64_t retry_us = is_sick ? SICK_RETRY_US : RETRY_US;
 	if (is_sick) explain_broken_disk(c, target);
 	if (!target ||
 	    (n->switchover.failed_us != 0 && c->now_us < n->switchover.failed_us + retry_us))
@@ -138,8 +123,7 @@ bool switchover_begin(struct server_case *c, struct step *out)
 				target->rack_rank != RACK_NOT_PREFERRED && n->protected_us != 0 &&
 				c->now_us >= n->protected_us + case_stale_us(c) &&
 				could_follow(c, primary, target);
-	const bool is_replaced = is_sick && !would_stop_writes(c, target);
-	if (primary->is_listed && !(c->settings.is_automatic && (is_replaced || leads_back)))
+	if (primary->is_listed && !(c->settings.is_automatic && (is_sick || leads_back)))
 		return false;
 	case_hurry(c, TARGET_POLL_MS);
 	return can_take_over(c, target, IN_STEP_US) && start(c, target, out);
@@ -209,7 +193,7 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 	return step_record(
 	    out, &next, "%s is the primary in term %llu: planned, in place of %s%s",
 	    target->address, (unsigned long long)next.term, primary->address,
-	    replica_view_has_broken_disk(&primary->view) ? ", which cannot write to its disk" : "");
+	    replica_view_refuses_writes(&primary->view) ? ", which cannot write to its disk" : "");
 }
 
 bool switchover_next(struct server_case *c, struct step *out)

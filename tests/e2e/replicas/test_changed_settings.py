@@ -3,7 +3,7 @@
 import pytest
 
 from harness.env import patience, wait_for
-from harness.promotions import OK, Fleet, info, label
+from harness.promotions import OK, Fleet, info, keys, label
 from harness.wire import decode
 
 slow = pytest.mark.slow
@@ -117,3 +117,28 @@ def test_no_proxy_takes_a_removed_primary_for_the_primary(world, plane):
     stale.launch()
     with stale.raw(timeout=patience(20)) as c:
         assert c.resp("GET", "k").startswith(b"-TRYAGAIN")
+
+
+@pytest.mark.parametrize("place", [0, 1], ids=["primary", "replica"])
+def test_a_failed_snapshot_that_stops_no_write_changes_nothing(world, plane, place):
+    fleet = Fleet(world, plane)
+    for copy in fleet.copies["s0"]:
+        assert copy.call("CONFIG", "SET", "save", "3600 1", "stop-writes-on-bgsave-error", "no") == OK
+    fleet.start()
+    primary, sick, term = fleet.primary(), fleet.copies["s0"][place], fleet.record()["term"]
+    (world.dir / f"{sick.name}.rdb").unlink(missing_ok=True)
+    (world.dir / f"{sick.name}.rdb").mkdir()
+    sick.call("BGSAVE")
+    wait_for(lambda: info(sick, "persistence")["rdb_last_bgsave_status"] == "err", patience(20),
+             "the failed snapshot")
+
+    def probes():
+        return int(info(sick, "commandstats")["cmdstat_acl|users"].split(",")[0][len("calls="):])
+    seen = probes()
+    wait_for(lambda: probes() > seen + 5, patience(20), "the coordinator to look")
+    assert fleet.record()["term"] == term and fleet.report()["protected"]
+    fleet.put(0, 100)
+    primary.kill()
+    fleet.wait_promoted(primary)
+    assert keys(fleet.primary()) == 100
+    sick.kill()  # it cannot save, so it would refuse to stop

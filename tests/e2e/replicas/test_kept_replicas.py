@@ -1,11 +1,12 @@
 """While the primary goes on alone, a replica keeps its connection unless that would do harm."""
 
+import os
 import threading
 
 import pytest
 
 from harness.env import patience, wait_for
-from harness.promotions import OK, Fleet, fleet_of, full_copies, info, keys, users
+from harness.promotions import OK, AnyRedis, Fleet, fleet_of, full_copies, info, keys, users
 from harness.servers import Redis
 from harness.table.copies import Network
 from harness.wire import decode
@@ -76,6 +77,19 @@ def test_such_a_replica_also_follows_after_its_restart(world, plane):
     replica.restart()
     wait_for(lambda: keys(replica) == 100, patience(20), "the writes")
     assert not fleet.wait_problem(replica, "writes nothing to disk")["protected"]
+
+
+@slow
+@pytest.mark.skipif(not os.environ.get("REDIS_NEW"), reason="REDIS_NEW names no server")
+def test_an_old_primary_follows_its_upgraded_successor(world, plane):
+    fleet = Fleet(world, plane)
+    old = fleet.copies["s0"][0]
+    fleet.copies["s0"][1] = world.add(AnyRedis(world.dir, "new", os.environ["REDIS_NEW"])).launch()
+    fleet.start()
+    assert fleet.promote()["outcome"] == "done"
+    assert not fleet.wait_problem(old, "upgrade it")["protected"]
+    fleet.put(0, 100)
+    wait_for(lambda: keys(old) == 100, patience(20), "the writes")
 
 
 @slow

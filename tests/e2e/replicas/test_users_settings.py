@@ -95,3 +95,22 @@ def test_a_primary_restarts_with_the_file_that_it_saved_as_a_replica(world, plan
     fleet.cut_power(old, new)
     fleet.wait_whole()
     assert fleet.primary() is new and len(decode(old.call("KEYS", "k*"))) == 100
+
+
+def test_acl_load_undoes_no_edit_of_the_file(world, plane):
+    class WithAclFile(FiledRedis):
+        acl = True
+
+    def wait_noted(count):
+        wait_for(lambda: b"-master-%d-0\r\n" % count in primary.call("ACL", "USERS"), patience(20),
+                 "the coordinator's note")
+    primary = fleet_of(world, plane, WithAclFile).primary()
+    assert primary.call("CONFIG", "REWRITE") == OK
+    wait_noted(2)
+    edited = primary.file.read_text() + "maxmemory 200mb\n"
+    primary.file.write_text(edited)
+    assert primary.call("ACL", "LOAD") == OK
+    wait_noted(2)
+    assert primary.file.read_text() == edited
+    assert primary.call("CONFIG", "REWRITE") == OK  # the coordinator still repeats a new one
+    wait_noted(4)

@@ -724,14 +724,14 @@ START_TEST(test_a_primary_that_only_the_coordinator_reaches_is_replaced)
 }
 END_TEST
 
-/* 0: the primary and one replica. 1: another replica can confirm after the promotion. */
-START_TEST(test_a_failed_rewrite_is_tried_again_and_stops_no_writes)
+/* 0: it can resume. 1: it needs a snapshot of another format. 2: of a later Redis 8. */
+START_TEST(test_an_older_version_follows_unless_that_would_empty_it)
 {
-	c.settings.needs_two = true;
-	if (_i == 0) c.copy_count = 2, c.record.follower_count = a->view.user_count = 1;
-	a->view.has_aof = a->view.has_failed_aof_rewrite = true;
-	expect(STEP_REWRITE, a);
-	ck_assert_int_eq(next(), _i == 0 ? STEP_NONE : STEP_RECORD);
+	a->view.traits.version = _i == 2 ? 8002 : 7002;
+	b->view.traits.version = _i == 2 ? 8000 : 7000;
+	if (_i != 0) SET(b->view.role.history, "another");
+	ck_assert(!fitness_is_good(&c, b));
+	ck_assert(fitness_can_follow(&c, b) == (_i != 1));
 }
 END_TEST
 
@@ -828,7 +828,7 @@ int main(void)
 	tcase_add_test(tc, test_equal_counters_do_not_beat_a_follower_that_has_not_restarted);
 	tcase_add_test(tc, test_only_the_old_primary_follows_while_it_has_clients);
 	tcase_add_loop_test(tc, test_a_primary_that_only_the_coordinator_reaches_is_replaced, 0, 3);
-	tcase_add_loop_test(tc, test_a_failed_rewrite_is_tried_again_and_stops_no_writes, 0, 2);
+	tcase_add_loop_test(tc, test_an_older_version_follows_unless_that_would_empty_it, 0, 3);
 	tcase_add_test(tc, test_a_replica_that_needs_more_room_than_it_has_is_unfit);
 	tcase_add_test(tc, test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer);
 	tcase_add_loop_test(tc, test_a_planned_promotion, 0, 3);
