@@ -458,7 +458,7 @@ static void reader_save(struct tree_reader *r)
 		io_timer_stop(&r->cache_again);
 		return;
 	}
-	snprintf(text, sizeof(text), "the last good tree cannot be saved: %s: %s", at.where,
+	snprintf(text, sizeof(text), "the last good tree cannot be saved: %s: %.300s", at.where,
 		 at.why[0] ? at.why : err_text(e));
 	if (!r->cache_problem) log_error("%s", text);
 	set_text(&r->cache_problem, text);

@@ -112,7 +112,7 @@ static inline bool err_is_unconfirmed(enum err e)
  * "file:line:column" or a JSON path. */
 struct err_at {
 	char where[160];
-	char why[240];
+	char why[320]; /* the longest is the list of distributions */
 };
 
 #endif

@@ -115,7 +115,7 @@ struct proxy {
 	uint64_t caches_wait_until_us; /* monotonic: stop_mark.h; 0: they are served */
 
 	uint64_t passwords_read_us; /* monotonic: password_watch.h */
-	char password_trouble[240]; /* the last that was logged; "": none */
+	char password_trouble[320]; /* the last that was logged; "": none */
 
 	enum dynomite_state node_state; /* only with a dyn_o_mite.yml: node_state.h */
 

@@ -431,6 +431,8 @@ END_TEST
 START_TEST(native_refusals)
 {
 	parse_bad(NATIVE("tiemout_ms: 5"), "f:2:45", "(did you mean 'timeout_ms'?)");
+	parse_bad(NATIVE("distribution: zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz"), "f:2:59",
+		  "dynomite, redis_cluster");
 	parse_bad(NATIVE("timeout: 5"), "f:2:45", "(did you mean 'timeout_ms'?)");
 	parse_bad(NATIVE("timeout_ms: '5'"), "f:2:57", "not the text '5'");
 	parse_bad(NATIVE("timeout_ms: 010"), "f:2:57", "must be a whole number");
