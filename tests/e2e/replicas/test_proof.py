@@ -181,7 +181,10 @@ def test_an_upgrade_loses_nothing(world, plane, program, spares):
     for old in olds:
         fleet.wait_problem(old, "upgrade it")
     fleet.wait_writes()
-    assert info(news[0])["connected_slaves"] == str(spares - 1)
+    # The old copies go on following only while no WAIT could count them.
+    assert fleet.record()["alone"] == (spares == 1)
+    wait_for(lambda: info(news[0])["connected_slaves"] == ("2" if spares == 1 else "1"),
+             patience(20), "the followers")
     for old in olds:
         fleet.operate("replica", "remove", "--wait", "p", "s0", old.text)
         wait_for(lambda old=old: info(old)["role"] == "master", patience(20), "it to be let go")
