@@ -418,6 +418,7 @@ docs: all $(DOC_TESTS) ## write all pages that are made from tables of the code
 	@deploy/tools/man5.py >deploy/man/twinring-proxy.yml.5
 	@deploy/tools/sample.py
 	@deploy/tools/redis_commands.py >deploy/doc/reference/redis-commands.md
+	@deploy/tools/own_names.py >deploy/doc/reference/own-keys.md
 	@deploy/tools/grafana.py
 	@$(B)/twinringctl completion bash >deploy/completion/twinringctl.bash
 	@$(B)/twinringctl completion zsh >deploy/completion/twinringctl.zsh

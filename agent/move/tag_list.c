@@ -248,7 +248,7 @@ static bool add_key(struct list_node *n, struct slice key)
 
 static void put_sync_key(struct scratch *out, const struct tag_list *t)
 {
-	scratch_printf(out, RESP_OWN_PREFIX "sync:%s", t->run);
+	scratch_printf(out, REDIS_SYNC_PREFIX "%s", t->run);
 }
 
 /* ["invalidate", [key...]]. The keys may be of another database: listing those does no harm. */

@@ -284,7 +284,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 		batch_add(out, "ACL", "DELUSER", user_of(step->process, text));
 		break;
 	case STEP_FOLLOW: write_follow(c, step, details, out); break;
-	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_KEY, ""); break;
+	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_CHANNEL, ""); break;
 	case STEP_PAUSE:
 		batch_add(out, "CLIENT", "PAUSE", number(SWITCHOVER_PAUSE_MS, text), "WRITE");
 		break;

@@ -8,19 +8,8 @@
 #define TWINRING_AGENT_PROMOTE_REPLICA_VIEW_H
 
 #include "common/client/redis_role.h"
+#include "common/model/pool/own_names.h"
 #include "common/model/pool/primaries.h"
-
-/* A follower logs in at its primary as this user, with its own run_id appended. */
-#define REPLICA_USER_PREFIX "twinring-replica-"
-
-/* A user that is switched off. Its name says which saves of the settings have been made harmless.
- */
-#define SAVED_USER_PREFIX   "twinring-saved-"
-/* CONFIG REWRITE writes this user into a replica's file, so it tells of the line `replicaof` there
- * after a restart too. */
-#define REWRITTEN_USER	    "twinring-rewritten"
-/* Likewise. Its name says how many keys the copy had evicted when it became a replica. */
-#define EVICTED_USER_PREFIX "twinring-evicted-"
 
 enum {
 	VIEW_LIST_MAX = 32,

@@ -11,7 +11,7 @@ static const struct {
 	{ "EVAL", { "EVAL", "", "1", REDIS_LABEL_KEY } },
 	{ "SET", { "SET", REDIS_LABEL_KEY, "" } },
 	{ "WAIT", { "WAIT", "1", "1" } },
-	{ "PUBLISH", { "PUBLISH", REDIS_COPIES_KEY, "" } },
+	{ "PUBLISH", { "PUBLISH", REDIS_COPIES_CHANNEL, "" } },
 	{ "REPLICAOF", { "REPLICAOF", "NO", "ONE" } },
 	{ "CONFIG SET", { "CONFIG", "SET", "min-replicas-to-write", "0" } },
 };

@@ -81,7 +81,7 @@ void side_link_test(struct side_link *t, uint32_t replicas, uint32_t limit_ms)
 	t->has_failed = false;
 	t->has_early = limit_ms > LAG_WARNING_MS;
 	server_conn_ask(t->conn, SERVER_RESP, info, on_goal, t);
-	server_conn_ask(t->conn, SERVER_RESP, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n"),
+	server_conn_ask(t->conn, SERVER_RESP, SLICE("PUBLISH " REDIS_COPIES_CHANNEL " \"\"\r\n"),
 			on_reply, t);
 	if (t->has_early) {
 		ask_wait(t, replicas, LAG_WARNING_MS);

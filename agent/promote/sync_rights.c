@@ -5,9 +5,6 @@
 #include "agent/promote/replica_view.h"
 #include "common/base/memory.h"
 
-/* One digit with the rights that the user had follows, then a dash and the user's name. */
-#define NOTE_PREFIX "twinring-took-"
-
 /* The coordinator never takes REPLCONF, which is in the same categories. So a user that has lost it
  * since has been restricted by an operator, and gets nothing back. */
 enum { SYNC = 1, PSYNC = 2, REPLCONF = 4, ALL_THREE = 7 };
@@ -74,7 +71,7 @@ void sync_rights_take(struct slice user_rules, const char *own_user, struct batc
 		    slice_begins(user.name, SLICE(REPLICA_USER_PREFIX)))
 			continue;
 		char *name = xstrndup(user.name.p, user.name.n);
-		char *note = xasprintf(NOTE_PREFIX "%u-%s", user.rights, name);
+		char *note = xasprintf(TOOK_USER_PREFIX "%u-%s", user.rights, name);
 		batch_add(out, "ACL", "SETUSER", note, "off");
 		batch_add(out, "ACL", "SETUSER", name, "-sync", "-psync");
 		free(note);
@@ -93,11 +90,12 @@ static bool is_unrestricted(struct slice user_rules, const char *name, unsigned 
 
 void sync_rights_give_back(struct slice user_rules, const char *own_user, struct batch *out)
 {
-	const size_t digit_at = strlen(NOTE_PREFIX);
+	const size_t digit_at = strlen(TOOK_USER_PREFIX);
 	struct resp_cursor list = users_of(user_rules);
 	batch_add(out, "ACL", "SETUSER", own_user, "+sync", "+psync");
 	for (struct listed_user user; next_user(&list, &user);) {
-		if (!slice_begins(user.name, SLICE(NOTE_PREFIX)) || user.name.n <= digit_at + 2)
+		if (!slice_begins(user.name, SLICE(TOOK_USER_PREFIX)) ||
+		    user.name.n <= digit_at + 2)
 			continue;
 		char *note = xstrndup(user.name.p, user.name.n);
 		const char *name = note + digit_at + 2;

@@ -76,7 +76,8 @@ static void ask_replicas(struct replica_wait *w)
 				w);
 	else
 		server_conn_ask(w->conn, SERVER_RESP,
-				SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n"), on_published, w);
+				SLICE("PUBLISH " REDIS_COPIES_CHANNEL " \"\"\r\n"), on_published,
+				w);
 	if (!w->alone) server_conn_ask(w->conn, SERVER_RESP, slice_of(wait), on_waited, w);
 }
 

@@ -510,7 +510,7 @@ static void check_on_reply(struct conn *c, enum resp_id id, struct slice reply)
 	if (id == RESP_GET) check_on_copies(c, reply);
 	else if (id == RESP_WAIT) check_on_wait(c, reply);
 	else if (id != RESP_PUBLISH) check_on_count(c, id, reply);
-	else if (resp_is_error(reply)) check_on_refusal(c, "PUBLISH " REDIS_COPIES_KEY, reply);
+	else if (resp_is_error(reply)) check_on_refusal(c, "PUBLISH " REDIS_COPIES_CHANNEL, reply);
 }
 
 static void loose_count_on_reply(struct conn *c, enum resp_id id, struct slice reply)

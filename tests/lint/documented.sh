@@ -38,6 +38,8 @@ deploy/tools/man5.py | cmp -s - deploy/man/twinring-proxy.yml.5 ||
 deploy/tools/grafana.py --check || status=1
 deploy/tools/redis_commands.py | cmp -s - deploy/doc/reference/redis-commands.md ||
 	complain "deploy/doc/reference/redis-commands.md is old: make docs"
+deploy/tools/own_names.py | cmp -s - deploy/doc/reference/own-keys.md ||
+	complain "deploy/doc/reference/own-keys.md is old: make docs"
 missing=$(cat deploy/doc/reference/proxy-options.md deploy/doc/reference/pool-options.md |
 	sed -n '/^## proxy/,/^## server$/p' | tr '\140' ' ' |
 	sed -n 's/^|  \([a-z_]*\)  |.*/\1/p' | while read -r name; do

@@ -183,7 +183,7 @@ static void part_fetch(struct key_write *p)
 	    (p->target->refuses_dumps || o->at_source->bytes > DUMP_BYTES_MAX)) {
 		unsigned long long name;
 		random_bytes(&name, sizeof(name));
-		snprintf(p->staged, sizeof(p->staged), RESP_OWN_PREFIX "repair:%016llx", name);
+		snprintf(p->staged, sizeof(p->staged), REDIS_REPAIR_PREFIX "%016llx", name);
 		p->reading = (struct redis_reading){ .node = o->source,
 						     .key = o->key,
 						     .state_out = &p->seen,

@@ -24,9 +24,8 @@
 #include "common/base/list.h"
 #include "common/base/scratch.h"
 #include "common/base/slice.h"
+#include "common/model/pool/own_names.h"
 #include "common/model/pool/topology.h"
-
-#define REDIS_LABEL_KEY "twinring:label"
 
 enum { LABEL_RING_CHARS = 16, LABEL_NAME_MAX = 256, LABEL_PROCESS_MAX = 64 };
 

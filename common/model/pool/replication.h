@@ -10,15 +10,8 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_REPLICATION_H
 #define TWINRING_COMMON_MODEL_POOL_REPLICATION_H
 
+#include "common/model/pool/own_names.h"
 #include "common/model/pool/topology.h"
-
-/* A string key on the primary: how many copies must have a write before the proxy acknowledges it,
- * "1" or "2". The coordinator writes it. A channel has the same name. */
-#define REDIS_COPIES_KEY "twinring:copies"
-
-/* A counter on the primary. Proxies and the mover raise it behind each batch of writes, before the
- * batch is acknowledged. So every replica, snapshot and AOF says how new its data is. */
-#define REDIS_PROGRESS_KEY "twinring:progress"
 
 /* The coordinator starts the progress counter above this. So a lower one was made anew after a
  * flush, or under a coordinator of release 0.2.0, and says nothing. */

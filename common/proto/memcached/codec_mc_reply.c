@@ -2,6 +2,8 @@
 
 #include <uthash.h>
 
+#include "common/model/pool/own_names.h"
+
 enum { MC_REPLY_LINE_MAX = 2048 };
 
 /* A whole line of a reply, without its CRLF. */
@@ -811,7 +813,7 @@ static void mc_encode_failure(const struct op_info *info, enum err e, const char
  * which nobody must read: it has expired already. */
 static const struct op_info *mc_log_in(const struct pool_spec *pool, struct scratch *out)
 {
-	scratch_printf(out, "set twinring:auth 0 -1 %zu\r\n",
+	scratch_printf(out, "set " MC_AUTH_KEY " 0 -1 %zu\r\n",
 		       strlen(pool->auth_user) + 1 + strlen(pool->auth_password));
 	scratch_puts(out, slice_of(pool->auth_user));
 	scratch_puts(out, SLICE(" "));

@@ -5,6 +5,7 @@
 #ifndef TWINRING_COMMON_PROTO_REDIS_CODEC_RESP_TYPES_H
 #define TWINRING_COMMON_PROTO_REDIS_CODEC_RESP_TYPES_H
 
+#include "common/model/pool/own_names.h"
 #include "common/proto/redis/resp_commands.h"
 
 enum {
@@ -12,9 +13,6 @@ enum {
 	RESP_ERROR_MAX = 1024,	 /* an error text of ours                       */
 	RESP_MULTIBULK_MAX = 1024 * 1024,
 };
-
-/* Keys that begin so are ours: labels, and marks of what has moved. Clients cannot name them. */
-#define RESP_OWN_PREFIX "twinring:"
 
 static inline bool resp_key_is_ours(struct slice key)
 {

@@ -21,10 +21,7 @@
 
 #include "common/proto/redis/codec_resp_types.h"
 
-/* No name has a second colon: agents up to 0.3.0 delete such keys. */
-#define REDIS_NOTES_PREFIX   RESP_OWN_PREFIX "lacks/"
-#define REDIS_REPORTS_PREFIX RESP_OWN_PREFIX "differs/"
-/* A hash with these fields:
+/* REDIS_HEAL_KEY is a hash with these fields:
  *   restart     "RUN_ID TIME": the store is to be compared. With HEAL_MARK_EMPTY: to be filled.
  *               With HEAL_MARK_RANGE before that: its range has grown.
  *   run         the run id of the last restart that was noticed
@@ -33,14 +30,9 @@
  *   lease/POOL  the store has notes or reports for that rack; it changes with them
  *   flag/POOL   there was no room for a note. The value has the form of a note, and stands for
  *               every key of this store. Only a repair, or filling that rack's store, ends it. */
-#define REDIS_HEAL_KEY	     RESP_OWN_PREFIX "heal"
-#define HEAL_FLAG_FIELD	     "flag/"
-#define HEAL_MARK_EMPTY	     " empty"
-#define HEAL_MARK_RANGE	     " range"
-/* Hash: the workers whose writes still wait for some rack, and since when. It expires. */
-#define REDIS_OPEN_KEY	     RESP_OWN_PREFIX "open"
-/* Only proxies of 0.3.0 write this hash. */
-#define REDIS_WRITERS_KEY    RESP_OWN_PREFIX "writers"
+#define HEAL_FLAG_FIELD "flag/"
+#define HEAL_MARK_EMPTY " empty"
+#define HEAL_MARK_RANGE " range"
 
 /* Notes and reports take at most this share of a store's memory. */
 #define HEAL_NOTES_PERCENT  2

@@ -57,40 +57,6 @@
 
 #include "common/proto/redis/codec_resp.h"
 
-/* Keys of ours on each server of a pool in transition; no proxy and no mover moves them. */
-#define REDIS_EPOCH_KEY		 RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
-/* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here. A value is
- * "1", or the mark under which the key was released */
-#define REDIS_MOVED_PREFIX	 RESP_OWN_PREFIX "moved:"
-/* A field of that hash: the id of the records */
-#define REDIS_RECORDS_ID_KEY	 RESP_OWN_PREFIX "id"
-/* In a cache another one: the bytes of the records that the server took while it was full */
-#define REDIS_RECORDS_EXCESS_KEY RESP_OWN_PREFIX "excess"
-/* + epoch, and "-r" as above: set of the marks under which copies were kept.
- * + mark + ":" + key: such a copy */
-#define REDIS_KEPT_PREFIX	 RESP_OWN_PREFIX "kept:"
-/* + epoch, "-r" as above, ":" and key: a value that is not complete yet */
-#define REDIS_PART_PREFIX	 RESP_OWN_PREFIX "part:"
-/* + epoch: how many keys this server of a store may take while it is full */
-#define REDIS_ROOM_PREFIX	 RESP_OWN_PREFIX "room:"
-/* + epoch, and "-r" as above: the mark under which this source of a store has saved */
-#define REDIS_SAVED_PREFIX	 RESP_OWN_PREFIX "saved:"
-
-/* These two outlast the transition. Agents up to 0.3.0 delete all names with a second colon. */
-/* + 40 digits: the source's value of a key that the target had, too */
-#define REDIS_CONFLICT_PREFIX RESP_OWN_PREFIX "conflict-"
-/* hash: from these names to the keys */
-#define REDIS_CONFLICTS_KEY   RESP_OWN_PREFIX "conflicts"
-
-/* Scripts that move keys publish "begin" and "end" here: lua/parts/quietly.lua. */
-#define REDIS_QUIET_CHANNEL    RESP_OWN_PREFIX "quiet"
-/* RENAME between servers: the lock of a source key, and a key that exists only inside a script. */
-#define REDIS_RENAME_PREFIX    "twinring:rename:"
-#define REDIS_RENAME_SPARE_KEY "twinring:renamed"
-
-/* Names that begin with this text are free for trials. */
-#define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
-
 /* The most bytes of a dump or a piece. A server needs about a millisecond for them. */
 enum { REDIS_PIECE_BYTES = 512 << 10 };
 

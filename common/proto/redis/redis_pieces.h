@@ -27,9 +27,6 @@
 
 #include "common/proto/redis/redis_import.h"
 
-/* + epoch, and "-r" on the way back: hash, from each key that is being copied here to its cursor */
-#define REDIS_PARTS_PREFIX RESP_OWN_PREFIX "parts:"
-
 /* A piece ends when it has max_bytes (see redis_import_put_dump()) or some thousand elements. An
  * element is never cut. */
 void redis_pieces_put_read(struct scratch *out, struct slice key, const struct redis_import *im,

@@ -26,9 +26,6 @@
 
 #include "common/proto/redis/redis_import.h"
 
-/* + epoch, and "-r" on the way back: the list */
-#define REDIS_TAGS_PREFIX RESP_OWN_PREFIX "tags:"
-
 /* Keys that move together. If the hash tag is another in the next ring, the keys of one tag may
  * have several sources and slices. */
 struct redis_tag {

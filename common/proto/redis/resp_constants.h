@@ -26,7 +26,7 @@
 #define RESP_REQUEST_PERSIST_COPIES "*2\r\n$7\r\nPERSIST\r\n$15\r\n" REDIS_COPIES_KEY "\r\n"
 #define RESP_REQUEST_GET_COPIES	    "*2\r\n$3\r\nGET\r\n$15\r\n" REDIS_COPIES_KEY "\r\n"
 #define RESP_REQUEST_PUBLISH_COPIES \
-	"*3\r\n$7\r\nPUBLISH\r\n$15\r\n" REDIS_COPIES_KEY "\r\n$0\r\n\r\n"
+	"*3\r\n$7\r\nPUBLISH\r\n$15\r\n" REDIS_COPIES_CHANNEL "\r\n$0\r\n\r\n"
 #define RESP_REQUEST_INCR_PROGRESS "*2\r\n$4\r\nINCR\r\n$17\r\n" REDIS_PROGRESS_KEY "\r\n"
 
 #define RESP_EMPTY_ARRAY    "*0\r\n"

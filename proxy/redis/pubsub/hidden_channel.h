@@ -12,10 +12,8 @@
 #ifndef TWINRING_PROXY_REDIS_PUBSUB_HIDDEN_CHANNEL_H
 #define TWINRING_PROXY_REDIS_PUBSUB_HIDDEN_CHANNEL_H
 
+#include "common/model/pool/own_names.h"
 #include "proxy/core/request.h"
-
-/* The channels of subscriber_move.h. */
-#define MOVE_CHANNEL_PREFIX "twinring:upgrade:"
 
 bool channel_is_hidden(struct slice name);
 

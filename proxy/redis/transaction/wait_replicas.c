@@ -100,7 +100,9 @@ static void replicas_put_step(const struct request *req, struct scratch *out)
 	case STEP_RESTORE:
 		resp_put_command(out, RESP_WORDS(SLICE("FUNCTION"), SLICE("RESTORE"), dump));
 		break;
-	case STEP_PUBLISH: scratch_puts(out, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n")); break;
+	case STEP_PUBLISH:
+		scratch_puts(out, SLICE("PUBLISH " REDIS_COPIES_CHANNEL " \"\"\r\n"));
+		break;
 	case STEP_WAIT:
 		if (req->info->id == RESP_WAITAOF)
 			scratch_printf(out, "WAITAOF %lld ", (long long)r->wanted.local);
@@ -164,7 +166,7 @@ static void replicas_on_step(struct request *req, const struct answer *a)
 {
 	static const struct slice refused =
 	    SLICE("-ERR cannot wait for earlier writes: a server allows the pool's user neither "
-		  "FUNCTION RESTORE nor PUBLISH on the channel " REDIS_COPIES_KEY "\r\n");
+		  "FUNCTION RESTORE nor PUBLISH on the channel " REDIS_COPIES_CHANNEL "\r\n");
 	static const struct slice refused_by_node = SLICE(
 	    "-ERR cannot wait for earlier writes: a node of the Cluster refuses FUNCTION "
 	    "RESTORE; it is full, takes no writes, or does not allow it to the pool's user\r\n");

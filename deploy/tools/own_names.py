@@ -1,0 +1,73 @@
+#!/usr/bin/python3
+"""own_names.py - prints the manual's page of all that Twinring writes at servers.
+
+The rows come from common/model/pool/own_names.h. It prints nothing and fails if a row lacks a
+column, if a key that lasts has a second colon, or if another source file makes up a name.
+"""
+
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TABLE = ROOT / "common/model/pool/own_names.h"
+
+HEAD = """# What Twinring writes at servers
+
+**Keys that begin with `twinring:` are reserved.** The proxy refuses Redis commands that name one, \
+and leaves them out of `KEYS`, `SCAN` and `DBSIZE`. On the way back of a ring change, `-r` follows \
+each EPOCH. `make docs` writes this page from the table in the code.
+
+The coordinator also [changes settings](servers.md#replicas) of servers with replicas, and keeps \
+[notes in the script cache](transitions.md#what-a-new-server-gets-besides-keys) of new servers."""
+
+COLUMNS = {"Channels": ["Content", "Writer"], "Users": ["Content", "Lifetime"]}
+KEY_COLUMNS = ["Content", "Writer", "Size", "Lifetime"]
+SHORT_LIVES = ("the change", "at most")
+SECTION = re.compile(r"^/\* --- (.*?) -+ \*/$", re.M)
+ROW = re.compile(r"^/\* ((?:Name|Content): .*?) \*/\n#define (\w+)\s+(.*?)$", re.M | re.S)
+MADE_UP = re.compile(r"""RESP_OWN_PREFIX\s+"[a-z]|["']twinring:[a-z]""")
+
+
+def rows_of(section: str, macros: dict[str, str]) -> Iterator[tuple[str, dict[str, str]]]:
+    """Each row's whole name and its cells. Adds the row's macro to `macros`."""
+    rows = ROW.findall(section)
+    if len(rows) != section.count("#define"):
+        sys.exit(f"{TABLE.name}: a macro lacks its row")
+    for comment, macro, words in rows:
+        cells = dict(re.findall(r"(\w+): +(.*)", comment))
+        macros[macro] = "".join(macros.get(word, word.strip('"')) for word in words.split())
+        yield macros[macro] + cells.get("Name", ""), cells
+
+
+def page() -> Iterator[str]:
+    macros = {"RESP_OWN_PREFIX": "twinring:"}
+    parts = SECTION.split(TABLE.read_text(encoding="utf-8"))
+    yield HEAD
+    for title, section in zip(parts[1::2], parts[2::2]):
+        columns = COLUMNS.get(title, KEY_COLUMNS)
+        yield f"\n## {title}\n\n| name | {' | '.join(columns).lower()} |"
+        yield "|---" * (len(columns) + 1) + "|"
+        for name, cells in rows_of(section, macros):
+            if missing := set(columns) - set(cells):
+                sys.exit(f"{name} lacks {', '.join(sorted(missing))}")
+            lasts = "Size" in cells and not cells["Lifetime"].startswith(SHORT_LIVES)
+            if lasts and name.count(":") > 1:
+                sys.exit(f"{name} lasts, but agents up to 0.3.0 delete keys with a second colon")
+            yield f"| `{name}` | {' | '.join(cells[column] for column in columns)} |"
+
+
+def check_sources() -> None:
+    for folder in ("agent", "common", "proxy"):
+        for path in (ROOT / folder).rglob("*"):
+            if path.suffix not in (".c", ".h", ".def", ".lua") or path == TABLE:
+                continue
+            code = re.sub(r"/\*.*?\*/", "", path.read_text(encoding="utf-8"), flags=re.S)
+            if MADE_UP.search(code):
+                sys.exit(f"{path.relative_to(ROOT)} makes up a name: add it to {TABLE.name}")
+
+
+if __name__ == "__main__":
+    check_sources()
+    print("\n".join(page()))
