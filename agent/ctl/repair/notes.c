@@ -52,6 +52,7 @@ static bool read_store(struct racks *r, struct rack_node *n)
 	link_ask_redis(n->link, fields, 2, on_fields, n);
 	if (!links_wait(&r->links)) return false;
 	const struct slice mark = field_of(n, "restart");
+	n->facts.has_evicted |= field_of(n, "evicted").n > 0;
 	n->facts.is_filling = heal_mark_is_of_empty(mark);
 	n->facts.has_restarted = mark.n > 0 && !n->facts.is_filling;
 	for (uint32_t rack = 0; rack < r->count; rack++) {

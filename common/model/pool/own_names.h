@@ -143,7 +143,7 @@
 /* Content:  flags, the mark of a restart, and which proxy does the work
  * Writer:   proxies
  * Size:     a few fields for each rack
- * Lifetime: it stays in a store that has restarted, or that evicts and has had notes */
+ * Lifetime: it stays in a store that has restarted or evicted keys */
 #define REDIS_HEAL_KEY RESP_OWN_PREFIX "heal"
 
 /* Content:  the threads whose writes still wait for another rack

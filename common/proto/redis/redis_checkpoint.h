@@ -28,7 +28,7 @@ enum {
 };
 
 enum {
-	/* A checkpoint is due when a server uses so much of its maxmemory ... */
+	/* A checkpoint is due at the latest when a server uses so much of its maxmemory ... */
 	CHECKPOINT_FULL_PERCENT = 95,
 	/* ... and records and names take a hundredth of it, but at least this. */
 	CHECKPOINT_MIN_BYTES = 64 << 10,

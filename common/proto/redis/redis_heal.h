@@ -26,6 +26,7 @@
  *               With HEAL_MARK_RANGE before that: its range has grown.
  *   run         the run id of the last restart that was noticed
  *   birth       in a store that evicts: a text that is new when this hash is new
+ *   evicted     the store has evicted keys, perhaps before its last start
  *   lease/      the worker that fills, compares and mends this store, and until when
  *   lease/POOL  the store has notes or reports for that rack; it changes with them
  *   flag/POOL   there was no room for a note. The value has the form of a note, and stands for
@@ -43,7 +44,7 @@
 /* The dump of a larger key stalls its store. So only filling reads it, and only once ... */
 #define HEAL_LARGE_BYTES    16777216
 #define HEAL_LARGE_ELEMENTS 100000
-/* ... up to this size. */
+/* ... up to this size, and if the store has room for the reply. */
 #define HEAL_FILLED_BYTES   134217728
 
 enum { HEAL_RACKS_MAX = 32 }; /* a set of racks is a uint32_t */

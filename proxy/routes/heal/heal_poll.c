@@ -118,15 +118,17 @@ static void take_racks(struct heal_server *s, struct slice reply)
 }
 
 /* Nobody has seen the restart of a store if all proxies have restarted too. A store that was found
- * empty before the others answered is filled only if it still is: they may have got their first
- * keys since. */
+ * empty before the others answered is filled only if it still is, or if they have loaded their keys
+ * from disk. Else they may have got their first keys since. */
 static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 {
 	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
 	     o = o->next) {
-		if (!o->had_keys || !heal_servers_overlap(s, o)) continue;
+		if (!(o->had_loaded_keys || (o->had_keys && s->is_still_empty)) ||
+		    !heal_servers_overlap(s, o))
+			continue;
 		s->was_empty = false;
-		if (s->facts.mark[0] == '\0') polls_wish(s, wish);
+		if (s->facts.mark[0] == '\0') polls_wish(s, o->had_loaded_keys ? WISH_FILL : wish);
 	}
 }
 
@@ -199,8 +201,10 @@ static void take_reply(struct heal_server *s, struct slice reply)
 		polls_wish(s, WISH_COMPARE);
 	s->has_answered = true;
 	s->answered_us = core_now(h->core);
-	s->was_empty = keys == 0 && (is_first || s->was_empty);
+	s->was_empty |= is_first && keys == 0;
+	s->is_still_empty = keys == 0 && (is_first || s->is_still_empty);
 	s->had_keys |= is_first && keys > 0;
+	s->had_loaded_keys |= is_first && keys > 0 && mark.n > 0 && !heal_mark_is_of_empty(mark);
 	for (struct heal_server *o = h->servers; is_first && h->is_informed && o != NULL;
 	     o = o->next)
 		fill_if_empty(o, o == s ? WISH_FILL : WISH_EMPTY);

@@ -28,9 +28,13 @@ static uint32_t copies_in(const struct heal_copies *copies, uint32_t racks)
 	return set;
 }
 
-uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f)
+uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
+			     bool *may_side_out)
 {
-	return copies_in(copies, lacks_of_request(copies->healer, f).filling);
+	const struct key_lacks lacks = lacks_of_request(copies->healer, f);
+	*may_side_out = f->info->access == OP_WRITE &&
+			((lacks.lacking | lacks.doubted | lacks.restarted) & ~lacks.filling) == 0;
+	return copies_in(copies, lacks.filling);
 }
 
 /* Copies can have different orders, so it is always the first whole one that answers. */

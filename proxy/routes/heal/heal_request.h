@@ -18,8 +18,11 @@
 
 /* --- while core.heal.is_wary ------------------------------------------------------------------ */
 
-/* The copies that are being filled. They have no vote in a quorum. */
-uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f);
+/* The copies that are being filled. They have no vote in a quorum. `*may_side_out`: the request
+ * writes, and nothing speaks against the other copies. If those differ, two writes have raced, and
+ * a copy that is being filled must break the tie: else both clients could get a lock. */
+uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
+			     bool *may_side_out);
 /* Without a quorum: the copies that lack a key of the request, if the copy `*giver_out` has all
  * keys and can answer in their place. Else 0. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,

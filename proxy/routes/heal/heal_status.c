@@ -29,11 +29,13 @@ void status_begin_catch_up(struct healer *h)
 }
 
 /* A rolling restart waits for this. If the next node stopped sooner, two copies would lack writes,
- * or no copy would be a source. The node waits only while another rack can serve its clients. */
+ * or no copy would be a source. The node waits only while another rack can serve its clients; a
+ * store with data only for a rack of its own site. */
 static bool own_store_is_behind(struct healer *h)
 {
 	const struct heal_server *own = h->own_store;
-	bool has_source = false, is_named = false, can_compare = own->facts.mark[0] != '\0';
+	bool has_source = false, has_near = false, is_named = false;
+	bool can_compare = own->facts.mark[0] != '\0';
 	if (!h->is_informed) return true;
 	if (own->facts.refuses_polls) return false;
 	if (own->facts.is_away || heal_server_has_broken(own)) return true;
@@ -43,11 +45,12 @@ static bool own_store_is_behind(struct healer *h)
 		can_compare &= heal_server_is_ready(s) && s->facts.mark[0] == '\0';
 		if (!heal_server_is_ready(s)) continue;
 		has_source |= !heal_server_is_filling(s);
+		has_near |= (heal_site_of(h, own->rack) & rack_bit(s->rack)) != 0;
 		is_named |= (s->facts.noted & rack_bit(own->rack)) != 0;
 	}
 	if (own->facts.is_filling) return has_source && own->rests[JOB_FILL].until != UINT32_MAX;
 	if (!can_compare && (!is_named || own->rests[JOB_NOTES].ticks > 0)) h->catch_up_until = 0;
-	return h->ticks < h->catch_up_until;
+	return has_near && h->ticks < h->catch_up_until;
 }
 
 void status_set_readiness(struct healer *h)

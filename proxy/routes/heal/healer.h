@@ -59,8 +59,9 @@ struct heal_server {
 	bool is_told; /* its node knows that our store has notes or a mark */
 	bool leads;   /* this worker has its lease */
 	bool is_of_start, has_answered;
-	bool saw_restart;	  /* it has answered this process before its last restart, too */
-	bool was_empty, had_keys; /* at its first answer */
+	bool saw_restart; /* it has answered this process before its last restart, too */
+	bool was_empty, had_keys, had_loaded_keys; /* at its first answer */
+	bool is_still_empty;
 	uint64_t note_counts[HEAL_RACKS_MAX], report_counts[HEAL_RACKS_MAX];
 	char *flags[HEAL_RACKS_MAX]; /* or NULL */
 

@@ -46,6 +46,7 @@ struct rack_fan_request {
 	uint32_t adders;     /* a bit for each copy that has stored an `add` */
 	struct heal_write heal;
 	uint16_t write_number; /* for site_mark_write() */
+	bool may_side;	       /* see rack_ballot */
 	bool keeps_order;      /* see rack_ballot */
 	bool awaits_giver;     /* the client would have waited for a copy that yields */
 	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
@@ -181,7 +182,7 @@ static void begin_healing(struct fan *f, const struct heal_copies *copies)
 	const struct rack_plan *plan = r->votes.plan;
 	if (f->info->access == OP_WRITE) heal_write_begin(&r->heal, copies, f);
 	if (!f->core->heal.is_wary) return;
-	if (plan->compares) r->abstaining = heal_filling_copies(copies, f);
+	if (plan->compares) r->abstaining = heal_filling_copies(copies, f, &r->may_side);
 	else r->yielding = heal_yielding_copies(copies, f, &r->giver);
 	RACKS_FOREACH (i, r->yielding) r->awaits_giver |= plan->copies[i].is_needed;
 	if (r->awaits_giver && r->heal.copies)
@@ -336,6 +337,7 @@ static enum rack_outcome judge_keys(struct fan *f)
 							rack_votes_of_key(&r->votes, r->judged),
 						    .is_read = f->info->access == OP_READ,
 						    .abstaining = r->abstaining,
+						    .may_side = r->may_side,
 						    .keeps_order = r->keeps_order };
 		const struct rack_verdict verdict = r->yielding != 0
 							? judge_yielding(r, ballot)

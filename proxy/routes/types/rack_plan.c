@@ -150,8 +150,8 @@ static bool abstains(const struct plan_rule *child, const struct rack_ballot *b)
 /* How the children of a majority count. */
 struct electorate {
 	uint32_t needed;
-	/* Too few have a vote. The others then count where they agree with one of these, so that a
-	 * majority is still one of all. */
+	/* Too few have a vote, or they may tie. The others then count where they agree with one of
+	 * these, so that a majority is still one of all. */
 	bool is_short;
 };
 
@@ -227,7 +227,7 @@ static struct rack_verdict judge_majority(const struct plan_rule *rule, const st
 			voters += !abstains(child, b);
 			failed += !abstains(child, b) && judge(child, b).outcome == RACK_TOO_FEW;
 		}
-		e.is_short = voters < e.needed;
+		e.is_short = voters < e.needed || b->may_side;
 		of_all = *b;
 		of_all.abstaining = 0;
 		if (failed == voters) b = &of_all; /* nobody is left who could fill the others */

@@ -158,6 +158,24 @@ def test_a_quorum_counts_the_own_answers_of_copies_with_notes(world):
     assert c.resp("SET", "lock", "mine", "NX") == b"$-1\r\n"
 
 
+@pytest.mark.parametrize("level", [QUORUM, SAFE])
+def test_a_store_that_is_being_filled_breaks_the_tie_of_two_racing_writes(world, level):
+    cluster = started(world, [1, 1, 1], level=level)
+    first, second, emptied = cluster.nodes
+    world.add(first.raw()).resp("SET", "k", "v")
+    wait_equal(cluster)
+    refuse_mends(emptied)
+    emptied.store.call("FLUSHALL")
+    emptied.store.call("HSET", "twinring:heal", "restart", "0 0 empty", "lease/", f"other {2**50}")
+    wait_for(lambda: "has no keys" in first.proxy.log(), 60, "the first node to know")
+    # The write of another client has reached two stores first.
+    for node in second, emptied:
+        node.store.call("SET", "lost", "other")
+    second.store.call("SET", "won", "other")
+    c = world.add(first.raw())
+    assert c.resp_all([("SET", key, "mine", "NX") for key in ("lost", "won")]) == [b"$-1\r\n", OK]
+
+
 def test_of_two_missed_writes_none_replaces_the_other(world):
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True)
     east, west = cluster.nodes
@@ -343,16 +361,19 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
     cluster = started(world, [1, 1, 1])
     own = cluster.nodes[0]
     c = world.add(own.raw())
-    c.resp_all([("RPUSH", "jobs", 1, 2, 3), ("RPUSH", "batch", 1, 2), ("ZADD", "due", 1, "a")])
+    c.resp_all([("RPUSH", "jobs", 1, 2, 3), ("RPUSH", "batch", 1, 2), ("ZADD", "due", 1, "a"),
+                ("SADD", "todo", "a"), ("RPUSH", "buffer", 1)])
     wait_equal(cluster)
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
     replies = c.resp_all([("RPUSH", "jobs", 4), ("LPOP", "jobs"), ("SET", "lock", "a", "NX"),
-                          ("SET", "plain", 1), ("ZREM", "due", "a")])
+                          ("SET", "plain", 1), ("ZREM", "due", "a"), ("SREM", "todo", "a"),
+                          ("RENAME", "buffer", "work")])
     batch = [("MULTI",), ("LRANGE", "batch", 0, 0), ("LTRIM", "batch", 1, -1), ("EXEC",)]
     assert c.resp_all(batch)[-1].startswith(b"-")
     assert all(reply.startswith(b"-UNCONFIRMED") for reply in replies)
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
-    wait_reported(cluster, ["jobs", "lock", "batch", "due"])
+    wait_reported(cluster, ["jobs", "lock", "batch", "due", "todo", "buffer", "work"])
+    assert own.store.call("EXISTS", "todo", "buffer") == b":2\r\n"
     assert cluster.stored(b"plain") == [b"1"] * 3
     ctl("copies", "repair", own.proxy.config_path, "--reported", "--settle-ms", 100, expect=1)
     assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]
@@ -396,8 +417,10 @@ def test_a_store_that_is_back_answers_no_read_before_its_notes_are_known(world):
     assert seen == {bulk(b"new")} and cluster.stored(b"k") == [b"new"] * 3
 
 
-def test_a_restarted_node_is_ready_when_its_store_is_compared(world):
-    cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
+@pytest.mark.parametrize("layout, status", [([1, 1, 1], 503), ({"dc1": [1], "dc2": [1, 1]}, 200)])
+def test_a_restarted_node_waits_for_its_comparison_if_its_site_has_another_rack(world, layout,
+                                                                                status):
+    cluster = started(world, layout, stores=saving_stores(world, 3))
     node = cluster.nodes[0]
     world.add(node.raw()).resp_all([("SET", f"k{i}", i) for i in range(20)])
     wait_equal(cluster)
@@ -409,10 +432,10 @@ def test_a_restarted_node_is_ready_when_its_store_is_compared(world):
     node.start()
     wait_for(lambda: mark_of(node), 60, "the mark")
     wait_polled(node)
-    assert node.proxy.http("/readyz")[0] == 503
+    assert node.proxy.http("/readyz")[0] == status
     node.store.call("HDEL", "twinring:heal", "lease/")
     wait_for(lambda: node.proxy.http("/readyz")[0] == 200, 60, "the node to be ready")
-    assert mark_of(node) == b""
+    assert status == 200 or mark_of(node) == b""
 
 
 def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):

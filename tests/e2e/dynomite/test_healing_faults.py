@@ -11,7 +11,7 @@ from harness.env import wait_for
 from harness.healing import (OK, awaits_nothing, calls, count_keys, each, empty, mark_of, notes,
                              own_keys, pass_time, saving_stores, wait_equal, wait_healed,
                              wait_polled, wait_reported, wait_whole)
-from harness.wire import bulk
+from harness.wire import bulk, decode
 
 
 @pytest.mark.parametrize("other_site_is_away", [False, True])
@@ -288,3 +288,23 @@ def test_a_key_with_the_last_possible_deadline_is_filled(world):
     wait_equal(cluster)
     empty(cluster.nodes[1])
     wait_healed(cluster, ("GET", "k"), b"1")
+
+
+def test_a_rack_with_a_backup_starts_after_the_empty_ones_have_got_writes(world):
+    cluster = Cluster(world, [1, 1, 1], stores=saving_stores(world, 3), start=False)
+    late, *early = cluster.nodes
+    late.store.call("HSET", "written", "old", 1)
+    late.store.call("HSET", "other", "old", 1)
+    assert late.store.call("SAVE") == OK
+    late.store.kill()
+    for node in early:
+        node.start()
+    c = world.add(early[0].raw())
+    wait_for(lambda: c.resp("HSET", "written", "new", 1).startswith(b":"), 60, "a write")
+    wait_for(lambda: all(notes(node, late) == 1 for node in early), 60, "the notes")
+    pass_time(early[0].store, 3000)  # uptimes are in whole seconds
+    late.store.restart()
+    late.start()
+    wait_for(lambda: each(cluster, "HGET", "other", "old") == [b"1"] * 3, 60, "the filling")
+    wait_reported(cluster, ["written"])
+    assert decode(late.store.call("HGET", "written", "old")) == b"1"

@@ -134,7 +134,8 @@ def test_a_restarted_store_is_mended_by_notes_and_its_losses_are_only_reported(w
     assert decode(first.store.call("HKEYS", "h")) == [b"a", b"b"]
 
 
-def test_a_store_that_evicts_is_a_source_only_for_whole_keys(world):
+@pytest.mark.parametrize("forgets", [False, True])
+def test_a_store_that_evicts_is_a_source_only_for_whole_keys(world, forgets):
     cluster = started(world, [1, 1])
     first, away = cluster.nodes
     c = world.add(first.raw())
@@ -144,6 +145,9 @@ def test_a_store_that_evicts_is_a_source_only_for_whole_keys(world):
     first.store.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1)
     wait_for(lambda: count_keys(first) == 0, 60, "the evictions")
     first.store.call("CONFIG", "SET", "maxmemory", "100mb")
+    if forgets:  # as in a restart
+        wait_polled(first)
+        assert first.store.call("CONFIG", "RESETSTAT") == OK
     c.resp_all([("MSET", "set", "new", "evicted", "new"), ("DEL", "deleted"), ("HSET", "h", "b", 1),
                 ("HSET", "fresh", "a", 1)])
     wait_for(lambda: notes(first, away) == 5, 60, "the notes")
@@ -387,6 +391,20 @@ def test_a_key_that_would_stall_its_stores_is_dumped_only_to_fill_one(world):
     wait_for(lambda: each(cluster, "LINDEX", "big", 0) == [b"x"] * 2, 60, "the key")
     wait_whole(cluster)
     assert calls(first.store, "dump") == 1
+
+
+def test_a_full_store_dumps_no_large_key(world):
+    cluster = started(world, [1, 1], timeout_ms=20000)
+    first, emptied = cluster.nodes
+    c = world.add(first.raw())
+    c.resp_all([("SETRANGE", "big", 20_000_000, "x"), ("SET", "small", 1)])
+    wait_healed(cluster, ("STRLEN", "big"), 20_000_001)
+    used = int(re.search(rb"used_memory:(\d+)", first.store.call("INFO", "memory"))[1])
+    assert first.store.call("CONFIG", "SET", "maxmemory", used + 10_000_000) == OK
+    empty(emptied)
+    wait_reported(cluster, ["big"])
+    assert count_keys(emptied) == 1
+    assert world.add(emptied.raw()).resp("STRLEN", "big") == b":20000001\r\n"
 
 
 def test_a_proxy_that_stops_leaves_notes_of_the_writes_that_wait(world):

@@ -9,7 +9,7 @@ OK = b"+OK\r\n"
 def own_keys(node):
     """But for the fields that a store keeps after a restart, or if it evicts."""
     keys = decode(node.store.call("KEYS", "twinring:*"))
-    if set(decode(node.store.call("HKEYS", "twinring:heal"))) <= {b"run", b"birth"}:
+    if set(decode(node.store.call("HKEYS", "twinring:heal"))) <= {b"run", b"birth", b"evicted"}:
         return [key for key in keys if key != b"twinring:heal"]
     return keys
 

@@ -44,6 +44,13 @@ local function unused(key)
 		not (is_volatile and redis.call('PTTL', key) < 0)
 end
 
+-- Redis counts a reply as used memory: a full store would refuse writes for it, or evict keys.
+local function can_dump(size)
+	local info = redis.call('INFO', 'memory')
+	local most = number_in(info, 'maxmemory') or 0
+	return size <= HEAL_FILLED_BYTES and (most == 0 or number_in(info, 'used_memory') + size <= most)
+end
+
 -- Also returns the work that it took, in bytes.
 local function look(key, before)
 	if how == 'exists' then
@@ -54,7 +61,7 @@ local function look(key, before)
 	local state, dump, ttl, size = state_of(key)
 	local extra, count = '', 0
 	if how == 'dump' then
-		if state ~= '' and dump == '' and size <= HEAL_FILLED_BYTES then
+		if state ~= '' and dump == '' and can_dump(size) then
 			dump = redis.call('DUMP', key) or ''
 		end
 		extra = dump

@@ -87,15 +87,25 @@ if known ~= '' and known ~= run and field('run') ~= run and (not young_s or
 elseif wanted ~= '' and (wanted ~= 'empty' or keys == 0) then
 	set_mark(wanted == 'fill')
 end
+if has_counted_evictions() and field('evicted') == '' then
+	write_even_if_full()
+	redis.call('HSET', REDIS_HEAL_KEY, 'evicted', 1)
+end
 local ours = {REDIS_HEAL_KEY}
 for i = 6, #ARGV, 2 do
 	ours[#ours + 1] = REDIS_NOTES_PREFIX .. ARGV[i]
 	ours[#ours + 1] = REDIS_REPORTS_PREFIX .. ARGV[i]
 end
 local found = redis.call('EXISTS', unpack(ours))
-local birth = found > 0 and field('birth') or ''
-local lasting = found == 1 and (birth ~= '' and 1 or 0) + (field('run') ~= '' and 1 or 0)
-if lease ~= '2' and (found == 0 or (lasting and lasting > 0 and
+local birth, lasting = '', 0
+if found > 0 then
+	local values = redis.call('HMGET', REDIS_HEAL_KEY, 'birth', 'run', 'evicted')
+	birth = values[1] or ''
+	for i = 1, 3 do
+		lasting = lasting + (values[i] and 1 or 0)
+	end
+end
+if lease ~= '2' and (found == 0 or (found == 1 and lasting > 0 and
 	redis.call('HLEN', REDIS_HEAL_KEY) == lasting)) then
 	return {run, keys, birth}
 end
