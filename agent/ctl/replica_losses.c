@@ -94,8 +94,13 @@ void replica_losses_print(const char *pool, const char *server, const json_t *re
 	const char *choice = to[0] != '\0' ? to : out_string(report, "newest");
 	size_t i;
 	if (*out_string(report, "primary") != '\0') {
-		scratch_printf(out, "%s: %s has a primary: a promotion now loses no write\n", pool,
-			       server);
+		/* A primary that hangs is reported as one for up to 15 s. */
+		scratch_printf(
+		    out, "%s: %s has a primary%s\n", pool, server,
+		    is_set(report, "protected")
+			? ": a promotion now loses no write"
+			: ", and is not protected. If that primary has stopped answering, "
+			  "the writes that only it has are lost");
 		return;
 	}
 	if (!json_object_get(json_array_get(copies, 0), "data")) {

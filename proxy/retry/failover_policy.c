@@ -284,7 +284,12 @@ static void judge(struct retry_entry *base, struct request *try, const struct an
 {
 	struct failover_entry *e = entry_of(base);
 	const bool has_reply = base->reply.buf != NULL;
+	struct core *core = base->queue->core;
 	e->is_late = false;
+	/* No healthy pool takes so long, so a client that has left may have had a short timeout. */
+	if (e->is_pop && core_now(core) >= try->start_us + GAVE_UP_AFTER_US &&
+	    departure_exists(core, try->lane))
+		departure_give_up(core, try->lane);
 	if (a->err == ERR_NONE) entry_on_reply(e, a);
 	else if (err_is_not_run(a->err) &&
 		 !(has_reply && pool_is_coordinated(queue_of(e)->primary->pool->spec)))

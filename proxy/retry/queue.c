@@ -361,6 +361,7 @@ static struct write_ticket entry_ticket(struct retry_entry *e)
 				      .client =
 					  (uint64_t)e->queue->core->index << 32 | e->req->lane,
 				      .came_us = e->req->start_us,
+				      .server = e->queue->dest->id,
 				      .may_be_dropped =
 					  departure_exists(e->queue->core, e->req->lane) &&
 					  !request_outlives_client(e->req) };
@@ -376,7 +377,8 @@ static void entry_claim_order(struct retry_entry *e)
 	if (!is_delayed ||
 	    !(departure_exists(q->core, e->req->lane) || request_outlives_client(e->req)))
 		return;
-	const struct write_ticket ticket = entry_ticket(e);
+	struct write_ticket ticket = entry_ticket(e);
+	ticket.server = ANY_SERVER;
 	e->pending = pending_write_new(&ticket);
 }
 
@@ -446,7 +448,8 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	if (!departure_exists(core, req->lane) || request_outlives_client(req)) return false;
 	/* A blocking command ends with its client's stream, in a healthy pool too. */
 	if (req->via.is_poll) return true;
-	if (!err_is_outage(e->err)) return e->writes && departure_has_given_up(core, req->lane);
+	if (!err_is_outage(e->err) && !(e->writes && dest_replica_lags(e->queue->dest)))
+		return e->writes && departure_has_given_up(core, req->lane);
 	departure_give_up(core, req->lane);
 	return true;
 }
@@ -529,6 +532,27 @@ static bool may_run_long(const struct op_info *info)
 	       info->id == RESP_LCS || resp_command_of(info)->rule == RULE_SCRIPT;
 }
 
+static void late_write_on_end(struct frame *f, struct request *try, const struct answer *a)
+{
+	(void)a;
+	struct pending_write *pending = f->owner;
+	pending_write_free(&pending);
+	try->wants_late = false;
+	request_drop(try->view->core, try);
+}
+
+/* The client hears of a timeout, and may write anew on another connection. That write must wait
+ * until the server has answered this one, or its connection has ended. NULL: it is no such write.
+ */
+static struct pending_write *entry_claim_late(struct retry_entry *e, const struct request *try)
+{
+	const int late = REQ_QUEUED | REQ_EXPIRED;
+	if (!e->writes || e->req == NULL || (try->flags & late) != late) return NULL;
+	struct write_ticket ticket = entry_ticket(e);
+	ticket.may_be_dropped = false;
+	return pending_write_new(&ticket);
+}
+
 static void try_on_answer(struct frame *f, struct request *try, const struct answer *a)
 {
 	struct retry_entry *e = f->owner;
@@ -546,9 +570,18 @@ static void try_on_answer(struct frame *f, struct request *try, const struct ans
 	if (try->met_silence) e->is_over |= e->has_met_silence || may_run_long(try->info);
 	e->has_met_silence |= try->met_silence;
 	if (q->counts[RETRY_SENT] == 0) queue_mark_due(q);
+	struct pending_write *late = entry_claim_late(e, try);
 	q->policy->judge(e, try, a);
 	/* The sender of a pop that has timed out may take the try over, for its late reply. */
-	if (!try->wants_late) request_drop(q->core, try);
+	if (try->wants_late) {
+		pending_write_free(&late);
+	} else if (late != NULL) {
+		try->wants_late = true;
+		try->bottom = (struct frame){ .reply = late_write_on_end, .owner = late };
+		try->top = &try->bottom;
+	} else {
+		request_drop(q->core, try);
+	}
 }
 
 /* A request to q->dest on behalf of `e`. */

@@ -66,7 +66,7 @@ bool late_writes_on_close(struct conn *c, enum err e)
 	const bool gives_up = c->late_write.since_us || e == ERR_LATE || e == ERR_TIMEOUT;
 	const bool may_run = gives_up && late_writes_are_watched(d) && conn_redis_has_writes(c);
 	const bool is_lost = may_run && !c->late_write.is_ruled_out && e != ERR_SHUTDOWN;
-	if (may_run) io_forget_unsent(c->fd);
+	if (may_run || (gives_up && d->server->copy)) io_forget_unsent(c->fd);
 	if (is_lost) {
 		const uint32_t wait_us = e == ERR_LATE ? RUNNING_SERVER_US : WAKING_SERVER_US;
 		if (!d->lost_write_wait_us) __atomic_add_fetch(d->late_count, 1, __ATOMIC_SEQ_CST);

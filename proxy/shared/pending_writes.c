@@ -10,7 +10,7 @@ enum { PENDING_BUCKETS = 4096 };
 
 struct pending_key {
 	LIST_ENTRY(pending_key) entry;
-	uint64_t digest, client, came_us;
+	uint64_t digest, client, came_us, server;
 	bool may_be_dropped;
 };
 
@@ -35,6 +35,7 @@ struct pending_write *pending_write_new(const struct write_ticket *write)
 		struct pending_key *key = &pending->keys[i];
 		*key = (struct pending_key){ .digest = write->keys[i],
 					     .came_us = write->came_us,
+					     .server = write->server,
 					     .client = write->client,
 					     .may_be_dropped = write->may_be_dropped };
 		LIST_INSERT_HEAD(&buckets[key->digest % PENDING_BUCKETS], key, entry);
@@ -61,6 +62,7 @@ static bool key_is_preceded(uint64_t digest, const struct write_ticket *write)
 	const struct pending_key *key = NULL;
 	LIST_FOREACH (key, &buckets[digest % PENDING_BUCKETS], entry)
 		if (key->digest == digest && key->came_us < write->came_us &&
+		    (key->server == ANY_SERVER || key->server == write->server) &&
 		    key->client != write->client && !(key->may_be_dropped && write->may_be_dropped))
 			return true;
 	return false;

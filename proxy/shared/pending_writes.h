@@ -1,4 +1,4 @@
-/* pending_writes.h - writes that wait in some worker, and that no client will send again.
+/* pending_writes.h - writes that no client waits for any more, and that may still run.
  *
  * The application may already have gone on, on a connection of another worker. So a write of the
  * same key that came later must wait until the listed one has ended.
@@ -13,12 +13,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* A listed write that is not sent yet, or may be sent again. */
+#define ANY_SERVER UINT64_MAX
+
 /* A write, as far as its order matters. */
 struct write_ticket {
 	const uint64_t *keys; /* digests of the pool and each key */
 	uint32_t key_count;
 	uint64_t client;  /* unique in the process */
 	uint64_t came_us; /* by the monotonic clock */
+	uint64_t server;  /* pool_server.id of the one that has it, or is to get it */
 	/* Its client has left, and it ends if it waits for long. So two such writes do not wait for
 	 * each other. */
 	bool may_be_dropped;

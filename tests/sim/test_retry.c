@@ -934,14 +934,16 @@ START_TEST(a_blocking_command_takes_nothing_for_a_client_that_has_left)
 }
 END_TEST
 
+/* _i 1: the client has a very short timeout. */
 START_TEST(a_pop_is_put_back_if_its_client_gives_up)
 {
 	struct sock *c = start(NO_TIMEOUT);
 	copies[0].holds_wait = true;
 	replies(0, "$3\r\njob\r\n");
 	sim_send(c, "LPOP q\r\n");
-	pass_ms(300);
+	pass_ms(_i == 0 ? 300 : 100);
 	end_stream(c);
+	pass_ms(_i == 0 ? 0 : 200);
 	copies[0].holds_wait = false;
 	replies(0, ":1\r\n");
 	pass_ms(10);
@@ -991,9 +993,12 @@ START_TEST(clients_that_write_one_key_and_close_do_not_wait_for_each_other)
 END_TEST
 
 /* Two connections stand for those of two workers. The server reads the later write first. */
+/* _i 0: the first client leaves. 1: its write times out. */
 START_TEST(a_write_waits_for_an_abandoned_one_at_a_silent_primary)
 {
-	struct sock *gone = start(NO_TIMEOUT "    server_connections: 2\n"), *c = sim_client();
+	struct sock *gone = start(_i == 0 ? NO_TIMEOUT "    server_connections: 2\n"
+					  : TIMEOUT "    server_connections: 2\n");
+	struct sock *c = sim_client();
 	struct sock *first = sim_server(0);
 	replies(0, "+OK\r\n");
 	sim_send(c, "SET other 1\r\n");
@@ -1003,8 +1008,9 @@ START_TEST(a_write_waits_for_an_abandoned_one_at_a_silent_primary)
 	ck_assert_ptr_ne(first, second);
 	copies[0].is_silent = true;
 	sim_send(gone, "SET k old\r\n");
-	pass_ms(300);
-	end_stream(gone);
+	pass_ms(_i == 0 ? 300 : 1100);
+	if (_i == 0) end_stream(gone);
+	else sim_take_line(gone, "-UNCONFIRMED");
 	sim_send(c, "SET k new\r\n");
 	pass_ms(300);
 	copies[0].is_silent = false;
@@ -1012,6 +1018,38 @@ START_TEST(a_write_waits_for_an_abandoned_one_at_a_silent_primary)
 	serve_connection(&copies[0], second);
 	pass_ms(50);
 	answered(0, "SET k old|SET k new|");
+	stop();
+}
+END_TEST
+
+START_TEST(a_late_write_holds_up_no_write_at_the_next_primary)
+{
+	struct sock *late = start(TIMEOUT), *c = sim_client();
+	copies[0].is_silent = true;
+	sim_send(late, "SET k old\r\n");
+	pass_ms(1100);
+	sim_take_line(late, "-UNCONFIRMED");
+	promote();
+	replies(1, "+OK\r\n");
+	sim_send(c, "SET k new\r\n");
+	pass_ms(10);
+	sim_expect(c, "+OK\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_short_timeout_drops_a_write_that_waits_for_a_slow_replica)
+{
+	struct sock *c = start(NO_TIMEOUT), *gone = sim_client();
+	stall_replica(c);
+	sim_send(gone, "SET k old\r\n");
+	pass_ms(100);
+	end_stream(gone);
+	pass_ms(300);
+	copies[0].holds_wait = false;
+	replies(0, "+OK\r\n");
+	pass_ms(50);
+	answered(0, "");
 	stop();
 }
 END_TEST
@@ -1074,9 +1112,11 @@ int main(void)
 	tcase_add_test(t, the_end_of_a_stream_fails_what_waits_for_a_primary);
 	tcase_add_test(t, the_rest_of_an_abandoned_pipeline_does_not_run);
 	tcase_add_loop_test(t, a_blocking_command_takes_nothing_for_a_client_that_has_left, 0, 2);
-	tcase_add_test(t, a_pop_is_put_back_if_its_client_gives_up);
+	tcase_add_loop_test(t, a_pop_is_put_back_if_its_client_gives_up, 0, 2);
 	tcase_add_test(t, clients_that_write_one_key_and_close_do_not_wait_for_each_other);
-	tcase_add_test(t, a_write_waits_for_an_abandoned_one_at_a_silent_primary);
+	tcase_add_loop_test(t, a_write_waits_for_an_abandoned_one_at_a_silent_primary, 0, 2);
+	tcase_add_test(t, a_late_write_holds_up_no_write_at_the_next_primary);
+	tcase_add_test(t, a_short_timeout_drops_a_write_that_waits_for_a_slow_replica);
 	tcase_add_test(t, a_write_without_reply_outlives_its_client_and_keeps_its_place);
 	tcase_add_loop_test(t, a_delete_outlives_its_client_only_in_a_cache, 0, 2);
 	return sim_run("retry", t);
