@@ -90,8 +90,7 @@ void lease_confirm(struct lease *l)
 	uint32_t every_ms = l->host->config->confirm_ms;
 	if (ms && ms / LEASE_PARTS < every_ms) every_ms = ms / LEASE_PARTS;
 	bool registered = lease_registered(l);
-	if (l->host->connected && !registered && every_ms > REGISTER_POLL_MS)
-		every_ms = REGISTER_POLL_MS;
+	if (!registered && every_ms > REGISTER_POLL_MS) every_ms = REGISTER_POLL_MS;
 	io_timer_set(&l->timer, every_ms * 1000ull);
 	if (!l->host->connected || l->asking || !registered) return;
 	l->asking = true;
@@ -109,7 +108,8 @@ static void lease_on_timer(int fd, short what, void *owner)
 void lease_start(struct lease *l, struct io_loop *loop)
 {
 	io_timer_init(&l->timer, loop, lease_on_timer, l);
-	io_timer_set(&l->timer, l->host->config->confirm_ms * 1000ull);
+	/* Proxies that have started with us refuse moving keys until their first lease. */
+	io_timer_set(&l->timer, REGISTER_POLL_MS * 1000ull);
 }
 
 void lease_stop(struct lease *l)
