@@ -320,8 +320,11 @@ static void set_jobs(struct managed_pool *mp)
 				  .watch = k->restarts,
 				  .primaries = mp->primary_watch,
 				  .discard = wishes_discard(&k->wishes, mp) };
+	/* After a restart, the kept copies stay until the operator has looked at the server. */
+	const struct state_transition *t = mp->state.transition;
+	const bool keeps_copies = t->paused && (t->rules.after_restart || k->restarted[0]);
 	plan.has_checkpoints =
-	    mp->state.transition->rules.storage && old_programs_know_checkpoints(mp->c->mirror);
+	    t->rules.storage && !keeps_copies && old_programs_know_checkpoints(mp->c->mirror);
 	jobs_set(k->jobs, &plan);
 	restart_watch_set(k->restarts, &mp->state, plan.ring, plan.next, mp->primary_watch);
 	label_lists_fini(&lists);

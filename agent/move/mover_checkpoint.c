@@ -129,8 +129,11 @@ static bool needs_checkpoint(const struct mover_node *n)
 	const int64_t records = c->record_count - c->lasting_count;
 	const int64_t copies = c->given_count - c->given_before;
 	const int64_t bytes = records * RECORD_BYTES + (copies > 0 ? copies * REDIS_KEPT_BYTES : 0);
-	return limit > 0 && c->memory.used_bytes > limit / 100 * CHECKPOINT_FULL_PERCENT &&
-	       bytes > (int64_t)redis_checkpoint_due_bytes(limit);
+	const uint64_t used = c->memory.used_bytes;
+	if (limit == 0 || bytes <= (int64_t)redis_checkpoint_due_bytes(limit)) return false;
+	/* Clients add records during a checkpoint, and a large one takes long. So it begins while
+	 * the server still has as much room as it is going to free. */
+	return used + (uint64_t)bytes > limit || used > limit / 100 * CHECKPOINT_FULL_PERCENT;
 }
 
 /* --- requests ------------------------------------------------------------------------------ */
@@ -238,7 +241,7 @@ void mover_checkpoint_more(struct mover_node *n)
 {
 	const struct mover *m = n->m;
 	struct node_checkpoint *c = &n->checkpoint;
-	if (!c->has_work || c->is_asked || m->checkpoint.has_failed || m->paused || m->over) return;
+	if (!c->has_work || c->is_asked || m->checkpoint.has_failed || m->over) return;
 	const uint64_t now_us = clock_now_us();
 	if (!server_conn_up(n->conn) || !mover_may_send(n, now_us)) return;
 	c->is_asked = true;
@@ -348,12 +351,11 @@ void mover_checkpoint_turn(struct mover *m, uint64_t now_us)
 {
 	struct mover_checkpoint *c = &m->checkpoint;
 	if (!mover_checkpoint_runs(m)) {
-		if (m->limits.may_checkpoint && !m->paused) begin_if_due(m, now_us);
+		if (m->limits.may_checkpoint) begin_if_due(m, now_us);
 		return;
 	}
 	c->has_failed |= !m->limits.may_checkpoint;
-	while (!c->has_failed && !m->paused && !m->over && step_turn(m, now_us) &&
-	       !has_requests_under_way(m)) {
+	while (!c->has_failed && !m->over && step_turn(m, now_us) && !has_requests_under_way(m)) {
 		begin_step(m, c->step == STEP_FREE ? STEP_NO_CHECKPOINT : c->step + 1);
 		if (!mover_checkpoint_runs(m)) return;
 	}

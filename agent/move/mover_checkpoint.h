@@ -2,6 +2,7 @@
  * the move is over. common/proto/redis/redis_checkpoint.h says why that is safe.
  *
  * The job begins no key during a checkpoint. Proxies go on: their records wait for the next one.
+ * They also add records while the job is paused, so checkpoints go on then.
  *
  * Threads:   the loop's.
  * Ownership: the job owns all state (mover_impl.h).

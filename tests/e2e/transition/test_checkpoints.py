@@ -104,6 +104,35 @@ def test_a_full_store_is_replaced_by_its_twin(world, name, options):
     assert values(client, name) == [VALUE] * KEYS
 
 
+def test_clients_do_not_fill_the_new_server_during_a_pause(world):
+    pool, old, new = full_pool(world, keys_per_s=1)
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    pool.ctl("transition", "pause", "p")
+    pool.wait(lambda: pool.transition().get("paused"), "the pause")
+    limit = info(new, "maxmemory")
+    for first in range(0, KEYS, 500):
+        assert set(client.resp_all([("SET", NAME % i, VALUE) for i in range(first, first + 500)])) == {OK}
+        pool.wait(lambda: info(new, "used_memory") < 0.96 * limit, "a checkpoint")
+    pool.ctl("transition", "resume", "p")
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest()
+    assert values(client) == [VALUE] * KEYS
+
+
+def test_a_checkpoint_begins_while_there_is_room_for_the_writes_of_its_time(world):
+    pool, old, new = full_pool(world, keys_per_s=1)
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    limit, moved = info(new, "maxmemory"), 0
+    while info(new, "used_memory") < 0.88 * limit and record_count(new) >= moved:
+        assert set(client.resp_all([("SET", NAME % i, VALUE) for i in range(moved, moved + 200)])) == {OK}
+        moved += 200
+    pool.wait(lambda: record_count(new) < moved // 2, "a checkpoint")
+
+
 @NAMES
 def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
     """The old server has no room for the list by tag, so a script scans."""
