@@ -30,5 +30,7 @@ struct gate gate_for(const struct dest *d, const struct request *req, bool write
 	else if (needs_check && writes && (wait != WAIT_NONE || lags))
 		gate.action = GATE_AWAIT_COPY;
 	else if (!needs_check && wait != WAIT_NONE) gate.action = GATE_AWAIT_REACH;
+	gate.is_stalled =
+	    gate.action == GATE_AWAIT_COPY && (lags || conn_confirm_is_slow(gate.conn));
 	return gate;
 }

@@ -23,6 +23,7 @@ struct gate {
 	enum gate_action action;
 	struct lane_choice via;
 	struct conn *conn; /* of `via`; NULL: it has to be opened */
+	bool is_stalled;   /* GATE_AWAIT_COPY: a WAIT has been open for long */
 };
 
 /* `writes`: the request may change something. `in_use`: the connection on which its client has

@@ -345,7 +345,7 @@ void retry_entry_done(struct retry_entry *e, const struct answer *a)
 	/* A request that has passed others says nothing about their trouble. */
 	if (a->err == ERR_NONE && e->req != NULL &&
 	    (q->troubled_count == 0 || e == TAILQ_FIRST(&q->entries))) {
-		q->is_cautious = q->counts_waits = false;
+		q->is_cautious = q->counts_waits = q->has_stalled = false;
 		q->served_us = core_now(q->core);
 		q->pause_us = 0;
 		q->delay = ERR_NO_ANSWER;
@@ -448,7 +448,8 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	if (!departure_exists(core, req->lane) || request_outlives_client(req)) return false;
 	/* A blocking command ends with its client's stream, in a healthy pool too. */
 	if (req->via.is_poll) return true;
-	if (!err_is_outage(e->err) && !(e->writes && dest_replica_lags(e->queue->dest)))
+	/* A healthy pool does not stall, so the client may have had a short timeout. */
+	if (!err_is_outage(e->err) && !(e->writes && e->queue->has_stalled))
 		return e->writes && departure_has_given_up(core, req->lane);
 	departure_give_up(core, req->lane);
 	return true;
@@ -697,6 +698,7 @@ static bool entry_advance(struct retry_entry *e, struct dest *d)
 		q->delay = q->awaits_reach ? ERR_NO_ANSWER : ERR_NO_COPY;
 		q->is_gated = true;
 		TAILQ_INSERT_TAIL(&d->gated, q, at_gate);
+		q->has_stalled |= gate.is_stalled;
 		break;
 	}
 	return false;

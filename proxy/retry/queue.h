@@ -81,6 +81,7 @@ struct retry_queue {
 	TAILQ_ENTRY(retry_queue) at_gate; /* in dest.gated, if `is_gated` */
 	struct retry_queue *next_due;
 	bool is_gated, awaits_reach, is_due, needs_review, has_early_reads, counts_waits;
+	bool has_stalled; /* gate.is_stalled, since a server last served the queue */
 };
 
 /* Only the policies of STAGE_PRIMARY need more than the sizes and `judge`. */

@@ -134,6 +134,11 @@ static bool is_overdue(const struct conn *c, const struct request *req)
 	return core_now(c->core) >= req->start_us + CONN_SILENT_US;
 }
 
+bool conn_confirm_is_slow(const struct conn *c)
+{
+	return conn_confirm_wait(c) != WAIT_NONE && is_overdue(c, c->confirm->wait);
+}
+
 static void note_lack_of_copy(const struct conn *c)
 {
 	for (uint32_t i = 0; i < c->confirm->held_count; i++) c->confirm->held[i].lacks_copy = true;

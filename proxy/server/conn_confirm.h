@@ -57,6 +57,8 @@ void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct 
 
 /* WAIT_NONE also for NULL, and for a connection without the state. */
 enum wait_progress conn_confirm_wait(const struct conn *c);
+/* True if its WAIT has been open for CONN_SILENT_US. `c` may be NULL. */
+bool conn_confirm_is_slow(const struct conn *c);
 /* Tries have taken the places of requests: tell retry_hooks.on_held of their held replies. */
 void conn_confirm_share_held(const struct conn *c);
 /* True if the reply to `req` has to wait for a check. */
