@@ -124,7 +124,7 @@ struct census {
 static bool is_followed(const struct server_case *c, const struct copy *master)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (c->copies[i]->is_answering &&
+		if (c->copies[i] != master && c->copies[i]->is_answering &&
 		    shares_history(&master->view, &c->copies[i]->view))
 			return true;
 	return false;
@@ -142,7 +142,8 @@ static void count_copy(const struct server_case *c, const struct copy *copy, str
 	const bool is_latest = n->term > 0 && v->label.term == n->term;
 	if (is_latest && case_is_labelled_primary(c, copy)) n->labelled = copy;
 	if (is_latest && v->role.is_replica) n->latest_replica = copy;
-	if (!v->role.is_master) return;
+	/* A copy may start cut, so that it keeps its place in the replication. */
+	if (!v->role.is_master && !(replica_view_is_cut(v) && !v->has_label)) return;
 	if (is_followed(c, copy)) n->followed = copy;
 	if (!replica_view_has_data(v)) return;
 	if (!n->full[0]) n->full[0] = copy;
@@ -214,7 +215,7 @@ static bool may_lead(const struct server_case *c, const struct copy *first,
 		     char why[REPORT_WHY_SIZE])
 {
 	const struct replica_view *v = &first->view;
-	if (!v->role.is_master) {
+	if (!v->role.is_master && !replica_view_is_cut(v)) {
 		SAY(why,
 		    "%.200s is a replica of %.200s:%llu, and no other address can be the primary",
 		    first->address, v->master_host, (unsigned long long)v->master_port);

@@ -162,11 +162,15 @@ static enum outlook judge(const struct server_case *c, char *why)
 		SAY(why, "no replica was in step, so it may have the only copy of some writes");
 		return OUTLOOK_LOSSY;
 	}
-	for (uint32_t i = 0; i < c->record.follower_count && outlook != OUTLOOK_LOSSY; i++) {
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
-		const enum outlook one =
-		    matters(c, follower) ? judge_follower(c, follower, why) : OUTLOOK_SAFE;
-		if (one != OUTLOOK_SAFE) outlook = one;
+		const struct copy *copy = case_copy(c, follower->address);
+		/* The reason names a copy that is away, if there is one. */
+		if (!matters(c, follower) ||
+		    (outlook == OUTLOOK_LOSSY && copy && copy->is_answering))
+			continue;
+		const enum outlook one = judge_follower(c, follower, why);
+		if (one != OUTLOOK_SAFE && outlook != OUTLOOK_LOSSY) outlook = one;
 	}
 	return outlook != OUTLOOK_SAFE ? outlook : judge_fitness(c, why);
 }

@@ -4,14 +4,22 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-/* A Redis with other keys than this server's is promoted only by name. */
+static bool all_answer(const struct server_case *c)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i]->is_listed && !c->copies[i]->is_answering) return false;
+	return true;
+}
+
+/* Keys without a label may be a backup, or another Redis' keys. They are better than none if no
+ * copy is away. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
 {
 	const struct replica_view *v = &copy->view;
 	if (!copy->is_listed || !copy->is_answering || v->is_loading || copy->forbidden[0])
 		return false;
 	if (v->has_label) return progress_is_known(c, copy);
-	return !replica_view_has_data(v) || is_named;
+	return !replica_view_has_data(v) || is_named || all_answer(c);
 }
 
 static bool is_sound(const struct server_case *c, const struct copy *copy)

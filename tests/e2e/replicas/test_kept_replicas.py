@@ -135,6 +135,27 @@ def test_the_mover_does_not_count_it(world, plane):
     assert keys(source) == left > 700 and info(replica)["master_link_status"] == "up"
 
 
+def test_copies_that_start_as_replicas_of_nobody_restart_without_a_full_copy(world, plane):
+    class StartsCut(AnyRedis):
+        def arguments(self):
+            return [*super().arguments(), "--replicaof", "127.0.0.1", 0]
+    fleet = fleet_of(world, plane, StartsCut)
+    primary, (replica,) = fleet.primary(), fleet.replicas()
+    assert primary is fleet.copies["s0"][0]
+    fleet.put(0, 100)
+    assert replica.call("SAVE") == OK
+    replica.kill()
+    fleet.put(100, 200)
+    replica.restart()
+    fleet.wait_whole()
+    assert keys(replica) == 200 and full_copies(primary) == 1
+    for copy in primary, replica:
+        assert copy.call("SAVE") == OK
+    fleet.cut_power(primary, replica)
+    fleet.put(200, 300)
+    assert keys(fleet.primary()) == 300
+
+
 # --- a replica that has followed the primary before the coordinator came --------------------------
 
 @slow

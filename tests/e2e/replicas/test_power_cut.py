@@ -67,7 +67,7 @@ def test_nobody_leads_until_the_last_copy_is_back(world, plane):
     fleet.agents[0].kill()
     late.kill()
     fleet.cut_power(primary, early)
-    fleet.wait_report(lambda r: r["needs_operator"])
+    fleet.wait_report(lambda r: r["needs_operator"] and f"replica {late.text} does not" in r["why"])
     late.restart()
     fleet.wait_whole()
     assert fleet.primary() is late and keys(primary) == 100
@@ -137,3 +137,17 @@ def test_files_that_turn_up_late_can_still_lead(world, plane):
     fleet.operate("promote", "--lose-writes", "--wait", "p", "s0", new.text)
     fleet.put(100, 110)
     assert keys(new) == 110
+
+
+def test_the_operator_goes_on_with_a_backup_that_has_no_label(world, plane):
+    fleet = fleet_of(world, plane)
+    primary, (replica,), backup = fleet.primary(), fleet.replicas(), fleet.unstarted_redis().launch()
+    backup.call("MSET", *(word for i in range(100) for word in (f"k{i}", i)))
+    assert backup.call("SAVE") == OK
+    shutil.copy(snapshot(backup), snapshot(primary))
+    snapshot(replica).unlink(missing_ok=True)
+    fleet.cut_power(primary, replica)
+    fleet.wait_report(lambda r: r["needs_operator"])
+    fleet.operate("promote", "--lose-writes", "--wait", "p", "s0")
+    fleet.wait_whole()
+    assert fleet.primary() is primary and keys(replica) == 100
