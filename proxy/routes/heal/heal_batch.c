@@ -10,9 +10,11 @@
 enum {
 	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
 	RUNNING_MAX = 4,
-	/* Clients wait behind our scripts. After a step this slow, batches run one at a time. */
+	/* Clients wait behind our scripts, and a script that times out does its work in vain. So a
+	 * step this slow halves the keys of a request, and any other step adds CALL_KEYS_MIN. */
 	SLOW_STEP_US = 250000,
-	SLOW_FOR_US = 10000000,
+	CALL_KEYS_MIN = 16,
+	CALL_KEYS_MAX = 2 * HEAL_BATCH_KEYS, /* a scan may return more keys than it was asked for */
 	OUR_STATE = '!',   /* we have just written the copy, so its next state is no change */
 	SUSPECTS_MAX = 64, /* of one rack in a second */
 };
@@ -49,9 +51,8 @@ static void go_on(struct heal_batch *b);
 
 static void start_due_batches(struct healer *h)
 {
-	const uint32_t running_max = core_now(h->core) < h->slow_until_us ? 1 : RUNNING_MAX;
 	for (struct heal_batch *b = TAILQ_FIRST(&h->batches);
-	     b != NULL && h->running < running_max;) {
+	     b != NULL && h->running < RUNNING_MAX;) {
 		if (!b->is_due) {
 			b = TAILQ_NEXT(b, entry);
 			continue;
@@ -250,6 +251,18 @@ static void take_put(const struct batch_call *call, const struct heal_server *s,
 	}
 }
 
+static uint32_t call_keys_max(const struct healer *h)
+{
+	return h->call_keys_max != 0 ? h->call_keys_max : CALL_KEYS_MAX;
+}
+
+static void adapt_call_size(struct healer *h, uint64_t step_us)
+{
+	const uint32_t keys =
+	    step_us > SLOW_STEP_US ? call_keys_max(h) / 2 : call_keys_max(h) + CALL_KEYS_MIN;
+	h->call_keys_max = keys < CALL_KEYS_MIN ? CALL_KEYS_MIN : keys < CALL_KEYS_MAX ? keys : 0;
+}
+
 static void on_reply(void *ctx, const struct heal_reply *reply)
 {
 	struct batch_call *call = ctx;
@@ -262,7 +275,7 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 	if (--b->pending > 0) return;
 	const uint64_t step_us = core_now(h->core) - b->asked_us;
 	b->busy_us += step_us;
-	if (step_us > SLOW_STEP_US) h->slow_until_us = core_now(h->core) + SLOW_FOR_US;
+	adapt_call_size(h, step_us);
 	go_on(b);
 	start_due_batches(h);
 }
@@ -337,6 +350,8 @@ static void ask_server(struct heal_batch *b, struct heal_server *s)
 		}
 		call->keys[call->count++] = (uint32_t)(k - b->keys);
 		put_key(b, k, s->rack, &args);
+		/* The next step has the other keys. */
+		if (call->count == call_keys_max(b->healer) && b->step != STEP_DONE) break;
 	}
 	if (call == NULL) return;
 	b->pending++;

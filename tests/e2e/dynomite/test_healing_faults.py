@@ -308,3 +308,20 @@ def test_a_rack_with_a_backup_starts_after_the_empty_ones_have_got_writes(world)
     wait_for(lambda: each(cluster, "HGET", "other", "old") == [b"1"] * 3, 60, "the filling")
     wait_reported(cluster, ["written"])
     assert decode(late.store.call("HGET", "written", "old")) == b"1"
+
+
+@pytest.mark.slow
+def test_healing_asks_a_slow_store_for_fewer_keys_at_a_time(world):
+    cluster = started(world, [1, 1], cuttable="all")
+    first, away = cluster.nodes
+    away.proxy.kill()
+    world.add(first.raw()).resp_all([("SET", f"key:{i}", i) for i in range(400)])
+    wait_for(lambda: notes(first, away) == 400, 60, "the notes")
+    carried = []
+    first.relay.up.mutate = lambda data: carried.append(data) or data
+    first.relay.up.delay = 0.3
+    away.start()
+    wait_for(lambda: count_keys(away) == 400, 120, "the keys")
+    wait_whole(cluster)
+    sizes = {request.count(b"key:") for request in b"".join(carried).split(b"\r\nEVAL")}
+    assert 400 in sizes and any(0 < size < 300 for size in sizes)
