@@ -26,19 +26,19 @@
  * Writer:   coordinator
  * Size:     a few hundred bytes
  * Lifetime: until you delete it */
-#define REDIS_LABEL_KEY RESP_OWN_PREFIX "label"
+#define REDIS_LABEL_KEY "twinring:label"
 
 /* Content:  how many copies must have a write, 1 or 2
  * Writer:   coordinator
  * Size:     one number
  * Lifetime: while the coordinator manages the replicas */
-#define REDIS_COPIES_KEY RESP_OWN_PREFIX "copies"
+#define REDIS_COPIES_KEY "twinring:copies"
 
 /* Content:  the [progress counter](replicas.md#the-progress-counter)
  * Writer:   proxies, coordinator
  * Size:     one number
  * Lifetime: until you delete it */
-#define REDIS_PROGRESS_KEY RESP_OWN_PREFIX "progress"
+#define REDIS_PROGRESS_KEY "twinring:progress"
 
 /* --- Keys of a ring change ----------------------------------------------------------------- */
 

@@ -123,7 +123,8 @@ def test_no_proxy_takes_a_removed_primary_for_the_primary(world, plane):
 def test_a_failed_snapshot_that_stops_no_write_changes_nothing(world, plane, place):
     fleet = Fleet(world, plane)
     for copy in fleet.copies["s0"]:
-        assert copy.call("CONFIG", "SET", "save", "3600 1", "stop-writes-on-bgsave-error", "no") == OK
+        assert copy.call("CONFIG", "SET", "save", "3600 1") == OK
+        assert copy.call("CONFIG", "SET", "stop-writes-on-bgsave-error", "no") == OK
     fleet.start()
     primary, sick, term = fleet.primary(), fleet.copies["s0"][place], fleet.record()["term"]
     (world.dir / f"{sick.name}.rdb").unlink(missing_ok=True)

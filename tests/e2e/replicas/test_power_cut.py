@@ -141,7 +141,8 @@ def test_files_that_turn_up_late_can_still_lead(world, plane):
 
 def test_the_operator_goes_on_with_a_backup_that_has_no_label(world, plane):
     fleet = fleet_of(world, plane)
-    primary, (replica,), backup = fleet.primary(), fleet.replicas(), fleet.unstarted_redis().launch()
+    primary, (replica,) = fleet.primary(), fleet.replicas()
+    backup = fleet.unstarted_redis().launch()
     backup.call("MSET", *(word for i in range(100) for word in (f"k{i}", i)))
     assert backup.call("SAVE") == OK
     shutil.copy(snapshot(backup), snapshot(primary))

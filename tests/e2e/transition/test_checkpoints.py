@@ -67,6 +67,11 @@ def values(client, name=NAME):
             for value in decode(client.resp("MGET", *names[first:first + 500]))]
 
 
+def write_keys(client, first, count):
+    writes = [("SET", NAME % i, VALUE) for i in range(first, first + count)]
+    assert set(client.resp_all(writes)) == {OK}
+
+
 class Writer(threading.Thread):
     """Overwrites keys, and takes and frees locks. The data does not grow."""
 
@@ -113,7 +118,7 @@ def test_clients_do_not_fill_the_new_server_during_a_pause(world):
     pool.wait(lambda: pool.transition().get("paused"), "the pause")
     limit = info(new, "maxmemory")
     for first in range(0, KEYS, 500):
-        assert set(client.resp_all([("SET", NAME % i, VALUE) for i in range(first, first + 500)])) == {OK}
+        write_keys(client, first, 500)
         pool.wait(lambda: info(new, "used_memory") < 0.96 * limit, "a checkpoint")
     pool.ctl("transition", "resume", "p")
     pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
@@ -128,7 +133,7 @@ def test_a_checkpoint_begins_while_there_is_room_for_the_writes_of_its_time(worl
     pool.wait_phase("dual")
     limit, moved = info(new, "maxmemory"), 0
     while info(new, "used_memory") < 0.88 * limit and record_count(new) >= moved:
-        assert set(client.resp_all([("SET", NAME % i, VALUE) for i in range(moved, moved + 200)])) == {OK}
+        write_keys(client, moved, 200)
         moved += 200
     pool.wait(lambda: record_count(new) < moved // 2, "a checkpoint")
 
