@@ -159,7 +159,7 @@ struct healer {
 
 	/* heal_batch.c */
 	TAILQ_HEAD(, heal_batch) batches;
-	uint32_t running; /* batches that wait for a server */
+	uint32_t running;	/* batches that wait for a server */
 	uint32_t call_keys_max; /* in a request of a batch; 0: the stores are fast */
 	struct heal_batch *suspects[HEAL_RACKS_MAX]; /* they start at the next second */
 
