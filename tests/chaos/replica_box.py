@@ -36,6 +36,9 @@ def rank(copy):
     server = redis.Redis(*copy.addr, socket_timeout=3)
     try:
         label = json.loads(server.get("twinring:label") or "{}")
-        return server.info("replication")["role"] == "master", label.get("term", 0)
+        info = server.info()
+        # A replica that was removed is a master too, and may have the same term.
+        names_itself = label.get("process") == info["run_id"]
+        return info["role"] == "master", label.get("term", 0), names_itself
     except redis.RedisError:
-        return False, -1
+        return False, -1, False
