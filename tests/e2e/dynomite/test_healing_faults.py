@@ -299,6 +299,10 @@ def test_a_rack_with_a_backup_starts_after_the_empty_ones_have_got_writes(world)
     late.store.kill()
     for node in early:
         node.start()
+    for node in early:  # each must have seen both stores empty
+        wait_for(lambda n=node: n.proxy.http("/readyz")[0] == 200, 60, "the first polls")
+    for node in early:
+        wait_polled(node)
     c = world.add(early[0].raw())
     wait_for(lambda: c.resp("HSET", "written", "new", 1).startswith(b":"), 60, "a write")
     wait_for(lambda: all(notes(node, late) == 1 for node in early), 60, "the notes")
