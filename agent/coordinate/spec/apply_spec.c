@@ -518,7 +518,8 @@ static void begin_steps(struct managed_pool *mp, const struct pool_spec *current
 	if (has_copies) free(copies.servers);
 }
 
-/* pools/P/wish: {"epoch": E, "wish": "retry"}: the ring that was aborted is wanted again. */
+/* pools/P/wish: {"epoch": E, "wish": "retry"}: the ring that was aborted is wanted again. Ejections
+ * and returns since the abort take epochs, too, and must not cancel the wish. */
 static bool read_retry(struct managed_pool *mp, bool *pending_out)
 {
 	char path[STORE_PATH_MAX];
@@ -529,7 +530,8 @@ static bool read_retry(struct managed_pool *mp, bool *pending_out)
 	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
 	const char *wish = json_string_value(json_object_get(doc, "wish"));
 	uint64_t epoch = (uint64_t)json_integer_value(json_object_get(doc, "epoch"));
-	bool retry = wish && strcmp(wish, "retry") == 0 && epoch == mp->state.epoch;
+	bool retry = wish && strcmp(wish, "retry") == 0 && epoch >= mp->state.ring_epoch &&
+		     epoch <= mp->state.epoch;
 	json_decref(doc);
 	if (!retry || !options_is_undone(mp)) return false;
 	mp->wish_version = n->stat.version;

@@ -360,10 +360,33 @@ def test_no_key_is_sent_to_a_server_that_was_given_up(world, plane):
     s.boxes[1].restart()
     s.wish("abort")
     wait_for(lambda: not s.transition(), scaled(30), "the old ring")
+    old_ring = plane.state()["ring"]
     s.wish("retry")
-    wait_for(lambda: s.transition(), scaled(30), "another try")
+    wait_for(lambda: plane.state()["ring"] != old_ring, scaled(60), "the end of another try")
     s.wait_end()
     wait_for(s.takes_all, scaled(20), "all servers to be used")
+
+
+@pytest.mark.short_timeouts
+def test_a_retry_counts_although_a_server_has_just_returned(world, plane):
+    """A return takes an epoch. A retry from before the aborted change does not count."""
+    s = Store(world, plane)
+    s.fill()
+    before = plane.state()
+    s.boxes[1].pause()
+    s.set({"s0": s.boxes[0], "s1": s.boxes[1]})
+    wait_for(lambda: s.transition() and "s1" in plane.ejected(), scaled(30), "the change to wait for s1")
+    s.wish("abort")
+    wait_for(lambda: not s.transition(), scaled(30), "the old ring")
+    undone = plane.state()["epoch"]
+    s.boxes[1].resume()
+    wait_for(lambda: plane.state()["epoch"] > undone and not plane.ejected(), scaled(30), "the return")
+    plane.put("pools/p/wish", {"epoch": before["epoch"], "wish": "retry"})
+    wait_for(lambda: "wish" not in plane.names("pools/p"), scaled(30), "the old wish to be deleted")
+    assert not s.transition() and plane.state()["ring"] == before["ring"]
+    plane.put("pools/p/wish", {"epoch": undone, "wish": "retry"})
+    wait_for(lambda: plane.state()["ring"] != before["ring"], scaled(30), "the end of another try")
+    assert s.missing() == []
 
 
 @pytest.mark.short_timeouts
