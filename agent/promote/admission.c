@@ -142,7 +142,7 @@ static void count_copy(const struct server_case *c, const struct copy *copy, str
 	const bool is_latest = n->term > 0 && v->label.term == n->term;
 	if (is_latest && case_is_labelled_primary(c, copy)) n->labelled = copy;
 	if (is_latest && v->role.is_replica) n->latest_replica = copy;
-	/* A copy may start cut, so that it keeps its place in the replication. */
+	/* With `replicaof 127.0.0.1 0` in its file, a new primary starts as a replica of nobody. */
 	if (!v->role.is_master && !(replica_view_is_cut(v) && !v->has_label)) return;
 	if (is_followed(c, copy)) n->followed = copy;
 	if (!replica_view_has_data(v)) return;

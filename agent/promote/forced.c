@@ -4,13 +4,6 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-static bool all_answer(const struct server_case *c)
-{
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (c->copies[i]->is_listed && !c->copies[i]->is_answering) return false;
-	return true;
-}
-
 /* Keys without a label may be a backup, or another Redis' keys. They are better than none if no
  * copy is away. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
@@ -19,7 +12,7 @@ static bool may_be_forced(const struct server_case *c, const struct copy *copy, 
 	if (!copy->is_listed || !copy->is_answering || v->is_loading || copy->forbidden[0])
 		return false;
 	if (v->has_label) return progress_is_known(c, copy);
-	return !replica_view_has_data(v) || is_named || all_answer(c);
+	return !replica_view_has_data(v) || is_named || case_all_answer(c);
 }
 
 static bool is_sound(const struct server_case *c, const struct copy *copy)

@@ -5,8 +5,8 @@
  *   - If the primary may not go on alone, a silent follower that nobody can replace stays in the
  *     record: it has every acknowledged write.
  *   - A follower in a full copy may be silent for long. It stays while it is connected.
- *   - While no write waits for a replica, a follower stays if it is silent, or unfit and still able
- * to follow. It leaves before writes wait again, because WAIT counts any replica.
+ *   - While no write waits for a replica, a silent follower stays. So does an unfit one that can
+ *     still follow. Both leave before writes wait again, because WAIT counts any replica.
  *
  * Threads, ownership, errors: as server_case.h.
  */
@@ -15,8 +15,9 @@
 
 #include "agent/promote/server_case.h"
 
-/* True if the follower must confirm no write. The recorded primary answers, also for the next
- * three. */
+/* All functions but the last one need a recorded primary that answers. */
+
+/* True if the follower must confirm no write. */
 bool leaving_is_useless(const struct server_case *c, const struct follower_entry *follower);
 /* True if the primary goes on alone, and no replica is about to protect it. */
 bool leaving_nobody_waits(const struct server_case *c);
@@ -24,7 +25,7 @@ bool leaving_nobody_waits(const struct server_case *c);
 bool leaving_is_done(const struct server_case *c);
 /* True if the follower has to leave the record. */
 bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower);
-/* The recorded primary answers, and is not busy. False: there is nothing to do now. */
+/* The primary must not be busy. False: there is nothing to do now. */
 bool leaving_next(struct server_case *c, struct step *out);
 /* The record that lets the primary acknowledge writes by itself. Returns true. */
 bool leaving_set_alone(const struct server_case *c, const char *why, struct step *out);

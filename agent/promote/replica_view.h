@@ -112,8 +112,8 @@ bool replica_view_refuses_writes(const struct replica_view *v);
  * did. */
 bool replica_view_has_new_rewrite(const struct replica_view *v);
 bool replica_view_has_new_acl_save(const struct replica_view *v);
-/* ACL LOAD deletes the user with SAVED_USER_PREFIX. Until that is back, no CONFIG REWRITE is new.
- */
+/* True if ACL LOAD has deleted the user with SAVED_USER_PREFIX, whose name counts the saves. Until
+ * the coordinator has made that user again, replica_view_has_new_rewrite() is false. */
 bool replica_view_has_lost_saved_user(const struct replica_view *v);
 /* The user with SAVED_USER_PREFIX that belongs to this process after so many saves. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,

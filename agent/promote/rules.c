@@ -119,9 +119,8 @@ static bool adjust_replicas(const struct server_case *c, struct step *out)
 /* A primary that was replaced does not know it. Only the labels of all other copies can tell. */
 static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (c->copies[i]->is_listed && !c->copies[i]->is_answering) return false;
-	return primary->is_listed && primary->view.label.term >= case_highest_term(c);
+	return case_all_answer(c) && primary->is_listed &&
+	       primary->view.label.term >= case_highest_term(c);
 }
 
 static bool refuses_office(const struct server_case *c, const struct copy *primary)

@@ -100,6 +100,13 @@ bool case_is_labelled_primary(const struct server_case *c, const struct copy *co
 	       case_owns_label(c, &v->label) && strcmp(v->label.process, v->role.process) == 0;
 }
 
+bool case_all_answer(const struct server_case *c)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i]->is_listed && !c->copies[i]->is_answering) return false;
+	return true;
+}
+
 uint64_t case_highest_term(const struct server_case *c)
 {
 	uint64_t term = 0;

@@ -266,6 +266,8 @@ uint64_t case_stale_us(const struct server_case *c);
 bool case_owns_label(const struct server_case *c, const struct label *label);
 /* True if the copy is a master that its own label makes a primary of this server. */
 bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy);
+/* True if every listed copy answers. */
+bool case_all_answer(const struct server_case *c);
 /* The highest term in the labels of the copies that answer. */
 uint64_t case_highest_term(const struct server_case *c);
 struct copy_process copy_process_of(const struct copy *copy);
