@@ -1745,10 +1745,10 @@ START_TEST(a_write_waits_for_the_reads_before_it)
 }
 END_TEST
 
-START_TEST(one_read_in_64_imports_its_key)
+START_TEST(one_read_in_256_imports_its_key)
 {
 	struct sock *c = start_runs(RULES("dual"));
-	for (int i = 0; i < 63; i++) {
+	for (int i = 0; i < 255; i++) {
 		ask(c, "GET %s", k);
 		asked_all(NEW, RECORDS " %s;GET %s", k, k);
 		sim_send(NEW, "*1\r\n" NIL NIL);
@@ -2054,7 +2054,7 @@ int main(void)
 	tcase_add_loop_test(t, an_absent_key_takes_three_trips, 0, 2);
 	tcase_add_test(t, an_mget_is_one_command_at_each_server_also_when_a_part_imports);
 	tcase_add_test(t, a_write_waits_for_the_reads_before_it);
-	tcase_add_test(t, one_read_in_64_imports_its_key);
+	tcase_add_test(t, one_read_in_256_imports_its_key);
 	tcase_add_test(t, reads_in_hold_go_together);
 	tcase_add_loop_test(t, the_keys_of_one_turn_share_their_scripts, 0, 2);
 	tcase_add_test(t, the_rules_are_the_models);

@@ -8,7 +8,9 @@ enum {
 	/* Runs go one after the other, and imports side by side. So a read behind so many runs
 	 * imports its key. */
 	RUNS_AHEAD_MAX = 4,
-	READS_PER_IMPORT = 64, /* hot keys leave their source soon */
+	/* Hot keys leave their source soon. An import costs the source as much as dozens of reads.
+	 */
+	READS_PER_IMPORT = 256,
 };
 
 enum run_trip { TRIP_OWNERS, TRIP_SOURCES, TRIP_ABSENT, TRIP_NONE };
