@@ -902,8 +902,8 @@ static const struct setting spec_items[] = {
 		  "confirmed" },
 	{ .key = "confirm_loss", .type = SETTING_U64, FIELD(confirm_loss), .max = INT64_MAX,
 	  .def = "0",
-	  .help = "with mode storage, the pool's present epoch: this one change may put keys out of "
-		  "reach; 0: no change may" },
+	  .help = "the pool's present epoch: this one change may put keys of a storage pool out of "
+		  "reach, or delete keys of another cache on the same servers; 0: no change may" },
 	{ .key = "on_rejoin", .type = SETTING_ENUM, FIELD(on_rejoin), .words = on_rejoin_name,
 	  .def = "(flush; keep with mode storage)",
 	  .help = "what happens to the data of an ejected server before it serves again" },
