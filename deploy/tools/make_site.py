@@ -19,6 +19,14 @@ CONTENTS = "doc/README.md"
 FENCE_IN_LIST = re.compile(r"^( +)```.*\n((?:.*\n)*?)\1```\n", re.M)
 TEXT_IN_LIST = re.compile(r"^ {2,3}(?=\S)", re.M)
 FENCE = re.compile(r"(^```.*?^```\n)", re.M | re.S)
+# Long names may break, so that the last column of a table of options stays on the screen.
+STYLE = """code { color: inherit }
+img { max-width: 100% }
+.container { max-width: 1500px }
+table { display: block; overflow-x: auto; font-size: 90% }
+td { min-width: 8em }
+td + td { overflow-wrap: anywhere }
+"""
 
 Navigation = list[dict[str, object]]
 
@@ -46,7 +54,7 @@ def stage(pages: Path) -> None:
 
 def navigation(pages: Path) -> Navigation:
     """The sections of the contents, each with the pages of its folder."""
-    found: Navigation = [{"Twinring": "README.md"}, {"Contents": CONTENTS}]
+    found: Navigation = [{"Overview": "README.md"}, {"Contents": CONTENTS}]
     for section in (pages / CONTENTS).read_text().split("\n## ")[1:]:
         title = section.partition("\n")[0]
         paths = re.findall(rf"\]\(({title.lower()}/[^)#]+\.md)\)", section)
@@ -84,10 +92,7 @@ def main(site: Path) -> int:
     with tempfile.TemporaryDirectory() as folder:
         pages, config = Path(folder, "pages"), Path(folder, "mkdocs.yml")
         stage(pages)
-        (pages / "tables.css").write_text(
-            "code { color: inherit }\n"
-            "table { display: block; overflow-x: auto }\n"
-            "img { max-width: 100% }\n")
+        (pages / "tables.css").write_text(STYLE)
         config.write_text(json.dumps({
             "site_name": "Twinring", "docs_dir": str(pages), "site_dir": str(site),
             "nav": navigation(pages), "use_directory_urls": False, "extra_css": ["tables.css"],
