@@ -1,14 +1,16 @@
-"""A fleet of an earlier release is upgraded host by host under load, while its ring changes and its
-primaries die. No acknowledged write is lost, none runs twice, and no client is closed."""
+"""A fleet of an earlier release is upgraded host by host under load, while its ring changes, its
+primaries die, and servers of a cache are ejected. No acknowledged write is lost, none runs twice,
+no old value is read, and no client is closed."""
 
 import shutil
 
 import pytest
 
 from harness import env
-from harness.agent import AGENT
+from harness.agent import AGENT, spec
 from harness.env import wait_for
-from harness.last_release import COMMITS, programs_of
+from harness.last_release import COMMITS, LAST_VERSION, programs_of
+from harness.load import Load
 from harness.promotions import OK, CountingWriter, Fleet
 from harness.servers import start_all
 from harness.successor import reaper, take_over  # noqa: F401
@@ -18,16 +20,18 @@ pytestmark = pytest.mark.slow
 KEYS = [f"k{i}" for i in range(3000)]
 LISTS_PER_HOST = 8
 SLOWLY = {"keys_per_s": 1}
+in_each_order = pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0)],
+                                        ids=["coordinator-first", "coordinator-last"])
 
 
 class Host:
     """An agent and a proxy. An upgrade replaces their files, as a package does."""
 
-    def __init__(self, world, plane, programs):
+    def __init__(self, world, plane, programs, **agent_options):
         self.world, self.folder = world, world.dir / world.name("bin")
         self.folder.mkdir()
         self.install(programs)
-        self.agent = plane.agent_unstarted()
+        self.agent = plane.agent_unstarted(**agent_options)
         self.proxy = plane.proxy_unstarted(self.agent, threads=2)
         self.agent.argv[0] = self.folder / AGENT.name
         self.proxy.argv[0] = self.folder / env.PROXY.name
@@ -46,17 +50,23 @@ class Host:
         assert self.proxy.hello()["version"] != before
 
 
+def start_hosts(world, plane, programs, **agent_options):
+    """Three hosts; the first one coordinates."""
+    hosts = [Host(world, plane, programs, **agent_options) for _ in range(3)]
+    for host in hosts:
+        host.agent.launch()
+        plane.wait_status("ok", seconds=30)
+        host.proxy.launch()
+    return hosts
+
+
 class OldFleet(Fleet):
-    """Three hosts; the first one coordinates. Each of the two servers has a replica."""
+    """Each of the two servers has a replica."""
 
     def __init__(self, world, plane, programs):
         super().__init__(world, plane, servers=2)
         self.write_spec()
-        self.hosts = [Host(world, plane, programs) for _ in range(3)]
-        for host in self.hosts:
-            host.agent.launch()
-            plane.wait_status("ok", seconds=30)
-            host.proxy.launch()
+        self.hosts = start_hosts(world, plane, programs)
         for name in self.copies:
             self.wait_whole(name)
         wait_for(lambda: set(self.ask([("SET", key, key) for key in KEYS])) == {OK}, 30, "the keys")
@@ -96,8 +106,7 @@ class OldFleet(Fleet):
         assert self.phase() == "dual"
 
 
-@pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0)],
-                         ids=["coordinator-first", "coordinator-last"])
+@in_each_order
 @pytest.mark.parametrize("version", COMMITS)
 def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, plane, version, order):
     fleet = OldFleet(world, plane, programs_of(version))
@@ -121,3 +130,33 @@ def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, pla
     assert decode(left.call("KEYS", "[kl]*")) == []
     print(sum(len(w.acknowledged) for w in fleet.writers.values()), "acknowledged writes; errors:",
           sorted(set().union(*(w.errors for w in fleet.writers.values()))))
+
+
+@in_each_order
+@pytest.mark.parametrize("protocol", ["memcached", "redis"])
+def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, protocol, order):
+    """A paused server keeps its values, which clients overwrite at other servers meanwhile. The
+    first server is ejected twice, so those other servers could have old values, too."""
+    servers = getattr(world, protocol)(3)
+    plane.set_spec(spec(protocol, servers, transition="two_ring", timeout_ms=500))
+    hosts = start_hosts(world, plane, programs_of(LAST_VERSION), nanny=True)
+    load = Load(world, protocol, [host.proxy for host in hosts], {"REGISTER": 2000}, rate=1000,
+                reads=70, deletes=5, conns=5).go()
+
+    def wait_hits():
+        load.wait_seconds(len(load.seconds) + 3)
+        wait_for(lambda: (load.hit_ratio(1) or 0) > 60, 60, "hits")
+
+    for host_number, server_number in zip(order, (0, 1, 0)):
+        name, server = f"s{server_number}", servers[server_number]
+        server.pause()
+        wait_for(lambda: name in plane.ejected(), 60, "the ejection")
+        hosts[host_number].upgrade()
+        wait_hits()
+        server.resume()
+        wait_for(lambda: not plane.ejected(), 120, "the return")
+        plane.wait_status("ok", seconds=120)
+        wait_hits()
+    load.verdict()
+    assert sum(second["lost"] for second in load.seconds) == 0
+    print(load.figures())
