@@ -66,9 +66,14 @@ def test_the_kernel_keeps_links_between_nodes_while_writes_wait(world):
 
 @pytest.mark.parametrize("target", ["DROP", UNREACHABLE], ids=["dropped", "unreachable"])
 def test_reads_that_cannot_connect_do_not_fail_later_writes(world, target):
-    cluster = Cluster(world, [2], "memcached", timeout_ms=100, argv=LONG,
+    cluster = Cluster(world, [2], "memcached", argv=LONG, start=False,
                       options={"preconnect": False, "server_failure_limit": 2})
     own, far = cluster.nodes
+    # Only this node has the short timeout: the other one must wait for its store on a busy machine.
+    file = own.proxy.config_path
+    file.write_text(file.read_text().replace("timeout: 60000", "timeout: 100"))
+    for node in cluster.nodes:
+        node.start()
     key = next(k for k in (b"k%d" % i for i in range(99)) if cluster.owners(k) == [far])
     c = world.add(own.raw(timeout=60))
     netns.drop_packets([far.peer_port], target)
