@@ -54,6 +54,15 @@ static bool is_in_site(const struct heal_server *s, uint32_t rack)
 	return (heal_site_of(s->healer, rack) & rack_bit(s->rack)) != 0;
 }
 
+/* For a flag, or a list that is too long: the rack may differ in any key. It yields only if it has
+ * missed writes. A store that evicts lacks the keys that only the other rack's clients read. */
+static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint32_t rack,
+				 bool has_missed)
+{
+	const bool yields = has_missed && !evicts && is_in_site(s, rack);
+	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
+}
+
 /* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
 static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum note_place place,
 			  uint64_t count, struct slice pairs)
@@ -76,16 +85,7 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enu
 				  (is_whole ? 0 : heal_bits(rack_bit(s->rack), NOTE_DOUBT)));
 		lacking += (uint32_t)heal_bits(1, kinds);
 	}
-	return listed < count && 2 * lacking >= listed ? rack_bit(rack) : 0;
-}
-
-/* A rack does not yield all its keys to a store that may have lost writes since. */
-static uint64_t bits_of_flag(const struct heal_server *s, uint32_t rack, struct slice flag)
-{
-	const bool yields =
-	    is_in_site(s, rack) &&
-	    heal_note_kinds(flag, slice_of(s->facts.run_id)) & (NOTE_MISSED | NOTE_CREATED);
-	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
+	return listed < count ? bits_of_all_keys(s, evicts, rack, 2 * lacking >= listed) : 0;
 }
 
 static void take_racks(struct heal_server *s, struct slice reply)
@@ -109,11 +109,14 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		if (reports > 0) facts->reported |= rack_bit(rack);
 		if (flag.n > 0) facts->flagged |= rack_bit(rack);
 		if (!is_new) continue;
-		uint64_t unlisted = take_list(s, evicts, rack, PLACE_NOTE, notes, note_pairs);
-		unlisted |= take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
-		if (flag.n > 0) unlisted |= bits_of_flag(s, rack, flag);
-		/* A store that evicts lacks the keys that only the other rack's clients read. */
-		if (!evicts) facts->of_all_keys |= unlisted;
+		facts->of_all_keys |=
+		    take_list(s, evicts, rack, PLACE_NOTE, notes, note_pairs) |
+		    take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
+		if (flag.n == 0) continue;
+		/* A rack does not yield all its keys to a store that may have lost writes since. */
+		const unsigned kinds = heal_note_kinds(flag, slice_of(facts->run_id));
+		facts->of_all_keys |=
+		    bits_of_all_keys(s, evicts, rack, (kinds & (NOTE_MISSED | NOTE_CREATED)) != 0);
 	}
 }
 
@@ -170,6 +173,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	const bool is_new_to_healing = h->memory_path != NULL && facts->run_id[0] == '\0';
 	const struct slice run_id = heal_next_text(&reply);
 	const uint64_t keys = heal_next_number(&reply);
+	s->flushes = heal_next_number(&reply);
 	take_birth(s, heal_next_text(&reply), slice_eq(run_id, slice_of(facts->run_id)));
 	const struct slice mark = heal_next_text(&reply);
 	if (!slice_eq(run_id, slice_of(facts->run_id))) {
@@ -309,6 +313,7 @@ static void send_poll(struct heal_server *s)
 	put_known_run(s, &args);
 	heal_arg(&args, slice_of(wishes[s->wish]));
 	heal_arg(&args, slice_of(s->version));
+	heal_arg_number(&args, s->has_answered ? s->flushes : UINT32_MAX);
 	RACKS_FOREACH (rack, h->all) {
 		heal_arg(&args, slice_of(h->racks[rack].name));
 		heal_arg(&args, slice_of(listed & rack_bit(rack) ? "1" : "0"));

@@ -32,7 +32,7 @@ uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan 
 			     bool *may_side_out)
 {
 	const struct key_lacks lacks = lacks_of_request(copies->healer, f);
-	*may_side_out = f->info->access == OP_WRITE &&
+	*may_side_out = (f->info->access == OP_WRITE || f->key_count == 1) &&
 			((lacks.lacking | lacks.doubted | lacks.restarted) & ~lacks.filling) == 0;
 	return copies_in(copies, lacks.filling);
 }

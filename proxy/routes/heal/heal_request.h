@@ -18,9 +18,10 @@
 
 /* --- while core.heal.is_wary ------------------------------------------------------------------ */
 
-/* The copies that are being filled. They have no vote in a quorum. `*may_side_out`: the request
- * writes, and nothing speaks against the other copies. If those differ, two writes have raced, and
- * a copy that is being filled must break the tie: else both clients could get a lock. */
+/* The copies that are being filled. They have no vote in a quorum. `*may_side_out`: nothing
+ * speaks against the other copies. If those differ, the request has raced with a write, and a copy
+ * that is being filled must break the tie: else two clients could get a lock, or a read would fail.
+ * That does not hold for a read of several keys, as such a copy may lack some of them. */
 uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
 			     bool *may_side_out);
 /* Without a quorum: the copies that lack a key of the request, if the copy `*giver_out` has all

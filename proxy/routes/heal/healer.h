@@ -51,6 +51,7 @@ struct heal_server {
 	uint64_t sent_us;	     /* the open poll; 0: there is none */
 	uint32_t sent_tick;
 	uint64_t answered_us;
+	uint64_t flushes; /* calls of FLUSHALL and FLUSHDB, as of its last answer */
 	char birth[HEAL_TEXT_MAX];
 	/* It had no notes for these racks before its restart. So those in its snapshot are old. */
 	uint32_t settled;

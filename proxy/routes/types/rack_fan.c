@@ -496,6 +496,9 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	r->open--;
 	rack_votes_take(&r->votes, f, copy, req, &whole);
 	if (r->heal.copies) tell_healing(r, copy, whole.bytes);
+	/* A copy that is being filled cannot confirm that a key is absent. */
+	else if (r->may_side && r->abstaining & rack_bit(copy) && resp_reply_is_blank(whole.bytes))
+		r->may_side = false;
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
 		if (r->seeks_token_copy) on_token_answer(f, copy, &whole);

@@ -150,9 +150,10 @@ static bool abstains(const struct plan_rule *child, const struct rack_ballot *b)
 /* How the children of a majority count. */
 struct electorate {
 	uint32_t needed;
-	/* Too few have a vote, or they may tie. The others then count where they agree with one of
-	 * these, so that a majority is still one of all. */
+	/* Too few with a vote are up, or they may tie. The others then count where they agree with
+	 * one of these, so that a majority is still one of all. */
 	bool is_short;
+	bool has_few_voters; /* also if all were up; so a read takes the first one's answer */
 };
 
 static bool counts(const struct plan_rule *child, const struct rack_ballot *b, struct electorate e)
@@ -211,7 +212,8 @@ static struct rack_verdict judge_votes(const struct plan_rule *rule, const struc
 	if (v.outcome == RACK_ANSWERS || open > 0) return v;
 	v = find_majority(rule, b, e, INT64_MAX);
 	if (v.outcome == RACK_ANSWERS) return v;
-	const bool takes_first = rule->on_mismatch == MISMATCH_FIRST || (e.is_short && b->is_read);
+	const bool takes_first =
+	    rule->on_mismatch == MISMATCH_FIRST || (e.has_few_voters && b->is_read);
 	/* A write that most copies have refused must not be acknowledged. */
 	return takes_first && good >= e.needed ? first_good : verdict_of(RACK_MISMATCH);
 }
@@ -227,7 +229,8 @@ static struct rack_verdict judge_majority(const struct plan_rule *rule, const st
 			voters += !abstains(child, b);
 			failed += !abstains(child, b) && judge(child, b).outcome == RACK_TOO_FEW;
 		}
-		e.is_short = voters < e.needed || b->may_side;
+		e.has_few_voters = voters < e.needed;
+		e.is_short = voters - failed < e.needed || b->may_side;
 		of_all = *b;
 		of_all.abstaining = 0;
 		if (failed == voters) b = &of_all; /* nobody is left who could fill the others */

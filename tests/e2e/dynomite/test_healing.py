@@ -11,7 +11,7 @@ from harness.env import wait_for
 from harness.healing import (OK, allow_mends, awaits_nothing, calls, contents, count_keys, each,
                              empty, known_keys, mark_of, notes, own_keys, pass_time, refuse_mends,
                              saving_stores, wait_equal, wait_polled, wait_reported, wait_whole)
-from harness.reports import flag
+from harness.reports import DOUBT, MISSED, flag, note_value
 from harness.wire import bulk, decode
 
 LONG = ["--write-extra-ms", "600000"]
@@ -141,6 +141,44 @@ def test_a_flagged_rack_yields_only_to_its_own_site(world, layout, run, yields):
     assert answers_itself(flagged, "k") != yields
 
 
+def report_many(store, pool, kinds, place="differs"):
+    """More than a poll lists."""
+    value = note_value(store, kinds)
+    store.call("HSET", f"twinring:{place}/{pool}", *(w for i in range(5000) for w in (i, value)))
+
+
+def hold_healing(cluster):
+    """Another proxy seems to work for each store, so all notes stay."""
+    for node in cluster.nodes:
+        node.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}")
+
+
+@pytest.mark.parametrize("giver", ["whole", "doubted", "lacks-in-a-cache"])
+def test_a_rack_with_too_many_reports_to_list_answers_for_no_other(world, giver):
+    cluster = started(world, [1, 1])
+    asked, other = cluster.nodes
+    hold_healing(cluster)
+    if giver == "doubted":
+        report_many(other.store, other.pool, DOUBT)
+    elif giver == "lacks-in-a-cache":
+        asked.store.call("HSET", "twinring:heal", "evicted", 1)
+        report_many(asked.store, other.pool, MISSED)
+    report_many(other.store, asked.pool, MISSED)
+    wait_for(lambda: known_keys(asked) == (5000 if giver == "whole" else 10000), 60, "the poll")
+    wait_polled(asked)
+    assert answers_itself(asked, "k") == (giver != "whole")
+
+
+def test_too_many_notes_send_no_other_key_to_another_site(world):
+    cluster = started(world, {"east": [1], "west": [1]})
+    asked, other = cluster.nodes
+    hold_healing(cluster)
+    report_many(other.store, asked.pool, MISSED, "lacks")
+    wait_for(lambda: known_keys(asked) == 5000, 60, "the poll")
+    wait_polled(asked)
+    assert answers_itself(asked, "k")
+
+
 def test_a_quorum_counts_the_own_answers_of_copies_with_notes(world):
     """Only the second rack has the lock. It must not answer for the third."""
     cluster = started(world, [1, 1, 1], level=SAFE)
@@ -158,16 +196,45 @@ def test_a_quorum_counts_the_own_answers_of_copies_with_notes(world):
     assert c.resp("SET", "lock", "mine", "NX") == b"$-1\r\n"
 
 
-@pytest.mark.parametrize("level", [QUORUM, SAFE])
-def test_a_store_that_is_being_filled_breaks_the_tie_of_two_racing_writes(world, level):
+def nodes_with_endless_filling(world, level):
+    """The third store lacks the key k."""
     cluster = started(world, [1, 1, 1], level=level)
-    first, second, emptied = cluster.nodes
+    first, _, emptied = cluster.nodes
     world.add(first.raw()).resp("SET", "k", "v")
     wait_equal(cluster)
     refuse_mends(emptied)
     emptied.store.call("FLUSHALL")
     emptied.store.call("HSET", "twinring:heal", "restart", "0 0 empty", "lease/", f"other {2**50}")
     wait_for(lambda: "has no keys" in first.proxy.log(), 60, "the first node to know")
+    return cluster.nodes
+
+
+def test_a_store_that_is_being_filled_breaks_the_tie_of_a_read_but_not_by_a_miss(world):
+    first, second, emptied = nodes_with_endless_filling(world, SAFE)
+    first.store.call("MSET", "raced", "old", "only-here", "v")
+    for node in second, emptied:
+        node.store.call("SET", "raced", "new")
+    c = world.add(first.raw())
+    assert c.resp("GET", "raced") == bulk(b"new")
+    assert b"no quorum" in c.resp("GET", "only-here")
+    assert b"no quorum" in c.resp("MGET", "only-here", "raced")
+
+
+@pytest.mark.parametrize("level", [QUORUM, SAFE])
+def test_a_store_that_is_being_filled_completes_the_quorum_for_a_dead_rack(world, level):
+    first, dead, _ = nodes_with_endless_filling(world, level)
+    dead.proxy.kill()
+    c = world.add(first.raw())
+    for value in b"first", b"second":
+        assert c.resp_all([("SET", "new", value), ("GET", "new")]) == [OK, bulk(value)]
+        wait_for(lambda: notes(first, dead) == 1, 60, "the note")
+    reply = c.resp("GET", "k")
+    assert reply == bulk(b"v") if level == QUORUM else b"no quorum" in reply
+
+
+@pytest.mark.parametrize("level", [QUORUM, SAFE])
+def test_a_store_that_is_being_filled_breaks_the_tie_of_two_racing_writes(world, level):
+    first, second, emptied = nodes_with_endless_filling(world, level)
     # The write of another client has reached two stores first.
     for node in second, emptied:
         node.store.call("SET", "lost", "other")

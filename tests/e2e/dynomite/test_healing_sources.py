@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import signal
 
 import pytest
@@ -132,6 +133,67 @@ def test_a_restarted_store_is_mended_by_notes_and_its_losses_are_only_reported(w
     wait_reported(cluster, ["gone", "h"])
     assert cluster.stored(b"lost") == [b"newest"] * 2
     assert decode(first.store.call("HKEYS", "h")) == [b"a", b"b"]
+
+
+def test_a_flushed_store_is_not_filled_and_is_no_source(world):
+    cluster = started(world, [1, 1])
+    flushed, other = cluster.nodes
+    world.add(flushed.raw()).resp_all([("HSET", "h", "a", 1), ("SET", "k", "v")])
+    wait_equal(cluster)
+    flushed.store.call("FLUSHALL")
+    wait_reported(cluster, ["h", "k"])
+    assert count_keys(flushed) == 0
+    other.proxy.kill()
+    world.add(flushed.raw()).resp_all([("HSET", "h", "b", 1), ("SET", "k", "new")])
+    wait_for(lambda: notes(flushed, other) == 2, 60, "the notes")
+    other.start()
+    wait_reported(cluster, ["h"])
+    assert decode(other.store.call("HKEYS", "h")) == [b"a"]
+    assert cluster.stored(b"k") == [b"new"] * 2
+
+
+def test_stores_that_are_flushed_one_after_the_other_stay_empty(world):
+    cluster = started(world, [1, 1, 1])
+    world.add(cluster.nodes[0].raw()).resp("SET", "k", "v")
+    wait_equal(cluster)
+    for node in cluster.nodes:
+        node.store.call("FLUSHDB")
+        wait_polled(node)
+    wait_whole(cluster)
+    assert cluster.stored(b"k") == [None] * 3
+
+
+@pytest.mark.parametrize("preamble", ["yes", "no"])
+def test_a_store_that_has_loaded_its_aof_is_not_taken_for_empty(world, preamble):
+    stores = world.redis(2, options=["--appendonly", "yes", "--aof-use-rdb-preamble", preamble])
+    cluster = started(world, [1, 1], stores=stores)
+    other, restored = cluster.nodes
+    keys = [f"k{i}" for i in range(100)]
+    world.add(other.raw()).resp_all([("SET", key, "v" * 10000) for key in keys])
+    wait_equal(cluster)
+    restored.store.stop()
+    other.store.call("DEL", *keys[1:])
+    restored.store.restart()
+    wait_reported(cluster, keys[1:])
+    assert count_keys(restored) == len(keys)
+
+
+@pytest.mark.parametrize("preamble", ["yes", "no"])
+def test_a_store_with_a_new_aof_is_filled_although_it_has_got_a_write(world, preamble):
+    stores = world.redis(2, options=["--appendonly", "yes", "--aof-use-rdb-preamble", preamble])
+    cluster = started(world, [1, 1], stores=stores)
+    other, new = cluster.nodes
+    world.add(other.raw()).resp("MSET", "k", 1, "other", 1)
+    wait_equal(cluster)
+    for node in cluster.nodes:
+        node.proxy.pause()
+    new.store.kill()
+    shutil.rmtree(world.dir / f"{new.store.name}.aof")
+    new.store.restart()
+    new.store.call("SET", "k", 1)
+    for node in cluster.nodes:
+        node.proxy.resume()
+    wait_healed(cluster, ("GET", "other"), b"1")
 
 
 @pytest.mark.parametrize("forgets", [False, True])

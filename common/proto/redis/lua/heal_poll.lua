@@ -1,12 +1,13 @@
--- Tell what this store knows, and mark it if it has restarted.
--- ARGV: the worker; `lease`; `known`; `wanted`; the version of the lists that it has;
+-- Tell what this store knows, and mark it if it has restarted or was flushed.
+-- ARGV: the worker; `lease`; `known`; `wanted`; the version of the lists that it has; `flushes`;
 -- and for each rack: its name, and '1' if it wants more than a sample of its lists.
 --   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
 --   known    the store's last run id; or '<N': it has restarted if its uptime is below N s; or ''
 --   wanted   '', 'compare', 'fill', 'range', or 'empty' to fill the store if it has no keys
--- Returns {run id, keys, birth} if there is nothing to tell. Else these follow: mark, 1 if the
--- worker has the lease, evicts(), version, and for each rack: flag, number of notes, their list,
--- number of reports, their list. The lists are empty for a known version, and may be samples.
+--   flushes  of the last answer
+-- Returns {run id, keys, flushes, birth} if there is nothing to tell. Else these follow: mark, 1 if
+-- the worker has the lease, evicts(), version, and for each rack: flag, number of notes, their
+-- list, number of reports, their list. The lists are empty for a known version, and may be samples.
 --include parts/heal_index.lua
 --include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
@@ -23,11 +24,23 @@ local function field(name)
 	return redis.call('HGET', REDIS_HEAL_KEY, name) or ''
 end
 
--- Clients may have written since the start. Before Redis 7 only their changes tell.
+local function count_flushes()
+	local info = redis.call('INFO', 'commandstats')
+	local function calls(command)
+		local _, at = string.find(info, 'cmdstat_' .. command .. ':calls=', 1, true)
+		return at and string.match(info, '^%d+', at + 1) or 0
+	end
+	return calls('flushall') + calls('flushdb')
+end
+
+-- Clients may have written since the start. Before Redis 7 only their changes tell. An AOF without
+-- a preamble has an empty base until its first rewrite; what clients have not sent was loaded.
 local function has_loaded_nothing()
 	local info = redis.call('INFO', 'persistence')
 	if number_in(info, 'aof_enabled') == 1 then
-		return number_in(info, 'aof_base_size') == 0
+		local sent = number_in(redis.call('INFO', 'stats'), 'total_net_input_bytes') or 0
+		return number_in(info, 'aof_base_size') == 0 and
+			(number_in(info, 'aof_current_size') or 0) <= 2 * sent
 	end
 	local loaded = number_in(info, 'rdb_last_load_keys_loaded')
 	return loaded == 0 or
@@ -79,6 +92,7 @@ local function list(hash, count, is_wanted)
 end
 
 -- The first worker that notices a restart marks it for all.
+local flushes = count_flushes()
 local young_s = tonumber(string.match(known, '^<(%d+)') or '')
 if known ~= '' and known ~= run and field('run') ~= run and (not young_s or
 	(number_in(redis.call('INFO', 'server'), 'uptime_in_seconds') or young_s) < young_s) then
@@ -86,13 +100,17 @@ if known ~= '' and known ~= run and field('run') ~= run and (not young_s or
 	redis.call('HSET', REDIS_HEAL_KEY, 'run', run)
 elseif wanted ~= '' and (wanted ~= 'empty' or keys == 0) then
 	set_mark(wanted == 'fill')
+elseif known == run and flushes > tonumber(ARGV[6]) and field('restart') == '' then
+	-- It is compared, and not filled: the operator may be flushing one store after the other.
+	write_even_if_full()
+	redis.call('HSET', REDIS_HEAL_KEY, 'restart', string.format('%s %.0f', run, now_ms()))
 end
 if has_counted_evictions() and field('evicted') == '' then
 	write_even_if_full()
 	redis.call('HSET', REDIS_HEAL_KEY, 'evicted', 1)
 end
 local ours = {REDIS_HEAL_KEY}
-for i = 6, #ARGV, 2 do
+for i = 7, #ARGV, 2 do
 	ours[#ours + 1] = REDIS_NOTES_PREFIX .. ARGV[i]
 	ours[#ours + 1] = REDIS_REPORTS_PREFIX .. ARGV[i]
 end
@@ -107,13 +125,13 @@ if found > 0 then
 end
 if lease ~= '2' and (found == 0 or (found == 1 and lasting > 0 and
 	redis.call('HLEN', REDIS_HEAL_KEY) == lasting)) then
-	return {run, keys, birth}
+	return {run, keys, flushes, birth}
 end
 
 local mark, evicting = field('restart'), evicts()
 local has_work, version = lease == '2' or (lease == '1' and mark ~= ''), run .. evicting
-local reply = {run, keys, birth, mark, has_lease(has_work), evicting, ''}
-for i = 6, #ARGV, 2 do
+local reply = {run, keys, flushes, birth, mark, has_lease(has_work), evicting, ''}
+for i = 7, #ARGV, 2 do
 	local notes = redis.call('HLEN', REDIS_NOTES_PREFIX .. ARGV[i])
 	local reports = redis.call('HLEN', REDIS_REPORTS_PREFIX .. ARGV[i])
 	local index, flag = renew_index(ARGV[i], notes + reports), field('flag/' .. ARGV[i])
@@ -122,10 +140,10 @@ for i = 6, #ARGV, 2 do
 		reply[#reply + 1] = value
 	end
 end
-reply[7] = redis.sha1hex(version)
-for rack = 0, reply[7] ~= ARGV[5] and (#ARGV - 7) / 2 or -1 do
-	local name, at = ARGV[6 + 2 * rack], 9 + 5 * rack
-	local is_wanted = ARGV[7 + 2 * rack] == '1'
+reply[8] = redis.sha1hex(version)
+for rack = 0, reply[8] ~= ARGV[5] and (#ARGV - 8) / 2 or -1 do
+	local name, at = ARGV[7 + 2 * rack], 10 + 5 * rack
+	local is_wanted = ARGV[8 + 2 * rack] == '1'
 	reply[at + 1] = list(REDIS_NOTES_PREFIX .. name, reply[at], is_wanted)
 	reply[at + 3] = list(REDIS_REPORTS_PREFIX .. name, reply[at + 2], is_wanted)
 end
