@@ -100,7 +100,7 @@ struct redis_dump {
 			     * target has is out of date. Set with IMPORT_ABSENT, too */
 	bool dropped;	    /* the source has a value, but it is given up */
 	bool absent;	    /* the source has said that it has no value: restore also releases */
-	bool unknown;	    /* ... and no snapshot has one: the key needs no record */
+	bool unknown;	    /* ... and it needs no record: no snapshot has it, or it is read */
 	bool is_plain;	    /* only in a batch: `value` is the text of a string, and no dump */
 	enum redis_usage usage; /* only in a batch, too */
 	uint32_t usage_value;	/* seconds, or the logarithmic counter of Redis */

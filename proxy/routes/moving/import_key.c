@@ -178,8 +178,10 @@ static void on_restore(struct flow *flow, const struct answer *a)
 		return;
 	}
 	const enum redis_import_result result = redis_import_read(IMPORT_RESTORE, a->bytes, NULL);
-	if (result == IMPORT_OK && f->key.absent) {
-		end_absent(f, true);
+	if (result == IMPORT_OK && f->key.only_recalls && imports_has_writer(&f->key.turn)) {
+		dump(f); /* a write has joined since, and needs a record */
+	} else if (result == IMPORT_OK && f->key.absent) {
+		end_absent(f, !f->key.only_recalls);
 	} else if (result == IMPORT_OK) {
 		f->deleted = f->key.drops && is_delete(f) && redis_import_did(a->bytes);
 		unlink_key(f);
@@ -210,7 +212,8 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
  * have evicted the key while its dump is on the way. Before such a key is written to at the owner,
  * the owner records it as moved: else the old value would return once the key is deleted there. On
  * the way forward reads need no record. On the way back it is the owner that may have an old value,
- * or a copy of what the source has lost. */
+ * or a copy of what the source has lost. Only those cases get a record for a read: records of all
+ * the keys that have never left would fill the owner. */
 static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
 {
 	return dump->given || import_key_recalls(f, key_of(f)) || imports_has_writer(&f->key.turn);
@@ -250,6 +253,9 @@ static void on_dump(struct flow *flow, const struct answer *a)
 	const bool is_timed = result == IMPORT_OK && value.left_ms >= 0;
 	if (is_timed && !import_clock_stamp(&f->key.turn, dump)) return;
 	f->key.absent = result == IMPORT_ABSENT;
+	f->key.only_recalls = f->key.absent && !value.given && !value.unknown &&
+			      import_key_recalls(f, key_of(f)) && !imports_has_writer(&f->key.turn);
+	if (f->key.only_recalls) value.unknown = true;
 	if (f->key.absent && f->key.is_recorded) release(f);
 	else if (f->key.absent && value.unknown && !key_of(f)->back) end_absent(f, true);
 	else if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))
@@ -282,7 +288,7 @@ void import_key(struct redis_flow *f, const struct redis_key *key, import_done_f
 {
 	const struct redis_dump none = redis_dump_none();
 	if (!imports_join(&f->key.turn, f, key, done)) return;
-	f->key.drops = false;
+	f->key.drops = f->key.only_recalls = false;
 	f->key.absent = key->lost;
 	if (key->lost) restore(f, &none, NULL);
 	else import_record_ask(f, on_record);

@@ -70,10 +70,11 @@ struct import_turn {
 /* The state of import_key.c. */
 struct key_import {
 	struct import_turn turn;
-	bool drops;	  /* the owner only records the key as moved: the value is given up */
-	bool absent;	  /* the owner only records the key as moved: it has no value       */
-	bool large;	  /* it goes in pieces because of its size                          */
-	bool is_recorded; /* the owner had a record of the key that is not released */
+	bool drops;	   /* the owner only records the key as moved: the value is given up */
+	bool absent;	   /* the owner only records the key as moved: it has no value       */
+	bool large;	   /* it goes in pieces because of its size                          */
+	bool is_recorded;  /* the owner had a record of the key that is not released */
+	bool only_recalls; /* for reads of an absent key: the owner only looks for a kept copy */
 };
 
 /* The state of import_tag.c. It lasts from one start of the flow to the next. */

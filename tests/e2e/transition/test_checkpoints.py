@@ -185,6 +185,33 @@ def test_keys_that_the_source_never_had_get_no_records(world, policy):
     assert sorted(decode(old.call("KEYS", "dual*"))) == [b"dual-r:0", b"dual:0"]
 
 
+def test_reads_in_an_abort_evict_no_key_of_a_full_store(world):
+    pool, old, new = full_pool(world, keys_per_s=1)
+    setting(old, "maxmemory", 0)
+    script = f"for i = 0, {KEYS - 1} do redis.call('EXPIRE', ARGV[1]:format(i), 86400) end"
+    assert old.call("EVAL", script, 0, NAME) == b"$-1\r\n"
+    limit = info(old, "used_memory") * 100 // 90
+    for server in old, new:
+        setting(server, "maxmemory", 2 * limit)
+        setting(server, "maxmemory-policy", "volatile-lru")
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    client.resp_all([("SET", NAME % i, VALUE, "KEEPTTL") for i in range(200)])
+    pool.abort()
+    pool.wait_phase("dual-r")
+    setting(old, "maxmemory", limit)
+    assert values(client) == [VALUE] * KEYS
+    assert record_count(old) < 1000 and info(old, "evicted_keys") == 0
+    # A key that was only read gets its record before a write.
+    before = record_count(old)
+    assert client.resp("DEL", *(NAME % i for i in range(KEYS - 100, KEYS))) == b":100\r\n"
+    assert record_count(old) >= before + 100
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest("undone")
+    assert values(client) == [VALUE] * (KEYS - 100) + [None] * 100
+
+
 def slow_change(world, back=False, target=None):
     """Returns when the mover has begun on the way that is asked for, at one key a second."""
     old, new = twins(world)
