@@ -311,10 +311,13 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 	}
 	uint64_t marked_ms = 0;
 	slice_number_after(slice_of(target->facts.mark), " ", &marked_ms);
-	/* Of a mark from before our start we do not know how far filling has got. */
+	/* If a mark is from before our start, or has come back with the store's snapshot, we do not
+	 * know how far filling has got, nor which store has restarted since. */
+	const uint64_t known_us =
+	    h->began_us > target->facts.run_us ? h->began_us : target->facts.run_us;
 	w->is_repeat =
 	    marked_ms == target->walked_ms ||
-	    marked_ms + OLD_MARK_MS < (clock_wall_us() - (core_now(h->core) - h->began_us)) / 1000;
+	    marked_ms + OLD_MARK_MS < (clock_wall_us() - (core_now(h->core) - known_us)) / 1000;
 	w->marked_ms = marked_ms;
 	strcpy(w->mark, target->facts.mark);
 	point_at(&w->target, target);

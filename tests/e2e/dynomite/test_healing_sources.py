@@ -545,7 +545,8 @@ def test_filling_makes_no_source_out_of_a_restarted_stores_fragment(world):
     assert decode(whole.store.call("SMEMBERS", "k")) == [b"lost"]
 
 
-def test_filling_takes_no_write_that_its_source_has_lost_since(world):
+@pytest.mark.parametrize("target_restarts", [False, True])
+def test_filling_takes_no_write_that_its_source_has_lost_since(world, target_restarts):
     cluster = started(world, [1, 1], stores=saving_stores(world, 2))
     source, emptied = cluster.nodes
     c = world.add(source.raw())
@@ -560,7 +561,15 @@ def test_filling_takes_no_write_that_its_source_has_lost_since(world):
              20, "a write")
     c.resp("RPUSH", "l", "new")
     wait_for(lambda: each(cluster, "LINDEX", "l", -1) == [b"new"] * 2, 20, "the write")
+    emptied.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}")  # nobody fills it
     empty(source)
+    wait_for(lambda: mark_of(source), 60, "the source's mark")
+    if target_restarts:  # later than the source, but from a snapshot with its older mark
+        pass_time(emptied.store, 2500)
+        assert emptied.store.call("SAVE") == OK
+        empty(emptied)
+        wait_polled(emptied)
+    emptied.store.call("HDEL", "twinring:heal", "lease/")
     wait_for(lambda: not mark_of(emptied), 60, "the end of the filling")
     assert each(cluster, "LRANGE", "l", 0, -1) == [[b"old"], [b"new"]]
 
