@@ -318,9 +318,11 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	if (e->digests[e->target] != 0 && !v->key->is_ours) {
 		const uint32_t same = v->equal & e->seen & ~v->target & ~e->filling & ~e->lacking;
 		if (same != 0) return (uint32_t)__builtin_ctz(same);
-		/* A younger store may have lost the writes that made this value. */
-		voters &= ~(is_repeat ? unsure | e->evicting : v->younger);
+		if (is_repeat) voters &= ~(unsure | e->evicting);
 	}
+	/* A younger store may have lost the writes that made this value, also if we have just
+	 * copied it from there. */
+	if (e->digests[e->target] != 0) voters &= ~v->younger;
 	/* What we have copied is gone since. If it was evicted, it may as well go here. */
 	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
 		return (uint32_t)__builtin_ctz(voters);

@@ -268,19 +268,23 @@ static void note_misled(const struct heal_write *w)
 			   (whole & w->good ? whole & w->refused : 0));
 }
 
-/* A copy that lacks a lock has given it to a client whom the other copies have refused. */
-static void note_false_grant(const struct heal_write *w)
+/* Some copies have granted a lock, and others have refused it. */
+static void note_divided_grant(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
 	const struct fan *f = w->fan;
-	if (w->blanks == 0 || resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
+	if (resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
 	const struct key_lacks lacks = lacks_of_request(h, f);
 	/* A forwarder gives one reply for all racks of its site. */
-	const uint32_t granters = w->good & ~w->idle & (lacks.lacking | lacks.filling) &
-				  heal_site_of(h, w->copies->racks[0]);
-	notes_add(h, f->key,
-		  (struct heal_note){ w->idle & ~lacks.filling, granters, NOTE_MISSED, PLACE_NOTE,
-				      w->start_us });
+	const uint32_t granters = w->good & ~w->idle & heal_site_of(h, w->copies->racks[0]);
+	const uint32_t emptied = granters & (lacks.filling | lacks.unknown);
+	if (w->blanks != 0) /* The client was refused, so those granters lack the lock. */
+		notes_add(h, f->key,
+			  (struct heal_note){ w->idle & ~lacks.filling,
+					      granters & (lacks.lacking | lacks.filling),
+					      NOTE_MISSED, PLACE_NOTE, w->start_us });
+	else if (w->is_acknowledged && emptied != granters) /* Filling must leave the winner. */
+		doubt_racks(w, emptied);
 }
 
 /* A late copy may have run the write after the key had expired, or behind a newer write of another
@@ -326,7 +330,7 @@ void heal_write_end(struct heal_write *w)
 	if (w->on_time != w->copies->set || (w->fan->key_count > 1 && h->core->heal.is_wary))
 		note_rest(w);
 	if (h->core->heal.is_wary) {
-		if (w->idle != 0 && w->idle != w->good) note_false_grant(w);
+		if (w->idle != 0 && w->idle != w->good) note_divided_grant(w);
 		if (w->on_time == w->copies->set) note_overwritten(w);
 	}
 	if (w->on_silent_giver != NULL) h->given_writes--;

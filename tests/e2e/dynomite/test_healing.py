@@ -243,6 +243,18 @@ def test_a_store_that_is_being_filled_breaks_the_tie_of_two_racing_writes(world,
     assert c.resp_all([("SET", key, "mine", "NX") for key in ("lost", "won")]) == [b"$-1\r\n", OK]
 
 
+def test_filling_leaves_a_lock_whose_quorum_the_store_has_completed(world):
+    first, second, emptied = nodes_with_endless_filling(world, SAFE)
+    second.store.call("SET", "lock", "loser")
+    assert world.add(first.raw()).resp("SET", "lock", "winner", "NX") == OK
+    wait_polled(emptied)
+    first.store.call("DEL", "lock")  # as if it had crashed
+    allow_mends(emptied)
+    emptied.store.call("HDEL", "twinring:heal", "lease/")
+    wait_for(lambda: not mark_of(emptied), 60, "the end of the filling")
+    assert decode(emptied.store.call("MGET", "k", "lock")) == [b"v", b"winner"]
+
+
 def test_of_two_missed_writes_none_replaces_the_other(world):
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True)
     east, west = cluster.nodes

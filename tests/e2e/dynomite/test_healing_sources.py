@@ -574,6 +574,24 @@ def test_filling_takes_no_write_that_its_source_has_lost_since(world, target_res
     assert each(cluster, "LRANGE", "l", 0, -1) == [[b"old"], [b"new"]]
 
 
+def test_filling_copies_no_key_again_from_a_source_that_has_just_restarted(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    source, emptied = cluster.nodes
+    world.add(source.raw()).resp("RPUSH", "l", "old")
+    wait_healed(cluster, ("LLEN", "l"), 1)
+    wait_polled(emptied)
+    assert source.store.call("SAVE") == OK
+    empty(emptied)
+    wait_for(lambda: calls(emptied.store, "restore"), 60, "the copy", every=0.01)
+    emptied.proxy.pause()  # it looks at the key again after a second
+    assert each(cluster, "RPUSH", "l", "new") == [2, 2]
+    empty(source)
+    wait_for(lambda: mark_of(source), 60, "the source's mark")
+    emptied.proxy.resume()
+    wait_reported(cluster, ["l"])
+    assert each(cluster, "LRANGE", "l", 0, -1) == [[b"old"], [b"old", b"new"]]
+
+
 def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
     cluster = started(world, [1, 1, 1])
     knowing, target, source = cluster.nodes
