@@ -647,6 +647,22 @@ def test_emptied_stores_that_have_run_a_write_do_not_outvote_a_whole_one(world, 
     wait_whole(cluster)
 
 
+def test_a_key_from_another_emptied_store_does_not_give_way_to_an_old_snapshot(world):
+    cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
+    target, source, late = cluster.nodes
+    world.add(target.raw()).resp("HSET", "h", "old", 1)
+    wait_equal(cluster)
+    assert late.store.call("SAVE") == OK
+    restart_all(cluster)
+    source.store.call("HSET", "h", "new", 1)
+    for node in target, source:
+        node.start()
+    wait_for(lambda: notes(target, target) == 1, 60, "the copy and its doubt")
+    late.start()
+    wait_reported(cluster, ["h"])
+    assert decode(target.store.call("HKEYS", "h")) == [b"new"]
+
+
 def test_equal_sets_and_hashes_are_equal_in_any_order(world):
     cluster = started(world, [1, 1, 1], stores=saving_stores(world, 3))
     c, names = world.add(cluster.nodes[0].raw()), [f"u{i}" for i in range(600)]
