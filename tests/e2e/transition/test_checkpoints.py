@@ -294,7 +294,10 @@ def test_a_dump_from_before_a_checkpoint_undoes_no_delete(world):
     assert client.resp("DEL", "late", *keys[:1500]) == b":1501\r\n"
     checkpoint(pool, target)
     opened.set()
-    assert slow.resp_raw() == b":0\r\n"
+    reply = slow.resp_raw()
+    if reply.startswith(b"-TRYAGAIN"):  # the checkpoint has taken more than the command's 4 s
+        reply = slow.resp("PERSIST", "late")
+    assert reply == b":0\r\n"
     assert client.resp("GET", "late") == b"$-1\r\n"
 
 
