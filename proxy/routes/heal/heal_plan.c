@@ -399,8 +399,8 @@ void plan_key(struct healer *h, const struct batch_order *order, struct looked_k
 	if (order->job == JOB_FILL) plan_fill(&v, order);
 	else if (order->job <= JOB_REPORTS) plan_mend(&v, order->job);
 	else plan_comparison(&v, order->job);
-	/* Only a store that is being filled has had this value. Without a doubt, the next rack's
-	 * fragment could replace it. */
+	/* We have copied the key from a store that is being filled too. Note a doubt, so that
+	 * filling does not replace it by the next rack's fragment. */
 	if (order->job == JOB_FILL && k->step == STEP_DONE && k->is_ours &&
 	    v.e.filling & rack_bit(k->source))
 		notes_add(h, name_of(k),

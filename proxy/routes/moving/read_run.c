@@ -8,8 +8,7 @@ enum {
 	/* Runs go one after the other, and imports side by side. So a read behind so many runs
 	 * imports its key. */
 	RUNS_AHEAD_MAX = 4,
-	/* Hot keys leave their source soon. An import costs the source as much as dozens of reads.
-	 */
+	/* Hot keys leave their source soon. An import costs as much as dozens of reads. */
 	READS_PER_IMPORT = 256,
 };
 

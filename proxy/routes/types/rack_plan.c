@@ -153,7 +153,7 @@ struct electorate {
 	/* Too few with a vote are up, or they may tie. The others then count where they agree with
 	 * one of these, so that a majority is still one of all. */
 	bool is_short;
-	bool has_few_voters; /* also if all were up; so a read takes the first one's answer */
+	bool has_few_voters; /* too few have a vote at all, so a read takes the first answer */
 };
 
 static bool counts(const struct plan_rule *child, const struct rack_ballot *b, struct electorate e)

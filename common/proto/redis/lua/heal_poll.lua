@@ -4,7 +4,7 @@
 --   lease    0: the worker does not work for this store; 1: it would; 2: it knows of work
 --   known    the store's last run id; or '<N': it has restarted if its uptime is below N s; or ''
 --   wanted   '', 'compare', 'fill', 'range', or 'empty' to fill the store if it has no keys
---   flushes  of the last answer
+--   flushes  the store's count of FLUSHALL and FLUSHDB at the last poll
 -- Returns {run id, keys, flushes, birth} if there is nothing to tell. Else these follow: mark, 1 if
 -- the worker has the lease, evicts(), version, and for each rack: flag, number of notes, their
 -- list, number of reports, their list. The lists are empty for a known version, and may be samples.
@@ -34,7 +34,8 @@ local function count_flushes()
 end
 
 -- Clients may have written since the start. Before Redis 7 only their changes tell. An AOF without
--- a preamble has an empty base until its first rewrite; what clients have not sent was loaded.
+-- a preamble has an empty base until its first rewrite. So an AOF counts as loaded if it is
+-- over twice as large as all that clients have sent.
 local function has_loaded_nothing()
 	local info = redis.call('INFO', 'persistence')
 	if number_in(info, 'aof_enabled') == 1 then
@@ -91,8 +92,9 @@ local function list(hash, count, is_wanted)
 		redis.call('HSCAN', hash, 0, 'COUNT', SAMPLE)[2] or redis.call('HGETALL', hash)
 end
 
--- The first worker that notices a restart marks it for all.
 local flushes = count_flushes()
+
+-- The first worker that notices a restart marks it for all.
 local young_s = tonumber(string.match(known, '^<(%d+)') or '')
 if known ~= '' and known ~= run and field('run') ~= run and (not young_s or
 	(number_in(redis.call('INFO', 'server'), 'uptime_in_seconds') or young_s) < young_s) then
