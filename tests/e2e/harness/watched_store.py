@@ -75,7 +75,12 @@ class WatchedStore(Redis):
     def catch_up(self):
         """Afterwards `events` has all that the store has run so far."""
         self.marks += 1
-        mark, known = [b"ECHO", b"mark %d" % self.marks], len(self.events)
-        self.call(*mark)
-        wait_for(lambda: self._read_record() or any(e.words == mark for e in self.events[known:]),
-                 30, "the record")
+        mark = b"mark %d" % self.marks
+        self.call("ECHO", mark)
+
+        def has_mark():
+            self.unread += self.record.read()
+            return b'"ECHO" "%s"\r\n' % mark in self.unread
+        # To parse a long record can take more time than this wait has.
+        wait_for(has_mark, 30, "the record")
+        self._read_record()
