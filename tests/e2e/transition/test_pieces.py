@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+from harness.env import wait_for
 from harness.operated import OperatedPool
 from harness.redis_walk import RedisWalk, moved
 from harness.sample_redis import RedisSample
@@ -74,6 +75,19 @@ def test_a_large_key_is_read_at_the_source_and_moves_with_a_write(world):
     moved(walk, key)
     assert decode(walk.client.resp("GET", key)) == bytes(50000) + b"xy"
     assert 10**6 < decode(walk.client.resp("PTTL", key)) <= 10**7
+
+
+@pytest.mark.parametrize("count, size, is_dumped", [(30000, 1, True), (40000, 1, False),
+                                                    (10000, 100, False)])
+def test_many_small_elements_go_as_one_dump(world, count, size, is_dumped):
+    members = [b"%0*d" % (size, i) for i in range(count)]
+    walk, key = in_dual(world, *(("ZADD", *(word for m in members[first:first + 1000]
+                                            for word in (1, m)))
+                                 for first in range(0, count, 1000)))
+    wait_for(lambda: walk.client.resp("PERSIST", key) == b":0\r\n", 60, "the move")
+    moved(walk, key)
+    assert decode(walk.client.resp("ZRANGE", key, 0, -1)) == sorted(members)
+    assert is_dumped == (b"cmdstat_zadd" not in walk.direct[3].resp("INFO", "commandstats"))
 
 
 def test_a_large_key_is_deleted_without_being_moved(world):
