@@ -1745,6 +1745,64 @@ START_TEST(a_write_waits_for_the_reads_before_it)
 }
 END_TEST
 
+#define ONE "$1\r\n1\r\n"
+#define OWN "$3\r\nown\r\n"
+
+/* What both servers say of a key on its way back. `answer`: NULL if the read imports. */
+static const struct {
+	const char *given, *mark, *at_source, *record, *at_owner, *answer;
+} reads_back[] = {
+	{ NIL, MARK, NIL, NIL, OWN, OWN },		  /* it has never left */
+	{ ONE, MARK, TEXT, NIL, NIL, TEXT },		  /* it is not back yet */
+	{ NIL, MARK, TEXT, NIL, NIL, TEXT },		  /* it is new */
+	{ ONE, MARK, NIL, MARK, OWN, OWN },		  /* it is back */
+	{ ONE, MARK, TEXT, MARK, NIL, NIL },		  /* ... and has been deleted since */
+	{ ONE, MARK, TEXT, ONE, NIL, NULL },		  /* ... but is not released */
+	{ ONE, MARK, NIL, NIL, OWN, NULL },		  /* a snapshot has a deleted key */
+	{ ONE, MARK, TEXT, NIL, OWN, NULL },		  /* ... or an old value */
+	{ NIL, MARK, NIL, NIL, NIL, NULL },		  /* there may be a kept copy */
+	{ NIL, "$3\r\n7.4\r\n", TEXT, NULL, NULL, NULL }, /* another mark */
+};
+
+START_TEST(a_read_on_the_way_back_asks_the_source_first)
+{
+	struct sock *c = start_runs(RULES("dual-r"));
+	im.back = true;
+	ask(c, "GET %s", k);
+	asked_all(NEW, RECORDS " %s;MGET twinring:epoch %s", k, k);
+	silent(OLD);
+	sim_send(NEW, "*1\r\n%s*2\r\n%s%s", reads_back[_i].given, reads_back[_i].mark,
+		 reads_back[_i].at_source);
+	if (reads_back[_i].record) {
+		asked_all(OLD, RECORDS "-r %s;GET %s", k, k);
+		sim_send(OLD, "*1\r\n%s%s", reads_back[_i].record, reads_back[_i].at_owner);
+	}
+	if (!reads_back[_i].answer) {
+		silent(c);
+		answer_record(k, MARK);
+		asked(OLD, "GET %s", k);
+		sim_send(OLD, ONE);
+	}
+	sim_expect(c, "%s", reads_back[_i].answer ? reads_back[_i].answer : ONE);
+	nothing_left();
+}
+END_TEST
+
+START_TEST(a_key_that_is_back_is_read_although_its_source_fails)
+{
+	struct sock *c = start_runs(RULES("dual-r"));
+	ask_all(c, "GET %s;GET %s", k, k2);
+	sock_take(NEW, NEW->out_n);
+	NEW->eof = true;
+	sim_settle();
+	asked_all(OLD, RECORDS "-r %s %s;GET %s;GET %s", k, k2, k, k2);
+	sim_send(OLD, "*2\r\n" MARK NIL OWN OWN);
+	ck_assert(c->out_n > strlen(OWN) && memcmp(c->out, OWN "-", strlen(OWN) + 1) == 0);
+	sock_take(c, c->out_n);
+	nothing_left();
+}
+END_TEST
+
 START_TEST(one_read_in_256_imports_its_key)
 {
 	struct sock *c = start_runs(RULES("dual"));
@@ -2054,6 +2112,9 @@ int main(void)
 	tcase_add_loop_test(t, an_absent_key_takes_three_trips, 0, 2);
 	tcase_add_test(t, an_mget_is_one_command_at_each_server_also_when_a_part_imports);
 	tcase_add_test(t, a_write_waits_for_the_reads_before_it);
+	tcase_add_loop_test(t, a_read_on_the_way_back_asks_the_source_first, 0,
+			    sizeof(reads_back) / sizeof(reads_back[0]));
+	tcase_add_test(t, a_key_that_is_back_is_read_although_its_source_fails);
 	tcase_add_test(t, one_read_in_256_imports_its_key);
 	tcase_add_test(t, reads_in_hold_go_together);
 	tcase_add_loop_test(t, the_keys_of_one_turn_share_their_scripts, 0, 2);

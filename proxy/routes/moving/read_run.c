@@ -12,10 +12,11 @@ enum {
 	READS_PER_IMPORT = 256,
 };
 
-enum run_trip { TRIP_OWNERS, TRIP_SOURCES, TRIP_ABSENT, TRIP_NONE };
+enum run_trip { TRIP_BACK, TRIP_OWNERS, TRIP_SOURCES, TRIP_ABSENT, TRIP_NONE };
 
 enum member_state {
-	MEMBER_AT_OWNER, /* these three are the trip that it needs */
+	MEMBER_BACK, /* these four are the trip that it needs */
+	MEMBER_AT_OWNER,
 	MEMBER_AT_SOURCE,
 	MEMBER_ABSENT,
 	MEMBER_ANSWERED, /* in redis_flow.held */
@@ -50,12 +51,17 @@ static bool is_plain_read(const struct redis_flow *f)
 	       (is_mget(f) ? f->base.body.n == 0 : multi_parent(req) == NULL);
 }
 
+static bool is_on_way_back(const struct redis_flow *f)
+{
+	return f->moves_no_key && f->rule == REDIS_IMPORT && f->keys->back;
+}
+
 static bool may_leave_key(const struct redis_flow *f)
 {
 	if (f->key_count > 1 || !f->whole || f->base.parent->key_count > 1 || f->keys->lost)
 		return false;
 	if (f->rule == REDIS_HELD) return multi_parent(f->base.parent) == NULL;
-	return f->rule == REDIS_IMPORT && !f->keys->back && f->transition->rules.mark != NULL;
+	return f->rule == REDIS_IMPORT && f->transition->rules.mark != NULL;
 }
 
 /* The parts of an MGET all do the same. */
@@ -113,15 +119,20 @@ bool read_run_begin(struct redis_flow *head)
 {
 	if (!needs_run(head)) return false;
 	struct redis_flow *f = head;
-	head->run.trip = TRIP_OWNERS;
+	const struct redis_key *moving = NULL; /* slices turn back one by one: a run goes one way */
+	head->run.trip = TRIP_BACK;
 	for (uint32_t count = 1;; f = f->run.next, count++) {
 		struct redis_flow *next = (struct redis_flow *)f->base.behind;
+		if (f->moves_no_key) moving = f->keys;
 		const bool goes_on =
 		    next != NULL && may_join(head, next) &&
+		    (!moving || !next->moves_no_key || next->keys->back == moving->back) &&
 		    (count < RUN_READS_MAX || flow_is_sibling(&f->base, &next->base));
 		f->run.leader = head;
 		f->run.next = goes_on ? next : NULL;
-		f->run.state = f->rule == REDIS_HELD ? MEMBER_AT_SOURCE : MEMBER_AT_OWNER;
+		f->run.state = f->rule == REDIS_HELD ? MEMBER_AT_SOURCE
+			       : is_on_way_back(f)   ? MEMBER_BACK
+						     : MEMBER_AT_OWNER;
 		f->run.owner_breaks = f->base.owner->breaks;
 		f->run.source_breaks = f->moves_no_key ? f->keys->source->breaks : 0;
 		f->run.is_from_source = false;
@@ -202,7 +213,9 @@ static bool has_failed(struct run_call call, const struct answer *a)
 					   .err = a->err,
 					   .was_down = a->was_down,
 					   .server = a->server };
-		f->run.state = MEMBER_ANSWERED;
+		/* A key that is back needs no source. */
+		f->run.is_from_source = f->run.state == MEMBER_BACK;
+		f->run.state = f->run.is_from_source ? MEMBER_AT_OWNER : MEMBER_ANSWERED;
 	}
 	return true;
 }
@@ -276,6 +289,22 @@ static enum member_state judge_at_owner(struct redis_flow *f, enum redis_record 
 	return is_first ? MEMBER_AT_SOURCE : MEMBER_ABSENT;
 }
 
+/* For a key without a record. `sources`: the source's answer, or its error; it may change places
+ * with the owner's. */
+static enum member_state judge_on_way_back(struct redis_flow *f, int64_t found,
+					   struct answer *sources)
+{
+	if (f->run.is_from_source && (found == 0 || sources->err)) {
+		const struct answer owners = f->held;
+		f->held = *sources;
+		*sources = owners;
+		return MEMBER_ANSWERED;
+	}
+	if (found <= 0 || f->run.is_from_source || f->run.is_given) return MEMBER_IMPORTS;
+	imports_remember(f, false, f->run.owner_breaks);
+	return MEMBER_ANSWERED;
+}
+
 /* What is left of an owner's replies. */
 struct owner_replies {
 	struct slice rest;
@@ -310,6 +339,30 @@ static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 	return !resp_is_nil(values);
 }
 
+static void take_member(struct redis_flow *f, const struct answer *a, struct owner_replies *r,
+			struct resp_cursor *records)
+{
+	struct answer before = f->held;
+	f->held.buf = NULL;
+	int64_t found = take_owners_reply(f, a, r);
+	enum redis_record record = RECORD_NONE;
+	if (f->moves_no_key && records->left > 0) {
+		const struct redis_import im = redis_flow_import(f, f->keys);
+		record = redis_import_read_record(resp_next(records), &im);
+	} else if (found == 0) {
+		found = -1;
+	}
+	if (!f->moves_no_key) {
+		f->run.state = MEMBER_ANSWERED;
+	} else if (is_on_way_back(f) && record == RECORD_NONE) {
+		f->run.state = judge_on_way_back(f, found, &before);
+	} else if (f->run.state != MEMBER_IMPORTS) { /* the source may have answered first */
+		f->run.is_from_source = false;
+		f->run.state = judge_at_owner(f, record, found);
+	}
+	if (before.buf) buf_unref(before.buf);
+}
+
 static void take_from_owner(struct run_call call, const struct answer *a)
 {
 	struct owner_replies r = { .rest = a->bytes };
@@ -317,22 +370,7 @@ static void take_from_owner(struct run_call call, const struct answer *a)
 	bool needs_records = false;
 	CALL_FOREACH(f, call) needs_records |= f->moves_no_key;
 	if (needs_records && !resp_enter(resp_next_value(&r.rest), &records)) records.left = 0;
-	CALL_FOREACH(f, call)
-	{
-		const int64_t found = take_owners_reply(f, a, &r);
-		if (!f->moves_no_key) {
-			f->run.state = MEMBER_ANSWERED;
-			continue;
-		}
-		const struct redis_import im = redis_flow_import(f, f->keys);
-		const bool has_record = records.left > 0;
-		const enum redis_record record =
-		    has_record ? redis_import_read_record(resp_next(&records), &im) : RECORD_NONE;
-		/* In the last trip the source may have answered first. */
-		if (f->run.state != MEMBER_IMPORTS)
-			f->run.state =
-			    judge_at_owner(f, record, has_record || found > 0 ? found : -1);
-	}
+	CALL_FOREACH(f, call) take_member(f, a, &r, &records);
 }
 
 static void on_owner(struct frame *frame, struct request *req, const struct answer *a)
@@ -373,7 +411,9 @@ static void put_for_source(struct scratch *out, struct run_call call)
 static void judge_at_source(struct redis_flow *f, int64_t found)
 {
 	f->run.is_from_source = found > 0;
-	if (found != 0) {
+	if (found >= 0 && is_on_way_back(f)) {
+		f->run.state = MEMBER_AT_OWNER;
+	} else if (found != 0) {
 		f->run.state = found > 0 ? MEMBER_ANSWERED : MEMBER_IMPORTS;
 	} else if (f->rule == REDIS_IMPORT) {
 		f->run.state = MEMBER_ABSENT;
@@ -384,9 +424,8 @@ static void judge_at_source(struct redis_flow *f, int64_t found)
 	}
 }
 
-static void take_from_source(struct run_call call, const struct answer *a)
+static void take_from_source(struct run_call call, const struct answer *a, struct slice rest)
 {
-	struct slice rest = a->bytes;
 	struct resp_cursor values;
 	CALL_FOREACH(f, call)
 	{
@@ -416,7 +455,33 @@ static void take_from_source(struct run_call call, const struct answer *a)
 static void on_source(struct frame *frame, struct request *req, const struct answer *a)
 {
 	const struct run_call call = { frame->owner, true };
-	if (!has_failed(call, a)) take_from_source(call, a);
+	if (!has_failed(call, a)) take_from_source(call, a, a->bytes);
+	end_call(call, req);
+}
+
+/* --- at the source, on the way back ---------------------------------------------------------- */
+
+static void put_for_way_back(struct scratch *out, struct run_call call)
+{
+	const struct redis_import forward = { .mark = call.first->transition->rules.mark };
+	uint32_t count = 0;
+	CALL_FOREACH(f, call) count++;
+	redis_import_put_records(out, &forward, count);
+	CALL_FOREACH(f, call) resp_put_bulk(out, f->keys->name);
+	put_for_source(out, call);
+}
+
+static void on_way_back(struct frame *frame, struct request *req, const struct answer *a)
+{
+	const struct run_call call = { frame->owner, true };
+	if (!has_failed(call, a)) {
+		struct slice rest = a->bytes;
+		struct resp_cursor records;
+		if (!resp_enter(resp_next_value(&rest), &records)) records.left = 0;
+		CALL_FOREACH(f, call)
+		f->run.is_given = records.left == 0 || !resp_is_nil(resp_next(&records));
+		take_from_source(call, a, rest);
+	}
 	end_call(call, req);
 }
 
@@ -546,8 +611,9 @@ static void go_on(struct redis_flow *leader)
 	for (; leader->run.trip != TRIP_NONE; leader->run.trip++) {
 		const enum run_trip trip = leader->run.trip;
 		MEMBERS_FOREACH(f, leader) f->run.is_asked = f->run.state == (uint8_t)trip;
-		if (trip != TRIP_SOURCES) ask_servers(leader, false, put_for_owner, on_owner);
-		if (trip == TRIP_SOURCES) ask_servers(leader, true, put_for_source, on_source);
+		if (trip == TRIP_BACK) ask_servers(leader, true, put_for_way_back, on_way_back);
+		else if (trip == TRIP_SOURCES) ask_servers(leader, true, put_for_source, on_source);
+		else ask_servers(leader, false, put_for_owner, on_owner);
 		if (trip == TRIP_ABSENT) ask_servers(leader, true, put_for_absent, on_absent);
 		if (leader->run.open_calls > 0) return;
 	}

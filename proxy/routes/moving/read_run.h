@@ -10,9 +10,14 @@
  *   3. Keys that the source lacks are read at the owners again, and the sources are asked for kept
  *      copies. If nothing is found, the key was absent in the first trip.
  *
- * So all answers are of the first trip, in the client's order. A read that gets no answer in this
- * way imports its key, or is repeated. The reads behind it are then repeated, too, and so are all
- * parts of its MGET. In HOLD the sources are asked without the owners' word, and without a mark.
+ * In DUAL-R an owner may have loaded old values. So the sources are asked first, also whether they
+ * were given the keys. The owners' trip follows as above. A key without a record has its answer if
+ * just one server has it, unless that is the owner and the source was given the key.
+ *
+ * So all answers are of the owners' first trip, in the client's order. A read that gets no answer
+ * in this way imports its key, or is repeated. The reads behind it are then repeated, too, and so
+ * are all parts of its MGET. In HOLD the sources are asked without the owners' word, and without a
+ * mark.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flows.

@@ -135,6 +135,7 @@ struct run_member {
 	bool is_asked, is_sent;		      /* this trip is for it; a request has it */
 	bool is_open;			      /* a read behind it would be in the same run */
 	bool is_from_source;		      /* its answer */
+	bool is_given;			      /* on the way back: see struct redis_dump */
 };
 
 struct redis_flow {

@@ -57,3 +57,25 @@ def test_a_moved_key_needs_no_script_and_goes_back_in_an_abort(world, mode):
     pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
     pool.wait_at_rest("undone")
     assert first.resp("MGET", *others, *moved).count(b"\r\n4\r\n") == len(others + moved)
+
+
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+def test_reads_in_an_abort_move_few_keys(world, mode):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode=mode, moving={"keys_per_s": 1})
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    keys = [b"key%d" % i for i in range(2000)]
+    client.resp_all([("SET", key, 1) for key in keys] + [("HSET", b"h" + key, "f", 1)
+                                                         for key in keys])
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    client.resp_all([("SET", key, 2) for key in keys[:1000]])
+    client.resp_all([("HSET", b"h" + key, "f", 2) for key in keys[:1000]])
+    pool.abort()
+    pool.wait_phase("dual-r")
+    at_new = world.add(new.raw(timeout=60))
+    before = calls(at_new, "eval", "evalsha")
+    for words in lambda key: ("GET", key), lambda key: ("HGET", b"h" + key, "f"):
+        replies = [client.resp(*words(key)) for key in keys]
+        assert replies == [b"$1\r\n2\r\n"] * 1000 + [b"$1\r\n1\r\n"] * 1000
+    assert calls(at_new, "eval", "evalsha") - before < 400
