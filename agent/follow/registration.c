@@ -55,13 +55,17 @@ static bool report_final_dot(const struct registration *r)
 	return true;
 }
 
-static bool report_checkpoints(const struct registration *r)
+/* null: no proxy is known to lack them, but one has not answered yet. */
+static json_t *report_checkpoints(const struct registration *r)
 {
 	struct push_proxy proxies[PUSH_PROXIES_MAX];
 	const uint32_t count = push_list(r->host->push, proxies, PUSH_PROXIES_MAX);
-	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++)
-		if (!proxies[i].knows_checkpoints) return false;
-	return true;
+	bool is_known = true;
+	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++) {
+		if (proxies[i].ring_format == 0) is_known = false;
+		else if (!proxies[i].knows_checkpoints) return json_false();
+	}
+	return is_known ? json_true() : json_null();
 }
 
 /* The highest of all pools, and the lineage that it counts in: what a tree that was made anew or
@@ -92,7 +96,7 @@ static void report_self(struct registration *r)
 	    r->armed, "proxies", report_proxies(r));
 	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
 	json_object_set_new(doc, "final_dot", json_boolean(report_final_dot(r)));
-	json_object_set_new(doc, "checkpoints", json_boolean(report_checkpoints(r)));
+	json_object_set_new(doc, "checkpoints", report_checkpoints(r));
 	if (r->is_stopped) json_object_set_new(doc, "stopped", json_true());
 	if (r->faults.report) json_object_set(doc, "faults", r->faults.report);
 	if (json_object_size(r->faults.dns_warnings) > 0)

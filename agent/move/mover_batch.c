@@ -101,8 +101,7 @@ void mover_unlist_keys(struct mover_node *n, struct redis_texts keys)
 	if (count == 0) return;
 	redis_tags_put_remove(&request, &im,
 			      &(struct redis_texts){ scratch_slice(&entries), count });
-	if (server_conn_up(n->sink))
-		server_conn_ask(n->sink, SERVER_RESP, scratch_slice(&request), on_unlisted, NULL);
+	if (server_conn_up(n->sink)) mover_script_ask(n, n->sink, &request, on_unlisted, NULL);
 	scratch_fini(&entries);
 	scratch_fini(&request);
 }

@@ -20,11 +20,12 @@ enum {
 	MARK_BYTES = 48,
 	SEAL_AGAIN_US = 1000000, /* a cache may evict the list                              */
 	SCAN_COUNT = 1000,
-	SCAN_PAUSE_US = 4000,	/* between two, unless scripts wait: a SCAN takes about 1 ms */
-	ENTRIES_MAX = 1000,	/* in one request                                            */
-	REQUESTS_MAX = 64,	/* with more under way at one server, no scan goes on        */
-	ERRORS_MAX = 3,		/* after so many no transition waits for the list            */
-	REPORTED_MAX = 1000000, /* more than were scanned: most of them are deleted by now   */
+	SCAN_COUNT_PACKED = 100, /* a target needs about 2 ms to pack them */
+	SCAN_PAUSE_US = 4000,	 /* between two, unless scripts wait: a SCAN takes about 1 ms */
+	ENTRIES_MAX = 1000,	 /* in one request                                            */
+	REQUESTS_MAX = 64,	 /* with more under way at one server, no scan goes on        */
+	ERRORS_MAX = 3,		 /* after so many no transition waits for the list            */
+	REPORTED_MAX = 1000000,	 /* more than were scanned: most of them are deleted by now   */
 };
 
 enum list_state {
@@ -78,7 +79,7 @@ struct tag_list {
 	struct list_node *nodes;
 	uint32_t node_count;
 	const struct hash_cut *tags;
-	bool back, storage;
+	bool back, storage, may_pack;
 	char mark[MARK_BYTES], name[40];
 
 	/* Sets of slices, one bit for each. */
@@ -91,6 +92,7 @@ struct tag_list {
 	uint64_t at_us; /* when the next thing is due in this state */
 	char run[20];
 	bool tracks;	 /* all sources report, and have done so since before the scan */
+	bool packs;	 /* a target has packed entries */
 	bool is_down;	 /* a server does not answer */
 	bool was_behind; /* in the last turn */
 	uint32_t asked;	 /* requests without an answer, but for those that write to the list */
@@ -194,7 +196,10 @@ static void run_give_up(struct list_node *n)
 /* A seal under a mark that the server does not have is written again a second later. */
 static void on_written(void *ctx, const struct server_answer *a)
 {
+	int64_t how;
 	if (a->why || slice_begins(a->bytes, SLICE("-EPOCH "))) return;
+	if (resp_integer(a->bytes, &how) && how == TAGS_PACKED)
+		((struct list_node *)ctx)->list->packs = true;
 	if (slice_begins(a->bytes, SLICE("-NOROOM "))) run_give_up(ctx);
 	else if (resp_is_error(a->bytes)) run_fail(ctx, a->bytes);
 	else if (!redis_import_did(a->bytes)) run_fail(ctx, SLICE("it has lost the list"));
@@ -219,7 +224,7 @@ static void send_entries(struct list_node *n)
 	const struct redis_texts entries = { scratch_slice(&n->entries), n->entry_count };
 	struct scratch request = { 0 };
 	if (n->entry_count == 0) return;
-	redis_tags_put_add(&request, &im, n->list->run, &entries);
+	redis_tags_put_add(&request, &im, n->list->run, n->list->may_pack, &entries);
 	scratch_clear(&n->entries);
 	n->entry_count = 0;
 	send_request(n, &request, on_written);
@@ -361,7 +366,8 @@ static void scan_more(struct list_node *n)
 	struct scratch request = { 0 };
 	scratch_puts(&request, n->scan == SCAN_GIVEN ? SLICE("HSCAN ") : SLICE("SCAN"));
 	if (n->scan == SCAN_GIVEN) redis_import_put_name(&request, REDIS_MOVED_PREFIX, &forward);
-	scratch_printf(&request, " %s COUNT %d%s\r\n", n->cursor, SCAN_COUNT,
+	scratch_printf(&request, " %s COUNT %d%s\r\n", n->cursor,
+		       n->list->packs ? SCAN_COUNT_PACKED : SCAN_COUNT,
 		       n->scan == SCAN_KEPT ? " MATCH " REDIS_KEPT_PREFIX "*" : "");
 	n->scan_asked = true;
 	ask(n, &request, on_scan);
@@ -482,7 +488,7 @@ static void seal(struct tag_list *t, uint64_t now)
 	for (uint32_t i = 0; i < t->node_count && t->listed; i++) {
 		struct scratch request = { 0 };
 		if (!t->nodes[i].is_target) continue;
-		redis_tags_put_seal(&request, &im, t->run, t->listed & t->frozen);
+		redis_tags_put_seal(&request, &im, t->run, t->may_pack, t->listed & t->frozen);
 		send_request(&t->nodes[i], &request, on_written);
 	}
 }
@@ -630,6 +636,7 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 				.primaries = plan->primaries,
 				.pools = topology_copy_rings(plan->ring, plan->next),
 				.back = plan->back,
+				.may_pack = plan->may_pack,
 				.storage = plan->state->transition->rules.storage,
 				.was_behind = true };
 	t->pool[FROM] = &t->pools->pools[t->back];
@@ -654,12 +661,13 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 }
 
 /* Which keys move where depends on the epoch, and on the servers that are lost or, in a cache,
- * ejected. A new primary may lack entries, and reports to new connections only. */
+ * ejected. A new primary may lack entries, and reports to new connections only. An old proxy
+ * needs a list without packed entries. */
 static void put_about(struct scratch *out, const struct tag_list_plan *plan)
 {
 	const struct transition_rules *rules = &plan->state->transition->rules;
 	const struct pool_spec *pools[] = { plan->ring, plan->next };
-	scratch_printf(out, "%llu ", (unsigned long long)plan->state->epoch);
+	scratch_printf(out, "%llu %d ", (unsigned long long)plan->state->epoch, plan->may_pack);
 	scratch_printf(out, "%llu ", (unsigned long long)primary_watch_changes(plan->primaries));
 	for (int k = 0; k < 2; k++) {
 		for (uint32_t i = 0; i < pools[k]->server_count; i++) {

@@ -26,6 +26,7 @@ struct tag_list_plan {
 	const struct pool_state *state;	       /* in transition */
 	bool back;			       /* the list for the way back */
 	const struct primary_watch *primaries; /* must last as long as the list; may be NULL */
+	bool may_pack;			       /* every proxy reads packed entries */
 };
 
 struct tag_list_events {

@@ -11,7 +11,7 @@
 #include "common/proto/redis/redis_checkpoint.h"
 
 /* What Redis 7.0 needs for an entry in the list by hash tags besides its text, rounded up. */
-enum { LISTED_BYTES = 150 };
+enum { LISTED_BYTES = 150, PACKED_BYTES = 16 };
 
 enum { MIB = 1 << 20, BUFFER_BYTES = 256 << 10, SHOWN_MAX = 20 };
 
@@ -29,7 +29,7 @@ struct key_traffic {
 	bool is_emptied;		   /* it is new: the change first deletes what it holds */
 	uint32_t samples;		   /* sample keys that it owns as a source */
 	double in_bytes, out_bytes;
-	double record_bytes, kept_bytes, listed_bytes;
+	double record_bytes, kept_bytes, listed_bytes, packed_bytes;
 };
 
 static const struct redis_memory *known_memory(const struct peak_question *q,
@@ -88,6 +88,7 @@ static void add_sample(struct key_traffic *source, struct key_traffic *target)
 	target->in_bytes += bytes;
 	target->record_bytes += keys * (REDIS_RECORD_BYTES + (double)m->name_bytes);
 	target->listed_bytes += listed_bytes;
+	target->packed_bytes += keys * m->tagged_part * (PACKED_BYTES + 1.15 * m->name_bytes);
 }
 
 static void add_samples(const struct ring *from, const struct ring *to, struct key_traffic *all,
@@ -107,13 +108,13 @@ static void add_samples(const struct ring *from, const struct ring *to, struct k
 }
 
 /* The memory that a store's server needs if checkpoints free its records and kept copies. They also
- * shorten the list by tag. `peak`: without checkpoints. */
+ * shorten the list by tag, which a full server packs. `peak`: without checkpoints. */
 static double need_with_checkpoints(const struct peak_question *q, const struct key_traffic *t,
 				    double peak)
 {
 	const struct redis_memory *m = t->memory;
 	double need = (double)(m->used_bytes - (t->is_emptied ? m->data_bytes : 0));
-	need += fmax(t->listed_bytes, q->is_abort ? 0 : t->in_bytes);
+	need += fmax(t->packed_bytes, q->is_abort ? 0 : t->in_bytes);
 	if (t->in_bytes > 0 && !q->is_abort) need += t->in_bytes * spare_part + BUFFER_BYTES;
 	return fmin(peak, need + (double)redis_checkpoint_due_bytes((uint64_t)need));
 }

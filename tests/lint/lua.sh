@@ -14,7 +14,7 @@ macros=$(sed -nE 's/^#define ([A-Z]+_[A-Z_]+)[[:space:]].*/\1/p' common/proto/re
 check() { # FILES... OPTIONS...
 	# shellcheck disable=SC2086
 	luacheck "$@" --quiet --no-color --no-config --std lua51 --max-line-length 100 \
-		--read-globals redis cjson $macros
+		--read-globals redis cjson cmsgpack struct $macros
 }
 
 status=0

@@ -45,18 +45,24 @@ enum old_programs old_programs_without_final_dot(struct mirror *m)
 	return pending ? OLD_PROGRAMS_NOT_READ_YET : OLD_PROGRAMS_NONE;
 }
 
-/* This runs in each pass of a store's transition, so it does not parse the registrations. */
-bool old_programs_know_checkpoints(struct mirror *m)
+static bool says(const struct mirror_node *n, struct slice text)
 {
-	const struct slice claim = SLICE("\"checkpoints\":true");
+	return memmem(n->data.p, n->data.n, text.p, text.n) != NULL;
+}
+
+/* This runs in each pass of a transition, so it does not parse the registrations. */
+enum old_programs old_programs_without_checkpoints(struct mirror *m)
+{
 	char path[STORE_PATH_MAX];
 	const struct mirror_node *agents = mirror_list(m, "agents");
-	bool all_know = agents->state == MIRROR_OK;
+	bool pending = agents->state != MIRROR_OK;
 	for (uint32_t i = 0; i < agents->count; i++) {
 		snprintf(path, sizeof(path), "agents/%.255s", agents->names[i]);
 		const struct mirror_node *n = mirror_data(m, path);
-		all_know &= n->state == MIRROR_OK && n->data.n > 0 &&
-			    memmem(n->data.p, n->data.n, claim.p, claim.n) != NULL;
+		if (n->state != MIRROR_OK || n->data.n == 0 ||
+		    says(n, SLICE("\"checkpoints\":null")))
+			pending = true;
+		else if (!says(n, SLICE("\"checkpoints\":true"))) return OLD_PROGRAMS_FOUND;
 	}
-	return all_know;
+	return pending ? OLD_PROGRAMS_NOT_READ_YET : OLD_PROGRAMS_NONE;
 }

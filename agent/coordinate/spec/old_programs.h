@@ -21,7 +21,8 @@ enum old_programs old_programs_find(struct mirror *m, const struct pool_spec *wa
 				    struct err_at *why_out);
 /* Is there a program that cannot use a server's name with a final dot? */
 enum old_programs old_programs_without_final_dot(struct mirror *m);
-/* Have all hosts said that their proxies know checkpoints (redis_checkpoint.h)? */
-bool old_programs_know_checkpoints(struct mirror *m);
+/* Is there a proxy that knows no checkpoints (redis_checkpoint.h)? Nor does it read packed entries
+ * (redis_tags.h). */
+enum old_programs old_programs_without_checkpoints(struct mirror *m);
 
 #endif

@@ -68,7 +68,7 @@ struct jobs {
 	struct topology *ring, *next;
 	struct pool_state state;
 	struct moving_spec moving;
-	bool has_checkpoints;
+	bool has_checkpoints, may_pack_tags;
 	bool redis, paused, promote;
 	char mark[40];
 	bool is_marking; /* see jobs_marking() */
@@ -277,6 +277,7 @@ static void jobs_set_pace(struct jobs *j, const struct jobs_plan *plan)
 	const struct moving_spec was = j->moving;
 	j->moving = *m;
 	j->has_checkpoints = plan->has_checkpoints;
+	j->may_pack_tags = plan->may_pack_tags;
 	if (was.keys_per_s == m->keys_per_s && was.scrub_keys_per_s == m->scrub_keys_per_s &&
 	    was.bytes_per_s == m->bytes_per_s && was.latency_max_ms == m->latency_max_ms &&
 	    was.accept_worse == m->accept_worse && had_checkpoints == j->has_checkpoints)
@@ -757,7 +758,8 @@ bool jobs_list_tags(struct jobs *j, enum job_state check)
 	}
 	for (int back = 0; back < 2; back++) {
 		const struct tag_list_plan plan = { &j->ring->pools[0], &j->next->pools[0],
-						    &j->state, back, j->primaries };
+						    &j->state,		back,
+						    j->primaries,	j->may_pack_tags };
 		tag_list_follow(&j->tags[back], j->loop, &plan, &events);
 	}
 	return tag_list_is_behind(j->tags[t->back]);

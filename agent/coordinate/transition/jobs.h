@@ -33,6 +33,7 @@ struct jobs_plan {
 	const struct restart_watch *watch;     /* must last as long as jobs are run by this plan */
 	const struct primary_watch *primaries; /* the same; may be NULL */
 	bool has_checkpoints; /* a store, and no proxy is too old: mover_checkpoint.h */
+	bool may_pack_tags;   /* no proxy is known to be too old: redis_tags.h */
 };
 
 struct jobs_events {

@@ -65,7 +65,7 @@
 /* Name:     EPOCH
  * Content:  the moving keys by hash tag, if the pool allows scripts
  * Writer:   coordinator
- * Size:     150 bytes and the name for each key, with the tag twice
+ * Size:     150 bytes and the name for each key; 15 and the name once the server is half full
  * Lifetime: the change; an entry goes when the mover has moved its key */
 #define REDIS_TAGS_PREFIX RESP_OWN_PREFIX "tags:"
 

@@ -9,7 +9,9 @@
  *
  *   rRUN                                this run has begun, and nothing was lost since
  *   sMARK/SLICE                         a seal
- *   kSLICE HOST:PORT LENGTH:TAG=KEY     a key, with its source */
+ *   SMARK/SLICE                         a seal that counts packed entries; 0.3.0 does not see it
+ *   kSLICE HOST:PORT LENGTH:TAG=KEY     a key, with its source; its *group* ends before the '='
+ *   p...                                packed entries: lua/parts/read_leaf.lua */
 
 const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct pool_spec *next)
 {
@@ -65,30 +67,27 @@ void redis_tags_put_begin(struct scratch *out, const struct redis_import *im, co
 }
 
 void redis_tags_put_add(struct scratch *out, const struct redis_import *im, const char *run,
-			const struct redis_texts *entries)
+			bool may_pack, const struct redis_texts *entries)
 {
-	put_eval(out, lua_tags_add, im, run, 1 + entries->count);
+	put_eval(out, lua_tags_add, im, run, 2 + entries->count);
 	redis_import_put_number(out, im->keep);
+	redis_import_put_number(out, may_pack);
 	scratch_puts(out, entries->bytes);
 }
 
 void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, const char *run,
-			 uint32_t slices)
+			 bool may_pack, uint32_t slices)
 {
-	put_eval(out, lua_tags_seal, im, run, 1);
+	put_eval(out, lua_tags_seal, im, run, 2);
 	redis_import_put_number(out, slices);
+	redis_import_put_number(out, may_pack);
 }
 
 void redis_tags_put_remove(struct scratch *out, const struct redis_import *im,
 			   const struct redis_texts *entries)
 {
-	struct scratch list = { 0 };
-	redis_import_put_name(&list, REDIS_TAGS_PREFIX, im);
-	resp_put_head(out, '*', 2 + entries->count);
-	resp_put_bulk(out, SLICE("ZREM"));
-	resp_put_bulk(out, scratch_slice(&list));
+	put_eval(out, lua_tags_remove, im, "", entries->count);
 	scratch_puts(out, entries->bytes);
-	scratch_fini(&list);
 }
 
 void redis_tags_put_entry(struct scratch *out, const struct redis_tag *tag, struct slice key)

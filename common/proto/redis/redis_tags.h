@@ -14,6 +14,8 @@
  * On the way back a tag also has the keys that the source has recorded and deleted: a later import
  * of such a key would delete what a script has written.
  *
+ * A target that is half full packs the entries, unless a proxy is too old to read them.
+ *
  * The list may name keys that do not exist. It is safe to lose the whole list: the seals go with
  * it.
  *
@@ -52,14 +54,17 @@ bool redis_tag_of(struct slice key, const struct hash_cut *cut, const struct poo
 
 enum redis_tags_start { TAGS_ADD_TO_OLD, TAGS_FROM_EMPTY };
 
-/* Each appends one request, whose answer is 1; or 0 if the list of this run is gone. */
+enum { TAGS_PACKED = 2 };
+
+/* Each appends one request, whose answer is 1, or TAGS_PACKED for entries; or 0 if the list of this
+ * run is gone. `may_pack` must be the same for a whole run. */
 void redis_tags_put_begin(struct scratch *out, const struct redis_import *im, const char *run,
 			  enum redis_tags_start start);
 void redis_tags_put_add(struct scratch *out, const struct redis_import *im, const char *run,
-			const struct redis_texts *entries);
+			bool may_pack, const struct redis_texts *entries);
 /* `slices`: one bit for each. */
 void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, const char *run,
-			 uint32_t slices);
+			 bool may_pack, uint32_t slices);
 /* For keys that have left their source. The answer does not matter. */
 void redis_tags_put_remove(struct scratch *out, const struct redis_import *im,
 			   const struct redis_texts *entries);

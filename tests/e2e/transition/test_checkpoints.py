@@ -140,7 +140,6 @@ def test_a_checkpoint_begins_while_there_is_room_for_the_writes_of_its_time(worl
 
 @NAMES
 def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
-    """The old server has no room for the list by tag, so a script scans."""
     pool, old, new = full_pool(world, name, keys_per_s=4000, **options)
     client = world.add(pool.proxies[0].raw(timeout=60))
     pool.begin("expand", "p", new.text, "s1")
@@ -155,6 +154,7 @@ def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
     writer.check()
     assert values(client, name) == [VALUE] * KEYS
     assert not own_keys(old, rb"twinring:conflict.*")
+    assert "no room for the list" not in pool.agent.log()
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])

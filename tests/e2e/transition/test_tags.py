@@ -5,6 +5,7 @@ import threading
 import pytest
 
 from harness.env import wait_for
+from harness.last_release import LAST_VERSION, programs_of
 from harness.operated import OperatedPool
 from harness.redis_walk import RedisWalk
 from harness.wire import command, decode
@@ -83,13 +84,33 @@ def finish(pool, servers, state="ok"):
                   "the clean-up, and no key with two values")
 
 
-@pytest.mark.parametrize("mode, options, slices", [
-    ("storage", [], 1), ("storage", [], 16), ("storage", NO_TRACKING, 1), ("cache", [], 1)],
-    ids=["store", "slices", "no_tracking", "cache"])
-@pytest.mark.quick_cases("store", "cache")
-def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
+def fill_half(server):
+    """Such a server packs the list. The ballast is in another database."""
+    assert server.call("CONFIG", "SET", "maxmemory", "30mb") == b"+OK\r\n"
+    script = "redis.call('SELECT', 1) return redis.call('SETRANGE', 'ballast', 14e6, 'x')"
+    assert server.call("EVAL", script, 0) == b":14000001\r\n"
+
+
+def members(server, letter):
+    return [member for name in decode(server.call("KEYS", "twinring:tags:*"))
+            for member in decode(server.call("ZRANGE", name, 0, -1)) if member[:1] == letter]
+
+
+def scans_of_proxies(server):
+    return [entry for entry in decode(server.call("SLOWLOG", "GET", -1))
+            if entry[3][0] in (b"SCAN", b"HSCAN") and entry[3][-1] == b"2000"]
+
+
+@pytest.mark.parametrize("mode, options, slices, is_full", [
+    ("storage", [], 1, False), ("storage", [], 16, False), ("storage", NO_TRACKING, 1, False),
+    ("cache", [], 1, False), ("storage", [], 1, True), ("cache", [], 16, True)],
+    ids=["store", "slices", "no_tracking", "cache", "packed", "packed_slices"])
+@pytest.mark.quick_cases("store", "cache", "packed")
+def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices, is_full):
     """A client adds and takes jobs through all steps of the change and of its abort."""
     servers = world.redis(4, options=options)
+    for server in servers * is_full:
+        fill_half(server)
     pool, client = tagged_pool(world, servers[:2], mode, slices=slices, value_max=2000)
     queues = Queues(client, 12, 150, patient=slices > 1)
     queues.add(1, size=1000)
@@ -110,6 +131,7 @@ def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
         pool.begin("expand", "p", servers[2].text, "s2", servers[3].text, "s3")
         pool.wait(lambda: failures or (pool.transition().get("phase") == "dual"
                                        and "slices" not in pool.transition()), "DUAL")
+        assert is_full == any(members(server, b"p") or members(server, b"S") for server in servers)
         added = queues.added
         pool.wait(lambda: failures or queues.added > added + 50, "work at the new servers")
         pool.abort()
@@ -144,14 +166,62 @@ def test_the_list_shrinks_as_the_mover_brings_keys(world, mode):
 
 
 def test_a_list_that_would_fill_its_server_is_given_up(world):
+    """A proxy of the last release reads no packed entries."""
     old, new = world.redis(2, options=["--maxmemory", "6mb", "--maxmemory-policy", "noeviction"])
-    pool, client = tagged_pool(world, [old], "cache", keys_per_s=0)
+    pool = OperatedPool(world, "redis", [old], mode="cache", hash_tag="{}",
+                        programs=programs_of(LAST_VERSION))
+    pool.upgrade(pool.agent)
+    client = world.add(pool.proxies[0].raw(timeout=60))
     client.resp_all([("SET", "{%d}k" % i, 1) for i in range(45000)])
     pool.begin("replace", "p", "s0", new.text)
     pool.wait(lambda: "no room for the list" in pool.agent.log(), "the log")
     assert client.resp("EVAL", "return redis.call('INCR', KEYS[1] .. 'k')", 1, "{7}") == b":2\r\n"
     pool.wait_at_rest()
     assert decode(new.call("DBSIZE")) >= 45000
+
+
+def test_a_packed_list_is_small_and_has_each_key_of_each_tag(world):
+    """One tag has a third of the keys, and the others have one or two."""
+    old, new = world.redis(2)
+    fill_half(new)
+    pool, client = tagged_pool(world, [old], "cache")
+    keys = [b"{large}%d" % i for i in range(3000)]
+    keys += [b"{%d}\0\xff%d" % (i * 2 // 3, i) for i in range(6000)]
+    client.resp_all([("SET", key, 1) for key in keys])
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: members(new, b"S"), "the seal")
+    [name] = decode(new.call("KEYS", "twinring:tags:*"))
+    assert decode(new.call("MEMORY", "USAGE", name, "SAMPLES", 0)) < 30 * len(keys)
+    assert old.call("CONFIG", "SET", "slowlog-log-slower-than", 0,
+                    "slowlog-max-len", 10**6) == b"+OK\r\n"
+    count = "return redis.call('EXISTS', unpack(ARGV))"
+    assert client.resp("EVAL", count, 1, "{large}", *keys[:3000]) == b":3000\r\n"
+    some = keys[3000:4500]
+    replies = client.resp_all([("EVAL", count, 1, key[:key.index(b"}") + 1], key) for key in some])
+    assert set(replies) == {b":1\r\n"}
+    assert decode(new.call("EXISTS", *keys[4500:])) < 100 and not scans_of_proxies(old)
+    before = len(members(new, b"p"))
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=3000")
+    pool.wait(lambda: sum(map(len, members(new, b"p"))) < 20 * before, "the mover to empty it")
+
+
+def test_a_proxy_of_the_last_release_gets_a_plain_list(world):
+    old, new = world.redis(2)
+    fill_half(new)
+    pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}",
+                        moving={"keys_per_s": 1}, programs=programs_of(LAST_VERSION))
+    for process in pool.agent, pool.proxies[0]:
+        pool.upgrade(process)
+    queues = Queues(world.add(pool.proxies[1].raw(timeout=60)), 4, 50)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: members(new, b"s"), "the seal")
+    assert not members(new, b"p")
+    queues.take(50, list(queues.waiting)[:2])
+    pool.upgrade(pool.proxies[1])
+    pool.wait(lambda: members(new, b"S"), "a packed list")
+    queues.client = world.add(pool.proxies[1].raw(timeout=60))
+    queues.take_all()
+    finish(pool, [new])
 
 
 def test_a_script_waits_for_no_scan(world):

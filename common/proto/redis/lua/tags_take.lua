@@ -8,6 +8,28 @@ local all_slices = 16 -- as the slice of `group`
 local moved = { unpack(ARGV, 5) }
 
 --include parts/wrong_mark.lua
+--include parts/set_packed.lua
+
+-- Appends packed keys of the group `prefix` to `keys`, until these are `most`.
+local function read_packed(prefix, keys, most)
+	local hash = group_hash(prefix)
+	local _, _, tag = split_entry(prefix)
+	local place = group_place(hash)
+	local from = '[p' .. place
+	while #keys < most do
+		local leaf, bound, entries = read_leaf(list, from)
+		for _, entry in ipairs(entries) do
+			-- The look for the tag keeps out a group that has the same hash.
+			if #keys < most and entry:sub(1, 6) == hash and entry:find(tag, 7, true) then
+				table.insert(keys, entry:sub(7))
+			end
+		end
+		if not leaf or bound:sub(1, 8) ~= place then
+			return
+		end
+		from = '(' .. leaf
+	end
+end
 
 local refusal = wrong_mark(epoch_key, mark)
 if refusal then
@@ -19,16 +41,25 @@ if first == all_slices then
 	first, last = 0, all_slices - 1
 end
 local keys = {}
+local most = 128
+local is_packed = read_leaf(list, '[p') ~= nil
 for i = first, last do
 	local prefix = 'k' .. i .. source_and_tag
 	for _, key in ipairs(moved) do
 		redis.call('ZREM', list, prefix .. '=' .. key)
+		if is_packed then
+			set_packed(list, prefix, key, false)
+		end
 	end
-	if not redis.call('ZSCORE', list, 's' .. mark .. '/' .. i) then
+	local seal = mark .. '/' .. i
+	if not (redis.call('ZSCORE', list, 's' .. seal) or redis.call('ZSCORE', list, 'S' .. seal)) then
 		return redis.call('EXISTS', list)
 	end
+	if is_packed then
+		read_packed(prefix, keys, most)
+	end
 	local from, to = '[' .. prefix .. '=', '(' .. prefix .. '>'
-	for _, member in ipairs(redis.call('ZRANGEBYLEX', list, from, to, 'LIMIT', 0, 128 - #keys)) do
+	for _, member in ipairs(redis.call('ZRANGEBYLEX', list, from, to, 'LIMIT', 0, most - #keys)) do
 		table.insert(keys, member:sub(#prefix + 2))
 	end
 end
