@@ -20,12 +20,12 @@ enum {
 	MARK_BYTES = 48,
 	SEAL_AGAIN_US = 1000000, /* a cache may evict the list                              */
 	SCAN_COUNT = 1000,
-	SCAN_COUNT_PACKED = 100, /* a target needs about 2 ms to pack them */
-	SCAN_PAUSE_US = 4000,	 /* between two, unless scripts wait: a SCAN takes about 1 ms */
-	ENTRIES_MAX = 1000,	 /* in one request                                            */
-	REQUESTS_MAX = 64,	 /* with more under way at one server, no scan goes on        */
-	ERRORS_MAX = 3,		 /* after so many no transition waits for the list            */
-	REPORTED_MAX = 1000000,	 /* more than were scanned: most of them are deleted by now   */
+	PACKED_AT_ONCE = 100,	/* entries from one scan: a target packs them in about 2 ms */
+	SCAN_PAUSE_US = 4000,	/* between two, unless scripts wait: a SCAN takes about 1 ms */
+	ENTRIES_MAX = 1000,	/* in one request                                            */
+	REQUESTS_MAX = 64,	/* with more under way at one server, no scan goes on        */
+	ERRORS_MAX = 3,		/* after so many no transition waits for the list            */
+	REPORTED_MAX = 1000000, /* more than were scanned: most of them are deleted by now   */
 };
 
 enum list_state {
@@ -58,6 +58,7 @@ struct list_node {
 	bool synced;		   /* it has reported our own write */
 	enum list_scan scan;
 	bool scan_asked;
+	uint32_t scan_count; /* the COUNT of its next scan */
 	char cursor[REDIS_CURSOR_MAX];
 	struct scratch entries; /* for this target, not sent yet */
 	uint64_t entry_count;
@@ -340,6 +341,7 @@ static void scan_choose(struct list_node *n, enum list_scan first)
 	n->scan = first;
 	while (n->scan != SCAN_OVER && !is_to_scan(n, n->scan)) n->scan++;
 	snprintf(n->cursor, sizeof(n->cursor), "0");
+	n->scan_count = PACKED_AT_ONCE;
 }
 
 static void on_scan(void *ctx, const struct server_answer *a)
@@ -352,10 +354,14 @@ static void on_scan(void *ctx, const struct server_answer *a)
 		run_fail(n, a->bytes);
 		return;
 	}
+	uint32_t added = 0;
 	while (found.names.bytes.n > 0) {
-		n->list->scanned += add_key(n, resp_text(resp_next_value(&found.names.bytes)));
+		added += add_key(n, resp_text(resp_next_value(&found.names.bytes)));
 		if (n->scan == SCAN_GIVEN) resp_next_value(&found.names.bytes); /* its value */
 	}
+	n->list->scanned += added;
+	const uint32_t fitting = n->scan_count * PACKED_AT_ONCE / (added + 1) + 1;
+	n->scan_count = n->list->packs && fitting < SCAN_COUNT ? fitting : SCAN_COUNT;
 	memcpy(n->cursor, found.cursor, sizeof(n->cursor));
 	if (strcmp(n->cursor, "0") == 0) scan_choose(n, n->scan + 1);
 }
@@ -366,8 +372,7 @@ static void scan_more(struct list_node *n)
 	struct scratch request = { 0 };
 	scratch_puts(&request, n->scan == SCAN_GIVEN ? SLICE("HSCAN ") : SLICE("SCAN"));
 	if (n->scan == SCAN_GIVEN) redis_import_put_name(&request, REDIS_MOVED_PREFIX, &forward);
-	scratch_printf(&request, " %s COUNT %d%s\r\n", n->cursor,
-		       n->list->packs ? SCAN_COUNT_PACKED : SCAN_COUNT,
+	scratch_printf(&request, " %s COUNT %u%s\r\n", n->cursor, n->scan_count,
 		       n->scan == SCAN_KEPT ? " MATCH " REDIS_KEPT_PREFIX "*" : "");
 	n->scan_asked = true;
 	ask(n, &request, on_scan);

@@ -757,9 +757,12 @@ bool jobs_list_tags(struct jobs *j, enum job_state check)
 		return false;
 	}
 	for (int back = 0; back < 2; back++) {
-		const struct tag_list_plan plan = { &j->ring->pools[0], &j->next->pools[0],
-						    &j->state,		back,
-						    j->primaries,	j->may_pack_tags };
+		const struct tag_list_plan plan = { .ring = &j->ring->pools[0],
+						    .next = &j->next->pools[0],
+						    .state = &j->state,
+						    .back = back,
+						    .primaries = j->primaries,
+						    .may_pack = j->may_pack_tags };
 		tag_list_follow(&j->tags[back], j->loop, &plan, &events);
 	}
 	return tag_list_is_behind(j->tags[t->back]);
