@@ -9,7 +9,11 @@
 
 enum {
 	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
-	RUNNING_MAX = 4,
+	RUNNING_MAX = 4,   /* if a server is distant; else one */
+	DISTANT_US = 2000,
+	/* After a request, a server is left alone for as long as it has worked. A comparison only
+	 * reports, and all nodes may run one at once: it leaves so many times as much. */
+	COMPARE_PAUSES = 4,
 	/* Clients wait behind our scripts, and a script that times out does its work in vain. So a
 	 * step this slow halves the keys of a request, and any other step adds CALL_KEYS_MIN. */
 	SLOW_STEP_US = 250000,
@@ -36,7 +40,7 @@ struct heal_batch {
 	uint32_t rests;
 	uint64_t asked_us, busy_us; /* the pending requests; the time of all earlier ones */
 	uint64_t rest_us;	    /* when the last rest began; 0: there was none */
-	struct io_timer timer;
+	struct io_timer timer, pause_timer;
 	batch_done_fn *done;
 	void *ctx;
 	struct looked_key *keys;
@@ -49,10 +53,17 @@ static void go_on(struct heal_batch *b);
 
 /* --- memory ---------------------------------------------------------------------------------- */
 
+static uint32_t running_max(const struct healer *h)
+{
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		if (s->dest != NULL && s->fastest_poll_us > DISTANT_US) return RUNNING_MAX;
+	return 1;
+}
+
 static void start_due_batches(struct healer *h)
 {
-	for (struct heal_batch *b = TAILQ_FIRST(&h->batches);
-	     b != NULL && h->running < RUNNING_MAX;) {
+	const uint32_t most = running_max(h);
+	for (struct heal_batch *b = TAILQ_FIRST(&h->batches); b != NULL && h->running < most;) {
 		if (!b->is_due) {
 			b = TAILQ_NEXT(b, entry);
 			continue;
@@ -87,6 +98,15 @@ static void on_rested(int fd, short what, void *owner)
 	start_due_batches(b->healer);
 }
 
+static void on_paused(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct heal_batch *b = owner;
+	struct healer *h = b->healer;
+	go_on(b);
+	start_due_batches(h);
+}
+
 struct heal_batch *heal_batch_new(struct healer *h, struct batch_order order)
 {
 	struct heal_batch *b = xcalloc(1, sizeof(*b));
@@ -94,6 +114,7 @@ struct heal_batch *heal_batch_new(struct healer *h, struct batch_order order)
 	b->order = order;
 	b->era = h->era;
 	io_timer_init(&b->timer, &h->core->loop, on_rested, b);
+	io_timer_init(&b->pause_timer, &h->core->loop, on_paused, b);
 	TAILQ_INSERT_TAIL(&h->batches, b, entry);
 	return b;
 }
@@ -102,6 +123,7 @@ static void batch_free(struct heal_batch *b)
 {
 	TAILQ_REMOVE(&b->healer->batches, b, entry);
 	io_timer_stop(&b->timer);
+	io_timer_stop(&b->pause_timer);
 	KEYS_FOREACH(k, b)
 	{
 		RACKS_FOREACH (rack, b->healer->all) scratch_fini(&k->copies[rack].notes);
@@ -263,6 +285,23 @@ static void adapt_call_size(struct healer *h, uint64_t step_us)
 	h->call_keys_max = keys < CALL_KEYS_MIN ? CALL_KEYS_MIN : keys < CALL_KEYS_MAX ? keys : 0;
 }
 
+static uint64_t later(uint64_t a_us, uint64_t b_us)
+{
+	return a_us > b_us ? a_us : b_us;
+}
+
+/* The time on the network, and behind our earlier request, is not work for this one. */
+static void spare_server(const struct heal_batch *b, struct heal_server *s)
+{
+	const uint64_t now_us = core_now(b->healer->core);
+	const uint64_t began_us = later(b->asked_us + s->fastest_poll_us, s->worked_us);
+	uint64_t work_us = later(now_us, began_us) - began_us;
+	if (work_us > SLOW_STEP_US) work_us = SLOW_STEP_US;
+	s->worked_us = now_us;
+	s->spared_us = later(s->spared_us, now_us) +
+		       work_us * (b->order.job == JOB_COMPARE ? COMPARE_PAUSES : 1);
+}
+
 static void on_reply(void *ctx, const struct heal_reply *reply)
 {
 	struct batch_call *call = ctx;
@@ -272,6 +311,7 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 	if (b->era == h->era && b->step == STEP_PUT) take_put(call, reply->server, elements);
 	else if (b->era == h->era && b->step != STEP_DONE) take_look(call, reply->server, elements);
 	free(call);
+	spare_server(b, reply->server);
 	if (--b->pending > 0) return;
 	const uint64_t step_us = core_now(h->core) - b->asked_us;
 	b->busy_us += step_us;
@@ -407,6 +447,17 @@ static enum key_step next_step(struct heal_batch *b)
 	return first;
 }
 
+/* True: the batch goes on later, and keeps its place. */
+static bool pauses(struct heal_batch *b)
+{
+	const uint64_t now_us = core_now(b->healer->core);
+	uint64_t until_us = now_us;
+	for (const struct heal_server *s = b->healer->servers; s != NULL; s = s->next)
+		until_us = later(until_us, s->spared_us);
+	if (until_us > now_us) io_timer_set(&b->pause_timer, until_us - now_us);
+	return until_us > now_us;
+}
+
 static void go_on(struct heal_batch *b)
 {
 	while (b->pending == 0) {
@@ -415,6 +466,7 @@ static void go_on(struct heal_batch *b)
 			return;
 		}
 		const enum key_step step = next_step(b);
+		if (step < STEP_REST && pauses(b)) return;
 		if (step == STEP_REST) {
 			b->healer->running--;
 			b->rests++;

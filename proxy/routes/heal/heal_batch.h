@@ -10,7 +10,7 @@
  * A store that is being filled first gets each key that it does not have, without a look.
  *
  * Only a few batches talk to the servers at a time, and each request is small. So healing does not
- * fill a slow link.
+ * fill a slow link. A pause after each request leaves a server time for its clients.
  *
  * Threads:   the worker's own.
  * Ownership: a batch copies its keys, and frees itself at its end.

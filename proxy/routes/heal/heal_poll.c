@@ -244,6 +244,9 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 		s->facts.back_us = core_now(h->core);
 		board_alarm(h->core->heal.board);
 	}
+	const uint64_t took_us = core_now(h->core) - s->sent_us;
+	if (reply->is_good && (s->fastest_poll_us == 0 || took_us < s->fastest_poll_us))
+		s->fastest_poll_us = took_us;
 	s->facts.polled_us = s->sent_us;
 	s->sent_us = 0;
 	if (s->dest == NULL) return;

@@ -30,11 +30,12 @@ void status_begin_catch_up(struct healer *h)
 
 /* A rolling restart waits for this. If the next node stopped sooner, two copies would lack writes,
  * or no copy would be a source. The node waits only while another rack can serve its clients; a
- * store with data only for a rack of its own site. */
+ * store with data only for a rack of its own site that has missed nothing. */
 static bool own_store_is_behind(struct healer *h)
 {
 	const struct heal_server *own = h->own_store;
-	bool has_source = false, has_near = false, is_named = false;
+	bool has_source = false;
+	uint32_t unmarked = 0, named = 0;
 	bool can_compare = own->facts.mark[0] != '\0';
 	if (!h->is_informed) return true;
 	if (own->facts.refuses_polls) return false;
@@ -45,9 +46,11 @@ static bool own_store_is_behind(struct healer *h)
 		can_compare &= heal_server_is_ready(s) && s->facts.mark[0] == '\0';
 		if (!heal_server_is_ready(s)) continue;
 		has_source |= !heal_server_is_filling(s);
-		has_near |= (heal_site_of(h, own->rack) & rack_bit(s->rack)) != 0;
-		is_named |= (s->facts.noted & rack_bit(own->rack)) != 0;
+		if (s->facts.mark[0] == '\0') unmarked |= rack_bit(s->rack);
+		named |= s->facts.noted & ~rack_bit(s->rack);
 	}
+	const bool is_named = (named & rack_bit(own->rack)) != 0;
+	const bool has_near = (heal_site_of(h, own->rack) & unmarked & ~named) != 0;
 	if (own->facts.is_filling) return has_source && own->rests[JOB_FILL].until != UINT32_MAX;
 	if (!can_compare && (!is_named || own->rests[JOB_NOTES].ticks > 0)) h->catch_up_until = 0;
 	return has_near && h->ticks < h->catch_up_until;

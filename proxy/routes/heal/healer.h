@@ -51,7 +51,8 @@ struct heal_server {
 	uint64_t sent_us;	     /* the open poll; 0: there is none */
 	uint32_t sent_tick;
 	uint64_t answered_us;
-	uint64_t flushes; /* calls of FLUSHALL and FLUSHDB, as of its last answer */
+	uint64_t fastest_poll_us; /* the time on the network; 0: not known */
+	uint64_t flushes;	  /* calls of FLUSHALL and FLUSHDB, as of its last answer */
 	char birth[HEAL_TEXT_MAX];
 	/* It had no notes for these racks before its restart. So those in its snapshot are old. */
 	uint32_t settled;
@@ -76,6 +77,9 @@ struct heal_server {
 	uint64_t late_us[HEAL_RACKS_MAX]; /* when the newest such write began */
 	uint32_t awaited, told_awaited;
 	uint64_t told_oldest_us, told_us;
+
+	/* heal_batch.c: its last reply, and until when it serves only its clients */
+	uint64_t worked_us, spared_us;
 
 	/* heal_walk.c */
 	struct {

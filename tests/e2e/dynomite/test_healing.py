@@ -1,5 +1,6 @@
 """Missed writes reach their copies by themselves: deploy/doc/concepts/healing.md."""
 
+import re
 import threading
 import time
 
@@ -458,6 +459,24 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
     assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]
 
 
+def test_the_retries_of_a_failed_write_count_once_in_the_own_rack(world):
+    cluster = started(world, [1, 1, 1])
+    own = cluster.nodes[0]
+    c = world.add(own.raw())
+    c.resp_all([("RPUSH", "jobs", 1, 2, 3, 4), ("SET", "balance", 100), ("HSET", "h", "a", 1)])
+    wait_equal(cluster)
+    writes = [("LTRIM", "jobs", 1, -1), ("DECRBY", "balance", 10), ("RPUSH", "new", 1),
+              ("SADD", "seen", 1)]
+    assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
+    replies = c.resp_all([*writes, *writes, ("HSET", "h", "b", 2)])
+    assert all(reply.startswith(b"-UNCONFIRMED") for reply in replies)
+    assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
+    wait_reported(cluster, ["jobs", "balance", "new", "seen"])
+    wait_for(lambda: own.store.call("HGET", "h", "b") == bulk(b"2"), 60, "the mend of the hash")
+    assert [decode(reply) for reply in c.resp_all(writes)[1:]] == [90, 1, 1]
+    assert decode(c.resp("LRANGE", "jobs", 0, -1)) == [b"2", b"3", b"4"]
+
+
 @pytest.mark.parametrize("size", [1, 2], ids=["own store", "store of another node"])
 def test_a_pipeline_whose_store_is_down_runs_whole_in_the_other_racks(world, size):
     cluster = started(world, [size, 1, 1], stores=saving_stores(world, size + 2))
@@ -521,14 +540,54 @@ def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):
     cluster = started(world, [1, 1])
     own, other = cluster.nodes
     c = world.add(own.raw())
-    assert c.resp("INCR", "ids") == b":1\r\n"
+    assert c.resp("SET", "k", "old") == OK
     wait_equal(cluster)
     refuse_mends(own)
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
-    assert c.resp("INCR", "ids").startswith(b"-UNCONFIRMED")
+    assert c.resp("SET", "k", "failed").startswith(b"-UNCONFIRMED")
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
     wait_for(lambda: notes(other, own) == known_keys(own) == 1, 20, "the note")
-    assert c.resp("INCR", "ids") == b":2\r\n"
+    assert c.resp("GET", "k") == bulk(b"old")
+
+
+def test_a_site_whose_racks_are_all_behind_is_ready(world):
+    cluster = started(world, {"east": [1, 1], "west": [1]})
+    *east, west = cluster.nodes
+    c = world.add(west.raw())
+    c.resp("SET", "k", "old")
+    wait_equal(cluster)
+    for node in east:
+        node.proxy.kill()
+        # With this lease of another worker, nobody mends the store.
+        node.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}")
+    c.resp("SET", "k", "new")
+    wait_for(lambda: all(notes(west, node) == 1 for node in east), 60, "the notes")
+    for node in east:
+        node.start()
+    for node in east:
+        wait_for(lambda n=node: known_keys(n) > 0, 20, "the first polls")
+        wait_polled(node)
+        assert node.proxy.http("/readyz")[0] == 200
+
+
+def test_a_comparison_leaves_a_healthy_store_most_of_its_time(world):
+    cluster = started(world, [1, 1], stores=saving_stores(world, 2))
+    healthy, restarted = cluster.nodes
+    fill = "for i = 1, 1000 do redis.call('HSET', KEYS[1], 'field:' .. i, i) end"
+    world.add(healthy.raw(timeout=60)).resp_all([("EVAL", fill, 1, f"h{i}") for i in range(200)])
+    wait_for(lambda: restarted.store.call("EXISTS", "h199") == b":1\r\n", 60, "the last write")
+    assert restarted.store.call("SAVE") == OK
+    empty(restarted)
+    wait_for(lambda: mark_of(restarted), 60, "the mark")
+    with healthy.store.raw() as c:
+        def scripts_us():
+            return int(re.search(rb"evalsha:calls=\d+,usec=(\d+)", c.resp("INFO", "all"))[1])
+        before = scripts_us()
+        wait_for(lambda: scripts_us() > before + 20000, 60, "the comparison")
+        began, before = time.monotonic(), scripts_us()
+        wait_for(lambda: not mark_of(restarted), 240, "its end")
+        share = (scripts_us() - before) / 1e6 / (time.monotonic() - began)
+    assert 0 < share < 0.33
 
 
 def test_a_busy_key_is_not_read_from_another_site_for_good(world):
