@@ -448,12 +448,14 @@ static enum key_step next_step(struct heal_batch *b)
 }
 
 /* True: the batch goes on later, and keeps its place. */
-static bool pauses(struct heal_batch *b)
+static bool pauses(struct heal_batch *b, enum key_step step)
 {
+	const uint32_t target = rack_bit(b->order.target);
+	const uint32_t asked = step == STEP_PUT ? target : step == STEP_READ ? ~target : UINT32_MAX;
 	const uint64_t now_us = core_now(b->healer->core);
 	uint64_t until_us = now_us;
 	for (const struct heal_server *s = b->healer->servers; s != NULL; s = s->next)
-		until_us = later(until_us, s->spared_us);
+		if (asked & rack_bit(s->rack)) until_us = later(until_us, s->spared_us);
 	if (until_us > now_us) io_timer_set(&b->pause_timer, until_us - now_us);
 	return until_us > now_us;
 }
@@ -466,7 +468,7 @@ static void go_on(struct heal_batch *b)
 			return;
 		}
 		const enum key_step step = next_step(b);
-		if (step < STEP_REST && pauses(b)) return;
+		if (step < STEP_REST && pauses(b, step)) return;
 		if (step == STEP_REST) {
 			b->healer->running--;
 			b->rests++;
