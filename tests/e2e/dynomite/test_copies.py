@@ -382,7 +382,9 @@ def test_a_rack_that_was_stopped_during_30000_writes(world, protocol, level):
                 c.send(b"".join(b"set %s 0 0 1024\r\n%s\r\n" % (k, value)
                                 for k in keys[at:at + 100]))
                 assert c.exactly(800) == b"STORED\r\n" * 100
-    wait_for(lambda: cluster.nodes[0].count("missed_writes") > 0, 30, "writes to be given up")
+    # The first writes lie in the sockets of the stopped nodes, which still read them.
+    wait_for(lambda: cluster.nodes[0].count("missed_writes") > len(keys) // 2, 90,
+             "writes to be given up")
     for process in stopped:
         process.popen.send_signal(signal.SIGCONT)
 
