@@ -13,7 +13,9 @@ enum write_kind {
 	KIND_DELETES,
 	KIND_SET,
 	KIND_IDLE_IF_BLANK,
+	KIND_TAKES,	      /* the same, and the client needs the reply */
 	KIND_CREATES,	      /* the same, and it does nothing to a key that exists */
+	KIND_TELLS,	      /* it may change the key with any reply, which the client needs */
 	KIND_STORES_IN_FIRST, /* the other keys are read */
 	KIND_STORES_IN_SECOND,
 };
@@ -32,15 +34,19 @@ static const uint8_t kinds[RESP_COUNT] = {
 	[RESP_EXPIRE] = KIND_IDLE_IF_BLANK, [RESP_PEXPIRE] = KIND_IDLE_IF_BLANK,
 	[RESP_EXPIREAT] = KIND_IDLE_IF_BLANK, [RESP_PEXPIREAT] = KIND_IDLE_IF_BLANK,
 	[RESP_PERSIST] = KIND_IDLE_IF_BLANK, [RESP_GETEX] = KIND_IDLE_IF_BLANK,
-	[RESP_HSETNX] = KIND_IDLE_IF_BLANK, [RESP_RENAMENX] = KIND_IDLE_IF_BLANK,
-	[RESP_GETDEL] = KIND_IDLE_IF_BLANK, [RESP_SMOVE] = KIND_IDLE_IF_BLANK,
-	[RESP_LPOP] = KIND_IDLE_IF_BLANK, [RESP_RPOP] = KIND_IDLE_IF_BLANK,
-	[RESP_LMPOP] = KIND_IDLE_IF_BLANK, [RESP_LMOVE] = KIND_IDLE_IF_BLANK,
-	[RESP_RPOPLPUSH] = KIND_IDLE_IF_BLANK, [RESP_XREADGROUP] = KIND_IDLE_IF_BLANK,
-	[RESP_ZPOPMIN] = KIND_IDLE_IF_BLANK, [RESP_ZPOPMAX] = KIND_IDLE_IF_BLANK,
-	[RESP_ZMPOP] = KIND_IDLE_IF_BLANK,
 
-	[RESP_SETNX] = KIND_CREATES, [RESP_MSETNX] = KIND_CREATES,
+	[RESP_SETNX] = KIND_CREATES, [RESP_MSETNX] = KIND_CREATES, [RESP_HSETNX] = KIND_TAKES,
+	[RESP_RENAMENX] = KIND_TAKES, [RESP_GETDEL] = KIND_TAKES, [RESP_SMOVE] = KIND_TAKES,
+	[RESP_LPOP] = KIND_TAKES, [RESP_RPOP] = KIND_TAKES, [RESP_LMPOP] = KIND_TAKES,
+	[RESP_LMOVE] = KIND_TAKES, [RESP_RPOPLPUSH] = KIND_TAKES, [RESP_XREADGROUP] = KIND_TAKES,
+	[RESP_ZPOPMIN] = KIND_TAKES, [RESP_ZPOPMAX] = KIND_TAKES, [RESP_ZMPOP] = KIND_TAKES,
+
+	[RESP_EVAL] = KIND_TELLS, [RESP_EVALSHA] = KIND_TELLS, [RESP_FCALL] = KIND_TELLS,
+	[RESP_GETSET] = KIND_TELLS, [RESP_HGETDEL] = KIND_TELLS, [RESP_XCLAIM] = KIND_TELLS,
+	[RESP_XAUTOCLAIM] = KIND_TELLS,
+	[RESP_ZREM] = KIND_TELLS, [RESP_SREM] = KIND_TELLS, /* queues claim a job with them */
+	[RESP_RENAME] = KIND_TELLS, /* a second try would overwrite what the first has moved */
+	[RESP_LTRIM] = KIND_TELLS, [RESP_ZREMRANGEBYRANK] = KIND_TELLS, /* it would remove more */
 
 	[RESP_SINTERSTORE] = KIND_STORES_IN_FIRST, [RESP_SUNIONSTORE] = KIND_STORES_IN_FIRST,
 	[RESP_SDIFFSTORE] = KIND_STORES_IN_FIRST, [RESP_ZINTERSTORE] = KIND_STORES_IN_FIRST,
@@ -69,7 +75,7 @@ static bool has_word(struct slice sent, const char *word)
 /* Commands that servers have taught the proxy have ids beyond the table. */
 static enum write_kind kind_of(const struct op_info *info)
 {
-	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_CHANGES;
+	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_TELLS;
 }
 
 /* A condition may be met in one copy only. With GET, the reply does not tell. */
@@ -90,9 +96,11 @@ enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, u
 	case KIND_DELETES: return EFFECT_DELETES;
 	case KIND_SET: return effect_of_set(sent, is_blank);
 	case KIND_CREATES: return is_blank ? EFFECT_NONE : EFFECT_CREATES;
-	case KIND_IDLE_IF_BLANK: return is_blank ? EFFECT_NONE : EFFECT_CHANGES;
+	case KIND_IDLE_IF_BLANK:
+	case KIND_TAKES: return is_blank ? EFFECT_NONE : EFFECT_CHANGES;
 	case KIND_STORES_IN_FIRST: return key == 0 ? EFFECT_CHANGES : EFFECT_NONE;
 	case KIND_STORES_IN_SECOND: return key == 0 ? EFFECT_NONE : EFFECT_CHANGES;
+	case KIND_TELLS:
 	case KIND_CHANGES: break;
 	}
 	return EFFECT_CHANGES;
@@ -130,18 +138,12 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 	return most;
 }
 
-bool resp_may_run_twice(const struct op_info *info, struct slice sent)
+bool resp_needs_reply(const struct op_info *info, struct slice sent)
 {
-	switch (info->id) {
-	case RESP_HSET:
-	case RESP_HMSET:
-	case RESP_HDEL:
-	case RESP_EXPIRE:
-	case RESP_PEXPIRE:
-	case RESP_EXPIREAT:
-	case RESP_PEXPIREAT: return true;
-	default: return resp_effect_of(info, sent, 0, false) >= EFFECT_REPLACES;
-	}
+	const enum write_kind kind = kind_of(info);
+	if (kind == KIND_SET) return has_word(sent, "nx") || has_word(sent, "get");
+	return info->access == OP_WRITE &&
+	       (kind == KIND_TAKES || kind == KIND_CREATES || kind == KIND_TELLS);
 }
 
 bool resp_runs_script(const struct op_info *info)

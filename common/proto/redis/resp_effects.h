@@ -37,9 +37,10 @@ uint64_t resp_blank_results(struct slice sent, struct slice reply);
 enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_limits *limits,
 					 struct slice sent, uint64_t blanks, struct slice key);
 
-/* True for a write that does no harm if it runs, its client gets an error, and sends it again. Not
- * so INCR or LTRIM; nor a pop, SET NX or SADD, whose client may need the first reply. */
-bool resp_may_run_twice(const struct op_info *info, struct slice sent);
+/* True if the write does harm when it runs and its client does not get the reply: a pop loses its
+ * element, SET NX blocks its own retry, and the retry of LTRIM removes other elements. Scripts
+ * count too. */
+bool resp_needs_reply(const struct op_info *info, struct slice sent);
 /* A script may have written before it ends in an error. */
 bool resp_runs_script(const struct op_info *info);
 

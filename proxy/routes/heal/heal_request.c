@@ -175,10 +175,10 @@ static bool has_command(const struct fan *f, command_test_fn *passes)
 	return has;
 }
 
-/* That holds for reads, too: a transaction may remove what it has read. */
-static bool must_run_once(const struct op_info *info, struct slice sent, uint32_t key_count)
+/* A transaction that reads may remove what it has read. */
+static bool needs_reply(const struct op_info *info, struct slice sent, uint32_t key_count)
 {
-	return key_count > 0 && !resp_may_run_twice(info, sent);
+	return key_count > 0 && (info->access == OP_READ || resp_needs_reply(info, sent));
 }
 
 static bool mixes_keys(const struct op_info *info, struct slice sent, uint32_t key_count)
@@ -239,12 +239,12 @@ void heal_write_note(struct heal_write *w)
 	w->missed = w->failed;
 }
 
-/* The client has got an error, so the copies may become equal either way. But the client may send
- * the write again, so it spreads only if it may run twice. */
+/* The client has got an error, so the copies may become equal either way. But a pop must not
+ * spread: the client will ask again, and needs the element. */
 static void note_failed_write(const struct heal_write *w)
 {
 	const uint32_t holders = w->good != 0 ? w->good : w->doubt & -w->doubt;
-	if (has_command(w->fan, must_run_once)) doubt_racks(w, w->good | w->doubt);
+	if (has_command(w->fan, needs_reply)) doubt_racks(w, w->good | w->doubt);
 	else
 		note_keys(
 		    w,

@@ -459,22 +459,20 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
     assert c.resp_all([("LPOP", "jobs"), ("SET", "lock", "a", "NX")]) == [bulk(b"1"), OK]
 
 
-def test_the_retries_of_a_failed_write_count_once_in_the_own_rack(world):
+def test_the_retries_of_a_failed_trim_take_no_job_from_the_own_rack(world):
     cluster = started(world, [1, 1, 1])
     own = cluster.nodes[0]
     c = world.add(own.raw())
-    c.resp_all([("RPUSH", "jobs", 1, 2, 3, 4), ("SET", "balance", 100), ("HSET", "h", "a", 1)])
+    c.resp_all([("RPUSH", "jobs", 1, 2, 3, 4), ("ZADD", "due", 1, "a", 2, "b", 3, "c")])
     wait_equal(cluster)
-    writes = [("LTRIM", "jobs", 1, -1), ("DECRBY", "balance", 10), ("RPUSH", "new", 1),
-              ("SADD", "seen", 1)]
+    trims = [("LTRIM", "jobs", 1, -1), ("ZREMRANGEBYRANK", "due", 0, 0)]
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
-    replies = c.resp_all([*writes, *writes, ("HSET", "h", "b", 2)])
-    assert all(reply.startswith(b"-UNCONFIRMED") for reply in replies)
+    assert all(reply.startswith(b"-UNCONFIRMED") for reply in c.resp_all(trims * 2))
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
-    wait_reported(cluster, ["jobs", "balance", "new", "seen"])
-    wait_for(lambda: own.store.call("HGET", "h", "b") == bulk(b"2"), 60, "the mend of the hash")
-    assert [decode(reply) for reply in c.resp_all(writes)[1:]] == [90, 1, 1]
+    wait_reported(cluster, ["jobs", "due"])
+    assert c.resp_all(trims) == [OK, b":1\r\n"]
     assert decode(c.resp("LRANGE", "jobs", 0, -1)) == [b"2", b"3", b"4"]
+    assert decode(c.resp("ZRANGE", "due", 0, -1)) == [b"b", b"c"]
 
 
 @pytest.mark.parametrize("size", [1, 2], ids=["own store", "store of another node"])
@@ -540,14 +538,14 @@ def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):
     cluster = started(world, [1, 1])
     own, other = cluster.nodes
     c = world.add(own.raw())
-    assert c.resp("SET", "k", "old") == OK
+    assert c.resp("INCR", "ids") == b":1\r\n"
     wait_equal(cluster)
     refuse_mends(own)
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 1) == OK
-    assert c.resp("SET", "k", "failed").startswith(b"-UNCONFIRMED")
+    assert c.resp("INCR", "ids").startswith(b"-UNCONFIRMED")
     assert own.store.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK
     wait_for(lambda: notes(other, own) == known_keys(own) == 1, 20, "the note")
-    assert c.resp("GET", "k") == bulk(b"old")
+    assert c.resp("INCR", "ids") == b":2\r\n"
 
 
 def test_a_site_whose_racks_are_all_behind_is_ready(world):
