@@ -79,3 +79,12 @@ def test_reads_in_an_abort_move_few_keys(world, mode):
         replies = [client.resp(*words(key)) for key in keys]
         assert replies == [b"$1\r\n2\r\n"] * 1000 + [b"$1\r\n1\r\n"] * 1000
     assert calls(at_new, "eval", "evalsha") - before < 400
+
+
+def test_a_run_id_that_an_old_coordinator_has_left_is_deleted(world):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage")
+    assert old.call("SET", "twinring:moved:1:1.2", "a run id") == b"+OK\r\n"
+    pool.begin("expand", "p", new.text, "s1")
+    pool.wait_at_rest()
+    pool.wait(lambda: old.call("EXISTS", "twinring:moved:1:1.2") == b":0\r\n", "the clean-up")

@@ -8,10 +8,12 @@ local cursor = ARGV[2]
 
 --include parts/replicate_effects.lua
 --include parts/digits.lua
+--include parts/drop_run_ids.lua
 --include parts/exists.lua
 --include parts/half_copy.lua
 
 local EPOCHS = 16
+local USUAL_STEPS = 40 -- of a transition
 local SCAN_COUNT = 200
 
 local function drop_kept_copies(id)
@@ -46,6 +48,8 @@ local function drop_some(forward)
 		redis.call('UNLINK', REDIS_MOVED_PREFIX .. id, REDIS_TAGS_PREFIX .. id)
 		redis.call('UNLINK', REDIS_ROOM_PREFIX .. id, REDIS_SAVED_PREFIX .. id)
 	end
+	-- A coordinator of 0.3.0 leaves these when it writes the next transition's mark.
+	drop_run_ids(forward .. '.' .. USUAL_STEPS)
 end
 
 local mark = redis.call('GET', epoch_key)
