@@ -119,14 +119,14 @@ bool read_run_begin(struct redis_flow *head)
 {
 	if (!needs_run(head)) return false;
 	struct redis_flow *f = head;
-	const struct redis_key *moving = NULL; /* slices turn back one by one: a run goes one way */
+	const struct redis_flow *reader = NULL; /* slices turn back in turn: a run goes one way */
 	head->run.trip = TRIP_BACK;
 	for (uint32_t count = 1;; f = f->run.next, count++) {
 		struct redis_flow *next = (struct redis_flow *)f->base.behind;
-		if (f->moves_no_key) moving = f->keys;
+		if (f->moves_no_key) reader = f;
 		const bool goes_on =
 		    next != NULL && may_join(head, next) &&
-		    (!moving || !next->moves_no_key || next->keys->back == moving->back) &&
+		    (!reader || !next->moves_no_key || next->keys->back == reader->keys->back) &&
 		    (count < RUN_READS_MAX || flow_is_sibling(&f->base, &next->base));
 		f->run.leader = head;
 		f->run.next = goes_on ? next : NULL;
