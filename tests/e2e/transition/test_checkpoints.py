@@ -154,8 +154,7 @@ def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
     writer.check()
     assert values(client, name) == [VALUE] * KEYS
     assert not own_keys(old, rb"twinring:conflict.*")
-    if "no room for the list" in pool.agent.log():
-        pytest.xfail("the packed list can fill the old server before a checkpoint makes room")
+    assert "no room for the list" not in pool.agent.log()
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
