@@ -10,7 +10,7 @@ local moved = { unpack(ARGV, 5) }
 --include parts/wrong_mark.lua
 --include parts/set_packed.lua
 
--- Appends packed keys of the group `prefix` to `keys`, until these are `most`.
+-- Appends packed keys of the group `prefix` to `keys`, until it has `most` of them.
 local function read_packed(prefix, keys, most)
 	local hash = group_hash(prefix)
 	local _, _, tag = split_entry(prefix)
@@ -19,7 +19,7 @@ local function read_packed(prefix, keys, most)
 	while #keys < most do
 		local leaf, bound, entries = read_leaf(list, from)
 		for _, entry in ipairs(entries) do
-			-- The look for the tag keeps out a group that has the same hash.
+			-- Two groups may have the same hash, so the key must also contain the tag.
 			if #keys < most and entry:sub(1, 6) == hash and entry:find(tag, 7, true) then
 				table.insert(keys, entry:sub(7))
 			end

@@ -4,8 +4,8 @@
 local element_bytes = { zset = 100, hash = 50, set = 50 }
 
 -- At the source. Returns the dump of `name` and its size in bytes. Returns nil if the key has to go
--- in pieces: it is large, or the server does not allow DUMP or MEMORY. Pieces cost the servers ten
--- times as much, so the largest dump takes about as long as two of them.
+-- in pieces: it is large, or the server does not allow DUMP or MEMORY. Pieces cost the servers up
+-- to ten times as much CPU, so a key with many small elements is dumped whole.
 local function dump(name, kind, max_bytes)
 	local length = length_command[kind] and redis.call(length_command[kind], name) or 0
 	local size = length

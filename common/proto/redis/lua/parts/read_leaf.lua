@@ -6,7 +6,7 @@
 --   leaf   'p', its bound, and an array of entries in MessagePack
 --   entry  6 bytes of its group's hash, and the key
 
--- Returns the first leaf from `from` on, which ZRANGEBYLEX takes; its bound; and its entries.
+-- Returns the next leaf, its bound and its entries. `from` is the minimum for ZRANGEBYLEX.
 local function read_leaf(list, from)
 	local leaf = redis.call('ZRANGEBYLEX', list, from, '(q', 'LIMIT', 0, 1)[1]
 	if not leaf then

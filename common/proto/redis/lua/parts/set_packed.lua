@@ -60,7 +60,7 @@ local function set_packed(list, group, key, is_listed)
 	end
 end
 
--- Returns the group, the key and the tag of a plain entry. Of a group and '=', the key is empty.
+-- Returns the group, the key and the tag of a plain entry. A group alone has an empty key.
 local function split_entry(text)
 	local length, at = text:match('^k%d+ .-:%d+ (%d+):()')
 	return text:sub(1, at + length - 1), text:sub(at + length + 1), text:sub(at, at + length - 1)
