@@ -122,13 +122,21 @@ static void look(struct mover_node *n, uint64_t now_us)
 	look_at_key(n, "GET", REDIS_ROOM_PREFIX, false, look_on_given);
 }
 
+/* An abort lists each moved key by its tag at the old server, and there is no checkpoint meanwhile.
+ * So a kept copy counts with its entry, which is smaller than a record. */
+static int64_t copy_bytes(const struct mover *m)
+{
+	const bool has_tags = redis_tags_cut(&m->pools->pools[0], &m->pools->pools[1]) != NULL;
+	return REDIS_KEPT_BYTES + (has_tags && !m->back ? RECORD_BYTES : 0);
+}
+
 static bool needs_checkpoint(const struct mover_node *n)
 {
 	const struct node_checkpoint *c = &n->checkpoint;
 	const uint64_t limit = c->memory.limit_bytes;
 	const int64_t records = c->record_count - c->lasting_count;
 	const int64_t copies = c->given_count - c->given_before;
-	const int64_t bytes = records * RECORD_BYTES + (copies > 0 ? copies * REDIS_KEPT_BYTES : 0);
+	const int64_t bytes = records * RECORD_BYTES + (copies > 0 ? copies * copy_bytes(n->m) : 0);
 	const uint64_t used = c->memory.used_bytes;
 	if (limit == 0 || bytes <= (int64_t)redis_checkpoint_due_bytes(limit)) return false;
 	/* Clients add records during a checkpoint, and a large one takes long. So it begins while

@@ -157,6 +157,21 @@ def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
     assert "no room for the list" not in pool.agent.log()
 
 
+def test_kept_copies_leave_room_for_the_list_of_an_abort(world):
+    name = b"{%05d}:the-profile-of-this-very-customer"
+    pool, old, new = full_pool(world, name, keys_per_s=1, hash_tag="{}")
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    setting(new, "maxmemory", "100mb")
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    # The copies of these keys add 2 % to the old server, and their entries would add 7 %.
+    assert set(client.resp_all([("SET", name % i, VALUE) for i in range(9000)])) == {OK}
+    pool.wait(lambda: info(old, "used_memory") < 0.88 * info(old, "maxmemory"), "a checkpoint")
+    pool.abort()
+    pool.wait_phase("dual-r")
+    assert "no room for the list" not in pool.agent.log()
+
+
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 def test_keys_that_the_source_never_had_get_no_records(world, policy):
     """Unless the source may have evicted them."""

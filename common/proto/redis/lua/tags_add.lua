@@ -24,7 +24,7 @@ local member_bytes = 100 -- what a member of a sorted set costs besides its text
 local entry_bytes = member_bytes + #ARGV[first_entry]
 local bytes = redis.call('ZCARD', list) * entry_bytes * (packs and 7 or 1) -- a leaf is larger
 local new_bytes = (#ARGV - first_entry) * entry_bytes / (packs and 5 or 1)
-local is_nearly_full = is_store and used and used + new_bytes > 0.99 * limit
+local is_nearly_full = is_store and used and used + new_bytes > 0.97 * limit
 if is_nearly_full and bytes > 0.01 * limit or used and not packs and bytes > 0.8 * limit then
 	redis.call('UNLINK', list)
 	return redis.error_reply('NOROOM the list would fill this server')
