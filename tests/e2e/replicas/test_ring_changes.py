@@ -7,6 +7,7 @@ from harness.env import wait_for
 from harness.relay import ChaosRelay
 from harness.replicated_store import KEYS, Store, keys_of, label_of, stays
 from harness.sentinels import Sentinel
+from harness.tagged import fill_half, members
 from harness.wire import bulk
 
 SLOWLY = {"keys_per_s": 20}
@@ -143,13 +144,18 @@ def test_a_server_without_replicas_is_replaced_by_one_with_replicas(world, plane
 
 
 @pytest.mark.slow
-def test_a_script_finds_the_keys_of_its_tag_after_a_promotion(world, plane):
+@pytest.mark.parametrize("seal", [b"s", b"S"], ids=["plain", "packed"])
+def test_a_script_finds_the_keys_of_its_tag_after_a_promotion(world, plane, seal):
     store = Store(world, plane, [2, 2], 1, hash_tag="{}")
+    target = store.shards[1]
+    if seal == b"S":
+        fill_half(target.primary(), *(s for s in target.copies if s is not target.primary()))
     tags = [f"{{t{i}}}" for i in range(40)]
     with store.proxy.raw() as c:
         assert set(c.resp_all([("SET", tag + "hidden", tag) for tag in tags])) == {b"+OK\r\n"}
     store.want(store.shards, moving={"keys_per_s": 1})
     store.wait_phase("dual")
+    wait_for(lambda: members(target.primary(), seal), 20, "the seal")
     for shard in store.shards:
         kill_primary(store, shard).restart()
     with store.proxy.raw() as c:

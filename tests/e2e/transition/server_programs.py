@@ -12,6 +12,7 @@ from harness.operated import OperatedPool
 from harness.proxy import servers_of
 from harness.sample_memcached import MemcachedSample
 from harness.sample_redis import RedisSample
+from harness.tagged import Queues, fill_half, members
 
 GIVEN = programs.given()
 MODES = {"redis": ("storage", "cache"), "memcached": ("cache",)}
@@ -132,3 +133,21 @@ def test_a_pool_of_all_programs(world, used, mode):
     trial.change(("shrink", "p", f"s{n}"), s[:n] + s[n + 1:])
     trial.change_and_abort(("replace", "p", "s1", s[n].text), [s[n]], s[:n] + s[n + 1:])
     trial.sample.check()
+
+
+@pytest.mark.parametrize("seal", [b"s", b"S"], ids=["plain", "packed"])
+@pytest.mark.parametrize("program", [p for p in GIVEN if p.protocol == "redis"],
+                         ids=lambda p: p.name)
+def test_scripts_find_the_keys_of_their_tag(world, program, seal):
+    old, new = programs.start(world, program, 2)
+    if seal == b"S":
+        fill_half(new)
+    pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}",
+                        moving={"keys_per_s": SLOW})
+    queues = Queues(world.add(pool.proxies[0].raw(timeout=60)), 8, 100)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: members(new, seal), "the seal")
+    queues.take(50, list(queues.waiting)[:4])
+    pool.abort()
+    pool.wait_phase("dual-r")
+    queues.take_all()
