@@ -29,7 +29,6 @@ class Unattended:
     def __init__(self, arguments, folder):
         self.arguments, self.folder, self.counts = arguments, folder, Counter()
         self.pool, self.coordinator, self.has_ended = None, "host0", False
-        self.phases = []  # (when the status showed it, the phase)
 
     def is_over(self):
         return time.monotonic() > self.journal.began + self.arguments.seconds
@@ -68,7 +67,6 @@ class Unattended:
             try:
                 status = json.loads(text)
                 self.pool = status["pools"][0]
-                self.phases.append((time.monotonic(), (self.pool["transition"] or {}).get("phase")))
                 self.coordinator = status["coordinator"] or self.coordinator
                 text = f"{self.summary()}; coordinator {status['coordinator']}"
             except (ValueError, LookupError):
@@ -179,8 +177,7 @@ class Unattended:
         (site.logs / "decisions").write_text(site.account())
         site.close()
         write_histories(application, self.journal)
-        judge = Judge(application, self.actions.absences, self.phases, self.counts, a.slow)
-        findings = judge.findings()
+        findings = Judge(application, self.actions.absences, self.counts, a.slow).findings()
         findings += [("STUCK", stuck, None, None)] * bool(stuck)
         findings += [("ENDED", f"{p.name}, with {p.own_ends}", None, None)
                      for p in site.programs() if p.own_ends]

@@ -12,9 +12,9 @@ FOLLOW_S = 3  # until the proxy of an agent that is back has the present ring
 class Judge:
     """A finding is (rule, text, first command, last command)."""
 
-    def __init__(self, application, absences, phases, counts, slow):
+    def __init__(self, application, absences, counts, slow):
         self.application, self.absences, self.counts = application, absences, counts
-        self.phases, self.slow = phases, slow
+        self.slow = slow
 
     def absences_at(self, c):
         return [a for a in self.absences if a.host is c.host and a.began < c.ended
@@ -28,19 +28,9 @@ class Judge:
         return any(a.was_coordinator and 0 < c.began - a.began
                    < (FOLLOW_S if a.in_good_order else ELECTION_S) for a in self.absences)
 
-    def was_copied_without_session(self, read, last_change):
-        """While memcached keys move, a read at the old server stores its value at the new one."""
-        first = next(c for c in self.application.history[read.key]
-                     if c.outcome == "hit" and c.text == read.text and c.began >= last_change.ended)
-        phases = [phase for at, phase in self.phases if at < first.began]
-        return (self.application.site.protocol == "memcached" and self.had_no_session(first)
-                and phases[-1:] in (["dual"], ["dual-r"]))
-
     def excuse(self, read, store, changes):
         binding = [c for c in changes if not self.had_no_session(c)]
         if self.had_no_session(read) or self.had_no_session(store) or not binding:
-            return "old by a host without a session"
-        if self.was_copied_without_session(read, binding[-1]):
             return "old by a host without a session"
         # If a client had read the value before a change, then the write was not late.
         was_late = store.failed and not any(c.text == read.text and c.ended <= binding[-1].began
