@@ -225,7 +225,9 @@ def test_files_with_statistics(site):
 
     prefix = f"libmcrouter.mcrouter.{site.port}."
     wait_for(lambda: read("stats").get(prefix + "cmd_set_count") == 1, 5, "the count")
-    stats = read("stats")
+    # The proxy may have read that file's other figures before the `set`. Take the next file.
+    site.stats_file(f"mcrouter.{site.port}.stats").unlink()
+    stats = wait_for(lambda: read("stats"), 5, "the next file")
     assert all(k.startswith(prefix) and type(v) in (int, float) for k, v in stats.items())
     assert stats[prefix + "num_servers_up"] == 1 and stats[prefix + "cmd_set"] > 0
     assert read("startup_options")["pid"] == str(site.proxy.pid)
