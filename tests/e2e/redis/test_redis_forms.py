@@ -119,7 +119,9 @@ def comparable(name, form, reply):
         return reply[:1]
     if name in ("sort", "sort_ro") and has(form, b"ALPHA") and reply[:1] == b"*":
         # Redis compares up to the first NUL, and its hash seed breaks the ties.
-        return [value and value.partition(b"\0")[0] for value in decode(reply)]
+        values = decode(reply)
+        order = [value and value.partition(b"\0")[0] for value in values]
+        return order if has(form, b"LIMIT") else (order, sorted(map(repr, values)))
     if name in UNORDERED and reply[:1] in b"*~%":
         values = decode(reply)
         return sorted(map(repr, values.items() if isinstance(values, dict) else values))
