@@ -19,6 +19,7 @@
 enum {
 	REFUSED_RETRY_MS = 60000,
 	LEASE_INTERVAL_MIN_MS = 10,
+	ATTENDED_MS = 3000, /* it ends before our session can, and before held keys are given up */
 	WHY_MAX = 256,
 	MISSING_POLL_MS = 100, /* a process that ends takes a moment */
 	STAYS_AWAY_MS = 3000,  /* a service manager starts one again after a second */
@@ -282,20 +283,24 @@ void push_withhold(struct push *p, bool withholds)
 	TAILQ_FOREACH (e, &p->entries, link) push_peer_topology(e->peer, false);
 }
 
-static void push_renew(struct push *p)
+static void push_renew(struct push *p, bool is_attended)
 {
 	struct push_entry *e;
 	uint32_t interval_ms = p->env.lease_ms / 3;
+	if (p->env.walks && interval_ms > ATTENDED_MS / 3) interval_ms = ATTENDED_MS / 3;
+	p->env.attended_until_us = is_attended ? clock_boot_us() + ATTENDED_MS * 1000ULL : 1;
 	if (interval_ms < LEASE_INTERVAL_MIN_MS) interval_ms = LEASE_INTERVAL_MIN_MS;
 	io_timer_set(&p->lease, interval_ms * 1000ULL);
 	TAILQ_FOREACH (e, &p->entries, link)
 		if (!push_peer_foreign(e->peer)) push_peer_lease(e->peer);
 }
 
+/* An agent that has stalled may have lost its session, so it waits for the tree's next answer. */
 static void push_on_lease(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
-	push_renew(owner);
+	struct push *p = owner;
+	push_renew(p, clock_boot_us() < p->env.attended_until_us);
 }
 
 void push_lease(struct push *p, uint32_t lease_ms, uint64_t until_us)
@@ -305,7 +310,7 @@ void push_lease(struct push *p, uint32_t lease_ms, uint64_t until_us)
 	p->env.lease_ms = lease_ms;
 	p->env.until_us = until_us;
 	if (!lease_ms) io_timer_stop(&p->lease);
-	else if (other) push_renew(p);
+	else if (other) push_renew(p, true);
 }
 
 bool push_end_proxies(struct push *p)

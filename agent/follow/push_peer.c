@@ -205,7 +205,7 @@ static uint32_t peer_lease_ms(const struct push_peer *p, uint64_t now)
 
 void push_peer_lease(struct push_peer *p)
 {
-	char text[96];
+	char text[160];
 	uint64_t now = clock_boot_us();
 	uint32_t lease_ms = peer_lease_ms(p, now);
 	if (lease_ms && p->held_us) peer_apply(p);
@@ -213,8 +213,10 @@ void push_peer_lease(struct push_peer *p)
 	if (!lease_ms || p->renewing || !push_peer_up(p)) return;
 	if (!follows && p->lease_until_us <= now) return;
 	int n = snprintf(text, sizeof(text),
-			 "{\"lease_ms\":%u,\"lease_until_us\":%llu,\"version\":%llu}", lease_ms,
-			 (unsigned long long)(now + lease_ms * 1000ULL),
+			 "{\"lease_ms\":%u,\"lease_until_us\":%llu,\"attended_until_us\":%llu,"
+			 "\"version\":%llu}",
+			 lease_ms, (unsigned long long)(now + lease_ms * 1000ULL),
+			 (unsigned long long)p->env->attended_until_us,
 			 (unsigned long long)p->acked.order[PUSH_KEY_VERSION]);
 	p->renewed_us = now;
 	p->renewed_ms = lease_ms;

@@ -102,3 +102,9 @@ bool core_is_fenced(const struct core *core, const struct transition *t)
 	if (t->lease_ms == 0) return false;
 	return clock_boot_us() >= __atomic_load_n(core->lease_until_us, __ATOMIC_RELAXED);
 }
+
+bool core_is_unattended(const struct core *core)
+{
+	const uint64_t until_us = __atomic_load_n(core->attended_until_us, __ATOMIC_RELAXED);
+	return until_us != 0 && clock_boot_us() >= until_us;
+}

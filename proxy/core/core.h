@@ -59,6 +59,8 @@ struct core {
 	struct spool *spool;	 /* of all workers: deletes for servers that are down; or NULL */
 	/* Atomic, main's: until when this proxy may act on a transition; 0: never granted. */
 	const uint64_t *lease_until_us;
+	/* The same: the agent will renew the lease before then; 0: it has named no time. */
+	const uint64_t *attended_until_us;
 
 	struct buf_pool bufs;
 	struct freelist requests; /* request.c */
@@ -145,5 +147,7 @@ struct buf *core_read_buffer(struct core *core);
 
 /* This proxy has lost touch: it may act on keys that move no more. */
 bool core_is_fenced(const struct core *core, const struct transition *t);
+/* The agent is overdue. The lease may still hold, but ejections may pass this proxy by. */
+bool core_is_unattended(const struct core *core);
 
 #endif

@@ -50,6 +50,7 @@ struct worker_shared {
 	uint64_t started_us;		  /* wall clock */
 	const char *client_name;	  /* of our connections to servers; NULL: none */
 	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
+	uint64_t attended_until_us;	  /* atomic; see struct core */
 	struct spool *spool;		  /* deletes for servers that are down; or NULL */
 	char *journal_folder;		  /* routes/heal/heal_journal.h; NULL: none */
 	struct heal_board heal_board;	  /* it has its own lock */

@@ -380,6 +380,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	w->core.spool = shared->spool;
 	w->core.scripts = stats_scripts(shared->stats);
 	w->core.lease_until_us = &shared->lease_until_us;
+	w->core.attended_until_us = &shared->attended_until_us;
 	w->core.servers.on_meta = meta_on_change;
 	w->core.retry.hooks = &retry_hooks;
 	w->core.retry.on_stray_pop = put_back_stray;

@@ -311,6 +311,9 @@ static enum err control_lease_renew(void *ctx, const json_t *params, json_t **re
 		return ERR_INVALID;
 	}
 	proxy_lease(p, ms);
+	const json_int_t attended_us =
+	    json_integer_value(json_object_get(params, "attended_until_us"));
+	__atomic_store_n(&p->shared.attended_until_us, (uint64_t)attended_us, __ATOMIC_RELAXED);
 	enum err e = ms > 0 ? proxy_confirm(p, where_out) : ERR_NONE;
 	if (e == ERR_NONE) *result_out = topology_state(p);
 	return e;

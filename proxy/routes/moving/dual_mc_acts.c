@@ -537,6 +537,14 @@ static struct slice mc_placeholder_lifetime(const struct mc_flow *f)
 	return t_is_last ? f->ask.exptime : f->ask.vivify;
 }
 
+/* Other hosts may have given the source up, and delete nothing there any more. A copy would then
+ * bring an old value to all of them. Without a lease, the read goes on as if another held it. A
+ * read that wants a cas needs the copy, as only the owner's cas is good. */
+static bool mc_reads_without_copy(const struct mc_flow *f)
+{
+	return f->ask.kind == MC_KIND_GET && !f->ask.wants_cas && core_is_unattended(f->base.core);
+}
+
 static void mc_promote(struct mc_flow *f)
 {
 	struct slice token;
@@ -544,7 +552,8 @@ static void mc_promote(struct mc_flow *f)
 	const bool own = f->ask.vivify.p && f->ask.kind != MC_KIND_CHANGE && !mc_overwrites(f);
 	if (own && !MUTATED(NOLEASE)) mc_line_token(line, " N", mc_placeholder_lifetime(f));
 	mc_line_wanted(f, line, f->ask.kind == MC_KIND_GET && f->ask.wants_value);
-	if (!own && !MUTATED(NOLEASE)) mc_line_u64(line, " N", MC_LEASE_S);
+	if (!own && !MUTATED(NOLEASE) && !mc_reads_without_copy(f))
+		mc_line_u64(line, " N", MC_LEASE_S);
 	if (f->ask.kind == MC_KIND_GET && mc_flags_find(&f->ask.flags, 'R', &token))
 		mc_line_token(line, " R", token);
 	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_target);
