@@ -27,11 +27,11 @@ struct push_env {
 	json_t *doc;
 	struct scratch labelled; /* its member of this name, which `doc` lacks; or empty */
 	uint64_t since_us;
-	bool walks;	   /* some pool of it is in transition */
-	bool stale;	   /* not confirmed for too long */
-	bool withholds;	   /* see push_withhold() */
-	uint32_t lease_ms; /* 0: nothing to renew */
-	uint64_t until_us; /* and never beyond, by clock_boot_us() */
+	bool walks;		    /* some pool of it is in transition */
+	bool stale;		    /* not confirmed for too long */
+	bool withholds;		    /* see push_withhold() */
+	uint32_t lease_ms;	    /* 0: nothing to renew */
+	uint64_t until_us;	    /* and never beyond, by clock_boot_us() */
 	uint64_t attended_until_us; /* a proxy that has heard no more of us by then is alone */
 	void (*on_change)(void *ctx);
 	void (*on_look)(void *ctx); /* a link went down: does the process live? */
