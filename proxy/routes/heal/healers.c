@@ -384,6 +384,8 @@ bool heal_has_notes(const struct core *core)
 void heal_on_drain(struct core *core, uint32_t timeout_ms)
 {
 	core->heal.wait_until_us = core_now(core) + timeout_ms * UINT64_C(1000) / 2;
+	/* Only a poll finds a server silent, and a calm node polls no other node. */
+	if (core->heal.healers != NULL) board_alarm(core->heal.board);
 }
 
 void heal_stop(struct core *core)

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -475,6 +476,7 @@ def test_a_proxy_that_stops_leaves_notes_of_the_writes_that_wait(world):
     c = world.add(first.raw())
     c.resp("SET", "n", 0)
     wait_equal(cluster)
+    time.sleep(3)  # a calm node polls no other node, so no poll finds the silence by chance
     away.relay.up.stall()
     c.resp_all([("INCR", "n")] * 100)
     first.proxy.signal(signal.SIGTERM)
