@@ -179,18 +179,33 @@ static bool open_log(const struct options *o, const struct proxy_spec *spec)
 	return true;
 }
 
+/* False: the reason is printed. */
+static bool prepare(struct start *start, const struct config *c)
+{
+	struct err_at at = { 0 };
+	if (!open_log(start->options, &c->proxy)) return false;
+	/* The old process has the pid file until it ends. */
+	if ((!start->options->daemonize || daemon_detach(&start->ready_fd, &at) == ERR_NONE) &&
+	    takeover_join(&start->channel, start->primaries, &at) &&
+	    (start->channel >= 0 || take_pid_file(start, &at) == ERR_NONE))
+		return true;
+	fail(&at);
+	return false;
+}
+
 static int serve(const struct options *o, struct config *c)
 {
-	struct start start = {
-		.options = o, .ready_fd = -1, .channel = -1, .pid_file = LOCK_FILE_NONE
-	};
+	struct start start = { .options = o,
+			       .ready_fd = -1,
+			       .channel = -1,
+			       .pid_file = LOCK_FILE_NONE,
+			       .primaries = json_array() };
 	struct err_at at = { 0 };
-	if (!open_log(o, &c->proxy)) return 1;
-	if (o->daemonize && daemon_detach(&start.ready_fd, &at) != ERR_NONE) return fail(&at);
-	start.primaries = json_array();
-	if (!takeover_join(&start.channel, start.primaries, &at)) return fail(&at);
-	/* The old process has it until it ends. */
-	if (start.channel < 0 && take_pid_file(&start, &at) != ERR_NONE) return fail(&at);
+	if (!prepare(&start, c)) {
+		json_decref(start.primaries);
+		config_free(&c);
+		return 1;
+	}
 	daemon_inherit_sockets(net_inherit);
 	if (o->stats_interval_ms != OPTION_UNSET)
 		log_notice("--stats-interval is ignored: statistics are always current");

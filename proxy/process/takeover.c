@@ -154,8 +154,9 @@ struct successor {
 	int why; /* the errno, if it cannot be started */
 };
 
-/* Runs in the new process, in our memory, while this thread waits. */
-static int takeover_exec(void *arg)
+/* Runs in the new process, in our memory, while this thread waits. It never returns, so ASan's
+ * marks of its frame would stay on our stack. */
+__attribute__((no_sanitize_address)) static int takeover_exec(void *arg)
 {
 	struct successor *new = arg;
 	sigset_t none;
