@@ -44,9 +44,10 @@ struct wait_replicas_state {
 	enum replica_step step;
 	bool is_old; /* the server knows neither HELLO nor FUNCTION */
 	struct replica_counts wanted, least;
-	uint32_t step_ms;  /* for one question                    */
-	uint64_t until_us; /* 0: for ever                         */
-	bool watches;	   /* keys: it had its lane before, and keeps it */
+	uint32_t step_ms;	    /* for one question                    */
+	uint64_t until_us;	    /* 0: for ever                         */
+	uint64_t old_view_until_us; /* 0: the topology has not changed */
+	bool watches;		    /* keys: it had its lane before, and keeps it */
 };
 
 struct leaf_search {
@@ -72,6 +73,8 @@ static void replicas_end(struct request *req, const struct answer *a)
 {
 	struct client_conn *c = req->bottom.owner;
 	if (c->guard) c->guard->carries_wait = false;
+	/* guards_adopt() has passed this guard over. */
+	if (c->guard && req->view != c->worker->core.view) guard_leave(c->guard);
 	if (!wait_replicas_state_of(req)->watches) client_end_guard(c);
 	req->via = lane_shared(c->session.resp);
 	client_end_walk(req, a);
@@ -112,6 +115,17 @@ static void replicas_put_step(const struct request *req, struct scratch *out)
 	}
 }
 
+/* The servers of the old topology have the client's writes. But a WAIT may last for ever, and must
+ * not keep that topology in use for longer than other requests do. */
+static bool has_outlived_view(struct core *core, struct request *req)
+{
+	struct wait_replicas_state *r = wait_replicas_state_of(req);
+	if (req->view == core->view) return false;
+	if (r->old_view_until_us == 0)
+		r->old_view_until_us = core_now(core) + r->entry->pool->spec->timeout_ms * 1000ULL;
+	return core_now(core) >= r->old_view_until_us;
+}
+
 static void replicas_ask(struct request *req)
 {
 	struct client_conn *c = req->bottom.owner;
@@ -120,7 +134,7 @@ static void replicas_ask(struct request *req)
 	struct leaf_search s = { .view = req->view, .left = r->server };
 	r->entry->type->each(r->entry, find_leaf, &s);
 	struct guard *g = c->guard;
-	if (!s.found || !g || g->lane == NO_LANE) {
+	if (!s.found || !g || g->lane == NO_LANE || has_outlived_view(core, req)) {
 		/* All were asked; or the topology has changed, and nobody knows. */
 		static const struct replica_counts none;
 		replicas_tell(req, s.found ? none : r->least);

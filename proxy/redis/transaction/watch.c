@@ -12,8 +12,7 @@ const struct slice guard_denied =
     SLICE("-ERR too many clients use WATCH or WAIT at the same time; the proxy's option "
 	  "'watch_max' allows more\r\n");
 
-/* Give the connections back. */
-static void guard_leave(struct guard *g)
+void guard_leave(struct guard *g)
 {
 	struct core *core = &g->worker->core;
 	for (uint32_t i = 0; i < g->count; i++) {
@@ -81,9 +80,8 @@ void guards_adopt(struct worker *w)
 {
 	for (uint32_t lane = 0; lane < w->watches.count; lane++) {
 		struct guard *g = w->watches.guards[lane];
-		if (!g || g->exec) continue;
-		/* A WAIT may last for ever, and must not keep the old topology in use. */
-		bool stays = !g->lacks_keys && !g->carries_wait;
+		if (!g || g->exec || g->carries_wait) continue;
+		bool stays = !g->lacks_keys;
 		for (uint32_t i = 0; stays && i < g->count; i++)
 			stays = guard_follow(w, &g->servers[i]);
 		if (!stays) guard_leave(g);

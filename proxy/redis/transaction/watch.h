@@ -56,6 +56,8 @@ bool client_is_watching(struct core *core, uint32_t client);
 void client_end_guard(struct client_conn *c);
 /* There is a new topology. A watched key that has another server now counts as changed. */
 void guards_adopt(struct worker *w);
+/* Give the connections back. The guard is then broken. */
+void guard_leave(struct guard *g);
 
 /* The client's guard; lends it a lane if it has none. `lane` is NO_LANE if none is free. */
 struct guard *guard_of(struct client_conn *c);
