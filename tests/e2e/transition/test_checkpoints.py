@@ -61,6 +61,14 @@ def full_pool(world, name=NAME, keys_per_s=10000, **options):
     return pool, old, new
 
 
+def set_pace(pool, keys_per_s):
+    path, draft = pool.tree / "pools/p/spec", pool.tree.with_suffix(".draft")
+    spec = json.loads(path.read_text())
+    spec["moving"]["keys_per_s"] = keys_per_s
+    draft.write_text(json.dumps(spec))
+    draft.replace(path)
+
+
 def values(client, name=NAME):
     names = [name % i for i in range(KEYS)]
     return [value for first in range(0, KEYS, 500)
@@ -145,8 +153,10 @@ def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
     pool.begin("expand", "p", new.text, "s1")
     writer = Writer(client, name)
     pool.wait(lambda: decode(new.call("DBSIZE")) > KEYS * 0.35, "most keys to move")
+    set_pace(pool, 1)  # else the move may end before twinringctl has started
     pool.abort()
     pool.wait_phase("dual-r")
+    set_pace(pool, 4000)
     other = world.add(pool.proxies[1].raw(timeout=60))
     for i in range(10):
         assert decode(other.resp("EVAL", "return redis.call('GET', KEYS[1])", 1, name % i)) == VALUE
