@@ -19,7 +19,7 @@
 enum {
 	REFUSED_RETRY_MS = 60000,
 	LEASE_INTERVAL_MIN_MS = 10,
-	ATTENDED_MS = 3000, /* it ends before our session can, and before held keys are given up */
+	ATTENDED_MS = 3000, /* a proxy stops copying keys so long after our last renewal */
 	WHY_MAX = 256,
 	MISSING_POLL_MS = 100, /* a process that ends takes a moment */
 	STAYS_AWAY_MS = 3000,  /* a service manager starts one again after a second */

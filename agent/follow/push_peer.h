@@ -32,7 +32,7 @@ struct push_env {
 	bool withholds;		    /* see push_withhold() */
 	uint32_t lease_ms;	    /* 0: nothing to renew */
 	uint64_t until_us;	    /* and never beyond, by clock_boot_us() */
-	uint64_t attended_until_us; /* a proxy that has heard no more of us by then is alone */
+	uint64_t attended_until_us; /* later, reads copy no keys; 1: they stop now */
 	void (*on_change)(void *ctx);
 	void (*on_look)(void *ctx); /* a link went down: does the process live? */
 	void *ctx;

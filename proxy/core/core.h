@@ -147,7 +147,7 @@ struct buf *core_read_buffer(struct core *core);
 
 /* This proxy has lost touch: it may act on keys that move no more. */
 bool core_is_fenced(const struct core *core, const struct transition *t);
-/* The agent is overdue. The lease may still hold, but ejections may pass this proxy by. */
+/* The agent is late with its renewal. The lease may still hold, but we may miss an ejection. */
 bool core_is_unattended(const struct core *core);
 
 #endif

@@ -73,7 +73,7 @@ static void replicas_end(struct request *req, const struct answer *a)
 {
 	struct client_conn *c = req->bottom.owner;
 	if (c->guard) c->guard->carries_wait = false;
-	/* guards_adopt() has passed this guard over. */
+	/* guards_adopt() skips a guard during a WAIT, so it may have servers of an old topology. */
 	if (c->guard && req->view != c->worker->core.view) guard_leave(c->guard);
 	if (!wait_replicas_state_of(req)->watches) client_end_guard(c);
 	req->via = lane_shared(c->session.resp);
