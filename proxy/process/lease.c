@@ -12,6 +12,16 @@ bool proxy_lease_has_lapsed(const struct proxy *p)
 	return p->shared.lease_until_us && clock_boot_us() >= p->shared.lease_until_us;
 }
 
+bool proxy_lacks_lease(const struct proxy *p)
+{
+	if (p->shared.lease_until_us && !proxy_lease_has_lapsed(p)) return false;
+	for (uint32_t i = 0; i < p->topology->pool_count; i++) {
+		const struct transition *t = p->topology->pools[i].transition;
+		if (t && t->lease_ms) return true;
+	}
+	return false;
+}
+
 uint64_t proxy_lease_left_ms(const struct proxy *p)
 {
 	uint64_t now = clock_boot_us(), until = p->shared.lease_until_us;

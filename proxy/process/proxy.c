@@ -21,6 +21,7 @@
 #include "proxy/process/replica_report.h"
 #include "proxy/process/node_state.h"
 #include "proxy/process/dns_servers.h"
+#include "proxy/process/lease.h"
 #include "proxy/process/life.h"
 #include "proxy/process/password_watch.h"
 #include "proxy/process/publish.h"
@@ -531,6 +532,14 @@ static bool proxy_has_asked(const struct proxy *p, uint64_t since_us)
 	return __atomic_load_n(&p->workers[0]->core.servers.labels_awaited, __ATOMIC_ACQUIRE) == 0;
 }
 
+/* Would it refuse requests that it serves once its agent has spoken? */
+static bool proxy_needs_agent(const struct proxy *p)
+{
+	if (!p->pushed) return false;
+	return p->caches_wait_until_us || proxy_lacks_lease(p) ||
+	       (!p->confirmed && proxy_is_fenced(p));
+}
+
 /* Start each listener as soon as it has its pool, and after a while also those without one, whose
  * clients get errors. */
 static void proxy_start_listeners(struct proxy *p)
@@ -561,7 +570,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 			listeners_start(&p->listeners);
 	}
 	/* An agent that runs confirms the topology in a moment, so a restart fails no request. */
-	while (!p->stopped && p->caches_wait_until_us && clock_now_us() - since_us < POOLS_WAIT_US)
+	while (!p->stopped && proxy_needs_agent(p) && clock_now_us() - since_us < POOLS_WAIT_US)
 		io_loop_turn(&p->loop);
 	if (p->succeeds) takeover_await_agent(p);
 	proxy_start_listeners(p);

@@ -473,11 +473,7 @@ bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out
 
 static bool takeover_is_led(const struct proxy *p)
 {
-	bool leased = p->shared.lease_until_us && !proxy_lease_has_lapsed(p);
-	if (!p->confirmed || p->lease_late_ms) return false;
-	for (uint32_t i = 0; i < p->topology->pool_count; i++)
-		if (p->topology->pools[i].transition && !leased) return false;
-	return true;
+	return p->confirmed && !p->lease_late_ms && !proxy_lacks_lease(p);
 }
 
 void takeover_await_agent(struct proxy *p)

@@ -32,7 +32,8 @@ class Queues:
 
     def _run(self, commands):
         replies = [self._again([words], r) for words, r in zip(commands, self._send(commands))]
-        assert not [r for r in replies if r.startswith(b"-")]
+        errors = {r for r in replies if r.startswith(b"-")}
+        assert not errors, errors
         return [decode(r) for r in replies]
 
     def add(self, jobs, size=1):

@@ -151,6 +151,7 @@ def test_a_proxy_of_the_last_release_gets_a_plain_list(world):
     queues.take(50, list(queues.waiting)[:2])
     pool.upgrade(pool.proxies[1])
     pool.wait(lambda: members(new, b"S"), "a packed list")
+    pool.wait(lambda: pool.proxies[1].hello()["topology"]["lease_ms"] > 0, "a lease")
     queues.client = world.add(pool.proxies[1].raw(timeout=60))
     queues.take_all()
     finish(pool, [new])
