@@ -21,7 +21,7 @@
  * WAITAOF also counts whether the server itself has written all to its disk. Of both numbers the
  * least counts. */
 
-enum { REPLICAS_STEP_MS = 50 };
+enum { REPLICAS_STEP_MS = 50, OLD_VIEW_MS = 250 };
 
 /* What a client waits for, and what a server says. */
 struct replica_counts {
@@ -115,14 +115,13 @@ static void replicas_put_step(const struct request *req, struct scratch *out)
 	}
 }
 
-/* The servers of the old topology have the client's writes. But a WAIT may last for ever, and must
- * not keep that topology in use for longer than other requests do. */
+/* The servers of the old topology have the client's writes. But a WAIT may last for ever, and
+ * ring changes and ejections wait until no request uses that topology. */
 static bool has_outlived_view(struct core *core, struct request *req)
 {
 	struct wait_replicas_state *r = wait_replicas_state_of(req);
 	if (req->view == core->view) return false;
-	if (r->old_view_until_us == 0)
-		r->old_view_until_us = core_now(core) + r->entry->pool->spec->timeout_ms * 1000ULL;
+	if (r->old_view_until_us == 0) r->old_view_until_us = core_now(core) + OLD_VIEW_MS * 1000;
 	return core_now(core) >= r->old_view_until_us;
 }
 

@@ -118,25 +118,26 @@ def test_wait_for_replicas(world):
     assert not proxy.stats()["p"]["s0"]["server_timedout"]
 
 
-@pytest.mark.parametrize("wanted, timeout_ms, said", [(1, 60000, b":1\r\n"), (2, 3000, b":0\r\n")])
-def test_wait_meets_a_new_topology(world, wanted, timeout_ms, said):
+@pytest.mark.parametrize("wanted, said", [(1, b":1\r\n"), (2, b":0\r\n")])
+def test_wait_meets_a_new_topology(world, wanted, said):
     """It goes on, but not for ever."""
-    primary, replica = world.redis(2)
+    primary, replica = world.redis(2, options=["--repl-ping-replica-period", "3600"])
     assert replica.call("REPLICAOF", "127.0.0.1", primary.port) == b"+OK\r\n"
-    pools = {"p": pool("redis", [primary], timeout_ms=round(scaled(timeout_ms)))}
+    way = world.add(ChaosRelay(primary.addr))
+    pools = {"p": pool("redis", [way], timeout_ms=3_600_000)}
     proxy = world.proxy(pools, threads=1)
     c = world.add(proxy.raw("p"))
     wait_for(lambda: c.resp("WAIT", 1, 100) == b":1\r\n", 30, "the replica")
-    replica.pause()
     assert c.resp("WATCH", "w") == c.resp("SET", "k", 1) == b"+OK\r\n"
+    assert c.resp("WAIT", 1, 0) == b":1\r\n"
+    way.up.stall_at(b"HELLO")  # the first step of a WAIT
     c.send(command("WAIT", wanted, 0))
-    wait_for(lambda: b"blocked_clients:1" in primary.call("INFO", "clients"), 10, "the WAIT")
+    wait_for(lambda: not way.up.flowing.is_set(), 10, "the WAIT")
     snapshots = proxy.metric("twinring_worker_snapshots_total")
     proxy.write_config({**pools, "q": pool("redis", [primary])})
     proxy.signal(signal.SIGHUP)
     wait_for(lambda: proxy.metric("twinring_worker_snapshots_total") > snapshots, 10, "the reload")
-    time.sleep(0.2)  # the proxy asks the server anew every 50 ms
-    replica.resume()
+    way.up.flow()
     assert c.resp_raw() == said
     assert run(c, ("PING",)) == b"*-1\r\n"
     assert c.resp("WAIT", 1, 0) == b":1\r\n"

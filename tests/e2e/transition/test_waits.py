@@ -8,6 +8,7 @@ import pytest
 from harness import env
 from harness.env import scaled, wait_for
 from harness.labelled_store import KEYS, Store
+from harness.operated import OperatedPool
 
 
 def ctl(s, *words):
@@ -147,3 +148,14 @@ def test_a_change_ends_when_both_machines_of_a_name_are_dead(world, plane):
     obey(s, "to give up the keys that are to move there")
     ctl(s, "pool", "set", "p", "moving.keys_per_s=0")
     wait_for(lambda: not s.transition(), scaled(60), "the end")
+
+
+def test_a_wait_without_an_end_holds_no_change_up(world):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", timeout_ms=3_600_000)
+    client = world.add(pool.proxies[0].raw())
+    client.send(b"WAIT 1 0\r\n")
+    pool.wait(lambda: b"blocked_clients:1" in old.call("INFO", "clients"), "the WAIT")
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_at_rest(seconds=60)
+    assert client.resp_raw() == b":0\r\n"
