@@ -23,7 +23,6 @@ enum {
 	PACKED_AT_ONCE = 100,	/* entries from one scan: a target packs them in about 2 ms */
 	SCAN_PAUSE_US = 4000,	/* between two, unless scripts wait: a SCAN takes about 1 ms */
 	ENTRIES_MAX = 1000,	/* in one request                                            */
-	REQUESTS_MAX = 64,	/* with more under way at one server, no scan goes on        */
 	ERRORS_MAX = 3,		/* after so many no transition waits for the list            */
 	REPORTED_MAX = 1000000, /* more than were scanned: most of them are deleted by now   */
 };
@@ -57,7 +56,6 @@ struct list_node {
 	bool is_source, is_target; /* of some keys */
 	bool synced;		   /* it has reported our own write */
 	enum list_scan scan;
-	bool scan_asked;
 	uint32_t scan_count; /* the COUNT of its next scan */
 	char cursor[REDIS_CURSOR_MAX];
 	struct scratch entries; /* for this target, not sent yet */
@@ -96,7 +94,7 @@ struct tag_list {
 	bool packs;	 /* a target has packed entries */
 	bool is_down;	 /* a server does not answer */
 	bool was_behind; /* in the last turn */
-	uint32_t asked;	 /* requests without an answer, but for those that write to the list */
+	uint32_t asked;	 /* requests without an answer, but for reported entries and seals */
 	uint32_t errors;
 	uint64_t scanned, reported;
 };
@@ -219,7 +217,7 @@ static struct list_node *owner(const struct tag_list *t, enum ring_side side, st
 	return server == RING_NONE ? NULL : t->node_of[side][server];
 }
 
-static void send_entries(struct list_node *n)
+static void send_entries(struct list_node *n, bool is_awaited)
 {
 	const struct redis_import im = import_of(n->list);
 	const struct redis_texts entries = { scratch_slice(&n->entries), n->entry_count };
@@ -228,7 +226,8 @@ static void send_entries(struct list_node *n)
 	redis_tags_put_add(&request, &im, n->list->run, n->list->may_pack, &entries);
 	scratch_clear(&n->entries);
 	n->entry_count = 0;
-	send_request(n, &request, on_written);
+	if (is_awaited) ask(n, &request, on_awaited);
+	else send_request(n, &request, on_written);
 }
 
 /* Add a key that `n` has or had to the list of its target. False: the key needs no entry. */
@@ -246,7 +245,7 @@ static bool add_key(struct list_node *n, struct slice key)
 	    t->listed >> tag.slice & 1)
 		return false;
 	redis_tags_put_entry(&to->entries, &tag, key);
-	if (++to->entry_count == ENTRIES_MAX) send_entries(to);
+	if (++to->entry_count == ENTRIES_MAX) send_entries(to, false);
 	return true;
 }
 
@@ -348,7 +347,6 @@ static void on_scan(void *ctx, const struct server_answer *a)
 {
 	struct list_node *n = ctx;
 	struct redis_scan found;
-	n->scan_asked = false;
 	if (!answered(n, a)) return;
 	if (!redis_tags_read_scan(a->bytes, &found)) {
 		run_fail(n, a->bytes);
@@ -359,6 +357,8 @@ static void on_scan(void *ctx, const struct server_answer *a)
 		added += add_key(n, resp_text(resp_next_value(&found.names.bytes)));
 		if (n->scan == SCAN_GIVEN) resp_next_value(&found.names.bytes); /* its value */
 	}
+	/* The next scans wait for these entries: a target's clients would wait behind a backlog. */
+	for (uint32_t i = 0; i < n->list->node_count; i++) send_entries(&n->list->nodes[i], true);
 	n->list->scanned += added;
 	const uint32_t fitting = n->scan_count * PACKED_AT_ONCE / (added + 1) + 1;
 	n->scan_count = n->list->packs && fitting < SCAN_COUNT ? fitting : SCAN_COUNT;
@@ -374,7 +374,6 @@ static void scan_more(struct list_node *n)
 	if (n->scan == SCAN_GIVEN) redis_import_put_name(&request, REDIS_MOVED_PREFIX, &forward);
 	scratch_printf(&request, " %s COUNT %u%s\r\n", n->cursor, n->scan_count,
 		       n->scan == SCAN_KEPT ? " MATCH " REDIS_KEPT_PREFIX "*" : "");
-	n->scan_asked = true;
 	ask(n, &request, on_scan);
 }
 
@@ -388,13 +387,12 @@ static void scan_begin(struct tag_list *t)
 /* True: all servers are scanned. */
 static bool scan_turn(struct tag_list *t, uint64_t now)
 {
-	bool due = now >= t->at_us, over = true;
-	for (uint32_t i = 0; i < t->node_count; i++)
-		due &= !t->nodes[i].conn || server_conn_asked(t->nodes[i].conn) <= REQUESTS_MAX;
+	const bool due = now >= t->at_us && t->asked == 0;
+	bool over = true;
 	for (uint32_t i = 0; i < t->node_count; i++) {
 		struct list_node *n = &t->nodes[i];
 		over &= n->scan == SCAN_OVER;
-		if (due && n->scan != SCAN_OVER && !n->scan_asked) scan_more(n);
+		if (due && n->scan != SCAN_OVER) scan_more(n);
 	}
 	if (due && !t->frozen) t->at_us = now + SCAN_PAUSE_US;
 	return over;
@@ -424,7 +422,6 @@ static void run_close(struct tag_list *t)
 		server_conn_free(&n->conn);
 		scratch_fini(&n->entries);
 		n->entry_count = 0;
-		n->scan_asked = false;
 	}
 	t->asked = t->listed = 0;
 	t->scanned = t->reported = 0;
@@ -601,7 +598,7 @@ static void on_timer(int fd, short what, void *owner)
 	io_timer_set(&t->timer, RETRY_MS * 1000ULL);
 	if (t->state == LIST_SCANS) io_timer_set(&t->timer, SCAN_PAUSE_US);
 	for (uint32_t i = 0; i < t->node_count && t->state != LIST_FAILED; i++)
-		send_entries(&t->nodes[i]);
+		send_entries(&t->nodes[i], false);
 	turn(t, now);
 	const bool was_behind = t->was_behind;
 	t->was_behind = tag_list_is_behind(t);

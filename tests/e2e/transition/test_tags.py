@@ -1,12 +1,14 @@
 """Scripts that make up key names under the hash tag of their KEYS, while the ring changes."""
 
 import threading
+import time
 
 import pytest
 
 from harness.last_release import LAST_VERSION, programs_of
 from harness.operated import OperatedPool
 from harness.redis_walk import RedisWalk
+from harness.relay import ChaosRelay
 from harness.tagged import Queues, fill_half, members
 from harness.wire import decode
 
@@ -135,6 +137,26 @@ def test_a_packed_list_is_small_and_has_each_key_of_each_tag(world):
     before = len(members(new, b"p"))
     pool.ctl("pool", "set", "p", "moving.keys_per_s=3000")
     pool.wait(lambda: sum(map(len, members(new, b"p"))) < 20 * before, "the mover to empty it")
+
+
+def test_entries_do_not_pile_up_at_a_slow_server(world):
+    """Its clients would wait behind all of them."""
+    old, new = world.redis(2)
+    fill_half(new)
+    way = world.add(ChaosRelay(new.addr))
+    pool, _ = tagged_pool(world, [old])
+    fill = "for i = 1, 20000 do redis.call('SET', '{' .. i .. '}job', 1) end"
+    assert old.call("EVAL", fill, 0) == b"$-1\r\n"
+    assert old.call("CONFIG", "SET", "slowlog-log-slower-than", 0,
+                    "slowlog-max-len", 10**6) == b"+OK\r\n"
+    way.up.stall_at(b"}job")
+    pool.begin("replace", "p", "s0", way.text)
+    pool.wait(lambda: not way.up.flowing.is_set(), "the first entries")
+    time.sleep(0.5)
+    scans = [entry for entry in decode(old.call("SLOWLOG", "GET", -1)) if entry[3][0] == b"SCAN"]
+    assert len(scans) < 10
+    way.up.flow()
+    pool.wait(lambda: members(new, b"S"), "the seal")
 
 
 def test_a_proxy_of_the_last_release_gets_a_plain_list(world):
