@@ -580,11 +580,15 @@ def test_a_comparison_leaves_a_healthy_store_most_of_its_time(world):
     with healthy.store.raw() as c:
         def scripts_us():
             return int(re.search(rb"evalsha:calls=\d+,usec=(\d+)", c.resp("INFO", "all"))[1])
+
+        def cpu_s():  # `usec` also counts the time in which a busy machine lets the store wait
+            times = re.findall(rb"used_cpu_(?:sys|user):([\d.]+)", c.resp("INFO", "cpu"))
+            return sum(map(float, times))
         before = scripts_us()
         wait_for(lambda: scripts_us() > before + 20000, 60, "the comparison")
-        began, before = time.monotonic(), scripts_us()
+        began, before = time.monotonic(), cpu_s()
         wait_for(lambda: not mark_of(restarted), 240, "its end")
-        share = (scripts_us() - before) / 1e6 / (time.monotonic() - began)
+        share = (cpu_s() - before) / (time.monotonic() - began)
     assert 0 < share < 0.33
 
 
