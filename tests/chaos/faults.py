@@ -31,8 +31,8 @@ class Faults(Actor):
 
     # --- programs ------------------------------------------------------------------------------
 
-    def _away(self, program, how, seconds):
-        """Killed, stopped or paused for a while."""
+    def _away(self, program, how, seconds, meanwhile=()):
+        """Killed, stopped or paused for a while. `meanwhile`: an action just before it is back."""
         if not self.free(program.name) or not program.alive():
             return
         is_agent = program.name.startswith("agent")
@@ -45,6 +45,7 @@ class Faults(Actor):
             else:
                 yield from stop_gently(program)
             yield seconds
+            yield from meanwhile
             program.resume()
             program.start()
         self.journal.write(f"{program.name}: back")
@@ -78,7 +79,9 @@ class Faults(Actor):
             busy = yield from self._box_whose_keys_move()
             box, how, seconds = (busy, "pause", 9) if busy else (box, how, seconds)
         if self.free(box.address):
-            yield from self._away(box.program, how, seconds)
+            # Nor does an ejected server often return under a coordinator that has just taken over.
+            is_new = seconds >= 5 and self.random.random() < 0.6
+            yield from self._away(box.program, how, seconds, self.coordinator() if is_new else ())
 
     def _box_whose_keys_move(self):
         """Wait until keys of the store move, and return a box of its old ring; None after 25 s."""
