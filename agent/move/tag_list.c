@@ -94,7 +94,7 @@ struct tag_list {
 	bool packs;	 /* a target has packed entries */
 	bool is_down;	 /* a server does not answer */
 	bool was_behind; /* in the last turn */
-	uint32_t asked;	 /* requests without an answer, but for reported entries and seals */
+	uint32_t asked;	 /* unanswered requests that the next step waits for */
 	uint32_t errors;
 	uint64_t scanned, reported;
 };
@@ -357,7 +357,7 @@ static void on_scan(void *ctx, const struct server_answer *a)
 		added += add_key(n, resp_text(resp_next_value(&found.names.bytes)));
 		if (n->scan == SCAN_GIVEN) resp_next_value(&found.names.bytes); /* its value */
 	}
-	/* The next scans wait for these entries: a target's clients would wait behind a backlog. */
+	/* The next scans wait until these are written, so that none pile up at a target. */
 	for (uint32_t i = 0; i < n->list->node_count; i++) send_entries(&n->list->nodes[i], true);
 	n->list->scanned += added;
 	const uint32_t fitting = n->scan_count * PACKED_AT_ONCE / (added + 1) + 1;

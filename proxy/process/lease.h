@@ -13,7 +13,7 @@
  * request of an older snapshot is under way. */
 void proxy_lease(struct proxy *p, uint32_t ms);
 bool proxy_lease_has_lapsed(const struct proxy *p);
-/* A pool is in a transition, and its moving keys would be refused. */
+/* True if a transition needs a lease, and this proxy has none. It then refuses moving keys. */
 bool proxy_lacks_lease(const struct proxy *p);
 uint64_t proxy_lease_left_ms(const struct proxy *p);
 /* No request of an older snapshot is in flight any more: a lease that waited for this now begins,

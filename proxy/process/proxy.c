@@ -532,7 +532,7 @@ static bool proxy_has_asked(const struct proxy *p, uint64_t since_us)
 	return __atomic_load_n(&p->workers[0]->core.servers.labels_awaited, __ATOMIC_ACQUIRE) == 0;
 }
 
-/* Would it refuse requests that it serves once its agent has spoken? */
+/* True if the proxy would refuse requests until its agent confirms the topology. */
 static bool proxy_needs_agent(const struct proxy *p)
 {
 	if (!p->pushed) return false;

@@ -79,7 +79,7 @@ class Faults(Actor):
             busy = yield from self._box_whose_keys_move()
             box, how, seconds = (busy, "pause", 9) if busy else (box, how, seconds)
         if self.free(box.address):
-            # Nor does an ejected server often return under a coordinator that has just taken over.
+            # By chance alone, a server seldom returns just after a new coordinator has taken over.
             is_new = seconds >= 5 and self.random.random() < 0.6
             yield from self._away(box.program, how, seconds, self.coordinator() if is_new else ())
 

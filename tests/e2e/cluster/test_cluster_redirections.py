@@ -108,8 +108,8 @@ def test_a_later_write_waits_behind_a_command_whose_keys_are_apart(world, cluste
 
 
 def test_the_writes_of_a_client_that_has_gone_are_carried_out(world, cluster):
-    """A client that closes after 200 ms has given up, and any other after a second. A busy machine
-    can take that long, so the test has several tries."""
+    """The proxy drops the writes if the client closes after 200 ms, or if they wait for a second
+    more. A busy machine can take that long, so the test has several tries."""
     def values_of(move):
         return move.target.ask("MGET", move.a, move.b)
 
