@@ -6,7 +6,7 @@ from array import array
 from collections import Counter
 
 from .env import ROOT
-from .judge import INF, Op, judge_key, judge_sum
+from .judge import INF, WRITES, Op, judge_key, judge_sum
 
 RECORD = struct.Struct("<QQQQIHBB")
 
@@ -21,6 +21,12 @@ LETTERS = dict(zip(CLASSES, re.findall(r"^LOAD_CLASS\(\w+, '(.)'",
                                        (ROOT / "tests/e2e/c/load_ops.def").read_text(), re.M)))
 TOKENS = OPS.index("TOKENS")
 READS = {"GET", "GETS"}
+
+
+def _may_be_deleted(ops, read):
+    """Whether a delete may be the last change of the key before this read."""
+    stored = max((o.begin for o in ops if o.op in WRITES and o.result == "OK" and o.end < read.begin), default=0)
+    return any(o.op == "DELETE" and o.begin < read.end and o.end > stored for o in ops)
 
 
 class History:
@@ -75,6 +81,13 @@ class History:
                     total += 1
                     hits += bool(o.value)
         return 100 * hits / total if total else None
+
+    def register_reads(self):
+        """(begin, whether it missed although no delete explains it) of each read of a preloaded register."""
+        for (kind, _), ops in self.keys.items():
+            if kind == "REGISTER":
+                yield from ((o.begin, not o.value and not _may_be_deleted(ops, o))
+                            for o in ops if o.op in READS and o.result == "OK")
 
     def seconds(self, width_s=1.0):
         """[(when, operations, hit ratio in percent, errors)] of each stretch of time."""

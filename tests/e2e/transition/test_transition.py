@@ -1,6 +1,8 @@
 """The whole system: rings change under load, led by the coordinator on real ZooKeeper, and a judge
 finds nothing."""
 
+from collections import Counter
+
 import pytest
 
 from harness.cluster import AT_FULL_SPEED, Cluster
@@ -18,17 +20,15 @@ def ensemble(world):
     return world.add(Ensemble(world.dir, "zk")).launch()
 
 
-def no_worse(c, before, after, points=1.0):
-    """No second of the transition had a hit ratio more than a point below the one before it. With few
-    operations, as on a busy machine, chance alone makes a larger difference."""
-    h = c.load.read()
-    level = h.hit_ratio(*before)
-    seconds = [(at, n, r) for at, n, r, _ in h.seconds(0.5)
-               if after[0] <= at < after[1] and r is not None and n > 200]
-    assert seconds, h.seconds(0.5)
-    for at, n, r in seconds:
-        chance = 5 * (level * (100 - level) / n) ** 0.5
-        assert r >= level - max(points, chance), f"{r:.2f} % after {level:.2f} %: {h.seconds(0.5)}"
+def no_worse(c):
+    """In no half second did the changes cost more than a point of the hit ratio. Misses after the load's own
+    deletes do not count: their share grows all the time."""
+    reads, lost = Counter(), Counter()
+    for begin, missed in c.load.read().register_reads():
+        reads[begin // 500_000_000] += 1
+        lost[begin // 500_000_000] += missed
+    assert reads
+    assert not {at: (n, reads[at]) for at, n in lost.items() if n > max(reads[at], 200) / 100}
 
 
 def test_memcached_grows_and_shrinks(world, zookeeper):
@@ -38,11 +38,11 @@ def test_memcached_grows_and_shrinks(world, zookeeper):
                 rate=8000, reads=90, deletes=1)
     c.load.go().wait_seconds(2)
     for n in (4, 3):
-        began, ended = c.change(range(n))
+        c.change(range(n))
         c.load.wait_seconds(len(c.load.seconds) + 1)
     c.prove()
     assert not c.load.read().errors(), c.load.figures()
-    no_worse(c, (0, began), (began, ended))
+    no_worse(c)
 
 
 def test_redis_store_grows_and_shrinks(world, zookeeper):
@@ -176,7 +176,7 @@ def test_memcached_full_size(world, zookeeper, before, after):
     c.prove()
     print(c.load.figures(), c.figures((0, began), (began, ended)), c.load.read().seconds(1))
     assert not c.load.read().errors(), c.load.figures()
-    no_worse(c, (0, began), (began, ended))
+    no_worse(c)
 
 
 @pytest.mark.long
