@@ -74,12 +74,13 @@ def test_clients_writes_leave_few_records_only_at_a_full_cache(world, is_full):
 
 @pytest.mark.parametrize("policy, word, values", [("allkeys-lru", "IDLETIME", (100000, 300000)),
                                                   ("volatile-lfu", "FREQ", (100, 200))])
-def test_moved_keys_keep_their_idle_time_or_frequency(world, policy, word, values):
+@pytest.mark.parametrize("mode", ["cache", "storage"])
+def test_moved_keys_keep_their_idle_time_or_frequency(world, mode, policy, word, values):
     """Also the first keys, which the mover reads twice, and also on the way back."""
     old, new = evicting_servers(world, policy)
     for server in old, new:
         assert server.call("CONFIG", "SET", "lfu-decay-time", 0) == OK
-    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 50})
+    cache = OperatedPool(world, "redis", [old], mode=mode, moving={"keys_per_s": 50})
     old.call("SET", "string", "v")
     old.call("HSET", "hash", "f", "v")
     dumps = [decode(old.call("DUMP", key)) for key in ("string", "hash")]
@@ -104,4 +105,4 @@ def test_moved_keys_keep_their_idle_time_or_frequency(world, policy, word, value
     cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
     cache.wait_at_rest("undone")
     assert len(decode(old.call("KEYS", "k*"))) == len(usage)
-    assert changed_at(old) <= broken_off
+    assert not {key: old.call("OBJECT", word, key) for key in changed_at(old) - broken_off}

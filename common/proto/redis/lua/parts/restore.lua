@@ -23,11 +23,11 @@ local function restore(move, key, left_ms, given, value)
 	-- RESTORE gets a date: it takes 0 ms for "no expiry", and older servers write a relative time
 	-- to their AOF, which then begins anew with each restart.
 	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms, move.read_ms)
+	local usage = move.usage or {}
 	local reply
 	if move.is_plain then
 		reply = first_write(move, 'SET', name, value)
 	else
-		local usage = move.usage or {}
 		reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
 	end
 	if is_oom(reply) then
@@ -40,7 +40,12 @@ local function restore(move, key, left_ms, given, value)
 		redis.call('PEXPIREAT', name, date)
 	end
 	if name ~= key then
-		return settle(move, key, name, given)
+		local placed = settle(move, key, name, given)
+		-- In newer servers, RENAME resets a key's idle time and frequency.
+		if placed == 1 and #usage > 0 then
+			redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
+		end
+		return placed
 	end
 	settle(move, key)
 	return 1
