@@ -17,7 +17,8 @@ from harness.relay import ChaosRelay
 from harness.wire import command, decode
 
 OK = b"+OK\r\n"
-KEYS = 30000
+# Redis 8 counts the heap of its scripts, which would take much of a smaller server's room.
+KEYS = 60000
 VALUE = b"v" * 100
 NAME = b"user:%07d"
 NAMES = pytest.mark.parametrize("name, options", [(NAME, {}), (b"{%05d}", {"hash_tag": "{}"})],
@@ -175,7 +176,7 @@ def test_kept_copies_leave_room_for_the_list_of_an_abort(world):
     pool.begin("replace", "p", "s0", new.text)
     pool.wait_phase("dual")
     # The copies of these keys add 2 % to the old server, and their entries would add 7 %.
-    assert set(client.resp_all([("SET", name % i, VALUE) for i in range(9000)])) == {OK}
+    assert set(client.resp_all([("SET", name % i, VALUE) for i in range(18000)])) == {OK}
     pool.wait(lambda: info(old, "used_memory") < 0.88 * info(old, "maxmemory"), "a checkpoint")
     pool.abort()
     pool.wait_phase("dual-r")
