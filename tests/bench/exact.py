@@ -104,6 +104,8 @@ def both_lengths(rig, name, workload, *options):
     """Two runs -> (requests, Profile, Profile): what the longer has more is `requests` requests,
     and neither start nor end."""
     rounds = WORKLOADS[workload][2]
+    if name == "twinring-cluster":
+        rounds *= 20  # in its first seconds it reads each primary's map, which no request causes
     short_requests, short = under_callgrind(rig, name, workload, 1, *options)
     long_requests, long = under_callgrind(rig, name, workload, 1 + rounds, *options)
     return long_requests - short_requests, long, short

@@ -134,6 +134,7 @@ int main(int argc, char **argv)
 	/* A proxy may take few requests of a client until some replies show how large they are. */
 	uint32_t depth = o.step.depth;
 	o.step.depth = 1;
+	if (!lockstep_first_round(&o.step)) die(o.step.why);
 	play(&o.step, o.warm_rounds);
 	o.step.depth = depth;
 	play(&o.step, o.warm_rounds);

@@ -151,12 +151,17 @@ static uint32_t answer_redis(const struct lockstep *s, struct lockstep_link *l, 
 		answer_cluster(s, l, next_bulk(&p));
 		return 0;
 	}
+	if (is(verb, "INFO")) {
+		/* Without this heading, a proxy reads a Cluster's map every second. */
+		say_bulk(out, "# Commandstats\r\n");
+		return 0;
+	}
 	if (is(verb, "SET") || is(verb, "MSET")) {
 		say(out, "+OK\r\n");
 		return (args - 1) / 2;
 	}
 	if (!is(verb, "GET") && !is(verb, "MGET")) {
-		say(out, "+OK\r\n");
+		say(out, is(verb, "PING") ? "+PONG\r\n" : "+OK\r\n");
 		return 0;
 	}
 	if (is(verb, "MGET")) {

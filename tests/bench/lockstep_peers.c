@@ -268,9 +268,18 @@ static bool clients_have_all(struct lockstep *s)
 	while ((all = clients_read(s)) == 0) {
 		if (time(NULL) > give_up) return fail(s, "replies do not reach the clients");
 		await_any(s, LINKS_READ_AND_SEND);
-		if (!accept_links(s) || !links_read(s) || !links_send(s)) return false;
+		if (!accept_links(s) || !clients_send(s) || !links_read(s) || !links_send(s))
+			return false;
 	}
 	return all > 0;
+}
+
+bool lockstep_first_round(struct lockstep *s)
+{
+	clients_ask(s);
+	if (!clients_send(s) || !clients_have_all(s)) return false;
+	for (uint32_t i = 0; i < s->link_count; i++) s->links[i].keys = 0;
+	return true;
 }
 
 bool lockstep_round(struct lockstep *s)

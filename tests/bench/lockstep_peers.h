@@ -59,6 +59,10 @@ bool lockstep_connect(struct lockstep *s, uint16_t proxy_port, int proxy_pid);
 /* The servers answer what a starting proxy asks, until `fd` has input. false: s->why. */
 bool lockstep_serve_until(struct lockstep *s, int fd);
 
+/* A round in which the servers answer at once. A proxy may want an answer on a new connection
+ * before it sends more writes. false: s->why. */
+bool lockstep_first_round(struct lockstep *s);
+
 /* Every client asks `depth` requests and gets its answers. false: s->why. */
 bool lockstep_round(struct lockstep *s);
 
