@@ -329,7 +329,7 @@ static uint64_t deregister_ms(const struct coordination *c)
 	if (!after) return 0;
 	if (after < least) after = least;
 	for (const struct managed_pool *mp = c->pools; mp; mp = mp->next) {
-		if (mp->has_spec && (!mp->known || mp->problem.why[0])) return 0;
+		if (!mp->known || (mp->has_spec && mp->problem.why[0])) return 0;
 		/* Only that agent may know a later state. */
 		if (mp->put_back || mp->behind) return 0;
 		/* Its state is being written, or read again. */
