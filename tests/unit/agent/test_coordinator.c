@@ -12,6 +12,7 @@
 #include "agent/store/store_file.h"
 #include "common/base/clock.h"
 #include "tests/unit/agent/rig.h"
+#include "tests/unit/steady_clock.h"
 
 #define SPEC                                                                                    \
 	"servers: [\"127.0.0.1:1:1 a\", \"127.0.0.1:2:1 b\", \"127.0.0.1:3:1 c\"]\non_rejoin: " \
@@ -19,7 +20,8 @@
 
 static char dir[64], cache[80];
 static struct io_loop loop;
-static struct rig rig; /* ours; the coordinator and the reader use it too */
+static struct io_timer tick; /* keeps the steady clock going */
+static struct rig rig;	     /* ours; the coordinator and the reader use it too */
 static struct coordinator *coordinator;
 static struct tree_reader *reader;
 static struct keeper *keeper;
@@ -113,9 +115,17 @@ static void stop(void)
 	followed = (struct coordinator_view){ 0 };
 }
 
+static void on_tick(int fd, short what, void *owner)
+{
+	(void)fd, (void)what, (void)owner;
+	io_timer_set(&tick, STEADY_CLOCK_STEP_MS * 1000 / 2);
+}
+
 static void setup(void)
 {
 	ck_assert(io_loop_init(&loop));
+	io_timer_init(&tick, &loop, on_tick, NULL);
+	io_timer_set(&tick, 0);
 	/* Some cases depend on time, and a busy disk needs a second for each write. */
 	snprintf(dir, sizeof(dir), "%s/twinring-plane-XXXXXX",
 		 access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
@@ -128,6 +138,7 @@ static void teardown(void)
 {
 	char command[300];
 	stop();
+	io_timer_stop(&tick);
 	io_loop_fini(&loop);
 	snprintf(command, sizeof(command), "rm -rf %s %s %s.old", dir, cache, cache);
 	ck_assert_int_eq(system(command), 0);
@@ -161,6 +172,13 @@ static bool server_is_ejected(const char *name)
 			return json_is_true(json_object_get(s, "ejected"));
 	}
 	return false;
+}
+
+/* An ejection takes one topology or two: the server may be held at first. */
+static void await_ejected(const char *name, bool ejected)
+{
+	for (int i = 0; i < 400 && server_is_ejected(name) != ejected; i++) rig_pass(&loop, 10);
+	ck_assert_int_eq(server_is_ejected(name), ejected);
 }
 
 START_TEST(a_spec_becomes_a_state_and_a_topology)
@@ -273,13 +291,12 @@ START_TEST(votes_eject_and_their_end_returns)
 	keeper_set(keeper, "lock/nanny/n1", SLICE("{\"abstains\":null}"), true);
 	keeper_set(keeper, "pools/p/votes/b/n1", SLICE("{\"why\":\"it burns\"}"), true);
 	await("pools/p/state", "it burns");
-	await_topologies(2);
-	ck_assert(server_is_ejected("b"));
+	await_ejected("b", true);
 	ck_assert(strstr(last_decision, "p ejected b") == last_decision);
 	keeper_unset(keeper, "pools/p/votes/b/n1");
 	await("pools/p/state", "\"ejected\":[]");
-	await_topologies(3);
-	ck_assert(!server_is_ejected("b"));
+	await_ejected("b", false);
+	ck_assert_uint_eq(reader_pool_count(reader), 1);
 }
 END_TEST
 
@@ -557,6 +574,31 @@ START_TEST(some_clusters_wait_for_an_operator)
 	rig_pass(&loop, 1500);
 	ck_assert_int_eq(rig_get(&rig, "agents/gone", false).rc, STORE_OK);
 	await("pools/q/status", "\"deregistered_at\":{}");
+}
+END_TEST
+
+/* A new coordinator cannot read a pool, so it does not know that the pool gives no leases. */
+START_TEST(nobody_is_deregistered_before_all_pools_are_read)
+{
+	char spec[100];
+	restart_with_a_gone_host(0, SPEC "lease_ms: 0\n");
+	stop();
+	snprintf(spec, sizeof(spec), "%s/pools/p/spec", dir);
+	ck_assert_int_eq(unlink(spec), 0);
+	ck_assert_int_eq(symlink(spec, spec), 0);
+	times.deregister_after_ms = 1;
+	start();
+	times.deregister_after_ms = 0;
+	keeper_set(keeper, "live/me", SLICE("{}"), true);
+	ck_assert_int_ne(rig_get(&rig, "pools/p/spec", false).rc, STORE_NO_NODE);
+	rig_pass(&loop, 1500);
+	ck_assert_int_eq(rig_get(&rig, "agents/gone", false).rc, STORE_OK);
+	ck_assert_int_eq(unlink(spec), 0);
+	rig_create(&rig, "pools/p/spec", SPEC "lease_ms: 100\ntimeout_ms: 10\n", 0);
+	await("pools/p/state", "\"epoch\":2");
+	for (int i = 0; i < 400 && rig_get(&rig, "agents/gone", false).rc == STORE_OK; i++)
+		rig_pass(&loop, 10);
+	ck_assert_int_eq(rig_get(&rig, "agents/gone", false).rc, STORE_NO_NODE);
 }
 END_TEST
 
@@ -877,6 +919,7 @@ int main(void)
 	tcase_add_test(t, an_agent_that_comes_back_in_time_stays_registered);
 	tcase_add_test(t, what_was_not_seen_is_no_silence);
 	tcase_add_test(t, some_clusters_wait_for_an_operator);
+	tcase_add_test(t, nobody_is_deregistered_before_all_pools_are_read);
 	tcase_add_test(t, an_agent_that_is_back_writes_its_registration_anew);
 	tcase_add_test(t, one_is_elected_and_another_follows);
 	suite_add_tcase(s, t);
