@@ -1,4 +1,8 @@
-#include "tests/unit/steady_clock.h"
+/* A clock that does not notice a busy machine, for tests that measure timers.
+ *
+ * The Makefile links this file to such tests, and it replaces two functions of the C library. The
+ * monotonic clocks then advance by at most 10 ms between two readings, however long the program had
+ * no CPU. The wall clock stays real. */
 
 #include <pthread.h>
 #include <stdint.h>
@@ -7,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static const int64_t second_ns = 1000000000, ms_ns = 1000000;
+static const int64_t second_ns = 1000000000, step_ns = 10000000;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t last_real_ns, steady_ns;
@@ -23,15 +27,16 @@ int read_steady_clock(clockid_t id, struct timespec *out)
 	pthread_mutex_lock(&lock);
 	syscall(SYS_clock_gettime, CLOCK_MONOTONIC, out);
 	const int64_t real_ns = out->tv_sec * second_ns + out->tv_nsec;
-	const int64_t passed_ns = real_ns - last_real_ns, most_ns = STEADY_CLOCK_STEP_MS * ms_ns;
-	steady_ns += last_real_ns == 0 || passed_ns < most_ns ? passed_ns : most_ns;
+	const int64_t passed_ns = real_ns - last_real_ns;
+	steady_ns += last_real_ns == 0 || passed_ns < step_ns ? passed_ns : step_ns;
 	last_real_ns = real_ns;
 	*out = (struct timespec){ steady_ns / second_ns, steady_ns % second_ns };
 	pthread_mutex_unlock(&lock);
 	return 0;
 }
 
-/* The kernel does not know our clock, so it gets the time that is left. Zero stops a timer. */
+/* The kernel does not know our clock, so it gets the time that is left. A long timer fires early,
+ * which keeps the clock going; the loop then sets it again. Zero stops a timer. */
 int set_steady_timer(int fd, int flags, const struct itimerspec *when, struct itimerspec *old)
 {
 	struct itimerspec left = *when;
@@ -41,7 +46,7 @@ int set_steady_timer(int fd, int flags, const struct itimerspec *when, struct it
 		read_steady_clock(CLOCK_MONOTONIC, &now);
 		ns -= now.tv_sec * second_ns + now.tv_nsec;
 		if (ns < 1) ns = 1;
-		left.it_value = (struct timespec){ ns / second_ns, ns % second_ns };
+		left.it_value = (struct timespec){ 0, ns < step_ns / 2 ? ns : step_ns / 2 };
 	}
 	return (int)syscall(SYS_timerfd_settime, fd, 0, &left, old);
 }

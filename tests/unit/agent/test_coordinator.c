@@ -12,7 +12,6 @@
 #include "agent/store/store_file.h"
 #include "common/base/clock.h"
 #include "tests/unit/agent/rig.h"
-#include "tests/unit/steady_clock.h"
 
 #define SPEC                                                                                    \
 	"servers: [\"127.0.0.1:1:1 a\", \"127.0.0.1:2:1 b\", \"127.0.0.1:3:1 c\"]\non_rejoin: " \
@@ -20,7 +19,6 @@
 
 static char dir[64], cache[80];
 static struct io_loop loop;
-static struct io_timer tick; /* keeps the steady clock going */
 static struct rig rig;	     /* ours; the coordinator and the reader use it too */
 static struct coordinator *coordinator;
 static struct tree_reader *reader;
@@ -115,17 +113,9 @@ static void stop(void)
 	followed = (struct coordinator_view){ 0 };
 }
 
-static void on_tick(int fd, short what, void *owner)
-{
-	(void)fd, (void)what, (void)owner;
-	io_timer_set(&tick, STEADY_CLOCK_STEP_MS * 1000 / 2);
-}
-
 static void setup(void)
 {
 	ck_assert(io_loop_init(&loop));
-	io_timer_init(&tick, &loop, on_tick, NULL);
-	io_timer_set(&tick, 0);
 	/* Some cases depend on time, and a busy disk needs a second for each write. */
 	snprintf(dir, sizeof(dir), "%s/twinring-plane-XXXXXX",
 		 access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
@@ -138,7 +128,6 @@ static void teardown(void)
 {
 	char command[300];
 	stop();
-	io_timer_stop(&tick);
 	io_loop_fini(&loop);
 	snprintf(command, sizeof(command), "rm -rf %s %s %s.old", dir, cache, cache);
 	ck_assert_int_eq(system(command), 0);
