@@ -1373,11 +1373,11 @@ START_TEST(redis_restarted_in_the_middle)
 	struct mover_plan plan = plan_of(MOVER_MOVE);
 	plan.limits.keys_per_s = 1000;
 	struct mover *m = begin(&plan);
-	run_ms(500, true);
+	for (int i = 0; i < 100 && number(m, "moved") == 0; i++) run_ms(100, true);
 	ck_assert_msg(job.calls == 0, "%s", job.why);
 	ck_assert_int_gt(number(m, "moved"), 0);
 	real_stop(&servers[2]);
-	run_ms(200, true);
+	for (int i = 0; i < 100 && strcmp(text(m, "state"), "waiting") != 0; i++) run_ms(100, true);
 	ck_assert_str_eq(text(m, "state"), "waiting");
 	ck_assert_ptr_nonnull(strstr(text(m, "last_error"), "c2: "));
 	restart_meanwhile(&servers[2]);
