@@ -409,6 +409,12 @@ static bool client_read(struct client_conn *c, bool *full_out)
 		client_on_end(c, got);
 		return false;
 	}
+	/* After the read: we may have stood still for seconds since the event. */
+	if (c->session.side_route == SIDE_SITE && side_route_is_given_up(c)) {
+		if (b != core->rbuf) buf_unref(b);
+		client_close(c);
+		return false;
+	}
 	if (large) core->turn.large_bytes += (size_t)got;
 	else if (*full_out) c->reads_much = true;
 	c->active_s = client_now_s(c);

@@ -1,11 +1,13 @@
 """A write crosses to another site once: "Other sites" in reference/racks.md."""
 
+import os
 import signal
 
 import pytest
 
 from harness.dynomite import ONE, QUORUM, Cluster, started
 from harness.env import wait_for
+from harness.process import Process
 from harness.successor import reaper  # noqa: F401
 from harness.wire import command, decode
 
@@ -172,20 +174,46 @@ def test_a_write_that_waits_for_each_site_does_not_overtake_forwarded_ones(world
     client.wait_stored()
 
 
-def test_a_forwarder_that_wakes_too_late_does_not_run_old_writes(world):
+def stop_before_a_read(world, proxy, client):
+    """The proxy stops when it has learned of input on a site link, but has not read it yet.
+    Returns a function that lets it go on."""
+    if os.geteuid() != 0:
+        pytest.skip("only root may be able to stop another process with gdb")
+    gdb = world.add(Process(world.dir, "gdb", ["gdb", "-nx", "-q", "-iex", "set debuginfod enabled off",
+                                               f"/proc/{proxy.pid}/exe"]))
+    gdb.stdin = True
+    gdb.start()
+
+    def tell(commands):
+        gdb.popen.stdin.write(commands.encode())
+        gdb.popen.stdin.flush()
+    tell("break client_on_event if ((struct client_conn *)owner)->session.side_route == SIDE_SITE\n"
+         f"attach {proxy.pid}\ncontinue\n")
+    wait_for(lambda: "Continuing" in gdb.log(), 60, "gdb")
+    client.write(1)
+    wait_for(lambda: "hit Breakpoint 1" in gdb.log(), 60, "the breakpoint")
+    return lambda: tell("detach\nquit\n")
+
+
+@pytest.mark.parametrize("when", ["idle", "before a read"])
+def test_a_forwarder_that_wakes_too_late_does_not_run_old_writes(world, when):
     cluster = started(world, {"east": [1], "west": [1, 1]}, timeout_ms=1000,
                       argv=["--write-extra-ms", "1"])
     own, client = cluster.nodes[0], Appender(cluster)
     client.write_until_forwarders(1)
     client.wait_stored()
-    forwarder = forwarders(cluster)[0]
+    forwarder = forwarders(cluster)[-1]
     other = next(n for n in cluster.nodes[1:] if n is not forwarder)
-    forwarder.proxy.pause()
+    resume = forwarder.proxy.resume
+    if when == "idle":
+        forwarder.proxy.pause()
+    else:
+        resume = stop_before_a_read(world, forwarder.proxy, client)
     client.c.resp("SET", "k", "old")
     wait_for(lambda: own.count("missed_writes", pool=other.pool) > 0, 30, "the missed write")
     client.c.resp("SET", "k", "new")
     wait_for(lambda: cluster.value_in(other.store, b"k") == b"new", 30, "the newer write")
-    forwarder.proxy.resume()
+    resume()
     with forwarder.raw() as c:
         wait_for(lambda: c.resp("SET", "later", 1) and cluster.value_in(other.store, b"later"), 20,
                  "a later write of the forwarder")
