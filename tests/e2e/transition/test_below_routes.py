@@ -12,6 +12,7 @@ from harness.wire import command, decode
 
 KEYS = [b"key-%d" % i for i in range(60)]
 LIBRARY = "#!lua name=app\nredis.register_function('f', function() return 1 end)"
+PARK_MS = 250
 BOTH = ["PoolRoute|q", "PoolRoute|p"]
 
 
@@ -41,13 +42,21 @@ class Scene:
             "pools": pools}))
         self.proxy = world.proxy(pools, config_path=path)
         self.client = world.add(self.proxy.raw(timeout=60))
-        self.walk = RoutedWalk([self.proxy], old, new, [self.old, self.new], KEYS, hold_park_ms=50)
+        self.walk = RoutedWalk([self.proxy], old, new, [self.old, self.new], KEYS,
+                               hold_park_ms=PARK_MS)
         self.walk.other = other
 
-    def outlast_the_park(self):
+    def outlast_the_park(self, write=lambda: None):
+        """A write only waits on if its client has the answer when the park ends. On a busy machine
+        the answer can be later, and then the client writes again."""
+        def is_answered_in_time():
+            began = time.monotonic()
+            write()
+            return time.monotonic() - began < PARK_MS / 1000
+        assert any(is_answered_in_time() for _ in range(20))
         wait_for(lambda: self.proxy.metric("twinring_pool_parked_total", pool="p"), 20,
                  "a write to wait")
-        time.sleep(0.4)
+        time.sleep(3 * PARK_MS / 1000)
 
 
 def test_commands_for_all_servers_reach_both_rings(world):
@@ -84,8 +93,10 @@ def test_a_write_that_no_client_waits_for_outlasts_the_hold(world, kind, then):
         s.old.call("SET", key, "old")
     s.walk.to("prepare").to("hold")
     writes = [("DEL", key) if i % 2 else ("SET", key, "new") for i, key in enumerate(KEYS)]
-    assert not [reply for reply in s.client.resp_all(writes) if reply.startswith(b"-")]
-    s.outlast_the_park()
+
+    def write():
+        assert not [reply for reply in s.client.resp_all(writes) if reply.startswith(b"-")]
+    s.outlast_the_park(write)
     s.walk.to(then)
     owner, right = s.new if then == "dual" else s.old, [b"new", None] * (len(KEYS) // 2)
     wait_for(lambda: decode(owner.call("MGET", *KEYS)) == right, 20, "the writes")
@@ -95,8 +106,10 @@ def test_a_write_that_no_client_waits_for_outlasts_the_hold(world, kind, then):
 def test_so_does_a_write_to_memcached(world):
     s = Scene(world, {"type": "AllFastestRoute", "children": BOTH}, "memcached")
     s.walk.to("prepare").to("hold")
-    assert s.client.mc_set(KEYS[0], b"new") == b"STORED\r\n"
-    s.outlast_the_park()
+
+    def write():
+        assert s.client.mc_set(KEYS[0], b"new") == b"STORED\r\n"
+    s.outlast_the_park(write)
     s.walk.to("dual")
     with s.new.raw() as direct:
         wait_for(lambda: direct.mc_get(KEYS[0]) == b"new", 20, "the write")

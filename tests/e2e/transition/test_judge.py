@@ -170,7 +170,7 @@ def test_flip_without_transition_is_found(world, protocol):
     for ring in (big, small):
         walk.ring = ring
         walk.publish()
-        load.wait_seconds(len(load.seconds) + 1)
+        load.wait_seconds(len(load.seconds) + 2)  # the first of them may be nearly over
     load.finish()
     misplaced = inspect(load, small, servers)
     found = {v.rule for v in load.read().judge(load.terms())}
