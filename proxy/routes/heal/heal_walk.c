@@ -234,6 +234,25 @@ static void settle_flags(struct heal_server *target)
 	}
 }
 
+/* Only a later poll shows that a source has not restarted, and has given all its keys. */
+static bool awaits_polls(const struct heal_walk *w)
+{
+	for (const struct heal_server *s = w->target->healer->servers; s != NULL; s = s->next)
+		if (w->full & rack_bit(s->rack) && heal_servers_overlap(s, w->target) &&
+		    s->facts.polled_us < w->done_us)
+			return true;
+	return false;
+}
+
+static bool has_full_source(const struct heal_walk *w)
+{
+	uint32_t full = w->full;
+	for (const struct heal_server *s = w->target->healer->servers; s != NULL; s = s->next)
+		if (s->facts.is_filling && heal_servers_overlap(s, w->target))
+			full &= ~rack_bit(s->rack);
+	return full != 0;
+}
+
 /* A store that one full rack has filled answers again. It is compared when all racks are there.
  * False: too few racks have taken part. */
 static bool end_mark(const struct heal_walk *w)
@@ -241,7 +260,7 @@ static bool end_mark(const struct heal_walk *w)
 	struct heal_args args = { 0 };
 	struct slice next = SLICE("");
 	const bool has_all = w->whole == w->target->healer->all;
-	if (!has_all && (w->job != JOB_FILL || w->full == 0)) return false;
+	if (!has_all && (w->job != JOB_FILL || !has_full_source(w))) return false;
 	if (!has_all || (w->job == JOB_FILL && strstr(w->mark, HEAL_MARK_RANGE) != NULL))
 		next = (struct slice){ w->mark, strlen(w->mark) - strlen(HEAL_MARK_EMPTY) };
 	if (w->job == JOB_FILL) settle_flags(w->target);
@@ -343,9 +362,12 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 		      (kind == JOB_FILL && strcmp(w->mark, target->facts.mark) != 0);
 	go_on(w);
 	if (w->batches > 0 || w->is_scanning) return;
+	if (w->at == NULL && w->done_us == 0) w->done_us = core_now(h->core);
 	/* The stores get a moment to take the notes of the walk, before the mark goes. */
-	if (w->has_gap || (w->at == NULL && (kind < JOB_FILL || !notes_are_under_way(h) ||
-					     ++w->failures > 2 * HEAL_TICKS_PER_S)))
+	const bool waits =
+	    kind >= JOB_FILL && (notes_are_under_way(h) ||
+				 (w->job == JOB_FILL && w->whole != h->all && awaits_polls(w)));
+	if (w->has_gap || (w->at == NULL && (!waits || ++w->failures > 2 * HEAL_TICKS_PER_S)))
 		end(w, kind);
 }
 

@@ -111,6 +111,7 @@ struct heal_walk {
 	uint32_t era, batches;
 	uint32_t failures; /* of scans in a row */
 	uint64_t began_us, busy_us, marked_ms;
+	uint64_t done_us; /* when its last batch had ended; 0: not yet */
 	bool is_repeat;	  /* see batch_order */
 	bool is_outdated; /* a server has become ready since it began */
 	bool is_scanning, must_drain, has_gap, has_settled;

@@ -96,6 +96,28 @@ def test_emptied_stores_form_a_quorum_while_nobody_can_fill_them(world):
     wait_healed(cluster, ("MGET", "k", "other"), [b"new", b"old"])
 
 
+@pytest.mark.parametrize("scans", [1, 2])  # the source is polled with every second scan
+def test_a_source_that_restarts_unnoticed_has_not_filled_a_store(world, scans):
+    cluster = started(world, [1, 1, 1])
+    target, source, dead = cluster.nodes
+    with target.raw() as c:
+        c.resp("SET", "k", "old")
+    wait_equal(cluster)
+    dead.proxy.kill()
+    assert source.store.call("ACL", "SETUSER", "default", "-scan") == OK
+    empty(target)
+    wait_for(lambda: sum(entry[1] for entry in decode(source.store.call("ACL", "LOG"))) >= scans, 60,
+             "refused scans", every=0.01)
+    target.proxy.pause()
+    empty(source)
+    wait_for(lambda: mark_of(source), 60, "the source's mark")
+    target.proxy.resume()
+    pass_time(dead.store, 3000)
+    assert mark_of(target).endswith(b"empty")
+    dead.start()
+    wait_healed(cluster, ("GET", "k"), b"old")
+
+
 def test_a_new_store_that_starts_after_its_node_is_filled_although_it_has_keys(world):
     cluster = Cluster(world, [1, 1], start=False)
     old, new = cluster.nodes
