@@ -115,11 +115,23 @@ static bool primary_takes_direct(const struct dest *d, const struct request *req
 	return gate.action == GATE_GO && gate.conn != NULL && gate.via.kind == LANE_SHARED;
 }
 
+/* A cache's own read does not count: it fails, and its client's read then comes here. */
+static bool client_waits_for_primary(const struct dest *d, struct request *req)
+{
+	const struct retry_entry *e = NULL;
+	if (!retry_holds_client(d, req)) return false;
+	TAILQ_FOREACH (e, &retry_queue_find(d->core, key_of(d, req))->entries, link)
+		if (e->writes || e->req == NULL || !e->req->keeps_dest ||
+		    e->req->retry_mode != RETRY_MODE_ONE_TRY)
+			return true;
+	return false;
+}
+
 static bool take(struct dest *d, struct request *req)
 {
 	/* A read must not go to a replica while earlier requests wait for the primary. */
 	if (d->detour == DETOUR_READS &&
-	    !(req->info->access == OP_READ && retry_holds_client(d, req)) &&
+	    !(req->info->access == OP_READ && client_waits_for_primary(d, req)) &&
 	    replica_reads_take(d, req))
 		return true;
 	find_slot(d, req);

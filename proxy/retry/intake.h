@@ -18,7 +18,7 @@ extern const struct retry_hooks retry_hooks;
 /* dest_send() for a request with one key whose slot is set, from the newest view to the slot's
  * owner, in a Cluster without a local cache and without replica reads. */
 void retry_send_to_slot(struct dest *d, struct request *req);
-/* True if the client of `req` has a queue for it. No cache and no replica may answer then. */
+/* True if the client of `req` has a queue for it. No cache may answer then. */
 bool retry_holds_client(const struct dest *d, struct request *req);
 
 /* core.view is that of a newer snapshot than `old`, and no request has been sent by it yet. */

@@ -6,13 +6,13 @@ import time
 
 import pytest
 
-from harness.env import wait_for
+from harness.env import free_port, wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.proxy import pool
 from harness.sentinels import copies, entry, wait_primary
 from harness.tracking import (PATIENT, ReportRelay, cache_count, reload, undisturbed,
                               unless_disturbed, warm)
-from harness.wire import bulk, command
+from harness.wire import bulk, command, decode
 
 LASTING = {"max_age_ms": 3_600_000}
 NIL = b"$-1\r\n"
@@ -229,6 +229,29 @@ def test_misses_of_cached_keys_go_to_the_primary_too(world):
     assert c.resp("MGET", "cold", "cold") == b"*2\r\n" + bulk(b"old") * 2
     primary.kill()
     assert c.resp("GET", "hot") == bulk(b"old")
+
+
+@pytest.mark.parametrize("keys", [["hot"], ["hot", "hotter"]], ids=["one", "two"])
+def test_a_replica_answers_misses_whose_primary_fails_under_them(world, keys):
+    """The link for reports stays open, so the cache does not know of the failure."""
+    primary, replica = copies(world, 2)
+    pools = described([], {"prefixes": ["hot"]}, reads="replicas", promoted_by="other")
+    pools["p"]["servers"] = [entry("s0", [primary, replica])]
+    proxy = world.proxy(pools)
+    wait_primary(proxy, primary)
+    c, admin = world.add(proxy.raw()), world.add(primary.raw())
+    reads = [("GET", key) for key in keys]
+    warm(proxy, lambda: c.resp_all(reads), len(keys))
+    admin.resp_all([("SET", key, "new") for key in keys])
+    wait_for(lambda: replica.call("EXISTS", keys[-1]) == b":1\r\n"
+             and cache_count(proxy, "invalidations_total") >= len(keys), 30, "the writes")
+    assert admin.resp("CONFIG", "SET", "port", free_port()) == b"+OK\r\n"
+    [reader] = re.findall(rb"^id=(\d+) .* cmd=get ", decode(admin.resp("CLIENT", "LIST")), re.M)
+    proxy.pause()
+    c.send(b"".join(command(*read) for read in reads))
+    assert admin.resp("CLIENT", "KILL", "ID", reader) == b":1\r\n"
+    proxy.resume()
+    assert [c.resp_raw() for _ in keys] == [bulk(b"new")] * len(keys)
 
 
 def test_a_pipeline_of_large_hits_is_not_copied_at_once(world):
