@@ -385,6 +385,9 @@ def test_a_rack_that_was_stopped_during_30000_writes(world, protocol, level):
     # The first writes lie in the sockets of the stopped nodes, which still read them.
     wait_for(lambda: cluster.nodes[0].count("missed_writes") > len(keys) // 2, 90,
              "writes to be given up")
+    # A node that wakes before its connection is closed gets all the writes after all.
+    wait_for(lambda: sum(cluster.nodes[0].proxy.metric(f"twinring_server_{way}_queue")
+                         for way in ("in", "out")) < 100, 90, "the connections to close")
     for process in stopped:
         process.popen.send_signal(signal.SIGCONT)
 
