@@ -45,6 +45,7 @@ finish() {
 		[ "$left" -eq 0 ] || echo "  $name: $left skipped"
 		[ "$bad" -eq 0 ] || echo "  $name: $bad failed"
 	done <"$results/counts"
+	sed 's/^/  /' "$results/failures"
 	echo "$passed passed, $failed failed$([ "$skipped" -eq 0 ] || echo ", $skipped skipped")"
 	[ "$failed" -eq 0 ] && [ $((passed + skipped)) -gt 0 ]
 	exit
@@ -113,6 +114,7 @@ count_program() { # NAME
 	read -r checks failures errors <<<"$(tr -dc '0-9 ' <<<"${summary#*:}")"
 	if [ $((failures + errors)) -ne 0 ] || [[ $(tail -n 1 "$log") = "exit status "* ]]; then
 		tail -n 60 "$log"
+		grep -aE '^[^ ]+:[0-9]+:[FE]:' "$log" | head -n 3 | cut -c 1-300 >>"$results/failures"
 		[ $((failures + errors)) -ne 0 ] || failures=1
 	fi
 	count $((checks > failures + errors ? checks - failures - errors : 0)) $((failures + errors)) "$1" \
@@ -312,7 +314,7 @@ build_programs() {
 
 trap stop_background EXIT
 rm -rf "$results"
-mkdir -p "$results" && touch "$results"/{counts,parts,tests} || exit 1
+mkdir -p "$results" && touch "$results"/{counts,failures,parts,tests} || exit 1
 timed "packages" check_packages || give_up "deploy/install-deps.sh"
 timed "build ($mode)" build_programs || give_up "the build"
 run_parts "${parts[@]}"
