@@ -179,8 +179,8 @@ def stop_before_a_read(world, proxy, client):
     Returns a function that lets it go on."""
     if os.geteuid() != 0:
         pytest.skip("only root may be able to stop another process with gdb")
-    gdb = world.add(Process(world.dir, "gdb", ["gdb", "-nx", "-q", "-iex", "set debuginfod enabled off",
-                                               f"/proc/{proxy.pid}/exe"]))
+    argv = ["gdb", "-nx", "-q", "-iex", "set debuginfod enabled off", f"/proc/{proxy.pid}/exe"]
+    gdb = world.add(Process(world.dir, "gdb", argv))
     gdb.stdin = True
     gdb.start()
 

@@ -106,8 +106,8 @@ def test_a_source_that_restarts_unnoticed_has_not_filled_a_store(world, scans):
     dead.proxy.kill()
     assert source.store.call("ACL", "SETUSER", "default", "-scan") == OK
     empty(target)
-    wait_for(lambda: sum(entry[1] for entry in decode(source.store.call("ACL", "LOG"))) >= scans, 60,
-             "refused scans", every=0.01)
+    wait_for(lambda: sum(entry[1] for entry in decode(source.store.call("ACL", "LOG"))) >= scans,
+             60, "refused scans", every=0.01)
     target.proxy.pause()
     empty(source)
     wait_for(lambda: mark_of(source), 60, "the source's mark")

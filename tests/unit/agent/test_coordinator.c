@@ -19,7 +19,7 @@
 
 static char dir[64], cache[80];
 static struct io_loop loop;
-static struct rig rig;	     /* ours; the coordinator and the reader use it too */
+static struct rig rig; /* ours; the coordinator and the reader use it too */
 static struct coordinator *coordinator;
 static struct tree_reader *reader;
 static struct keeper *keeper;
