@@ -115,7 +115,8 @@ static bool primary_takes_direct(const struct dest *d, const struct request *req
 	return gate.action == GATE_GO && gate.conn != NULL && gate.via.kind == LANE_SHARED;
 }
 
-/* A cache's own read does not count: it fails, and its client's read then comes here. */
+/* A read that gets only one try does not wait for a primary. The local cache sends such reads, and
+ * sends its client's read again if they fail. */
 static bool client_waits_for_primary(const struct dest *d, struct request *req)
 {
 	const struct retry_entry *e = NULL;

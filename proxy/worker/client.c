@@ -409,7 +409,7 @@ static bool client_read(struct client_conn *c, bool *full_out)
 		client_on_end(c, got);
 		return false;
 	}
-	/* After the read: we may have stood still for seconds since the event. */
+	/* The process may have been paused since the event, so check the link after the read. */
 	if (c->session.side_route == SIDE_SITE && side_route_is_given_up(c)) {
 		if (b != core->rbuf) buf_unref(b);
 		client_close(c);

@@ -234,7 +234,7 @@ static void settle_flags(struct heal_server *target)
 	}
 }
 
-/* Only a later poll shows that a source has not restarted, and has given all its keys. */
+/* True until each source was polled after the walk. That poll shows if it has restarted empty. */
 static bool awaits_polls(const struct heal_walk *w)
 {
 	for (const struct heal_server *s = w->target->healer->servers; s != NULL; s = s->next)

@@ -47,8 +47,8 @@ class Scene:
         self.walk.other = other
 
     def outlast_the_park(self, write=lambda: None):
-        """A write only waits on if its client has the answer when the park ends. On a busy machine
-        the answer can be later, and then the client writes again."""
+        """The proxy keeps a parked write beyond PARK_MS only if its client has an answer by then.
+        On a busy machine the answer can come later, so the client then writes again."""
         def is_answered_in_time():
             began = time.monotonic()
             write()
