@@ -7,6 +7,8 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
+#include "common/proto/redis/resp_commands.h"
 #include "proxy/server/conn_role.h"
 #include "proxy/server/late_writes.h"
 
@@ -15,7 +17,8 @@
 static void dest_drop_abandoned(struct dest *d, uint64_t id)
 {
 	for (uint32_t i = 0; i < d->abandoned_count; i++)
-		if (d->abandoned[i] == id) d->abandoned[i--] = d->abandoned[--d->abandoned_count];
+		if (d->abandoned[i].id == id)
+			d->abandoned[i--] = d->abandoned[--d->abandoned_count];
 }
 
 bool conn_redis_has_writes(const struct conn *c)
@@ -32,7 +35,8 @@ void conn_redis_abandon(const struct conn *c)
 	dest_drop_abandoned(d, c->server_id);
 	size_t size = (d->abandoned_count + 1) * sizeof(*d->abandoned);
 	d->abandoned = xrealloc(d->abandoned, size);
-	d->abandoned[d->abandoned_count++] = c->server_id;
+	const uint64_t heard_us = c->read_us > c->server_id_us ? c->read_us : c->server_id_us;
+	d->abandoned[d->abandoned_count++] = (struct abandoned_conn){ c->server_id, heard_us };
 }
 
 void conn_redis_forget(const struct conn *c)
@@ -40,13 +44,26 @@ void conn_redis_forget(const struct conn *c)
 	if (c->server_id) dest_drop_abandoned(c->dest, c->server_id);
 }
 
-/* The numbers of connections only grow until the server restarts. A number above ours is from
- * before a restart, and may belong to another client now. */
-static void dest_drop_restarted(struct dest *d, uint64_t own_id)
+/* A server that restarts counts its connections anew, so an old number may belong to another client
+ * now. Drop those that are above ours, or were last heard before `started_us`. */
+static void dest_drop_restarted(struct dest *d, uint64_t own_id, uint64_t started_us)
 {
 	for (uint32_t i = 0; i < d->abandoned_count; i++)
-		if (d->abandoned[i] >= own_id)
+		if (d->abandoned[i].id >= own_id || d->abandoned[i].heard_us < started_us)
 			d->abandoned[i--] = d->abandoned[--d->abandoned_count];
+}
+
+/* The earliest time at which the server may have started, by its reply to INFO. 0: not known. */
+static uint64_t conn_server_start_us(const struct conn *c, struct slice info)
+{
+	enum { ROUNDING_S = 2 };
+	const uint64_t dialled_us = c->dial.began_us; /* the reply itself may have been delayed */
+	uint64_t up_s;
+	if (!slice_number(redis_info_field(info, SLICE("uptime_in_seconds")), &up_s) ||
+	    up_s > UINT32_MAX)
+		return 0;
+	const uint64_t up_us = (up_s + ROUNDING_S) * 1000000;
+	return up_us < dialled_us ? dialled_us - up_us : 0;
 }
 
 /* The server has closed it, or would not. If it has, no reply will come: do not wait for one. */
@@ -241,13 +258,13 @@ void conn_redis_reread_label(struct conn *c, const struct request *req)
 
 static enum conn_question conn_next_question(const struct conn *c)
 {
+	const bool has_some_to_kill = c->server_id && c->dest->abandoned_count > 0;
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_NOTHING: return CONN_ASKS_ID;
 	case CONN_ASKS_ID: return CONN_ASKS_MAY_KILL;
-	case CONN_ASKS_MAY_KILL:
-	case CONN_ASKS_KILL:
-		if (c->server_id && c->dest->abandoned_count > 0) return CONN_ASKS_KILL;
-		return CONN_ASKS_LABEL;
+	case CONN_ASKS_MAY_KILL: return has_some_to_kill ? CONN_ASKS_UPTIME : CONN_ASKS_LABEL;
+	case CONN_ASKS_UPTIME:
+	case CONN_ASKS_KILL: return has_some_to_kill ? CONN_ASKS_KILL : CONN_ASKS_LABEL;
 	case CONN_ASKS_LABEL:
 	case CONN_ASKS_NODE: return CONN_ASKS_ROLE;
 	case CONN_ASKS_ROLE:
@@ -274,8 +291,11 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID: return resp_put_own_id(out);
 	case CONN_ASKS_MAY_KILL: return resp_put_kill_id(out, INT64_MAX);
+	case CONN_ASKS_UPTIME:
+		scratch_puts(out, SLICE(RESP_REQUEST_INFO));
+		return &resp_command_at(RESP_LABEL)->op; /* its reply is a text, too */
 	case CONN_ASKS_KILL:
-		c->kill_id = c->dest->abandoned[0];
+		c->kill_id = c->dest->abandoned[0].id;
 		return resp_put_kill_id(out, c->kill_id);
 	case CONN_ASKS_LABEL: return resp_put_get_label(out);
 	case CONN_ASKS_NODE: return conn_role_ask_node(out);
@@ -294,10 +314,14 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID:
 		if (known && number > 0) c->server_id = (uint64_t)number;
-		dest_drop_restarted(c->dest, c->server_id);
+		c->server_id_us = core_now(c->core);
+		dest_drop_restarted(c->dest, c->server_id, 0);
 		break;
 	case CONN_ASKS_MAY_KILL:
 		if (!known) conn_begin_rereading(c);
+		break;
+	case CONN_ASKS_UPTIME:
+		dest_drop_restarted(c->dest, c->server_id, conn_server_start_us(c, bytes));
 		break;
 	case CONN_ASKS_KILL: dest_on_killed(c->dest, c->kill_id, known); break;
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);

@@ -65,6 +65,11 @@ struct dest_cache {
 	void (*keep_order)(struct dest_cache *cache, const struct request *req);
 };
 
+struct abandoned_conn {
+	uint64_t id;	   /* the server's number for it */
+	uint64_t heard_us; /* when the server last answered on it */
+};
+
 struct dest {
 	struct core *core;
 	const struct server_pool *pool; /* of the newest snapshot that names it */
@@ -97,7 +102,7 @@ struct dest {
 	struct label *label; /* what the server said last; NULL: it has none, or ...           */
 	bool has_told;	     /* ... false: it has not been asked                               */
 	bool is_awaited;     /* counted in core.servers.labels_awaited     */
-	uint64_t *abandoned; /* connections, by the server's numbers: conn_redis_abandon()     */
+	struct abandoned_conn *abandoned; /* conn_redis_abandon() */
 	uint32_t abandoned_count;
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
 	struct dest_resp3 resp3;

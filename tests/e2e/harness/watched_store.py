@@ -79,6 +79,8 @@ class WatchedStore(Redis):
         self.call("ECHO", mark)
 
         def has_mark():
+            if self.recorder.poll() is not None:
+                raise RuntimeError(f"somebody has closed the connection that records {self.name}")
             self.unread += self.record.read()
             return b'"ECHO" "%s"\r\n' % mark in self.unread
         # To parse a long record can take more time than this wait has.

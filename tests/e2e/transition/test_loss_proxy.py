@@ -12,6 +12,7 @@ from harness.agent import FollowingProxy
 from harness.env import wait_for
 from harness.proxy import Control, pool
 from harness.relay import Direction
+from harness.wire import command
 
 OLD_RING = b"-TRYAGAIN this proxy's topology is older than the ring that the servers have seen"
 
@@ -82,20 +83,68 @@ def test_a_start_from_old_pools_in_the_file_asks_the_servers_first(world):
     assert s.answers("SET", "v") == {OLD_RING}
 
 
-def test_a_write_that_timed_out_does_not_run_after_a_later_one(world):
+@pytest.mark.parametrize("has_info,away_s", [(True, 0), (True, 4), (False, 0)])
+def test_a_write_that_timed_out_does_not_run_after_a_later_one(world, has_info, away_s):
     """The way of the first connection stands still; that of the next does not."""
     server = world.redis(1)[0]
+    if not has_info:
+        assert server.call("ACL", "SETUSER", "default", "-info") == b"+OK\r\n"
     relay = world.relay(server.addr)
     s = Store(world, [relay], timeout_ms=400, server_failure_limit=1)
     with s.proxy.raw() as c:
         wait_for(lambda: c.resp("SET", "k", "v0") == b"+OK\r\n", 10, "a connection")
         stuck, relay.up = relay.up, Direction()
         stuck.stall()
+        relay.refuse()
         assert c.resp("SET", "k", "old").startswith(b"-ERR Connection timed out")
+        time.sleep(away_s)
+        relay.listen()
         wait_for(lambda: c.resp("SET", "k", "new") == b"+OK\r\n", 10, "the server to be back")
         stuck.flow()
         time.sleep(0.5)
         assert c.resp("GET", "k") == b"$3\r\nnew\r\n"
+
+
+def test_nor_does_one_that_was_the_first_request_of_its_connection(world):
+    server = world.redis(1)[0]
+    relay = world.relay(server.addr)
+    stuck = relay.up
+    stuck.stall_at(b"old")
+    s = Store(world, [relay], timeout_ms=400, server_failure_limit=1)
+    with s.proxy.raw() as c:
+        c.send(command("SET", "k", "old"))
+        wait_for(lambda: not stuck.flowing.is_set(), 10, "the write")
+        relay.up = Direction()
+        assert c.resp_raw().startswith(b"-ERR Connection timed out")
+        wait_for(lambda: c.resp("SET", "k", "new") == b"+OK\r\n", 10, "the server to be back")
+        stuck.flow()
+        time.sleep(0.5)
+        assert c.resp("GET", "k") == b"$3\r\nnew\r\n"
+
+
+def test_after_a_reboot_no_client_is_closed_for_the_number_of_an_old_connection(world):
+    """A host that loses power closes no connection. Its server then counts them from the start."""
+    server = world.redis(1)[0]
+    for _ in range(20):
+        server.call("PING")
+    relay = world.relay(server.addr)
+    s = Store(world, [relay], timeout_ms=400, server_failure_limit=1)
+    with s.proxy.raw() as c:
+        wait_for(lambda: c.resp("SET", "k", "v0") == b"+OK\r\n", 10, "a connection")
+        highest = int(server.call("CLIENT", "ID")[1:])
+        relay.refuse()
+        relay.up.stall()
+        relay.down.stall()
+        relay.up, relay.down = Direction(), Direction()
+        assert c.resp("SET", "k", "old").startswith(b"-ERR Connection timed out")
+        server.kill()
+        time.sleep(3)
+        server.restart()
+        others = [world.add(server.raw()) for _ in range(highest)]
+        assert all(other.resp("PING") == b"+PONG\r\n" for other in others)
+        relay.listen()
+        wait_for(lambda: c.resp("SET", "k", "new") == b"+OK\r\n", 10, "the server to be back")
+        assert all(other.resp("PING") == b"+PONG\r\n" for other in others)
 
 
 def test_control_files_that_somebody_removed_are_made_again(world):
