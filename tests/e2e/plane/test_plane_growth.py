@@ -45,6 +45,7 @@ class Site:
         self.relay = world.relay(plane.ensemble.servers[0].addr)
         self.agent = world.add(Agent(world.dir, "agent", f"zk:{self.relay.text}{plane.chroot}",
                                      nanny=True, session_timeout_ms=8000, ring_grace_ms=1000))
+        self.agent.env["GLIBC_TUNABLES"] = tunables
         self.proxy = plane.proxy_unstarted(self.agent.launch(), ("cache", "store", "pair"))
         self.proxy.env["GLIBC_TUNABLES"] = tunables
         self.proxy.launch()
