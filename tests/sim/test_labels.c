@@ -4,6 +4,7 @@
 #include "tests/sim/sim.h"
 
 #define ASK_ID	  "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n"
+#define ASK_INFO  "*1\r\n$4\r\nINFO\r\n"
 #define ASK_LABEL "*2\r\n$3\r\nGET\r\n$14\r\ntwinring:label\r\n"
 #define KILL(id)  "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$1\r\n" id "\r\n"
 #define MAY_KILL  "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$19\r\n9223372036854775807\r\n"
@@ -190,6 +191,8 @@ START_TEST(a_write_that_timed_out_is_stopped_before_the_next_request)
 	sim_send(s, ":9\r\n");
 	sim_expect(s, MAY_KILL);
 	sim_send(s, ":0\r\n");
+	sim_expect(s, ASK_INFO);
+	sim_send(s, "$21\r\nuptime_in_seconds:0\r\n\r\n"); /* too coarse to show a restart */
 	sim_expect(s, KILL("7"));
 	sim_send(s, ":1\r\n");
 	ck_assert_msg(old->closed, "it waits for replies that cannot come");
