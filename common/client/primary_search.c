@@ -358,6 +358,8 @@ static void measure_lag(struct tracked_copy *c, const struct replica_probe *prim
 	replica_progress_note(&c->progress, has, all, primary->facts_us);
 }
 
+/* Only offsets count, not the link: a replica may lose that before we know that its primary is
+ * dead. */
 static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;
@@ -371,7 +373,6 @@ static enum found_role role_of(const struct primary_search *s, struct tracked_co
 	uint64_t allowed_us = ORPHAN_US, now_us = clock_now_us();
 	if (has_answering_primary(s)) {
 		measure_lag(c, &s->primary->probe);
-		if (!role->is_linked) return FOUND_SYNCING;
 		allowed_us = IN_STEP_US;
 		now_us = s->primary->probe.facts_us;
 	}

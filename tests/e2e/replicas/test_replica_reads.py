@@ -124,6 +124,42 @@ def test_reads_fail_over_from_copy_to_copy(world):
         assert client.resp("SET", "k", "v").startswith(b"-TRYAGAIN ")
 
 
+def test_a_replica_that_is_the_first_to_miss_its_primary_is_read(world):
+    """When a primary dies, its replica may say so before the proxy's own connections break."""
+    a, b = sign(copies(world, 2))
+    proxy = start(world, [a, b], "near", "a", timeout_ms=1500, connect_timeout_ms=60000)
+    with proxy.raw() as c:
+        assert who(c) == a.name
+        a.pause()
+        assert b.call("CLIENT", "KILL", "TYPE", "master") == b":1\r\n"
+        # Each look of this test counts, too. So the proxy has asked if the count grows by more.
+        counts = [calls(b, "info")]
+        wait_for(lambda: counts.append(calls(b, "info")) or counts[-1] - counts[0] > len(counts),
+                 patience(10), "the proxy to hear twice that the link is down")
+        c.send(command("GET", "who"))
+        a.kill()
+        assert c.resp_raw() == bulk(b.name.encode())
+
+
+@pytest.mark.parametrize("serves_stale", ["yes", "no"])
+def test_a_replica_without_a_link_is_read_until_it_falls_behind(world, serves_stale):
+    """If it refuses to be read, the primary answers."""
+    a, b = masters(world, 2)
+    assert a.call("SET", "who", "both") == OK
+    assert b.call("CONFIG", "SET", "replica-serve-stale-data", serves_stale) == OK
+    relay = world.relay(a.addr)
+    assert b.call("REPLICAOF", *relay.addr) == OK
+    proxy = start(world, [a, b], "replicas")
+    relay.refuse()
+    assert b.call("CLIENT", "KILL", "TYPE", "master") == b":1\r\n"
+    with proxy.raw() as c:
+        assert {who(c) for _ in range(200)} == {"both"}
+        assert a.call("SET", "who", a.name) == OK
+        wait_readable(proxy, 0)
+        assert who(c) == a.name
+    assert [copy["role"] for copy in view(proxy)["copies"]] == ["primary", "syncing"]
+
+
 def test_new_reads_pass_a_silent_replica(world):
     a, b = sign(copies(world, 2))
     proxy = start(world, [a, b], "replicas", timeout_ms=600000)
