@@ -133,7 +133,7 @@ static void conn_greet(struct conn *c)
 static void conn_ask_label_again(struct conn *c)
 {
 	c->awaits_step = false;
-	c->question = CONN_ASKS_MAY_KILL; /* the question before it */
+	c->question = CONN_ASKS_PROCESS; /* the question before it */
 	c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
 	conn_greet(c);
 }

@@ -30,7 +30,7 @@ enum conn_question {
 	CONN_ASKS_VERSION, /* memcached: dest.meta */
 	CONN_ASKS_ID,
 	CONN_ASKS_MAY_KILL,
-	CONN_ASKS_UPTIME,
+	CONN_ASKS_PROCESS,
 	CONN_ASKS_KILL,
 	CONN_ASKS_LABEL,
 	CONN_ASKS_NODE, /* conn_role.h; only in a Cluster */
@@ -78,14 +78,14 @@ struct conn {
 	uint32_t greeting;		     /* handshake requests answered so far */
 	const struct op_info *greeting_info; /* of the one under way, or NULL */
 	uint8_t question;		     /* enum conn_question: that under way */
-	bool awaits_step;      /* it will ask for the label again: conn_redis_answer() */
-	uint64_t step_due_us;  /* and does so no longer than this; 0: it never had to */
-	uint64_t server_id;    /* the server's number for it; 0: not known              */
-	uint64_t server_id_us; /* when the server told it */
-	uint64_t kill_id;      /* CONN_ASKS_KILL: which connection is to be closed      */
-	struct outq out;       /* requests       */
-	struct outq hello;     /* handshake      */
-	struct buf *in;	       /* an incomplete reply */
+	bool awaits_step;     /* it will ask for the label again: conn_redis_answer() */
+	uint64_t step_due_us; /* and does so no longer than this; 0: it never had to */
+	uint64_t server_id;   /* the server's number for it; 0: not known              */
+	uint64_t process;     /* hash of the server's run id; 0: not known */
+	uint64_t kill_id;     /* CONN_ASKS_KILL: which connection is to be closed      */
+	struct outq out;      /* requests       */
+	struct outq hello;    /* handshake      */
+	struct buf *in;	      /* an incomplete reply */
 	struct reply_resume resume;
 	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
 	struct conn_confirm *confirm; /* conn_confirm.h; NULL: its pool never had replicas */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -35,8 +36,7 @@ void conn_redis_abandon(const struct conn *c)
 	dest_drop_abandoned(d, c->server_id);
 	size_t size = (d->abandoned_count + 1) * sizeof(*d->abandoned);
 	d->abandoned = xrealloc(d->abandoned, size);
-	const uint64_t heard_us = c->read_us > c->server_id_us ? c->read_us : c->server_id_us;
-	d->abandoned[d->abandoned_count++] = (struct abandoned_conn){ c->server_id, heard_us };
+	d->abandoned[d->abandoned_count++] = (struct abandoned_conn){ c->server_id, c->process };
 }
 
 void conn_redis_forget(const struct conn *c)
@@ -45,25 +45,25 @@ void conn_redis_forget(const struct conn *c)
 }
 
 /* A server that restarts counts its connections anew, so an old number may belong to another client
- * now. Drop those that are above ours, or were last heard before `started_us`. */
-static void dest_drop_restarted(struct dest *d, uint64_t own_id, uint64_t started_us)
+ * now. In doubt the connection is closed: a late write would do more harm. */
+static bool is_from_before_restart(const struct abandoned_conn *old, const struct conn *c)
 {
+	return old->id >= c->server_id ||
+	       (old->process && c->process && old->process != c->process);
+}
+
+static void conn_drop_restarted(const struct conn *c)
+{
+	struct dest *d = c->dest;
 	for (uint32_t i = 0; i < d->abandoned_count; i++)
-		if (d->abandoned[i].id >= own_id || d->abandoned[i].heard_us < started_us)
+		if (is_from_before_restart(&d->abandoned[i], c))
 			d->abandoned[i--] = d->abandoned[--d->abandoned_count];
 }
 
-/* The earliest time at which the server may have started, by its reply to INFO. 0: not known. */
-static uint64_t conn_server_start_us(const struct conn *c, struct slice info)
+static uint64_t process_of(struct slice info)
 {
-	enum { ROUNDING_S = 2 };
-	const uint64_t dialled_us = c->dial.began_us; /* the reply itself may have been delayed */
-	uint64_t up_s;
-	if (!slice_number(redis_info_field(info, SLICE("uptime_in_seconds")), &up_s) ||
-	    up_s > UINT32_MAX)
-		return 0;
-	const uint64_t up_us = (up_s + ROUNDING_S) * 1000000;
-	return up_us < dialled_us ? dialled_us - up_us : 0;
+	const struct slice run_id = redis_info_field(info, SLICE("run_id"));
+	return run_id.n > 0 ? XXH3_64bits(run_id.p, run_id.n) : 0;
 }
 
 /* The server has closed it, or would not. If it has, no reply will come: do not wait for one. */
@@ -258,13 +258,14 @@ void conn_redis_reread_label(struct conn *c, const struct request *req)
 
 static enum conn_question conn_next_question(const struct conn *c)
 {
-	const bool has_some_to_kill = c->server_id && c->dest->abandoned_count > 0;
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_NOTHING: return CONN_ASKS_ID;
 	case CONN_ASKS_ID: return CONN_ASKS_MAY_KILL;
-	case CONN_ASKS_MAY_KILL: return has_some_to_kill ? CONN_ASKS_UPTIME : CONN_ASKS_LABEL;
-	case CONN_ASKS_UPTIME:
-	case CONN_ASKS_KILL: return has_some_to_kill ? CONN_ASKS_KILL : CONN_ASKS_LABEL;
+	case CONN_ASKS_MAY_KILL: return CONN_ASKS_PROCESS;
+	case CONN_ASKS_PROCESS:
+	case CONN_ASKS_KILL:
+		if (c->server_id && c->dest->abandoned_count > 0) return CONN_ASKS_KILL;
+		return CONN_ASKS_LABEL;
 	case CONN_ASKS_LABEL:
 	case CONN_ASKS_NODE: return CONN_ASKS_ROLE;
 	case CONN_ASKS_ROLE:
@@ -291,8 +292,8 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID: return resp_put_own_id(out);
 	case CONN_ASKS_MAY_KILL: return resp_put_kill_id(out, INT64_MAX);
-	case CONN_ASKS_UPTIME:
-		scratch_puts(out, SLICE(RESP_REQUEST_INFO));
+	case CONN_ASKS_PROCESS:
+		scratch_puts(out, SLICE(RESP_REQUEST_INFO_SERVER));
 		return &resp_command_at(RESP_LABEL)->op; /* its reply is a text, too */
 	case CONN_ASKS_KILL:
 		c->kill_id = c->dest->abandoned[0].id;
@@ -314,14 +315,17 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID:
 		if (known && number > 0) c->server_id = (uint64_t)number;
-		c->server_id_us = core_now(c->core);
-		dest_drop_restarted(c->dest, c->server_id, 0);
+		c->process = 0;
+		conn_drop_restarted(c);
 		break;
 	case CONN_ASKS_MAY_KILL:
-		if (!known) conn_begin_rereading(c);
+		if (known) break;
+		conn_begin_rereading(c);
+		c->question = CONN_ASKS_PROCESS; /* skip it: it only serves CLIENT KILL */
 		break;
-	case CONN_ASKS_UPTIME:
-		dest_drop_restarted(c->dest, c->server_id, conn_server_start_us(c, bytes));
+	case CONN_ASKS_PROCESS:
+		c->process = process_of(bytes);
+		conn_drop_restarted(c);
 		break;
 	case CONN_ASKS_KILL: dest_on_killed(c->dest, c->kill_id, known); break;
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);

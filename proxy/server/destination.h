@@ -66,8 +66,8 @@ struct dest_cache {
 };
 
 struct abandoned_conn {
-	uint64_t id;	   /* the server's number for it */
-	uint64_t heard_us; /* when the server last answered on it */
+	uint64_t id;	  /* the server's number for it */
+	uint64_t process; /* conn.process */
 };
 
 struct dest {

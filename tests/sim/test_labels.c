@@ -4,7 +4,7 @@
 #include "tests/sim/sim.h"
 
 #define ASK_ID	  "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n"
-#define ASK_INFO  "*1\r\n$4\r\nINFO\r\n"
+#define ASK_INFO  "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"
 #define ASK_LABEL "*2\r\n$3\r\nGET\r\n$14\r\ntwinring:label\r\n"
 #define KILL(id)  "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$1\r\n" id "\r\n"
 #define MAY_KILL  "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$19\r\n9223372036854775807\r\n"
@@ -47,13 +47,22 @@ static void tell(struct sock *s, unsigned epoch, const char *ring)
 	scratch_fini(&text);
 }
 
-static struct sock *asked(uint32_t server, unsigned id)
+/* The server always says that it has just started: its clock proves nothing. */
+static struct sock *asked_for_process(uint32_t server, unsigned id, char run_id)
 {
 	struct sock *s = sim_server(server);
 	sim_expect(s, ASK_ID);
 	sim_send(s, ":%u\r\n", id);
 	sim_expect(s, MAY_KILL);
 	sim_send(s, ":0\r\n");
+	sim_expect(s, ASK_INFO);
+	sim_send(s, "$31\r\nuptime_in_seconds:0\r\nrun_id:%c\r\n\r\n", run_id);
+	return s;
+}
+
+static struct sock *asked(uint32_t server, unsigned id)
+{
+	struct sock *s = asked_for_process(server, id, 'a');
 	sim_expect(s, ASK_LABEL);
 	return s;
 }
@@ -185,14 +194,8 @@ START_TEST(a_write_that_timed_out_is_stopped_before_the_next_request)
 	sim_pass_ms(112);
 	begins(c, "-ERR Connection timed out");
 	sim_pass_ms(130);
-	struct sock *s = sim_server(0);
+	struct sock *s = asked_for_process(0, 9, 'a');
 	ck_assert(s != old && !old->closed);
-	sim_expect(s, ASK_ID);
-	sim_send(s, ":9\r\n");
-	sim_expect(s, MAY_KILL);
-	sim_send(s, ":0\r\n");
-	sim_expect(s, ASK_INFO);
-	sim_send(s, "$21\r\nuptime_in_seconds:0\r\n\r\n"); /* too coarse to show a restart */
 	sim_expect(s, KILL("7"));
 	sim_send(s, ":1\r\n");
 	ck_assert_msg(old->closed, "it waits for replies that cannot come");
@@ -259,7 +262,8 @@ START_TEST(the_label_is_read_again_where_connections_cannot_be_closed)
 }
 END_TEST
 
-/* The numbers of a server that has restarted begin anew: 7 may be anybody. */
+/* The numbers of a server that has restarted begin anew: 7 may be anybody. A lower number shows
+ * the restart, and so does another run id. */
 START_TEST(a_restarted_server_closes_nobody)
 {
 	start("    timeout_ms: 100\n    server_failure_limit: 1\n");
@@ -270,7 +274,8 @@ START_TEST(a_restarted_server_closes_nobody)
 	sim_pass_ms(112);
 	begins(c, "-ERR Connection timed out");
 	sim_pass_ms(130);
-	asked(0, 3);
+	sim_expect(_i == 0 ? asked_for_process(0, 3, 'a') : asked_for_process(0, 9, 'b'),
+		   ASK_LABEL);
 	sock_take(old, old->out_n);
 	sim_stop();
 }
@@ -285,7 +290,7 @@ int main(void)
 	tcase_add_test(t, another_label_is_noticed);
 	tcase_add_test(t, a_server_that_loads_may_have_a_label);
 	tcase_add_test(t, a_write_that_timed_out_is_stopped_before_the_next_request);
-	tcase_add_test(t, a_restarted_server_closes_nobody);
+	tcase_add_loop_test(t, a_restarted_server_closes_nobody, 0, 2);
 	tcase_add_test(t, the_label_is_read_again_where_connections_cannot_be_closed);
 	return sim_run("labels", t);
 }

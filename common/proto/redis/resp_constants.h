@@ -13,6 +13,7 @@
 #define RESP_REQUEST_PING	      "*1\r\n$4\r\nPING\r\n"
 #define RESP_REQUEST_TIME	      "*1\r\n$4\r\nTIME\r\n"
 #define RESP_REQUEST_INFO	      "*1\r\n$4\r\nINFO\r\n"
+#define RESP_REQUEST_INFO_SERVER      "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"
 #define RESP_REQUEST_INFO_REPLICATION "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"
 #define RESP_REQUEST_CLIENT_INFO      "*2\r\n$6\r\nCLIENT\r\n$4\r\nINFO\r\n"
 #define RESP_REQUEST_FLUSHDB	      "*1\r\n$7\r\nFLUSHDB\r\n"

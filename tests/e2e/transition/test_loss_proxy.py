@@ -83,12 +83,13 @@ def test_a_start_from_old_pools_in_the_file_asks_the_servers_first(world):
     assert s.answers("SET", "v") == {OLD_RING}
 
 
-@pytest.mark.parametrize("has_info,away_s", [(True, 0), (True, 4), (False, 0)])
-def test_a_write_that_timed_out_does_not_run_after_a_later_one(world, has_info, away_s):
-    """The way of the first connection stands still; that of the next does not."""
+@pytest.mark.parametrize("first,then", [("+info", "+info"), ("-info", "-info"),
+                                        ("+info", "-info"), ("-info", "+info")])
+def test_a_write_that_timed_out_does_not_run_after_a_later_one(world, first, then):
+    """The way of the first connection stands still; that of the next does not. Either may be
+    forbidden to ask whether the server has restarted."""
     server = world.redis(1)[0]
-    if not has_info:
-        assert server.call("ACL", "SETUSER", "default", "-info") == b"+OK\r\n"
+    assert server.call("ACL", "SETUSER", "default", first) == b"+OK\r\n"
     relay = world.relay(server.addr)
     s = Store(world, [relay], timeout_ms=400, server_failure_limit=1)
     with s.proxy.raw() as c:
@@ -97,7 +98,7 @@ def test_a_write_that_timed_out_does_not_run_after_a_later_one(world, has_info, 
         stuck.stall()
         relay.refuse()
         assert c.resp("SET", "k", "old").startswith(b"-ERR Connection timed out")
-        time.sleep(away_s)
+        assert server.call("ACL", "SETUSER", "default", then) == b"+OK\r\n"
         relay.listen()
         wait_for(lambda: c.resp("SET", "k", "new") == b"+OK\r\n", 10, "the server to be back")
         stuck.flow()
@@ -105,7 +106,7 @@ def test_a_write_that_timed_out_does_not_run_after_a_later_one(world, has_info, 
         assert c.resp("GET", "k") == b"$3\r\nnew\r\n"
 
 
-def test_nor_does_one_that_was_the_first_request_of_its_connection(world):
+def test_a_first_request_that_timed_out_does_not_run_after_a_later_write(world):
     server = world.redis(1)[0]
     relay = world.relay(server.addr)
     stuck = relay.up
@@ -122,7 +123,8 @@ def test_nor_does_one_that_was_the_first_request_of_its_connection(world):
         assert c.resp("GET", "k") == b"$3\r\nnew\r\n"
 
 
-def test_after_a_reboot_no_client_is_closed_for_the_number_of_an_old_connection(world):
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_after_a_reboot_no_client_is_closed_for_the_number_of_an_old_connection(world, protocol):
     """A host that loses power closes no connection. Its server then counts them from the start."""
     server = world.redis(1)[0]
     for _ in range(20):
@@ -130,6 +132,7 @@ def test_after_a_reboot_no_client_is_closed_for_the_number_of_an_old_connection(
     relay = world.relay(server.addr)
     s = Store(world, [relay], timeout_ms=400, server_failure_limit=1)
     with s.proxy.raw() as c:
+        assert not c.resp("HELLO", str(protocol)).startswith(b"-")
         wait_for(lambda: c.resp("SET", "k", "v0") == b"+OK\r\n", 10, "a connection")
         highest = int(server.call("CLIENT", "ID")[1:])
         relay.refuse()
@@ -138,7 +141,6 @@ def test_after_a_reboot_no_client_is_closed_for_the_number_of_an_old_connection(
         relay.up, relay.down = Direction(), Direction()
         assert c.resp("SET", "k", "old").startswith(b"-ERR Connection timed out")
         server.kill()
-        time.sleep(3)
         server.restart()
         others = [world.add(server.raw()) for _ in range(highest)]
         assert all(other.resp("PING") == b"+PONG\r\n" for other in others)
