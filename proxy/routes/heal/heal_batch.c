@@ -492,8 +492,10 @@ void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx)
 
 void batches_suspect(struct healer *h, uint32_t rack, struct slice key)
 {
-	const struct batch_order order = { JOB_SUSPECTS, rack, HEAL_NO_SOURCE, HEAL_NO_SOURCE,
-					   false };
+	const struct batch_order order = { .job = JOB_SUSPECTS,
+					   .target = rack,
+					   .source = HEAL_NO_SOURCE,
+					   .known = HEAL_NO_SOURCE };
 	if (h->suspects[rack] == NULL) h->suspects[rack] = heal_batch_new(h, order);
 	struct heal_batch *b = h->suspects[rack];
 	KEYS_FOREACH(k, b)

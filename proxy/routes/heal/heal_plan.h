@@ -15,7 +15,8 @@ struct batch_order {
 	uint32_t source; /* JOB_FILL: the rack that has listed the keys; or HEAL_NO_SOURCE */
 	/* Leave out the keys that this rack and the target both have; or HEAL_NO_SOURCE. */
 	uint32_t known;
-	bool is_repeat; /* JOB_FILL: an earlier walk may have filled the keys */
+	bool is_repeat;	  /* JOB_FILL: an earlier walk may have filled the keys */
+	const char *mark; /* JOB_FILL: the target's mark when the walk began; the walk owns it */
 };
 
 /* A batch does the first step for which it has a key. */

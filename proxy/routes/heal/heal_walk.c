@@ -125,6 +125,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	const struct batch_order order = {
 		.job = w->job,
 		.is_repeat = w->is_repeat || !has_keys, /* notes come after their keys */
+		.mark = w->mark,
 		.target = w->target->rack,
 		.source = has_keys && w->job == JOB_FILL && w->at != w->target ? w->at->rack
 									       : HEAL_NO_SOURCE,

@@ -86,7 +86,7 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
-	uint64_t walked_ms; /* names the mark for which filling has already copied keys */
+	uint64_t walked_ms; /* names the mark for which filling may have copied keys */
 	bool was_ready;
 };
 

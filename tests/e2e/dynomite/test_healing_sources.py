@@ -547,7 +547,7 @@ def test_filling_makes_no_source_out_of_a_restarted_stores_fragment(world):
     assert decode(whole.store.call("SMEMBERS", "k")) == [b"lost"]
 
 
-@pytest.mark.parametrize("target_restarts", [False, True])
+@pytest.mark.parametrize("target_restarts", ["never", "at once", "later", "while it is filled"])
 def test_filling_takes_no_write_that_its_source_has_lost_since(world, target_restarts):
     cluster = started(world, [1, 1], stores=saving_stores(world, 2))
     source, emptied = cluster.nodes
@@ -566,12 +566,22 @@ def test_filling_takes_no_write_that_its_source_has_lost_since(world, target_res
     emptied.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}")  # nobody fills it
     empty(source)
     wait_for(lambda: mark_of(source), 60, "the source's mark")
-    if target_restarts:  # later than the source, but from a snapshot with its older mark
-        pass_time(emptied.store, 2500)
+    # It restarts after the source, but from a snapshot with its older mark.
+    if target_restarts in ("at once", "later"):
+        pass_time(emptied.store, 2500 if target_restarts == "later" else 1)
         assert emptied.store.call("SAVE") == OK
         empty(emptied)
         wait_polled(emptied)
+    elif target_restarts == "while it is filled":
+        wait_polled(emptied)  # an earlier walk ends
+    scans = calls(source.store, "scan")
     emptied.store.call("HDEL", "twinring:heal", "lease/")
+    if target_restarts == "while it is filled":
+        wait_for(lambda: calls(source.store, "scan") > scans, 60, "the filling", every=0.01)
+        emptied.proxy.pause()  # it looks at the key again after a second
+        assert emptied.store.call("SAVE") == OK
+        empty(emptied)
+        emptied.proxy.resume()
     wait_for(lambda: not mark_of(emptied), 60, "the end of the filling")
     assert each(cluster, "LRANGE", "l", 0, -1) == [[b"old"], [b"new"]]
 
