@@ -35,6 +35,7 @@ enum {
 	FORGET_S = 7 * 86400, /* for deletes that are refused, or whose server is in no pool */
 	MCROUTER_WRITES_S = 16 * 60, /* it writes to a file for 15 minutes at most */
 	TOLD_US = 60000000,
+	TURN_NOTES = 256, /* a turn keeps so many missed notes, and one in so many of the others */
 };
 
 _Static_assert(sizeof(struct kept_delete) <= NOTE_BYTES, "a note holds a delete");
@@ -60,6 +61,8 @@ struct notes {
 	char *path;
 	uint32_t count; /* places in the file */
 	uint32_t *unused, unused_count;
+	uint32_t *missed, missed_count; /* spool_keep_note() */
+	struct io_timer timer;		/* it is set up while `missed` is not NULL */
 };
 
 struct spool {
@@ -241,6 +244,62 @@ void spool_forget(const struct core *core, uint32_t note)
 	struct notes *n = &core->spool->notes[core->index];
 	if (!note_clear(n->fd, note - 1)) tell(core->spool, n->path);
 	n->unused[n->unused_count++] = note - 1;
+}
+
+static void count_delete(const struct core *core, const char *pool, enum pool_metric m)
+{
+	for (uint32_t i = 0; core->view && i < core->view->pool_count; i++) {
+		const struct server_pool *p = core->view->pools[i];
+		if (strcmp(p->spec->name, pool) != 0) continue;
+		metric_add(&p->stats->slots[core->index].m[m], 1);
+		return;
+	}
+}
+
+static void keep_missed(const struct core *core, struct notes *n, uint32_t most)
+{
+	for (; most > 0 && n->missed_count > 0; most--) {
+		const uint32_t note = n->missed[--n->missed_count];
+		struct kept_delete d;
+		if (pread(n->fd, &d, sizeof(d), (off_t)(note - 1) * NOTE_BYTES) !=
+		    (ssize_t)sizeof(d)) {
+			tell(core->spool, n->path);
+			continue; /* the note stays for the next process */
+		}
+		const bool is_kept = spool_keep(core->spool, &d);
+		spool_forget(core, note);
+		count_delete(core, d.pool, is_kept ? POOL_kept_deletes : POOL_lost_deletes);
+	}
+}
+
+static void on_missed(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	const struct core *core = owner;
+	struct notes *n = &core->spool->notes[core->index];
+	keep_missed(core, n, TURN_NOTES + n->missed_count / TURN_NOTES);
+	if (n->missed_count > 0) io_timer_set(&n->timer, 1);
+}
+
+void spool_keep_note(struct core *core, uint32_t note)
+{
+	struct notes *n = &core->spool->notes[core->index];
+	if (!n->missed) io_timer_init(&n->timer, &core->loop, on_missed, core);
+	if (n->missed_count % TURN_NOTES == 0)
+		n->missed =
+		    xreallocarray(n->missed, n->missed_count + TURN_NOTES, sizeof(*n->missed));
+	n->missed[n->missed_count++] = note;
+	if (!io_timer_armed(&n->timer)) io_timer_set(&n->timer, 0);
+}
+
+void spool_end_worker(const struct core *core)
+{
+	struct notes *n = core->spool ? &core->spool->notes[core->index] : NULL;
+	if (!n || !n->missed) return;
+	io_timer_stop(&n->timer);
+	keep_missed(core, n, UINT32_MAX);
+	free(n->missed);
+	n->missed = NULL;
 }
 
 static void notes_fini(struct notes *n)

@@ -14,8 +14,8 @@
  *
  * Several processes can share the folder: each sends what is for servers of its own pools.
  *
- * Threads:   spool_keep(), spool_keep_late() and spool_has_deletes(): any. spool_note() and
- *            spool_forget(): the worker whose core they get. All else: main.
+ * Threads:   spool_keep(), spool_keep_late() and spool_has_deletes(): any. Functions that get a
+ *            core: its worker. All else: main.
  * Ownership: batches belong to the spool.
  * Errors:    go to the log, once a minute at most.
  */
@@ -51,6 +51,11 @@ bool spool_has_deletes(const struct spool *s, const struct kept_delete *d);
  * note; 0: it could not be written, or there is no spool. */
 uint32_t spool_note(const struct core *core, const struct kept_delete *d);
 void spool_forget(const struct core *core, uint32_t note);
+/* Keep the note's delete, count it, and forget the note; but in a later turn. A silent server can
+ * fail 100,000 requests at once, and clients must not wait until all of those are written. */
+void spool_keep_note(struct core *core, uint32_t note);
+/* After the worker's last request: keep what spool_keep_note() still has. */
+void spool_end_worker(const struct core *core);
 
 /* What is to be sent now; NULL: nothing. A worker sends each batch (spool_send.h). */
 struct spool_batch *spool_next(struct spool *s);

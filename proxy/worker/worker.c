@@ -40,6 +40,7 @@
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
+#include "proxy/spool/spool.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/handover.h"
 #include "proxy/worker/healing.h"
@@ -336,6 +337,7 @@ void worker_close(struct worker *w)
 	worker_end_turn(w);
 	waits_close(w); /* after the last answers */
 	heal_free(&w->core);
+	spool_end_worker(&w->core);
 }
 
 static void *worker_main(void *arg)

@@ -3,7 +3,8 @@
 #include "proxy/spool/spool.h"
 
 struct spool_request {
-	uint32_t note; /* of spool_note() */
+	uint32_t note;			 /* of spool_note() */
+	const struct server_spec *noted; /* the server that the note names */
 	uint64_t start_us;
 };
 
@@ -24,7 +25,8 @@ static uint32_t spool_choose(const struct tree_route *t, const struct ask *ask)
 /* The delete of the fan's key, for the server `named`, or else for the key's own. Returns the pool
  * below; NULL: there is none. */
 static const struct server_pool *spool_describe(const struct fan *f, const char *named,
-						struct kept_delete *out)
+						struct kept_delete *out,
+						const struct server_spec **server_out)
 {
 	const struct route *below = tree_pool_below(f->by->to[0]);
 	if (tree_of(below) || f->key.n == 0 || f->key.n > MC_KEY_MAX) return NULL;
@@ -32,6 +34,7 @@ static const struct server_pool *spool_describe(const struct fan *f, const char 
 	const struct server_spec *server = spool_find_server(pool, named);
 	const uint32_t i = server ? 0 : ring_lookup(pool->ring, f->key, &f->core->rng);
 	if (!server) server = &pool->spec->servers[i != RING_NONE ? i : 0];
+	*server_out = server;
 	kept_delete_init(out, pool->spec->name, server, f->key);
 	return pool;
 }
@@ -41,7 +44,8 @@ static void spool_begin(struct fan *f)
 {
 	struct spool_request *request = fan_state(f);
 	struct kept_delete d;
-	if (f->is_unheard && spool_describe(f, NULL, &d)) request->note = spool_note(f->core, &d);
+	if (f->is_unheard && spool_describe(f, NULL, &d, &request->noted))
+		request->note = spool_note(f->core, &d);
 	request->start_us = core_now(f->core);
 	fan_ask(f, 0, FAN_AWAITED);
 }
@@ -57,8 +61,15 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 	const bool is_missed = is_held || fan_error_of(f, a) != ROUTE_ERROR_MAX;
 	/* The write may have come behind a newer one of another proxy. */
 	const bool is_late = f->is_copy && core_now(f->core) - request->start_us > COPY_LATE_US;
+	const struct server_spec *server = NULL;
 	const struct server_pool *pool =
-	    is_missed || is_late ? spool_describe(f, a->server, &d) : NULL;
+	    is_missed || is_late ? spool_describe(f, a->server, &d, &server) : NULL;
+	/* The note is on disk already, and a copy's answer does not depend on the spool. */
+	if (is_missed && f->is_copy && request->note && server == request->noted) {
+		spool_keep_note(f->core, request->note);
+		fan_answer(f, a);
+		return;
+	}
 	const bool is_kept = pool && (is_missed ? spool_keep(f->core->spool, &d)
 						: spool_keep_late(f->core->spool, &d));
 	spool_forget(f->core, request->note);

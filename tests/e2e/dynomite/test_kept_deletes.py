@@ -73,6 +73,33 @@ def test_newer_writes_stay_and_old_values_go(world, level):
     assert [s.value(key) for key in old] == [None] * len(old)
 
 
+@pytest.mark.parametrize("then", ["goes on", "stops", "is killed"])
+def test_all_deletes_are_kept_when_many_writes_fail_at_once(world, then):
+    """The node writes them a few at a time, between the requests of its clients."""
+    s, keys = Scene(world), [b"k%d" % i for i in range(20_000)]
+
+    def set_all(c, value):
+        for at in range(0, len(keys), 100):
+            c.send(b"".join(b"set %s 0 0 1\r\n%s\r\n" % (k, value) for k in keys[at:at + 100]))
+            assert c.exactly(800) == b"STORED\r\n" * 100
+    set_all(world.add(s.away.store.raw()), b"1")
+    s.away.proxy.pause()
+    set_all(s.c, b"2")
+    s.away.proxy.kill()
+    wait_for(s.files, 60, "the first delete", every=0.005)
+    if then == "goes on":
+        wait_for(lambda: s.own.count("kept_deletes") == len(keys), 60, "the deletes")
+    elif then == "stops":
+        s.own.proxy.popen.terminate()
+        assert s.own.proxy.wait(60) == 0 and not list(s.own.spool.glob("*.pending"))
+    else:
+        s.own.proxy.kill()
+    s.away.start()
+    if then != "goes on":
+        s.own.start()
+    wait_for(lambda: int(s.away.store.stats()["curr_items"]) == 0, 60, "the old values to go")
+
+
 def test_a_key_that_needs_base64_is_compared(world):
     s = Scene(world, own_format=True)
     s.miss([], [b"ms YSBi 1 b\r\n1", b"ms YyBk 1 b\r\n1"])
