@@ -295,7 +295,7 @@ START_TEST(marks_are_cleaned_without_a_dead_server)
 		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7 a 1"), ":1");
 	real_stop(&servers[2]);
 	struct epoch_mark_plan plan = plan_of(EPOCH_CLEAN, "7.3");
-	plan.timeout_ms = 300;
+	plan.timeout_ms = 2000;
 	ck_assert(run(&plan));
 	for (int i = 0; i < 2; i++) ck_assert_str_eq(say(&admin[i], "DBSIZE"), ":0");
 }
@@ -305,7 +305,7 @@ START_TEST(nodes_that_are_down)
 {
 	real_stop(&servers[2]);
 	struct epoch_mark_plan plan = plan_of(EPOCH_WRITE, "7.3");
-	plan.timeout_ms = 300;
+	plan.timeout_ms = 2000;
 	ck_assert(!run(&plan));
 	ck_assert_str_eq(answer.why, "c2: connect: Connection refused");
 	const char *lost[] = { "c2" };

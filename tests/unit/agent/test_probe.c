@@ -508,7 +508,7 @@ START_TEST(http_answers)
 	struct probe_target t = target(PROBE_HTTP, fake.port);
 	t.timeout_ms = 300;
 	fake.replies[0] = pages[_i].reply;
-	ck_assert_int_eq(ask(&t), pages[_i].why ? PROBE_ILL : PROBE_GOOD);
+	ck_assert_msg(ask(&t) == (pages[_i].why ? PROBE_ILL : PROBE_GOOD), "why: %s", answer.r.why);
 	if (pages[_i].why && pages[_i].why[0]) ck_assert_str_eq(answer.r.why, pages[_i].why);
 	ck_assert_uint_eq(fake.accepted, 1);
 	ck_assert(!strncmp(fake.got, "GET /health HTTP/1.1\r\n", 22));

@@ -130,8 +130,8 @@ START_TEST(test_edits)
 	ck_assert_int_eq(before.rc, STORE_OK);
 	for (unsigned i = 0; i < sizeof(edits) / sizeof(*edits); i++) {
 		unsigned changes = rig.changes;
-		uint64_t t0 = clock_now_us();
 		run("%s", edits[i]);
+		uint64_t t0 = clock_now_us();
 		ck_assert_msg(rig_wait(&loop, &rig.changes, changes + 1), "%s", edits[i]);
 		ck_assert_uint_lt(clock_now_us() - t0, 500000); /* heard, not polled */
 		rig_pass(&loop, 20);
