@@ -35,7 +35,8 @@ enum {
 	FORGET_S = 7 * 86400, /* for deletes that are refused, or whose server is in no pool */
 	MCROUTER_WRITES_S = 16 * 60, /* it writes to a file for 15 minutes at most */
 	TOLD_US = 60000000,
-	TURN_NOTES = 256, /* a turn keeps so many missed notes, and one in so many of the others */
+	TURN_NOTES = 256, /* each turn writes 256 waiting deletes, plus 1/256 of the backlog */
+	SERVER_BUCKETS = 4096,
 };
 
 _Static_assert(sizeof(struct kept_delete) <= NOTE_BYTES, "a note holds a delete");
@@ -55,22 +56,29 @@ struct spool_file {
 	struct spool_batch *batch; /* on its way, or NULL */
 };
 
+/* A pending delete whose write has failed. It waits to be written to its server's file. */
+struct missed_note {
+	uint32_t note, bucket;
+};
+
 /* A worker's file of pending deletes. */
 struct notes {
 	int fd; /* -1: none yet */
 	char *path;
 	uint32_t count; /* places in the file */
 	uint32_t *unused, unused_count;
-	uint32_t *missed, missed_count; /* spool_keep_note() */
-	struct io_timer timer;		/* it is set up while `missed` is not NULL */
+	struct missed_note *missed;
+	uint32_t missed_count, missed_room;
+	struct io_timer timer; /* it is set up while `missed` is not NULL */
 };
 
 struct spool {
 	char *folder;
 	enum spool_format format;
 	struct spool_file *files;
-	uint64_t looked_us; /* for new files */
-	uint64_t told_us;   /* atomic: when the log last had a problem */
+	uint64_t looked_us;			/* for new files */
+	uint64_t told_us;			/* atomic: when the log last had a problem */
+	uint32_t missed_counts[SERVER_BUCKETS]; /* atomic: of all workers, by bucket_of() */
 	uint32_t worker_count;
 	struct notes notes[];
 };
@@ -196,8 +204,15 @@ bool spool_keep_late(struct spool *s, const struct kept_delete *d)
 	return keep_in(s, LATE, d);
 }
 
+/* Two servers may share a bucket. Then both count as having deletes until those are written. */
+static uint32_t bucket_of(const struct kept_delete *d)
+{
+	return (uint32_t)(hash_murmur64a(slice_of(d->host), d->port) % SERVER_BUCKETS);
+}
+
 bool spool_has_deletes(const struct spool *s, const struct kept_delete *d)
 {
+	if (__atomic_load_n(&s->missed_counts[bucket_of(d)], __ATOMIC_ACQUIRE) > 0) return true;
 	char *path = file_path(s, "", d);
 	const bool has = access(path, F_OK) == 0 || errno != ENOENT;
 	free(path);
@@ -256,19 +271,24 @@ static void count_delete(const struct core *core, const char *pool, enum pool_me
 	}
 }
 
+static void keep_note(const struct core *core, const struct notes *n, uint32_t note)
+{
+	struct kept_delete d;
+	if (pread(n->fd, &d, sizeof(d), (off_t)(note - 1) * NOTE_BYTES) != (ssize_t)sizeof(d)) {
+		tell(core->spool, n->path);
+		return; /* the note stays for the next process */
+	}
+	const bool is_kept = spool_keep(core->spool, &d);
+	spool_forget(core, note);
+	count_delete(core, d.pool, is_kept ? POOL_kept_deletes : POOL_lost_deletes);
+}
+
 static void keep_missed(const struct core *core, struct notes *n, uint32_t most)
 {
 	for (; most > 0 && n->missed_count > 0; most--) {
-		const uint32_t note = n->missed[--n->missed_count];
-		struct kept_delete d;
-		if (pread(n->fd, &d, sizeof(d), (off_t)(note - 1) * NOTE_BYTES) !=
-		    (ssize_t)sizeof(d)) {
-			tell(core->spool, n->path);
-			continue; /* the note stays for the next process */
-		}
-		const bool is_kept = spool_keep(core->spool, &d);
-		spool_forget(core, note);
-		count_delete(core, d.pool, is_kept ? POOL_kept_deletes : POOL_lost_deletes);
+		const struct missed_note m = n->missed[--n->missed_count];
+		keep_note(core, n, m.note);
+		__atomic_fetch_sub(&core->spool->missed_counts[m.bucket], 1, __ATOMIC_RELEASE);
 	}
 }
 
@@ -281,14 +301,17 @@ static void on_missed(int fd, short what, void *owner)
 	if (n->missed_count > 0) io_timer_set(&n->timer, 1);
 }
 
-void spool_keep_note(struct core *core, uint32_t note)
+void spool_keep_note(struct core *core, uint32_t note, const struct kept_delete *d)
 {
 	struct notes *n = &core->spool->notes[core->index];
+	const struct missed_note m = { note, bucket_of(d) };
 	if (!n->missed) io_timer_init(&n->timer, &core->loop, on_missed, core);
-	if (n->missed_count % TURN_NOTES == 0)
-		n->missed =
-		    xreallocarray(n->missed, n->missed_count + TURN_NOTES, sizeof(*n->missed));
-	n->missed[n->missed_count++] = note;
+	if (n->missed_count == n->missed_room) {
+		n->missed_room = 2 * n->missed_room + TURN_NOTES;
+		n->missed = xreallocarray(n->missed, n->missed_room, sizeof(*n->missed));
+	}
+	n->missed[n->missed_count++] = m;
+	__atomic_fetch_add(&core->spool->missed_counts[m.bucket], 1, __ATOMIC_RELAXED);
 	if (!io_timer_armed(&n->timer)) io_timer_set(&n->timer, 0);
 }
 
@@ -300,6 +323,7 @@ void spool_end_worker(const struct core *core)
 	keep_missed(core, n, UINT32_MAX);
 	free(n->missed);
 	n->missed = NULL;
+	n->missed_room = 0;
 }
 
 static void notes_fini(struct notes *n)

@@ -51,9 +51,9 @@ bool spool_has_deletes(const struct spool *s, const struct kept_delete *d);
  * note; 0: it could not be written, or there is no spool. */
 uint32_t spool_note(const struct core *core, const struct kept_delete *d);
 void spool_forget(const struct core *core, uint32_t note);
-/* Keep the note's delete, count it, and forget the note; but in a later turn. A silent server can
- * fail 100,000 requests at once, and clients must not wait until all of those are written. */
-void spool_keep_note(struct core *core, uint32_t note);
+/* Keep the note's delete `d`, count it, and forget the note; but in a later turn. A silent server
+ * can fail 100,000 requests at once, and clients must not wait until all of those are written. */
+void spool_keep_note(struct core *core, uint32_t note, const struct kept_delete *d);
 /* After the worker's last request: keep what spool_keep_note() still has. */
 void spool_end_worker(const struct core *core);
 

@@ -66,7 +66,7 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 	    is_missed || is_late ? spool_describe(f, a->server, &d, &server) : NULL;
 	/* The note is on disk already, and a copy's answer does not depend on the spool. */
 	if (is_missed && f->is_copy && request->note && server == request->noted) {
-		spool_keep_note(f->core, request->note);
+		spool_keep_note(f->core, request->note, &d);
 		fan_answer(f, a);
 		return;
 	}

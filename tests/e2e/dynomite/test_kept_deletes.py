@@ -1,22 +1,62 @@
 """A delete that is kept for a memcached copy removes its old value, but no newer write."""
 
 import contextlib
+import subprocess
+import sys
 import time
 
 import pytest
 
-from harness.dynomite import ONE, SAFE, started
-from harness.env import wait_for
+from harness.dynomite import ONE, SAFE, Cluster, started, wait_linked
+from harness.env import BUILD, wait_for
 
 LARGE = b"n" * 300_000
+MANY = 20_000
+TURN_COUNTER = r"""
+/* LD_PRELOAD: keeps in the file $MOST_LOCKS how many file locks a thread has taken in one turn of
+ * its loop at most. Each kept delete takes one. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+static __thread unsigned locks;
+static unsigned most;
+int flock(int fd, int how)
+{
+    if (++locks > most) {
+        const int out = open(getenv("MOST_LOCKS"), O_WRONLY | O_CREAT, 0600);
+        most = locks;
+        if (write(out, &most, sizeof(most)) < 0) abort();
+        close(out);
+    }
+    return syscall(SYS_flock, fd, how);
+}
+int epoll_wait(int fd, struct epoll_event *events, int n, int ms)
+{
+    locks = 0;
+    return epoll_pwait(fd, events, n, ms, NULL);
+}
+"""
+
+
+def set_many(c, value):
+    for at in range(0, MANY, 100):
+        c.send(b"".join(b"set k%d 0 0 1\r\n%s\r\n" % (i, value) for i in range(at, at + 100)))
+        assert c.exactly(800) == b"STORED\r\n" * 100
 
 
 class Scene:
     """Rack 2 misses writes. The proxy that keeps deletes for it is down until replay()."""
 
-    def __init__(self, world, level=ONE, own_format=False):
-        self.cluster = started(world, [1, 1, 1], "memcached", level, own_format=own_format)
+    def __init__(self, world, level=ONE, own_format=False, environ=None):
+        self.cluster = Cluster(world, [1, 1, 1], "memcached", level, own_format=own_format,
+                               start=False)
         self.own, self.away, _ = self.cluster.nodes
+        self.own.proxy.env.update(environ or {})
+        for node in self.cluster.nodes:
+            node.start()
+        wait_linked(self.cluster)
         self.c = world.add(self.own.raw())
 
     def files(self):
@@ -37,6 +77,12 @@ class Scene:
         wait_for(lambda: self.own.count("kept_deletes") == len(commands), 20, "the deletes")
         self.own.proxy.kill()
         self.away.start()
+
+    def miss_many(self):
+        """All these writes fail in one moment."""
+        self.away.proxy.pause()
+        set_many(self.c, b"2")
+        self.away.proxy.kill()
 
     def put(self, key, value, flags=0, life=0):
         """A write by some other proxy that has reached all copies."""
@@ -75,20 +121,12 @@ def test_newer_writes_stay_and_old_values_go(world, level):
 
 @pytest.mark.parametrize("then", ["goes on", "stops", "is killed"])
 def test_all_deletes_are_kept_when_many_writes_fail_at_once(world, then):
-    """The node writes them a few at a time, between the requests of its clients."""
-    s, keys = Scene(world), [b"k%d" % i for i in range(20_000)]
-
-    def set_all(c, value):
-        for at in range(0, len(keys), 100):
-            c.send(b"".join(b"set %s 0 0 1\r\n%s\r\n" % (k, value) for k in keys[at:at + 100]))
-            assert c.exactly(800) == b"STORED\r\n" * 100
-    set_all(world.add(s.away.store.raw()), b"1")
-    s.away.proxy.pause()
-    set_all(s.c, b"2")
-    s.away.proxy.kill()
+    s = Scene(world)
+    set_many(world.add(s.away.store.raw()), b"1")
+    s.miss_many()
     wait_for(s.files, 60, "the first delete", every=0.005)
     if then == "goes on":
-        wait_for(lambda: s.own.count("kept_deletes") == len(keys), 60, "the deletes")
+        wait_for(lambda: s.own.count("kept_deletes") == MANY, 60, "the deletes")
     elif then == "stops":
         s.own.proxy.popen.terminate()
         assert s.own.proxy.wait(60) == 0 and not list(s.own.spool.glob("*.pending"))
@@ -98,6 +136,17 @@ def test_all_deletes_are_kept_when_many_writes_fail_at_once(world, then):
     if then != "goes on":
         s.own.start()
     wait_for(lambda: int(s.away.store.stats()["curr_items"]) == 0, 60, "the old values to go")
+
+
+@pytest.mark.skipif(BUILD != "release", reason="a sanitizer must be the first library to load")
+def test_a_node_serves_clients_between_many_deletes(world):
+    lib, most = world.dir / "turns.so", world.dir / "most_locks"
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", lib, "-xc", "-"], input=TURN_COUNTER,
+                   text=True, check=True)
+    s = Scene(world, environ={"LD_PRELOAD": str(lib), "MOST_LOCKS": str(most)})
+    s.miss_many()
+    wait_for(lambda: s.own.count("kept_deletes") == MANY, 60, "the deletes")
+    assert 100 < int.from_bytes(most.read_bytes(), sys.byteorder) < MANY / 10
 
 
 def test_a_key_that_needs_base64_is_compared(world):
