@@ -358,8 +358,8 @@ static void measure_lag(struct tracked_copy *c, const struct replica_probe *prim
 	replica_progress_note(&c->progress, has, all, primary->facts_us);
 }
 
-/* Only offsets count, not the link: a replica may lose that before we know that its primary is
- * dead. */
+/* A replica is judged by its offset alone. It may report a lost link before we notice that its
+ * primary is dead, and reads need it in that moment. */
 static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;

@@ -4,7 +4,7 @@
  *
  *   CLIENT ID            the number that the server gives this connection
  *   CLIENT KILL ID none  closes nothing, and shows whether a coordinator could close this one
- *   INFO server          if it could: the run id, as a number is valid only until a restart
+ *   INFO server          the run id: it shows a restart, after which the server reuses numbers
  *   CLIENT KILL ID n     for each earlier connection that may still bring the server a write which
  *                        timed out: it must not run after a later write on this connection
  *   GET twinring:label   which ring the server has seen: common/model/pool/label.h

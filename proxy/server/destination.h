@@ -67,7 +67,7 @@ struct dest_cache {
 
 struct abandoned_conn {
 	uint64_t id;	  /* the server's number for it */
-	uint64_t process; /* conn.process */
+	uint64_t process; /* hash of the server's run id at that time; 0: not known */
 };
 
 struct dest {

@@ -357,7 +357,8 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
 	const bool is_plain = (e->lacking | e->failed | e->doubted) == 0;
-	/* If the target has restarted again, no source looks younger. Leave it to the next walk. */
+	/* The target has restarted during this walk, so we can no longer tell which sources have
+	 * restarted since it was emptied. The next walk takes the key. */
 	if (strcmp(order->mark, k->copies[e->target].server->facts.mark) != 0) {
 		k->is_gap = true;
 		return;

@@ -183,7 +183,8 @@ static void take_reply(struct heal_server *s, struct slice reply)
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
 		s->saw_restart = s->has_answered;
-		/* If this mark comes back with a snapshot, its filling counts as begun. */
+		/* The store may have loaded a snapshot with its old mark. Assume that filling has
+		 * already copied keys under that mark. */
 		slice_number_after(slice_of(facts->mark), " ", &s->walked_ms);
 		s->settled = s->has_answered ? ~(facts->noted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
