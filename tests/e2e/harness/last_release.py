@@ -4,6 +4,7 @@ OLD_BUILD may name a folder with those of the last one."""
 
 import fcntl
 import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -18,9 +19,14 @@ LAST_VERSION = list(COMMITS)[-1]
 def programs_of(version: str) -> Path:
     if version == LAST_VERSION and os.environ.get("OLD_BUILD"):
         return Path(os.environ["OLD_BUILD"]).resolve()
-    with open(env.ROOT / "build" / f"{COMMITS[version]}.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # each worker of pytest comes here
-        return build_release(COMMITS[version])
+    # The build has its own time limit, so the test's limit (conftest.py) stops meanwhile.
+    time_left = signal.setitimer(signal.ITIMER_REAL, 0)
+    try:
+        with open(env.ROOT / "build" / f"{COMMITS[version]}.lock", "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # each worker of pytest comes here
+            return build_release(COMMITS[version])
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, *time_left)
 
 
 def build_release(commit: str) -> Path:
