@@ -13,8 +13,8 @@ from harness.env import BUILD, wait_for
 LARGE = b"n" * 300_000
 MANY = 20_000
 TURN_COUNTER = r"""
-/* LD_PRELOAD: keeps in the file $MOST_LOCKS how many file locks a thread has taken in one turn of
- * its loop at most. Each kept delete takes one. */
+/* LD_PRELOAD: counts the file locks in each turn of a loop, and writes the highest count to the
+ * file $MOST_LOCKS. Each kept delete takes one lock. */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
