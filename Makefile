@@ -116,7 +116,7 @@ endif
 AGENT_UNIT := $(filter $(B)/tests/unit/agent/%,$(UNIT))
 AGENT_RIG  := $(filter-out $(AGENT_UNIT:=.o),$(call obj,tests/unit/agent/*.c))
 $(AGENT_UNIT): $(AGENT_RIG)
-SHORT_TIMEOUTS := coordinator nanny probe push server_conn webhook
+SHORT_TIMEOUTS := coordinator nanny probe push server_conn
 $(SHORT_TIMEOUTS:%=$(B)/tests/unit/agent/test_%): $(call obj,tests/unit/steady_clock.c)
 $(filter %/test_ctl_edit,$(AGENT_UNIT)): $(call obj,agent/ctl/spec/edit.c)
 $(filter %/test_store_memory,$(AGENT_UNIT)): $(call obj,tests/sim/cluster/store_memory.c)

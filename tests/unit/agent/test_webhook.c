@@ -5,6 +5,7 @@
 #include <event2/http.h>
 #include <event2/keyvalq_struct.h>
 #include <openssl/hmac.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -89,6 +90,7 @@ static struct webhook_limits limits;
 
 static void setup(void)
 {
+	signal(SIGPIPE, SIG_IGN); /* the receiver may still write when its answer is cut */
 	seen_count = script_count = 0;
 	port = 0;
 	ck_assert(io_loop_init(&loop));
