@@ -56,7 +56,7 @@ struct spool_file {
 	struct spool_batch *batch; /* on its way, or NULL */
 };
 
-/* A pending delete whose write has failed. It waits to be written to its server's file. */
+/* A server has missed a write. The delete for it has not yet moved to the server's file. */
 struct missed_note {
 	uint32_t note, bucket;
 };
@@ -261,16 +261,6 @@ void spool_forget(const struct core *core, uint32_t note)
 	n->unused[n->unused_count++] = note - 1;
 }
 
-static void count_delete(const struct core *core, const char *pool, enum pool_metric m)
-{
-	for (uint32_t i = 0; core->view && i < core->view->pool_count; i++) {
-		const struct server_pool *p = core->view->pools[i];
-		if (strcmp(p->spec->name, pool) != 0) continue;
-		metric_add(&p->stats->slots[core->index].m[m], 1);
-		return;
-	}
-}
-
 static void keep_note(const struct core *core, const struct notes *n, uint32_t note)
 {
 	struct kept_delete d;
@@ -280,7 +270,9 @@ static void keep_note(const struct core *core, const struct notes *n, uint32_t n
 	}
 	const bool is_kept = spool_keep(core->spool, &d);
 	spool_forget(core, note);
-	count_delete(core, d.pool, is_kept ? POOL_kept_deletes : POOL_lost_deletes);
+	const enum pool_metric m = is_kept ? POOL_kept_deletes : POOL_lost_deletes;
+	const struct route *root = core->view ? view_pool_root(core->view, d.pool) : NULL;
+	if (root) metric_add(&root->pool->stats->slots[core->index].m[m], 1);
 }
 
 static void keep_missed(const struct core *core, struct notes *n, uint32_t most)
