@@ -9,7 +9,7 @@ import pytest
 from harness import env
 from harness.agent import AGENT, spec
 from harness.env import wait_for
-from harness.last_release import COMMITS, LAST_VERSION, programs_of
+from harness.last_release import COMMITS, programs_of
 from harness.load import Load
 from harness.promotions import OK, CountingWriter, Fleet
 from harness.servers import start_all
@@ -134,12 +134,13 @@ def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, pla
 
 @in_each_order
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
-def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, protocol, order):
+@pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
+def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, version, protocol, order):
     """A paused server keeps its values, which clients overwrite at other servers meanwhile. The
     first server is ejected twice, so those other servers could have old values, too."""
     servers = getattr(world, protocol)(3)
     plane.set_spec(spec(protocol, servers, transition="two_ring", timeout_ms=500))
-    hosts = start_hosts(world, plane, programs_of(LAST_VERSION), nanny=True)
+    hosts = start_hosts(world, plane, programs_of(version), nanny=True)
     load = Load(world, protocol, [host.proxy for host in hosts], {"REGISTER": 2000}, rate=1000,
                 reads=70, deletes=5, conns=5).go()
 

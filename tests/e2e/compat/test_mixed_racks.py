@@ -1,4 +1,4 @@
-"""Nodes of 0.3.0 and of today run side by side, and read each other's notes."""
+"""Nodes of an earlier release and of today run side by side, and read each other's notes."""
 
 import pytest
 
@@ -10,14 +10,15 @@ from harness.last_release import programs_of
 from harness.wire import bulk
 
 pytestmark = pytest.mark.slow
+each_version = pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
 
 
-def mixed(world, old):
-    """Three racks. The nodes with the numbers `old` run 0.3.0."""
+def mixed(world, version, old):
+    """Three racks. The nodes with the numbers `old` run that version."""
     cluster = Cluster(world, [1, 1, 1], start=False)
     (world.dir / "old").mkdir()
     program = world.dir / "old" / "dynomite"
-    program.symlink_to(programs_of("0.3.0") / "twinring-proxy")
+    program.symlink_to(programs_of(version) / "twinring-proxy")
     for number in old:
         cluster.nodes[number].proxy.argv[0] = str(program)
     for node in cluster.nodes:
@@ -32,8 +33,9 @@ def upgrade(cluster, node):
     node.start()
 
 
-def test_an_upgrade_reports_the_notes_and_no_copy_loses_a_write(world):
-    cluster = mixed(world, old=(0, 1, 2))
+def upgraded_with_a_note(world, version):
+    """The third rack has missed a write, and then all nodes were upgraded."""
+    cluster = mixed(world, version, old=(0, 1, 2))
     first, second, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "k", "old")
@@ -43,13 +45,23 @@ def test_an_upgrade_reports_the_notes_and_no_copy_loses_a_write(world):
     wait_for(lambda: notes(first, away) == notes(second, away) == 1, 60, "the notes")
     for node in cluster.nodes:
         upgrade(cluster, node)
+    return cluster
+
+
+def test_an_upgrade_mends_by_notes_with_proof(world):
+    wait_healed(upgraded_with_a_note(world, "0.4.0"), ("GET", "k"), b"new")
+
+
+def test_an_upgrade_reports_the_notes_and_no_copy_loses_a_write(world):
+    cluster = upgraded_with_a_note(world, "0.3.0")
     wait_reported(cluster, ["k"])
     assert cluster.stored(b"k") == [b"new", b"new", b"old"]
-    assert world.add(away.raw()).resp("GET", "k") == bulk(b"new")
+    assert world.add(cluster.nodes[2].raw()).resp("GET", "k") == bulk(b"new")
 
 
-def test_an_old_node_yields_by_the_notes_of_new_ones(world):
-    cluster = mixed(world, old=(2,))
+@each_version
+def test_an_old_node_yields_by_the_notes_of_new_ones(world, version):
+    cluster = mixed(world, version, old=(2,))
     first, _, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "k", "old")
@@ -67,8 +79,9 @@ def test_an_old_node_yields_by_the_notes_of_new_ones(world):
 
 
 @pytest.mark.parametrize("emptied", [0, 2], ids=["old", "new"])
-def test_an_empty_store_is_filled(world, emptied):
-    cluster = mixed(world, old=(0, 1))
+@each_version
+def test_an_empty_store_is_filled(world, version, emptied):
+    cluster = mixed(world, version, old=(0, 1))
     world.add(cluster.nodes[0].raw()).resp("MSET", "a", 1, "b", 2)
     wait_equal(cluster)
     empty(cluster.nodes[emptied])

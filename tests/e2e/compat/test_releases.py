@@ -15,7 +15,7 @@ from harness.agent import AGENT
 from harness.ctl_tree import FileTree
 from harness.env import wait_for
 from harness.release import JOINING, KEYS, POOLS, RELEASES, Site, address, value_of
-from harness.release_features import HOT, MISSED, FeaturedSite
+from harness.release_features import ARM_HASH, HOT, MISSED, FeaturedSite
 from harness.release_replicas import ReplicatedSite
 from harness.release_replicas import address as copy_address
 from harness.tracking import warm
@@ -223,6 +223,7 @@ def test_a_cluster_pool_local_caches_and_notes_open(world, own_network, release)
     assert not missing, "\n".join(sorted(missing))
     hot = site.proxy.shown()["pools"]["hot"]
     assert HOT["local_cache"].items() <= hot["local_cache"].items()
+    assert (hot["hash"] == ARM_HASH) == (release != "f6c216e4")
     assert (hot["keys_together"], hot["write_extra_ms"]) == ("tag", 100)
     for name in ("sharded", "cached"):
         with site.proxy.raw(name) as c:

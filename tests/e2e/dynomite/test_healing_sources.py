@@ -47,7 +47,7 @@ def test_notes_in_an_old_snapshot_undo_nothing(world, level, away):
         assert world.add(node.raw()).resp("GET", "k") == bulk(b"new")
 
 
-def test_notes_of_the_last_release_mend_nothing_but_their_rack_yields(world):
+def test_notes_without_proof_mend_nothing_but_their_rack_yields(world):
     cluster = started(world, [1, 1])
     first, second = cluster.nodes
     first.store.call("MSET", "k", "new", "same", 1)

@@ -12,6 +12,7 @@ NODES = {"n0": (0, SLOTS // 2 - 1), "n1": (SLOTS // 2, SLOTS - 1)}  # and their 
 PORTS = {"n0": 7021, "n1": 7022, "h0": 7023}
 HOT = {"local_cache": {"memory": 1 << 20, "prefixes": ["key"]}, "hash_tag": "{}",
        "keys_together": "tag", "write_extra_ms": 100}
+ARM_HASH = "fnv1a_64_arm"  # from 0.4.0 on
 # The rack east-b has missed the last write of these keys.
 MISSED = KEYS[::3]
 COMMANDS = ["status", "status shards", "servers shards", "pool show shards --effective",
@@ -45,7 +46,7 @@ class FeaturedSite(ReplicatedSite):
         self.ctl("init")
         self.add_pool("shards", distribution="redis_cluster", local_cache={},
                       servers=[self.servers["n0"].text])
-        self.add_pool("hot", servers=[f"{self.servers['h0'].text}:1 h0"], **HOT)
+        self.add_pool("hot", servers=[f"{self.servers['h0'].text}:1 h0"], hash=ARM_HASH, **HOT)
         self.launch_with_racks({"sharded": "PoolRoute|shards", "cached": "PoolRoute|hot"}, "DC_ONE")
         self.write()
         env.wait_for(lambda: all(s.count() == len(KEYS) for s in self.racks()), 30, "both racks")

@@ -23,7 +23,8 @@ COMMANDS = ["status", "servers store", "pool show store", "pool show store --eff
             "pool show east-a", "route list", "route show", "trace orders key1", "trace main key1",
             "copies compare main", "log", "promote store s1 --dry-run",
             "replica add store s1 127.0.0.1:7100 --dry-run",
-            "replica remove store s0 127.0.0.1:7003 --dry-run"]
+            "replica remove store s0 127.0.0.1:7003 --dry-run",
+            "replica ready store 127.0.0.1:7003", "replica protected store"]
 
 
 def address(server):

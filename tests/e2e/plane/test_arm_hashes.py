@@ -20,7 +20,7 @@ def test_a_store_keeps_its_keys_when_it_gets_the_hash_of_arm(world):
     assert set(decode(servers[0].call("KEYS", "*caf*"))) != before
 
 
-def test_it_is_refused_while_the_last_release_runs(world):
+def test_it_is_refused_while_an_older_release_runs(world):
     pool = OperatedPool(world, "redis", world.redis(2), mode="storage",
                         programs=programs_of("0.3.0"))
     pool.ctl_program = CTL
@@ -28,7 +28,7 @@ def test_it_is_refused_while_the_last_release_runs(world):
     assert done.returncode != 0 and "too old for 'fnv1a_64_arm'" in done.stdout + done.stderr
 
 
-def test_a_proxy_of_the_last_release_does_not_serve_such_a_pool(world):
+def test_a_proxy_of_an_older_release_does_not_serve_such_a_pool(world):
     pool = OperatedPool(world, "redis", world.redis(2), hash="fnv1a_64_arm")
     old = world.add(FollowingProxy(world.dir, "old", pool.agent.run_dir, ["p"], threads=1))
     old.argv[0] = programs_of("0.3.0") / "twinring-proxy"

@@ -40,7 +40,7 @@ def test_a_slow_script_has_its_effect(world, plane, seconds, busy_after_ms, copi
 
 
 @slow
-def test_a_spec_that_the_last_release_has_applied_gets_the_new_default(world, plane):
+def test_a_spec_that_an_older_release_has_applied_gets_the_new_default(world, plane):
     fleet = Fleet(world, plane, health=OFTEN, timeout_ms=30000).start()
     agent = fleet.agents[0]
     agent.stop()

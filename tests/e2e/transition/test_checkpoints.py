@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.env import wait_for
-from harness.last_release import LAST_VERSION, programs_of
+from harness.last_release import programs_of
 from harness.operated import OperatedPool
 from harness.relay import ChaosRelay
 from harness.wire import command, decode
@@ -344,7 +344,7 @@ def test_a_source_that_cannot_save_keeps_the_records_and_stops_no_key(world):
 
 
 def test_an_old_proxy_prevents_checkpoints(world):
-    pool, old, new = full_pool(world, programs=programs_of(LAST_VERSION))
+    pool, old, new = full_pool(world, programs=programs_of("0.3.0"))
     for process in pool.agent, pool.proxies[0]:
         pool.upgrade(process)
     pool.begin("replace", "p", "s0", new.text)

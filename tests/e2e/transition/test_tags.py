@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness.last_release import LAST_VERSION, programs_of
+from harness.last_release import programs_of
 from harness.operated import OperatedPool
 from harness.redis_walk import RedisWalk
 from harness.relay import ChaosRelay
@@ -100,10 +100,10 @@ def test_the_list_shrinks_as_the_mover_brings_keys(world, mode):
 
 
 def test_a_list_that_would_fill_its_server_is_given_up(world):
-    """A proxy of the last release reads no packed entries."""
+    """A proxy of 0.3.0 reads no packed entries."""
     old, new = world.redis(2, options=["--maxmemory", "6mb", "--maxmemory-policy", "noeviction"])
     pool = OperatedPool(world, "redis", [old], mode="cache", hash_tag="{}",
-                        programs=programs_of(LAST_VERSION))
+                        programs=programs_of("0.3.0"))
     pool.upgrade(pool.agent)
     client = world.add(pool.proxies[0].raw(timeout=60))
     client.resp_all([("SET", "{%d}k" % i, 1) for i in range(45000)])
@@ -159,11 +159,11 @@ def test_entries_do_not_pile_up_at_a_slow_server(world):
     pool.wait(lambda: members(new, b"S"), "the seal")
 
 
-def test_a_proxy_of_the_last_release_gets_a_plain_list(world):
+def test_an_old_proxy_gets_a_plain_list(world):
     old, new = world.redis(2)
     fill_half(new)
     pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}",
-                        moving={"keys_per_s": 1}, programs=programs_of(LAST_VERSION))
+                        moving={"keys_per_s": 1}, programs=programs_of("0.3.0"))
     for process in pool.agent, pool.proxies[0]:
         pool.upgrade(process)
     queues = Queues(world.add(pool.proxies[1].raw(timeout=60)), 4, 50)
