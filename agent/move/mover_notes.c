@@ -2,11 +2,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_digest.h"
-
-bool mover_must_ask_again(struct slice reply)
-{
-	return slice_begins(reply, SLICE("-LOADING")) || slice_begins(reply, SLICE("-BUSY "));
-}
+#include "common/proto/redis/redis_replies.h"
 
 static void on_written(void *ctx, const struct server_answer *a)
 {
@@ -30,7 +26,7 @@ static void on_found(void *ctx, const struct server_answer *a)
 	struct mover_notes *notes = ctx;
 	struct resp_cursor rest;
 	notes->step =
-	    a->why != NULL || mover_must_ask_again(a->bytes) ? NOTES_UNKNOWN : NOTES_KNOWN;
+	    a->why != NULL || redis_must_ask_again(a->bytes) ? NOTES_UNKNOWN : NOTES_KNOWN;
 	if (a->why != NULL || !resp_enter(a->bytes, &rest)) return;
 	while (rest.left > 0) {
 		const bool exists = slice_eq(resp_next(&rest), SLICE(":1\r\n"));

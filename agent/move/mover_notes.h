@@ -35,7 +35,4 @@ bool mover_notes_have(const struct mover_notes *notes, const char *text);
 /* Frees and zeroes `notes`. Do not call it while an answer can still come. */
 void mover_notes_fini(struct mover_notes *notes);
 
-/* True if the reply says that the server is loading its data or running a script. */
-bool mover_must_ask_again(struct slice reply);
-
 #endif

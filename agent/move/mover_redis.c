@@ -74,7 +74,7 @@ void mover_mark_gone(struct mover_node *n)
 static void info_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
-	if (a->why || n->m->over) return;
+	if (n->m->over || server_conn_will_ask_again(n->conn, a)) return;
 	const struct slice id = redis_info_field(resp_text(a->bytes), SLICE("run_id"));
 	n->run_known = id.n > 0 && id.n < MOVER_IDENTITY_MAX;
 	/* Without the right to ask, its address tells it apart from others. */
@@ -88,7 +88,8 @@ static void info_on_answer(void *ctx, const struct server_answer *a)
 static void forget_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
-	if (!a->why && redis_import_read(IMPORT_UNLINK, a->bytes, NULL) == IMPORT_REFUSED)
+	if (!server_conn_will_ask_again(n->conn, a) &&
+	    redis_import_read(IMPORT_UNLINK, a->bytes, NULL) == IMPORT_REFUSED)
 		mover_mark_gone(n);
 }
 
@@ -121,7 +122,7 @@ static void forget_moved(struct mover_node *n)
 static void mark_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
-	if (a->why || n->m->over) return;
+	if (n->m->over || server_conn_will_ask_again(n->conn, a)) return;
 	if (!slice_eq(resp_text(a->bytes), slice_of(n->m->mark))) mover_mark_gone(n);
 }
 
@@ -136,7 +137,7 @@ static void policy_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	char policy[32] = "";
-	if (a->why) return;
+	if (server_conn_will_ask_again(n->conn, a)) return;
 	redis_info_copy(a->bytes, "maxmemory_policy", policy, sizeof(policy));
 	n->usage = strstr(policy, "-lru")   ? USAGE_IDLE_TIME
 		   : strstr(policy, "-lfu") ? USAGE_FREQUENCY

@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
 
 struct events_copy {
 	struct node_events events;
@@ -39,7 +40,7 @@ static void on_flags(void *ctx, const struct server_answer *a)
 {
 	struct node_events *e = ctx;
 	struct resp_cursor rest;
-	e->step = a->why != NULL || mover_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_KNOWN;
+	e->step = a->why != NULL || redis_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_KNOWN;
 	if (a->why != NULL || !resp_enter(a->bytes, &rest) || rest.left != 2) return;
 	e->has_told = true;
 	resp_next(&rest);
@@ -61,8 +62,8 @@ static bool is_known(struct node_events *e, struct server_conn *conn)
 static void on_given(void *ctx, const struct server_answer *a)
 {
 	struct node_events *e = ctx;
-	e->step = a->why != NULL ? EVENTS_UNKNOWN : EVENTS_GIVEN;
-	if (a->why != NULL) return;
+	e->step = a->why != NULL || redis_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_GIVEN;
+	if (e->step == EVENTS_UNKNOWN) return;
 	const struct slice text = slice_trim_newline(a->bytes);
 	if (resp_is_error(text))
 		log_warn("%s does not take the pool's " REDIS_EVENTS_SETTING ": %.*s", e->name,

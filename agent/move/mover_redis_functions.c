@@ -8,6 +8,7 @@
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_redis.h"
 #include "common/base/log.h"
+#include "common/proto/redis/redis_replies.h"
 
 /* A round lists the libraries of all servers, and then deletes and loads. Clients may change
  * libraries meanwhile, so rounds follow until one has nothing to do. Servers before 7.0 have no
@@ -133,7 +134,7 @@ static void change_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	n->functions_asked--;
-	if (a->why || !resp_is_error(a->bytes) || mover_must_ask_again(a->bytes)) return;
+	if (a->why || !resp_is_error(a->bytes) || redis_must_ask_again(a->bytes)) return;
 	const struct slice text = mover_text(a->bytes);
 	if (slice_eq(text, SLICE("-ERR Library not found"))) return; /* a client was faster */
 	if (must_match(n)) {
@@ -249,7 +250,7 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	n->functions_asked--;
-	if (a->why || mover_must_ask_again(a->bytes)) return;
+	if (a->why || redis_must_ask_again(a->bytes)) return;
 	struct slice text = mover_text(a->bytes);
 	scratch_clear(&n->functions);
 	mover_notes_fini(&n->functions_notes);

@@ -36,7 +36,7 @@ static void on_keyspace(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	const struct mover *m = n->m;
 	n->set_up.is_asked = false;
-	if (a->why != NULL || mover_must_ask_again(a->bytes)) return;
+	if (a->why != NULL || redis_must_ask_again(a->bytes)) return;
 	n->set_up.knows_use = true;
 	n->set_up.use = m->events->use_of ? m->events->use_of(m->ctx, n->spec) : USE_ALONE;
 	const struct slice info = resp_text(a->bytes);

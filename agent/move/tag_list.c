@@ -11,6 +11,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
 #include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/redis_tags.h"
 
 enum {
@@ -281,6 +282,10 @@ static void on_tracking(void *ctx, const struct server_answer *a)
 	struct list_node *n = ctx;
 	struct tag_list *t = n->list;
 	if (!answered(n, a) || !resp_is_error(a->bytes) || !t->tracks) return;
+	if (redis_must_ask_again(a->bytes)) {
+		run_fail(n, a->bytes);
+		return;
+	}
 	log_notice("pool %s: %s cannot report new keys (HELLO 3, CLIENT TRACKING): scripts on "
 		   "moving keys will wait for one scan of the servers",
 		   t->pool[FROM]->name, n->spec->ring_name);

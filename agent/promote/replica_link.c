@@ -207,8 +207,7 @@ static void on_rights_reply(void *ctx, const struct server_answer *a)
 	struct replica_link *l = ctx;
 	if (a->why) return;
 	if (l->rights_row == 0) memcpy(l->denied, l->forbidden, sizeof(l->denied));
-	if (!rights_read(l->rights_row++, a->bytes, l->denied) &&
-	    !slice_begins(a->bytes, SLICE("-BUSY ")))
+	if (!rights_read(l->rights_row++, a->bytes, l->denied) && !redis_must_ask_again(a->bytes))
 		l->rights_due_us = UINT64_MAX;
 	if (l->rights_row == l->rights_count)
 		memcpy(l->copy->forbidden, l->denied, sizeof(l->denied));

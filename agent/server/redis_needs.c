@@ -7,6 +7,7 @@
 #include "common/base/clock.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
+#include "common/proto/redis/redis_replies.h"
 
 #define KEY(name) " " REDIS_TEST_PREFIX name
 
@@ -92,20 +93,6 @@ const char *redis_need_type(enum redis_need need)
 	return types[need];
 }
 
-bool redis_refuses_command(struct slice reply)
-{
-	static const char *const signs[] = { "noperm",	    "unknown command", "unknown subcommand",
-					     "not allowed", "disabled",	       "not supported",
-					     "unsupported", "no permission" };
-	char text[200];
-	if (!resp_is_error(reply) || slice_begins(reply, SLICE("-OOM "))) return false;
-	snprintf(text, sizeof(text), "%.*s", (int)(reply.n < sizeof(text) ? reply.n : sizeof(text)),
-		 reply.p);
-	for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
-		if (strcasestr(text, signs[i])) return true;
-	return false;
-}
-
 static void note_lack(struct redis_lacks *l, enum redis_need need, const char *command,
 		      struct slice error)
 {
@@ -124,6 +111,7 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 	struct redis_trial *t = ctx;
 	struct resp_cursor rest;
 	if (a->why) return;
+	t->met_busy_server |= redis_must_ask_again(a->bytes);
 	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, NEED_ALWAYS, "EVAL", a->bytes);
 	if (!resp_enter(a->bytes, &rest) || rest.left == 0) return;
 	const struct slice dump = resp_text(resp_next(&rest));
@@ -146,6 +134,7 @@ static void trial_on_alone(void *ctx, const struct server_answer *a)
 	if (a->why) return;
 	while (rows[t->next].place != ALONE) t->next++;
 	const struct row *r = &rows[t->next++];
+	t->met_busy_server |= redis_must_ask_again(a->bytes);
 	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, r->need, r->command, a->bytes);
 }
 

@@ -44,8 +44,9 @@ struct redis_lacks {
 
 struct redis_trial {
 	struct redis_lacks lacks;
-	struct scratch dump; /* of a small string, in this server's format; empty: it gave none */
-	size_t next;	     /* the row of the table that the next answer belongs to            */
+	struct scratch dump;  /* of a small string, in this server's format; empty: it gave none */
+	size_t next;	      /* the row of the table that the next answer belongs to            */
+	bool met_busy_server; /* some answers say nothing, so `lacks` is not complete */
 };
 
 /* Send the trial. `t` is complete when a request that is sent after this call is answered. */
@@ -59,9 +60,6 @@ static inline bool redis_lacks(const struct redis_lacks *l, enum redis_need need
 
 /* The answer of TYPE for the keys that this need is about; NULL: it is about no type. */
 const char *redis_need_type(enum redis_need need);
-/* True if the reply says that the command is unknown or forbidden, so that asking again is of no
- * use. */
-bool redis_refuses_command(struct slice reply);
 
 /* For servers without INFO: load a script that no server has yet. The answer is its SHA-1. If a
  * server has lost this script, it was restarted, or a client has sent SCRIPT FLUSH. */

@@ -368,7 +368,8 @@ static void on_slots(void *ctx, const struct server_answer *a)
 static void on_counts(void *ctx, const struct server_answer *a)
 {
 	struct node_link *l = ctx;
-	if (a->why == NULL && !cluster_signs_read_commands(&l->signs, a->bytes))
+	if (a->why == NULL && !redis_must_ask_again(a->bytes) &&
+	    !cluster_signs_read_commands(&l->signs, a->bytes))
 		l->refuses_counts = true;
 }
 

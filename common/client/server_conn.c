@@ -59,6 +59,7 @@ struct server_conn {
 	uint32_t greeted;		/* its requests answered so far    */
 	const struct op_info *greeting; /* the request under way */
 	struct greeting_quirks quirks;
+	struct greeting_trial trial;
 	bool learns_quirks, speaks_resp3, has_keepalive;
 	char *client_name;
 	int error; /* see server_conn_errno()         */
@@ -67,7 +68,8 @@ struct server_conn {
 	uint32_t retry_ms, retry_min_ms, retry_max_ms;
 	uint64_t heard_us; /* when the server last said something, or was asked while idle */
 	bool held;
-	bool in_push; /* the message at `parsed` is one for on_push */
+	bool is_put_off; /* see server_conn_will_ask_again() */
+	bool in_push;	 /* the message at `parsed` is one for on_push */
 	void (*on_push)(void *ctx, struct slice message);
 	void (*on_unsent)(void *ctx);
 	const struct server_conn_events *events;
@@ -171,6 +173,7 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	conn_close_socket(c);
 	c->state = SERVER_DOWN;
 	if (c->learns_quirks) c->quirks = (struct greeting_quirks){ 0 };
+	c->trial = (struct greeting_trial){ 0 };
 	c->attempt_us = 0;
 	io_timer_set(&c->timer, c->retry_ms * 1000ull);
 	c->retry_ms = c->retry_ms * 2 < c->retry_max_ms ? c->retry_ms * 2 : c->retry_max_ms;
@@ -412,7 +415,8 @@ static void conn_on_greeted(void *ctx, const struct server_answer *a)
 {
 	struct server_conn *c = ctx;
 	if (a->why) return;
-	c->greeted++;
+	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
+	if (greeting_on_reply(&c->quirks, &c->trial, step, a->bytes)) c->greeted++;
 	conn_greet(c);
 }
 
@@ -453,8 +457,10 @@ static void conn_greet(struct server_conn *c)
 	if (c->greeted == 0 && !conn_read_password(c)) return;
 	struct scratch request = { 0 };
 	const struct op_info *info =
-	    greeting_next(c->codec, &c->pool, NULL, &c->quirks, c->client_name,
-			  c->speaks_resp3 ? 3 : 2, &c->greeted, &request);
+	    c->trial.owes_check
+		? greeting_put_check(c->codec, &request)
+		: greeting_next(c->codec, &c->pool, NULL, &c->quirks, c->client_name,
+				c->speaks_resp3 ? 3 : 2, &c->greeted, &request);
 	if (info) c->greeting = info;
 	enum server_answer_kind kind =
 	    c->codec->protocol == PROTOCOL_REDIS ? SERVER_RESP : SERVER_META;
@@ -543,6 +549,7 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 
 static bool conn_accepts_greeting(const struct server_conn *c, struct slice answer)
 {
+	if (c->trial.owes_check) return true;
 	if (c->codec->protocol != PROTOCOL_REDIS) return slice_begins(answer, SLICE("STORED"));
 	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
 	if (step == GREETING_HELLO) return answer.p[0] == '%';
@@ -550,14 +557,23 @@ static bool conn_accepts_greeting(const struct server_conn *c, struct slice answ
 	       (step == GREETING_AUTH && greeting_needs_no_password(answer));
 }
 
-/* A greeting that is refused ends the connection. */
+static void conn_fail_by_answer(struct server_conn *c, const char *doing, struct slice answer)
+{
+	char why[CONN_WHY_MAX];
+	const struct slice text = slice_trim_newline(answer);
+	snprintf(why, sizeof(why), "%.*s", (int)text.n, text.p);
+	conn_fail(c, doing, 0, why);
+}
+
+/* A greeting that is refused ends the connection. So does the wish for a login that was left out.
+ */
 static bool conn_refused(struct server_conn *c, const struct server_answer *a)
 {
-	if (c->state != SERVER_GREETING || conn_accepts_greeting(c, a->bytes)) return false;
-	char why[CONN_WHY_MAX];
-	struct slice text = slice_trim_newline(a->bytes);
-	snprintf(why, sizeof(why), "%.*s", (int)text.n, text.p);
-	conn_fail(c, c->greeting->name, 0, why);
+	const bool is_greeting = c->state == SERVER_GREETING;
+	if (is_greeting ? conn_accepts_greeting(c, a->bytes)
+			: !(greeting_wants_login(a->bytes) && greeting_restore_login(&c->quirks)))
+		return false;
+	conn_fail_by_answer(c, is_greeting ? c->greeting->name : conn_doing(c), a->bytes);
 	return true;
 }
 
@@ -619,7 +635,21 @@ static void conn_pass_on(struct server_conn *c)
 		c->parsed += a.bytes.n;
 		reply_resume_reset(&c->resume);
 		if (q.fn) q.fn(q.ctx, &a);
+		if (c->is_put_off) {
+			c->is_put_off = false;
+			c->parsed -=
+			    a.bytes.n; /* conn_fail() then knows that the server has answered */
+			conn_fail_by_answer(c, conn_doing(c), a.bytes);
+			return;
+		}
 	}
+}
+
+bool server_conn_will_ask_again(struct server_conn *c, const struct server_answer *a)
+{
+	if (a->why) return true;
+	c->is_put_off = redis_must_ask_again(a->bytes);
+	return c->is_put_off;
 }
 
 /* What was passed on goes; a large rest is moved seldom. */
@@ -638,8 +668,8 @@ static bool conn_greet_again(struct server_conn *c)
 {
 	if (c->state != SERVER_GREETING || !c->learns_quirks) return false;
 	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
-	if (step == GREETING_NEEDED || step == GREETING_HELLO) return false;
-	greeting_on_hangup(&c->quirks, step);
+	if (step == GREETING_HELLO || !greeting_on_hangup(&c->quirks, &c->trial, step))
+		return false;
 	conn_retry(c);
 	return true;
 }
@@ -655,8 +685,7 @@ static void conn_read(struct server_conn *c)
 		return;
 	}
 	const struct slice got = { c->in.p + c->in.n, (size_t)n };
-	c->wants_login = slice_begins(got, SLICE("-NOAUTH ")) ||
-			 slice_begins(got, SLICE("-ERR Protocol error: unauthenticated "));
+	c->wants_login = greeting_wants_login(got);
 	c->in.n += (size_t)n;
 	c->heard_us = c->contact.answered_us = clock_now_us();
 	conn_pass_on(c);
@@ -674,6 +703,7 @@ static void conn_on_event(int fd, short what, void *owner)
 		}
 		if (c->resolver && !c->takes_turns) resolver_prefer(c->resolver, c->name, &c->addr);
 		c->state = SERVER_GREETING;
+		greeting_on_connected(&c->trial);
 		conn_greet(c);
 		return;
 	}

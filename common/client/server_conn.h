@@ -112,6 +112,9 @@ bool server_conn_up(const struct server_conn *c);
 void server_conn_hurry(struct server_conn *c);
 /* Break the connection, if it is up. Not from its callbacks. */
 void server_conn_break(struct server_conn *c, const char *why);
+/* For the callback of a question that the owner asks on each new connection. True if there is no
+ * answer, or if the server cannot answer now. Then the connection breaks after the callback. */
+bool server_conn_will_ask_again(struct server_conn *c, const struct server_answer *a);
 /* Send a request; `fn` gets its answer. Only while server_conn_up(). */
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx);

@@ -1,8 +1,12 @@
 #include "common/proto/greeting.h"
 
 #include "common/model/pool/credentials.h"
+#include "common/model/pool/fault.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_commands.h"
+
+enum { HANGUPS_MAX = 6 }; /* two for each request of a greeting that can be left out */
 
 enum greeting_step greeting_step_of(const struct pool_spec *pool, const struct server_spec *server,
 				    const struct op_info *info)
@@ -52,17 +56,70 @@ const struct op_info *greeting_next(const struct codec *codec, const struct pool
 	return info;
 }
 
-void greeting_on_reply(struct greeting_quirks *quirks, enum greeting_step step)
+void greeting_on_connected(struct greeting_trial *trial)
 {
-	quirks->suspected &= (uint8_t)~step;
+	trial->refused = GREETING_NEEDED;
+	trial->owes_check = trial->suspect != GREETING_NEEDED;
+	trial->is_heard = false;
 }
 
-bool greeting_on_hangup(struct greeting_quirks *quirks, enum greeting_step step)
+const struct op_info *greeting_put_check(const struct codec *codec, struct scratch *out)
 {
-	const bool is_second = (quirks->suspected & step) != 0;
-	quirks->suspected |= (uint8_t)step;
-	if (is_second) quirks->left_out |= (uint8_t)step;
-	return is_second;
+	if (codec->protocol == PROTOCOL_REDIS) return codec->probe(out);
+	/* twemproxy may not know `version`. This key never has a value. */
+	scratch_puts(out, SLICE("get twinring:auth\r\n"));
+	return codec->op(MC_GET);
+}
+
+bool greeting_on_reply(struct greeting_quirks *quirks, struct greeting_trial *trial,
+		       enum greeting_step step, struct slice reply)
+{
+	const enum fault f = fault_of_reply(reply);
+	const bool was_check = trial->owes_check;
+	trial->owes_check = false;
+	trial->is_heard = f != FAULT_NOAUTH && f != FAULT_MAXCLIENTS && f != FAULT_DENIED;
+	if (greeting_wants_login(reply)) greeting_restore_login(quirks);
+	if (step == GREETING_NEEDED) return !was_check;
+	if (trial->suspect == step) trial->suspect = GREETING_NEEDED;
+	if (f == FAULT_NONE && redis_refuses_command(reply)) trial->refused = (uint8_t)step;
+	return true;
+}
+
+bool greeting_on_hangup(struct greeting_quirks *quirks, struct greeting_trial *trial,
+			enum greeting_step step)
+{
+	trial->proven = trial->refused;
+	if (trial->proven == GREETING_NEEDED && trial->suspect == step) {
+		if (!trial->is_heard) return false;
+		trial->proven = (uint8_t)step;
+	}
+	quirks->left_out |= trial->proven;
+	trial->suspect = (uint8_t)(trial->proven != GREETING_NEEDED ? GREETING_NEEDED : step);
+	return (trial->proven | trial->suspect) != GREETING_NEEDED &&
+	       ++trial->hangups <= HANGUPS_MAX;
+}
+
+bool greeting_wants_login(struct slice reply)
+{
+	/* Redis does not read a long request without a login. */
+	return slice_begins(reply, SLICE("-NOAUTH ")) ||
+	       slice_begins(reply, SLICE("-ERR Protocol error: unauthenticated "));
+}
+
+bool greeting_restore_login(struct greeting_quirks *quirks)
+{
+	if (!(quirks->left_out & GREETING_AUTH)) return false;
+	quirks->left_out = 0; /* another program has taken the server's place */
+	return true;
+}
+
+bool greeting_must_ask_again(struct slice reply)
+{
+	if (resp_is_error(reply)) return redis_must_ask_again(reply);
+	/* Proxies for memcached also say SERVER_ERROR of a command that they lack. */
+	return fault_of_server_reply(reply) != FAULT_NONE &&
+	       memmem(reply.p, reply.n, " command", 8) == NULL &&
+	       memmem(reply.p, reply.n, " Command", 8) == NULL;
 }
 
 bool greeting_needs_no_password(struct slice reply)

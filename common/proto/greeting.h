@@ -1,12 +1,15 @@
 /* greeting.h - greets servers that are not a plain Redis or memcached.
  *
  * A new connection sends a few requests of its own first: codec.handshake(). Some servers, such as
- * twemproxy, close the connection on a command that they do not know. This module finds out which
- * request it was, and leaves it out from then on. SELECT and the login of a named user are never
- * left out: requests would run in another database, or with the rights of another user.
+ * twemproxy, close the connection on a command that they do not know. But a relay closes every
+ * connection while its server is away. So after a hangup the next connection begins with a check
+ * that every server answers. A request is left out only if the server replies on that connection,
+ * and then hangs up on the same request again. SELECT and the login of a named user are never left
+ * out: requests would run in another database, or with the rights of another user.
  *
  * Threads:   any; the state is the caller's.
- * Ownership: a zeroed struct greeting_quirks stands for a plain server.
+ * Ownership: a zeroed struct greeting_quirks stands for a plain server, and a zeroed struct
+ *            greeting_trial for a first attempt to connect.
  * Errors:    none.
  */
 #ifndef TWINRING_COMMON_PROTO_GREETING_H
@@ -27,10 +30,20 @@ enum greeting_step {
 	GREETING_KILL = 64,    /* Redis: CLIENT KILL */
 };
 
-/* What is known of one server. Each field is a set of enum greeting_step. */
+/* What is known of one server. */
 struct greeting_quirks {
-	uint8_t suspected; /* the server has closed one connection on these */
-	uint8_t left_out;
+	uint8_t left_out; /* a set of enum greeting_step */
+};
+
+/* What one attempt to connect has seen, over all its sockets. Steps are of enum greeting_step. */
+struct greeting_trial {
+	uint8_t suspect; /* the server has hung up on this step once */
+	uint8_t
+	    refused; /* it has said on this socket that it lacks this step, and may hang up next */
+	uint8_t proven; /* the step that the last hangup has left out */
+	uint8_t hangups;
+	bool owes_check; /* the check of this socket has no reply yet */
+	bool is_heard;	 /* the last reply on this socket came from a server that means to go on */
 };
 
 /* In both functions `server` may have credentials of its own. NULL: those of the pool count. */
@@ -46,12 +59,22 @@ const struct op_info *greeting_next(const struct codec *codec, const struct pool
 				    const struct greeting_quirks *quirks, const char *client_name,
 				    uint8_t resp, uint32_t *n, struct scratch *out);
 
-/* The server has answered this request. */
-void greeting_on_reply(struct greeting_quirks *quirks, enum greeting_step step);
-/* The server has closed the connection instead. One such case proves nothing, as the server may
- * just have stopped. After the second in a row the request is left out, and the result is true. */
-bool greeting_on_hangup(struct greeting_quirks *quirks, enum greeting_step step);
+/* A socket has connected. If that sets trial.owes_check, send greeting_put_check() first. */
+void greeting_on_connected(struct greeting_trial *trial);
+const struct op_info *greeting_put_check(const struct codec *codec, struct scratch *out);
+/* The server has answered `step`. False: the reply is that of the check, and decides nothing. */
+bool greeting_on_reply(struct greeting_quirks *quirks, struct greeting_trial *trial,
+		       enum greeting_step step, struct slice reply);
+/* The server has closed the connection instead. True: connect again at once. */
+bool greeting_on_hangup(struct greeting_quirks *quirks, struct greeting_trial *trial,
+			enum greeting_step step);
 
+/* True if a Redis asks for a login with this reply, to any request. */
+bool greeting_wants_login(struct slice reply);
+/* Call it then. True: AUTH was left out, and is sent again from now on. */
+bool greeting_restore_login(struct greeting_quirks *quirks);
+/* True if a reply of either protocol tells of the server's state, and not of the command. */
+bool greeting_must_ask_again(struct slice reply);
 /* True if this reply to AUTH says that the server needs no password. */
 bool greeting_needs_no_password(struct slice reply);
 

@@ -34,7 +34,6 @@ enum {
 	LATE_MAX = 4 * 1024 * 1024,
 	UNWANTED_MAX = 64 * 1024 * 1024,
 	UNREACHABLE_US = 500000, /* between two tries to reach a host in a short break */
-	HANGUPS_MAX = 6,	 /* two for each request of a greeting that can be left out */
 	TURN_BYTES = 128 * 1024, /* of one server, before it is the turn of the others */
 	SWEEP_US = 10000,	 /* how exact timeouts are                            */
 };
@@ -114,9 +113,11 @@ static void conn_greet(struct conn *c)
 	struct core *core = c->core;
 	scratch_clear(&core->aside);
 	const struct server_pool *pool = c->dest->pool;
-	c->greeting_info =
-	    greeting_next(pool->codec, pool->spec, c->dest->server->spec, &c->dest->quirks.greeting,
-			  core->client_name, c->resp, &c->greeting, &core->aside);
+	c->greeting_info = c->trial.owes_check
+			       ? greeting_put_check(pool->codec, &core->aside)
+			       : greeting_next(pool->codec, pool->spec, c->dest->server->spec,
+					       &c->dest->quirks.greeting, core->client_name,
+					       c->resp, &c->greeting, &core->aside);
 	if (!c->greeting_info) c->greeting_info = conn_ask(c, &core->aside);
 	if (c->greeting_info) {
 		conn_set_state(c, CONN_GREETING);
@@ -170,7 +171,6 @@ static void conn_retry(struct conn *c)
 	reply_resume_reset(&c->resume);
 	c->greeting = 0;
 	c->question = CONN_ASKS_NOTHING;
-	c->refused_step = GREETING_NEEDED;
 	c->tag = 0;
 	c->awaits_step = false;
 	c->server_id = c->label_due_us = c->deadline_us = c->step_due_us = 0;
@@ -211,6 +211,7 @@ static void conn_on_connected(struct conn *c)
 		c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
 	}
 	io_watch_set(&c->watch, IO_READ);
+	greeting_on_connected(&c->trial);
 	conn_greet(c);
 }
 
@@ -393,7 +394,7 @@ void conn_close(struct conn *c, enum err e)
 	if (c->state == CONN_CONNECTING && (c->dial.has_timed_out || e == ERR_TIMEOUT))
 		d->address_skip++;
 	/* A server that serves nothing even so has closed its connections for another reason. */
-	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
+	if (blame && !c->carried && c->trial.refused == GREETING_NEEDED)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
 	if (e != ERR_NONE) conn_count_break(c);
 	faults_note_close(d->server->stats, e);
@@ -493,14 +494,13 @@ static bool conn_holds_meta(const struct conn *c)
 static bool conn_on_hangup(struct conn *c)
 {
 	struct dest *d = c->dest;
-	enum greeting_step step = (enum greeting_step)c->refused_step;
-	if (step != GREETING_NEEDED) d->quirks.greeting.suspected |= step; /* its error is proof */
-	else if (c->state == CONN_GREETING)
-		step = greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info);
-	if (step == GREETING_NEEDED || ++c->hangups > HANGUPS_MAX) return false;
-	quirks_on_hangup(&d->quirks, d->pool, d->server, step);
-	if (c->state != CONN_GREETING) return false;
-	const unsigned left_out = d->quirks.greeting.left_out & step;
+	const bool is_greeting = c->state == CONN_GREETING;
+	const enum greeting_step step =
+	    is_greeting ? greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info)
+			: GREETING_NEEDED;
+	if (!quirks_on_hangup(&d->quirks, d->pool, d->server, &c->trial, step) || !is_greeting)
+		return false;
+	const unsigned left_out = c->trial.proven;
 	if (left_out == GREETING_VERSION) dest_on_version(d, SLICE("ERROR\r\n"));
 	if (left_out == GREETING_HELLO) dest_resp3_on_hello(d, SLICE("-NOPROTO\r\n"));
 	if (left_out == GREETING_HELLO) conn_close(c, ERR_NO_RESP3);
@@ -846,6 +846,7 @@ static enum err conn_on_version(struct conn *c, struct slice bytes)
 {
 	struct dest *d = c->dest;
 	bool was_lacking = d->meta == DEST_META_LACKING;
+	if (greeting_must_ask_again(bytes)) return conn_refusal(bytes);
 	c->question = CONN_HAS_ASKED;
 	dest_on_version(d, bytes);
 	if (d->meta == DEST_META_LACKING && !was_lacking && conn_holds_meta(c)) return ERR_NO_META;
@@ -859,7 +860,10 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 	struct dest *d = c->dest;
 	const enum greeting_step step =
 	    greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info);
-	greeting_on_reply(&d->quirks.greeting, step);
+	if (!greeting_on_reply(&d->quirks.greeting, &c->trial, step, bytes)) {
+		conn_greet(c);
+		return ERR_NONE;
+	}
 	quirks_see_error(d->pool, d->server, bytes);
 	/* Of a step that may be left out, an error is no REPLY_ERROR. */
 	const enum fault f = faults_note_reply(d->server->stats, bytes);
@@ -867,9 +871,9 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 		faults_note_no_right(d->server->stats);
 	/* The server is about to hang up, and this step is not the reason. */
 	if (f == FAULT_MAXCLIENTS || f == FAULT_DENIED) return ERR_CLOSED;
-	/* "unknown command", "unsupported command" */
-	if (step != GREETING_NEEDED && slice_begins(bytes, SLICE("-ERR un")))
-		c->refused_step = step;
+	/* A coordinator knows the connections of a proxy by their name. */
+	if (step == GREETING_SETNAME && d->pool->checks_labels && greeting_must_ask_again(bytes))
+		return conn_redis_ask_later(c, bytes);
 	if (c->question == CONN_ASKS_VERSION) return conn_on_version(c, bytes);
 	if (c->question != CONN_ASKS_NOTHING) {
 		enum err e = conn_redis_answer(c, bytes, reply);
@@ -911,8 +915,7 @@ conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool c
 		return 0;
 	}
 	struct reply reply = { 0 };
-	struct slice sent = { 0 };
-	if (!greeting) sent = req->sent;
+	const struct slice sent = greeting ? SLICE("") : req->sent;
 	c->resume.ends = greeting ? NULL : req->ends;
 	enum parse_result r =
 	    c->dest->pool->codec->parse_reply(info, sent, data, n, &c->resume, &reply);

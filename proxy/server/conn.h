@@ -91,10 +91,8 @@ struct conn {
 	struct conn_confirm *confirm; /* conn_confirm.h; NULL: its pool never had replicas */
 	struct open_writes *writes; /* NULL: it has carried no write of a pool with a local cache */
 	uint64_t idle_since_us, idle_from; /* since then queued_bytes has been idle_from */
-	uint8_t
-	    refused_step; /* enum greeting_step that got an error; the server may hang up next */
-	uint8_t hangups;  /* how often the server has closed it during the greeting */
-	bool owes_login;  /* conn_login.h; it also sets `inspects_requests` */
+	struct greeting_trial trial;
+	bool owes_login; /* conn_login.h; it also sets `inspects_requests` */
 	struct dial dial;
 	struct garbage garbage;
 	/* The request.unheard_bytes that it has taken since the server's last answer. */

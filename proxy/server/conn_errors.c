@@ -3,6 +3,7 @@
 #include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/resp_constants.h"
 #include "proxy/server/conn_confirm.h"
+#include "proxy/server/conn_login.h"
 #include "proxy/server/conn_scripts.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/redirection.h"
@@ -51,6 +52,7 @@ static void conn_note_error(struct conn *c, const struct request *req, struct sl
 	conn_count(c, SERVER_error_replies, 1);
 	conn_count_refusal(c, req, error);
 	if (d->pool->codec->protocol != PROTOCOL_REDIS) return;
+	conn_login_see_error(c, error);
 	if (req->info->scripts) conn_on_script_error(c, error);
 	if (!d->pool->slots) quirks_see_error(d->pool, d->server, error);
 	if (c->state != CONN_READY || d->probe == c ||

@@ -17,6 +17,16 @@ void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 	}
 }
 
+void conn_login_see_error(struct conn *c, struct slice error)
+{
+	struct dest *d = c->dest;
+	if (!greeting_wants_login(error) ||
+	    credentials_of(d->pool->spec, d->server->spec).password == NULL)
+		return;
+	greeting_restore_login(&d->quirks.greeting);
+	c->owes_login = c->inspects_requests = true;
+}
+
 static void on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct dest *d = f->owner;

@@ -1,4 +1,5 @@
-/* conn_login.h - log in again on open Redis connections, after a password has changed in its file.
+/* conn_login.h - log in again on open Redis connections: a password has changed in its file, or the
+ * server asks for it.
  *
  * The connections stay, so requests keep their order, and a password that the server does not take
  * yet fails no request. Managed servers close a connection whose token has expired: the new login
@@ -16,6 +17,8 @@
 /* Before `d` gets this pool and server: sets conn.owes_login if their password is another. */
 void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 			  const struct pool_server *server);
+/* Look at an error reply: if the server wants a login, `c` and all later connections send one. */
+void conn_login_see_error(struct conn *c, struct slice error);
 /* For a connection with `owes_login`: queue AUTH before `req`, if that is a client's request. */
 void conn_login_before(struct conn *c, const struct request *req);
 

@@ -48,7 +48,7 @@ void conn_redis_forget(const struct conn *c)
  * now. In doubt the connection is closed: a late write would do more harm. */
 static bool is_from_before_restart(const struct abandoned_conn *old, const struct conn *c)
 {
-	return old->id >= c->server_id ||
+	return (c->server_id && old->id >= c->server_id) ||
 	       (old->process && c->process && old->process != c->process);
 }
 
@@ -126,18 +126,6 @@ static void dest_learn_label(struct dest *d, struct slice text)
 	*d->label = label;
 }
 
-/* A server that loads its data, or runs a long script, may have a label that it does not tell yet.
- * Any other error means that it has none for us. */
-static bool label_is_hidden(struct slice reply)
-{
-	static const char *const words[] = { "-LOADING ", "-BUSY ", "-MASTERDOWN " };
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-		size_t n = strlen(words[i]);
-		if (reply.n >= n && memcmp(reply.p, words[i], n) == 0) return true;
-	}
-	return false;
-}
-
 static void dest_post_label(const struct dest *d)
 {
 	struct told_label *t = xcalloc(1, sizeof(*t));
@@ -191,12 +179,6 @@ static bool conn_awaits_step(struct conn *c, struct slice text)
 static enum err conn_judge_label(struct conn *c, struct slice bytes, const struct reply *reply)
 {
 	struct dest *d = c->dest;
-	const char *name = d->server->spec->ring_name;
-	if (label_is_hidden(bytes)) {
-		log_info("server %s does not tell its label yet: %.*s", name,
-			 bytes.n > 120 ? 120 : (int)bytes.n, bytes.p);
-		return ERR_CONNECT;
-	}
 	const struct slice text = reply->kind == REPLY_HIT ? resp_text(bytes) : (struct slice){ 0 };
 	if (conn_awaits_step(c, text)) return ERR_NONE;
 	dest_learn_label(d, text);
@@ -308,10 +290,31 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	return NULL;
 }
 
+enum err conn_redis_ask_later(const struct conn *c, struct slice reply)
+{
+	log_info("server %s cannot answer our greeting yet: %.*s", c->dest->server->spec->ring_name,
+		 reply.n > 120 ? 120 : (int)reply.n, reply.p);
+	return conn_refusal(reply);
+}
+
+static bool conn_must_ask_again(const struct conn *c, struct slice reply)
+{
+	/* conn_role.c judges the answer to INFO. */
+	if (c->question == CONN_ASKS_ROLE && !c->dest->pool->slots) return false;
+	if (redis_must_ask_again(reply)) return true;
+	/* While an old connection is to be closed, only a clear refusal lets us go on without that.
+	 */
+	const bool is_about_kill =
+	    c->question <= CONN_ASKS_KILL && c->question != CONN_ASKS_PROCESS;
+	return is_about_kill && c->dest->abandoned_count > 0 && resp_is_error(reply) &&
+	       !redis_refuses_command(reply);
+}
+
 enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply)
 {
 	int64_t number = 0;
 	bool known = resp_integer(bytes, &number);
+	if (conn_must_ask_again(c, bytes)) return conn_redis_ask_later(c, bytes);
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID:
 		if (known && number > 0) c->server_id = (uint64_t)number;
@@ -320,6 +323,7 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 		break;
 	case CONN_ASKS_MAY_KILL:
 		if (known) break;
+		c->server_id = 0; /* the next connection could not close this one */
 		conn_begin_rereading(c);
 		c->question = CONN_ASKS_PROCESS; /* skip it: it only serves CLIENT KILL */
 		break;

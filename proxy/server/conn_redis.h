@@ -9,8 +9,9 @@
  *                        timed out: it must not run after a later write on this connection
  *   GET twinring:label   which ring the server has seen: common/model/pool/label.h
  *
- * A server that does not know or not allow one of them is used without it. In any pool, a server
- * with replicas is then asked for its role: conn_role.h.
+ * A server that does not know or not allow one of them is used without it. If the server cannot
+ * answer now, the connection fails, and the next one asks again. In any pool, a server with
+ * replicas is then asked for its role: conn_role.h.
  *
  * Threads:   the worker's own.
  * Ownership: what is learnt is kept in the connection and in its destination.
@@ -27,6 +28,8 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out);
  * nor must the server be, by this topology. If it sets `awaits_step`, ask nothing until
  * `deadline_us`, and then for the label again. */
 enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply);
+/* The server cannot answer the greeting now. Returns the error with which the connection ends. */
+enum err conn_redis_ask_later(const struct conn *c, struct slice reply);
 
 /* No coordinator can close this connection, so it has to notice a new label by itself. If that is
  * due, queue GET twinring:label in front of `req`. When the label stops this proxy, the requests

@@ -51,8 +51,6 @@ const struct op_info *conn_role_ask_node(struct scratch *out)
 
 static bool is_other_node(const struct server_copy *copy, struct slice reply)
 {
-	/* Redis 7.0 does not tell its id while it loads. The next connection asks again. */
-	if (slice_begins(reply, SLICE("-LOADING "))) return true;
 	if (resp_is_error(reply))
 		return slice_begins(reply,
 				    SLICE("-ERR This instance has cluster support disabled"));

@@ -1018,7 +1018,7 @@ void dest_preconnect(struct dest *d)
 static void dest_on_meta_reply(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct dest *d = f->owner;
-	if (!a->err) dest_on_version(d, a->bytes);
+	if (!a->err && !greeting_must_ask_again(a->bytes)) dest_on_version(d, a->bytes);
 	/* The connection is still open, but whether the server knows meta commands is not known:
 	 * ask again. */
 	else if (d->meta == DEST_META_ASKED) dest_set_meta(d, DEST_META_UNASKED);

@@ -1,6 +1,7 @@
 #include "proxy/server/destination_resp3.h"
 
 #include "common/base/log.h"
+#include "common/proto/redis/codec_resp.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/conn_redis.h"
 
@@ -53,7 +54,7 @@ static bool refuses_resp3(struct slice reply)
 	if (slice_begins(reply, SLICE("-NOPROTO")) || slice_begins(reply, SLICE("-NOPERM ")))
 		return true;
 	return slice_begins(reply, SLICE("-ERR ")) && conn_refusal(reply) == ERR_CONNECT &&
-	       !slice_begins(reply, SLICE("-ERR max number of clients"));
+	       !resp_is_servers_fault(reply);
 }
 
 bool dest_resp3_on_hello(struct dest *d, struct slice reply)

@@ -12,22 +12,26 @@ enum {
 	READONLY_LOG_US = 60000000,
 };
 
-void quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
-		      const struct pool_server *server, enum greeting_step step)
+bool quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
+		      const struct pool_server *server, struct greeting_trial *trial,
+		      enum greeting_step step)
 {
-	if (!greeting_on_hangup(&q->greeting, step) || (q->logged_steps & step)) return;
-	q->logged_steps |= (uint8_t)step;
-	log_notice("pool %s: server %s closes connections on %s; going on without that command",
-		   pool->spec->name, server->spec->ring_name, greeting_step_name(step));
+	const bool tries_again = greeting_on_hangup(&q->greeting, trial, step);
+	if (trial->proven & ~q->logged_steps)
+		log_notice(
+		    "pool %s: server %s closes connections on %s; going on without that command",
+		    pool->spec->name, server->spec->ring_name, greeting_step_name(trial->proven));
+	q->logged_steps |= trial->proven;
+	return tries_again;
 }
 
 bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 			  const struct pool_server *server, const struct op_info *info,
 			  struct slice error)
 {
-	if (greeting_step_of(pool->spec, server->spec, info) != GREETING_AUTH ||
-	    !greeting_needs_no_password(error))
-		return false;
+	const enum greeting_step step = greeting_step_of(pool->spec, server->spec, info);
+	if (step == GREETING_STATS) return !greeting_must_ask_again(error);
+	if (step != GREETING_AUTH || !greeting_needs_no_password(error)) return false;
 	if (!q->has_logged_password)
 		log_warn(
 		    "pool %s: server %s has no password; the pool's password guards only the proxy",

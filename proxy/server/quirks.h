@@ -27,9 +27,10 @@ struct quirks {
 	"is a node of a Redis Cluster, so keys of other nodes fail. Give the pool " \
 	"`distribution: redis_cluster`, or use servers with cluster-enabled no"
 
-/* The server has closed a connection on this request of the greeting. */
-void quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
-		      const struct pool_server *server, enum greeting_step step);
+/* As greeting_on_hangup(), with a line in the log. */
+bool quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
+		      const struct pool_server *server, struct greeting_trial *trial,
+		      enum greeting_step step);
 /* True if the greeting may go on after this error reply to the request `info`. */
 bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 			  const struct pool_server *server, const struct op_info *info,

@@ -68,7 +68,7 @@ static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct tracking_table *t = ctx;
 	t->is_asking = false;
-	if (a->why || !t->link->is_open) return;
+	if (a->why || !t->link->is_open || redis_must_ask_again(a->bytes)) return;
 	const struct slice info = redis_info_text(a->bytes);
 	const uint64_t bytes = free_bytes(info);
 	if (!redis_info_field(info, SLICE("tracking_total_items")).p) {

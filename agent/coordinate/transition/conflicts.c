@@ -9,6 +9,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum { ASK_EVERY_US = 2000000, TIMEOUT_MS = 10000, ANSWER_MAX = 1 << 20, KEY_SHOWN = 120 };
 
@@ -66,9 +67,7 @@ static char *sentence_of(const struct asked_box *b, struct slice reply)
 static void on_answer(void *ctx, const struct server_answer *a)
 {
 	struct asked_box *b = ctx;
-	if (a->why || slice_begins(a->bytes, SLICE("-LOADING")) ||
-	    slice_begins(a->bytes, SLICE("-BUSY")))
-		return;
+	if (a->why || redis_must_ask_again(a->bytes)) return;
 	char *sentence = sentence_of(b, a->bytes);
 	const bool same =
 	    sentence && b->sentence ? strcmp(sentence, b->sentence) == 0 : sentence == b->sentence;

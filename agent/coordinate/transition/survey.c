@@ -64,12 +64,19 @@ static void asked_end(struct asked_server *a)
 
 /* --- what a server says of itself ---------------------------------------------------------- */
 
+/* False: the connection broke. A busy server is noted for on_facts(). */
+static bool has_replied(struct asked_server *a, const struct server_answer *answer)
+{
+	a->trial.met_busy_server |= !answer->why && redis_must_ask_again(answer->bytes);
+	return !answer->why;
+}
+
 static void on_info(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
 	struct surveyed *f = &a->facts;
 	char text[80] = "", port[12] = "";
-	if (answer->why) return;
+	if (!has_replied(a, answer)) return;
 	struct slice info = resp_text(answer->bytes);
 	if (!info.p) return;
 	redis_info_copy(info, "run_id", f->run_id, sizeof(f->run_id));
@@ -90,7 +97,7 @@ static void on_info(void *ctx, const struct server_answer *answer)
 static void on_hello(void *ctx, const struct server_answer *answer)
 {
 	struct surveyed *f = &((struct asked_server *)ctx)->facts;
-	if (answer->why || resp_is_error(answer->bytes)) return;
+	if (!has_replied(ctx, answer) || resp_is_error(answer->bytes)) return;
 	const struct slice version = resp_text(resp_member(answer->bytes, SLICE("version")));
 	if (!f->version[0] && version.n > 0 && version.n < sizeof(f->version))
 		snprintf(f->version, sizeof(f->version), "%.*s", (int)version.n, version.p);
@@ -119,7 +126,7 @@ static void on_save(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
 	struct resp_cursor pair;
-	if (answer->why || !resp_enter(answer->bytes, &pair) || pair.left != 2) return;
+	if (!has_replied(a, answer) || !resp_enter(answer->bytes, &pair) || pair.left != 2) return;
 	resp_next(&pair);
 	const struct slice value = resp_text(resp_next(&pair));
 	if (!value.p) return;
@@ -131,7 +138,7 @@ static void on_save(void *ctx, const struct server_answer *answer)
 static void on_settings(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
-	if (answer->why) return;
+	if (!has_replied(a, answer)) return;
 	json_decref(a->settings);
 	a->settings = redis_settings_read(answer->bytes);
 	a->facts.has_events =
@@ -173,6 +180,10 @@ static void on_facts(void *ctx, const struct server_answer *answer)
 		snprintf(f->why, sizeof(f->why), "it does not say what it holds: %.*s", (int)n,
 			 answer->bytes.p);
 		f->why[strcspn(f->why, "\r\n")] = 0;
+		return;
+	}
+	if (a->trial.met_busy_server) {
+		snprintf(f->why, sizeof(f->why), "it was busy while its commands were tried");
 		return;
 	}
 	/* The CRLF behind each number ends it. */

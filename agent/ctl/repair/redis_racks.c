@@ -346,7 +346,8 @@ static size_t transaction_length(const struct repair_order *orders, size_t most)
 static void on_trial_script(void *ctx, const struct server_answer *a)
 {
 	struct rack_node *n = ctx;
-	n->refuses_scripts = link_got(n->link, a) && resp_is_error(a->bytes);
+	n->refuses_scripts =
+	    link_got(n->link, a) && resp_is_error(a->bytes) && !redis_must_ask_again(a->bytes);
 }
 
 /* A write to one key stops a whole transaction. So the next one is half as long. */

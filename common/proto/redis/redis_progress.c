@@ -6,6 +6,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_replies.h"
 
 static struct scratch by_script;
 
@@ -29,6 +30,7 @@ enum progress_result redis_progress_result(struct slice reply)
 	static const char *const states[] = { "-READONLY ", "-NOREPLICAS ", "-MISCONF ",
 					      "-LOADING ",  "-MASTERDOWN ", "-BUSY " };
 	if (!resp_is_error(reply)) return PROGRESS_RAISED;
+	if (redis_must_ask_again(reply)) return PROGRESS_NO_WRITES;
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
 		if (memmem(reply.p, reply.n, states[i], strlen(states[i])))
 			return PROGRESS_NO_WRITES;

@@ -2,6 +2,35 @@
 
 #include <stdio.h>
 
+/* --- errors -------------------------------------------------------------------------------- */
+
+bool redis_refuses_command(struct slice reply)
+{
+	static const char *const signs[] = { "noperm",	    "unknown command", "unknown subcommand",
+					     "not allowed", "disabled",	       "not supported",
+					     "unsupported", "no permission" };
+	char text[200];
+	if (!resp_is_error(reply) || slice_begins(reply, SLICE("-OOM ")) ||
+	    redis_must_ask_again(reply))
+		return false;
+	snprintf(text, sizeof(text), "%.*s", (int)(reply.n < sizeof(text) ? reply.n : sizeof(text)),
+		 reply.p);
+	for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+		if (strcasestr(text, signs[i])) return true;
+	return false;
+}
+
+bool redis_must_ask_again(struct slice reply)
+{
+	static const char *const states[] = { "-BUSY ",	       "-LOADING",
+					      "-MASTERDOWN ",  "-TRYAGAIN ",
+					      "-CLUSTERDOWN ", "-NOAUTH ",
+					      "-DENIED ",      "-ERR max number of clients" };
+	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+		if (slice_begins(reply, slice_of(states[i]))) return true;
+	return false;
+}
+
 /* --- lines and fields ---------------------------------------------------------------------- */
 
 static struct slice skip(struct slice s, size_t bytes)

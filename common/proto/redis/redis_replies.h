@@ -1,4 +1,4 @@
-/* redis_replies.h - read what a Redis server answers to INFO, SCAN and CLIENT LIST.
+/* redis_replies.h - read a Redis server's errors, and its replies to INFO, SCAN and CLIENT LIST.
  *
  * The readers of INFO and CLIENT LIST take any bytes: a whole reply, its text, or some lines.
  *
@@ -10,6 +10,15 @@
 #define TWINRING_COMMON_PROTO_REDIS_REDIS_REPLIES_H
 
 #include "common/proto/redis/resp_value.h"
+
+/* --- errors -------------------------------------------------------------------------------- */
+
+/* True if the reply says that the command is unknown or forbidden, so that asking again is of no
+ * use. */
+bool redis_refuses_command(struct slice reply);
+/* True if the server cannot answer any question now: it loads its data, runs a script, is cut off,
+ * is full of clients, or wants a login. Such a reply says nothing about the command. */
+bool redis_must_ask_again(struct slice reply);
 
 /* --- INFO ---------------------------------------------------------------------------------- */
 

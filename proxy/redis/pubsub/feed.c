@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
+#include "common/model/pool/credentials.h"
 #include "common/net/tls.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/core/inbuf.h"
@@ -103,8 +104,10 @@ static void feed_greet(struct feed *f, const struct dest *d)
 	scratch_clear(&f->batch);
 	f->sent = f->answered = 0;
 	f->greeting_info =
-	    greeting_next(&codec_resp, d->pool->spec, d->server->spec, &d->quirks.greeting,
-			  f->core->client_name, 2, &f->greeting, &f->batch);
+	    f->trial.owes_check
+		? greeting_put_check(&codec_resp, &f->batch)
+		: greeting_next(&codec_resp, d->pool->spec, d->server->spec, &d->quirks.greeting,
+				f->core->client_name, 2, &f->greeting, &f->batch);
 	if (f->greeting_info) {
 		f->state = FEED_GREETING;
 		feed_flush(f);
@@ -149,6 +152,7 @@ static void feed_dial(struct feed *f)
 	io_timer_set(&f->timer, CONNECT_MS * 1000ull);
 	reply_resume_reset(&f->resume);
 	f->greeting = 0;
+	greeting_on_connected(&f->trial);
 	f->state = FEED_CONNECTING;
 	if (pending) io_watch_set(&f->watch, IO_WRITE);
 	else feed_greet(f, d);
@@ -156,6 +160,7 @@ static void feed_dial(struct feed *f)
 
 void feed_connect(struct feed *f)
 {
+	f->trial = (struct greeting_trial){ 0 };
 	dial_begin(&f->dial);
 	feed_dial(f);
 }
@@ -172,15 +177,14 @@ static void feed_on_connect_error(struct feed *f, const char *why)
 static void feed_on_end(struct feed *f, const char *why)
 {
 	struct dest *d = feed_dest(f);
-	const enum greeting_step step =
-	    d && f->state == FEED_GREETING
-		? greeting_step_of(d->pool->spec, d->server->spec, f->greeting_info)
-		: GREETING_NEEDED;
-	const bool tries_again = step != GREETING_NEEDED && !(d->quirks.greeting.left_out & step);
+	const bool tries_again =
+	    d && f->state == FEED_GREETING &&
+	    quirks_on_hangup(&d->quirks, d->pool, d->server, &f->trial,
+			     greeting_step_of(d->pool->spec, d->server->spec, f->greeting_info));
 	feed_close(f, tries_again ? NULL : why);
 	if (tries_again) {
-		quirks_on_hangup(&d->quirks, d->pool, d->server, step);
-		feed_connect(f);
+		dial_begin(&f->dial);
+		feed_dial(f);
 	} else if (d) {
 		dest_doubt_address(d);
 	}
@@ -267,10 +271,40 @@ static void feed_on_answer(struct feed *f, struct slice value)
 	if (resp_is_error(value)) f->events->on_refusal(f, command, value);
 }
 
-static bool feed_forgives(const struct feed *f, struct slice error)
+static void feed_on_refusal(struct feed *f, struct slice error)
+{
+	char why[120];
+	snprintf(why, sizeof(why), "%.*s", (int)(error.n - 2), error.p);
+	feed_close(f, why);
+}
+
+/* False: the feed is closed. */
+static bool feed_on_greeting(struct feed *f, struct slice value, const struct reply *reply)
 {
 	struct dest *d = feed_dest(f);
-	return d && quirks_forgive_error(&d->quirks, d->pool, d->server, f->greeting_info, error);
+	if (!d) return true;
+	const enum greeting_step step =
+	    greeting_step_of(d->pool->spec, d->server->spec, f->greeting_info);
+	if (greeting_on_reply(&d->quirks.greeting, &f->trial, step, value)) {
+		if (reply->kind == REPLY_ERROR &&
+		    !quirks_forgive_error(&d->quirks, d->pool, d->server, f->greeting_info,
+					  value)) {
+			feed_on_refusal(f, value);
+			return false;
+		}
+		f->greeting++;
+	}
+	feed_greet(f, d);
+	return true;
+}
+
+/* True if the server asks for the pool's password. The next connection then sends it. */
+static bool feed_lacks_login(const struct feed *f, struct slice value)
+{
+	struct dest *d = greeting_wants_login(value) ? feed_dest(f) : NULL;
+	if (!d || !credentials_of(d->pool->spec, d->server->spec).password) return false;
+	greeting_restore_login(&d->quirks.greeting);
+	return true;
 }
 
 /* Returns the length of one value at the start of data[0..n); 0: it is not whole, or the feed is
@@ -293,19 +327,13 @@ static size_t feed_parse_one(struct feed *f, struct buf *in, const char *data, s
 	if (f->answered >= f->sent) {
 		feed_close(f, "it sent what nobody asked for");
 		return 0;
-	} else if (f->state == FEED_UP) {
-		feed_on_answer(f, value);
-	} else if (reply.kind == REPLY_ERROR &&
-		   !(resp_command_of(f->greeting_info)->flags & RESP_OPTIONAL) &&
-		   !feed_forgives(f, value)) {
-		char why[120];
-		snprintf(why, sizeof(why), "%.*s", (int)(value.n - 2), value.p);
-		feed_close(f, why);
+	} else if (f->state != FEED_UP) {
+		if (!feed_on_greeting(f, value, &reply)) return 0;
+	} else if (feed_lacks_login(f, value)) {
+		feed_on_refusal(f, value);
 		return 0;
 	} else {
-		const struct dest *d = feed_dest(f);
-		f->greeting++;
-		if (d) feed_greet(f, d);
+		feed_on_answer(f, value);
 	}
 	return reply.n;
 }

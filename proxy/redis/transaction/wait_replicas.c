@@ -1,6 +1,7 @@
 #include "proxy/redis/transaction/wait_replicas.h"
 
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
 #include "proxy/redis/reply.h"
 #include "proxy/redis/transaction/watch.h"
 #include "proxy/routes/multi_all.h"
@@ -212,8 +213,7 @@ static void replicas_on_answer(struct frame *f, struct request *req, const struc
 	struct replica_counts now;
 	/* A server that is busy or loads its data would refuse every step: the client gets its
 	 * error. */
-	const bool is_unfit =
-	    slice_begins(a->bytes, SLICE("-BUSY ")) || slice_begins(a->bytes, SLICE("-LOADING "));
+	const bool is_unfit = redis_must_ask_again(a->bytes);
 	if (r->step != STEP_WAIT && !is_unfit && (!a->err || a->err == ERR_NO_REPLICAS)) {
 		replicas_on_step(req, a);
 		return;
