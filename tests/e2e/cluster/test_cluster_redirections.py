@@ -1,7 +1,5 @@
 """Slots move step by step. Clients see no redirection, and their commands keep their order."""
 
-import time
-
 import pytest
 
 from harness.env import wait_for
@@ -107,27 +105,19 @@ def test_a_later_write_waits_behind_a_command_whose_keys_are_apart(world, cluste
     assert [decode(c.resp_raw()) for _ in range(4)] == [b"OK", b"first", b"OK", [b"first", b"last"]]
 
 
-def test_the_writes_of_a_client_that_has_gone_are_carried_out(world, cluster):
-    """The proxy drops the writes if the client closes after 200 ms, or if they wait for a second
-    more. A busy machine can take that long, so the test has several tries."""
-    def values_of(move):
-        return move.target.ask("MGET", move.a, move.b)
-
-    def writes_run():
-        move = Move(cluster, next(FREE_SLOTS))
-        proxy, c = start(world, cluster, timeout_ms=60000)
-        c.resp("MSET", move.a, 0, move.b, 0)
-        move.begin(move.a)
-        c.send(command("MSET", move.a, 1, move.b, 1) + command("INCR", move.b))
-        wait_for(lambda: waits(proxy), 30, "TRYAGAIN")
-        c.reset()
-        move.finish()
-        ends = time.monotonic() + 1
-        wait_for(lambda: values_of(move) == [b"1", b"2"] or time.monotonic() > ends, 30, "the end")
-        values = values_of(move)
-        assert values in ([b"0", b"0"], [b"1", b"1"], [b"1", b"2"])
-        return values == [b"1", b"2"]
-    assert any(writes_run() for _ in range(20))
+def test_the_writes_of_a_client_that_has_gone_are_carried_out(world, cluster, move):
+    """These writes want no reply, so the proxy keeps them however long the move takes. Other writes
+    have time limits: tests/sim/test_slots.c."""
+    proxy, c = start(world, cluster, timeout_ms=60000)
+    c.resp("MSET", move.a, 0, move.b, 0)
+    move.begin(move.a)
+    c.send(command("CLIENT", "REPLY", "OFF") + command("MSET", move.a, 1, move.b, 1)
+           + command("INCR", move.b))
+    wait_for(lambda: waits(proxy), 30, "TRYAGAIN")
+    c.reset()
+    wait_for(lambda: proxy.metric("twinring_pool_client_connections") == 0, 30, "the client's end")
+    move.finish()
+    wait_for(lambda: move.target.ask("MGET", move.a, move.b) == [b"1", b"2"], 30, "both writes")
 
 
 def test_a_command_that_waits_too_long_fails_and_never_runs(world, cluster, move):
