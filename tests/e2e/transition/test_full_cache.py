@@ -5,6 +5,7 @@ import re
 import pytest
 
 from harness.operated import OperatedPool
+from harness.relay import ChaosRelay
 from harness.wire import decode
 
 OK = b"+OK\r\n"
@@ -72,15 +73,28 @@ def test_clients_writes_leave_few_records_only_at_a_full_cache(world, is_full):
     assert client.resp("EXISTS", *keys[::10]) == b":0\r\n"
 
 
+def list_without_end(data):
+    """The mover's SCAN finds k10 to k59 and never ends, so the mover moves only these keys.
+    The agent's check of a server has COUNT 1, and stays as it is."""
+    first_page = b"""EVAL "return {'1', redis.call('KEYS', 'k[1-5]?')}" 0"""
+    empty_page = b"""EVAL "return {'1', {}}" 0"""
+    return re.sub(rb"\bSCAN ([01]) COUNT \d\d+",
+                  lambda scan: first_page if scan[1] == b"0" else empty_page, data)
+
+
 @pytest.mark.parametrize("policy, word, values", [("allkeys-lru", "IDLETIME", (100000, 300000)),
                                                   ("volatile-lfu", "FREQ", (100, 200))])
 @pytest.mark.parametrize("mode", ["cache", "storage"])
 def test_moved_keys_keep_their_idle_time_or_frequency(world, mode, policy, word, values):
-    """Also the first keys, which the mover reads twice, and also on the way back."""
+    """Also the first keys, which the mover reads twice, and also on the way back.
+
+    Redis counts a DUMP as a use, and a pause stops the mover at once, also behind a DUMP. So the
+    test pauses when no key is on its way."""
     old, new = evicting_servers(world, policy)
     for server in old, new:
         assert server.call("CONFIG", "SET", "lfu-decay-time", 0) == OK
-    cache = OperatedPool(world, "redis", [old], mode=mode, moving={"keys_per_s": 50})
+    relay = world.add(ChaosRelay(old.addr))
+    cache = OperatedPool(world, "redis", [relay], mode=mode, moving={"keys_per_s": 50})
     old.call("SET", "string", "v")
     old.call("HSET", "hash", "f", "v")
     dumps = [decode(old.call("DUMP", key)) for key in ("string", "hash")]
@@ -90,19 +104,24 @@ def test_moved_keys_keep_their_idle_time_or_frequency(world, mode, policy, word,
         lifetime_ms = 9000000 * (i % 3)
         assert old.call("RESTORE", key, lifetime_ms, dumps[i // 2 % 2], word, usage[key]) == OK
 
+    def keys_at(server):
+        return set(decode(server.call("KEYS", "k*")))
+
     def changed_at(server):
-        return {key for key in decode(server.call("KEYS", "k*"))
-                if not 1 <= decode(server.call("OBJECT", word, key)) / (usage[key] - 1) < 1.05}
+        found = {key: decode(server.call("OBJECT", word, key)) for key in keys_at(server)}
+        return {key: value for key, value in found.items()
+                if not 1 <= value / (usage[key] - 1) < 1.05}
+    moved = {b"k%d" % i for i in range(10, 60)}
+    relay.up.mutate = list_without_end
     cache.begin("replace", "p", "s0", new.text)
-    cache.wait(lambda: len(decode(new.call("KEYS", "k*"))) >= 50, "some keys to move")
+    cache.wait(lambda: not keys_at(old) & moved, "the listed keys to move")
     cache.ctl("transition", "pause", "p")
     cache.wait(lambda: cache.transition().get("paused"), "the pause")
-    assert changed_at(new) == set()
-    # Redis counts a DUMP as a use. The pause may have broken off a batch behind its DUMP.
-    broken_off = changed_at(old)
-    assert len(broken_off) <= 10
+    assert (keys_at(old), keys_at(new)) == (set(usage) - moved, moved)
+    assert (changed_at(old), changed_at(new)) == ({}, {})
     cache.abort()
+    relay.up.mutate = None
     cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
     cache.wait_at_rest("undone")
-    assert len(decode(old.call("KEYS", "k*"))) == len(usage)
-    assert not {key: old.call("OBJECT", word, key) for key in changed_at(old) - broken_off}
+    assert keys_at(old) == set(usage)
+    assert changed_at(old) == {}
