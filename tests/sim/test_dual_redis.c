@@ -715,6 +715,35 @@ START_TEST(a_copy_without_end_holds_up_neither_its_client_nor_the_transition)
 }
 END_TEST
 
+/* A client deletes the key, and a checkpoint frees its record, while its dump is on the way. The
+ * proxy must not send that dump again. _i: the command has used up its 4 s. */
+START_TEST(a_dump_from_before_a_checkpoint_is_not_sent_again)
+{
+	struct sock *c = start(RULES("dual"));
+	sim_transition("redis", 1, 2, "    timeout_ms: 20000\n", RULES("dual"));
+	ask(c, "PERSIST %s", k);
+	asked_dump(k);
+	sim_send(OLD, DUMP);
+	asked_restore(NEW, k);
+	sim_pass_ms(_i ? 4000 : 3999);
+	sim_send(NEW, "-RECORDS 5\r\n");
+	if (_i) {
+		error_is(c, "-TRYAGAIN the key is large");
+		silent(OLD);
+		silent(NEW);
+		ask(c, "PERSIST %s", k);
+	}
+	im.records_id = 5;
+	asked_dump(k);
+	sim_send(OLD, "$-1\r\n");
+	asked_record(NEW, k);
+	asked(NEW, "PERSIST %s", k);
+	sim_send(NEW, ":0\r\n");
+	sim_expect(c, ":0\r\n");
+	nothing_left();
+}
+END_TEST
+
 /* A cache cannot wait for an operator: the write drops the key, marked as any other. */
 START_TEST(keys_that_a_cache_cannot_hold_are_dropped_by_writes)
 {
@@ -2075,6 +2104,7 @@ int main(void)
 	tcase_add_test(t, the_time_in_hold_does_not_count_for_a_large_key);
 	tcase_add_loop_test(t, a_copy_without_end_holds_up_neither_its_client_nor_the_transition, 0,
 			    2);
+	tcase_add_loop_test(t, a_dump_from_before_a_checkpoint_is_not_sent_again, 0, 2);
 	tcase_add_test(t, keys_that_a_cache_cannot_hold_are_dropped_by_writes);
 	tcase_add_test(t, each_read_counts_for_the_server_that_it_needed);
 	tcase_add_test(t, our_own_keys_are_refused);

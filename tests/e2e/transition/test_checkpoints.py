@@ -17,6 +17,7 @@ from harness.relay import ChaosRelay
 from harness.wire import command, decode
 
 OK = b"+OK\r\n"
+STILL_MOVING = b"-TRYAGAIN the key is large, and is still being moved\r\n"
 # Redis 8 counts the heap of its scripts, which would take much of a smaller server's room.
 KEYS = 60000
 VALUE = b"v" * 100
@@ -320,10 +321,10 @@ def test_a_dump_from_before_a_checkpoint_undoes_no_delete(world):
     assert client.resp("DEL", "late", *keys[:1500]) == b":1501\r\n"
     checkpoint(pool, target)
     opened.set()
-    reply = slow.resp_raw()
-    if reply.startswith(b"-TRYAGAIN"):  # the checkpoint has taken more than the command's 4 s
-        reply = slow.resp("PERSIST", "late")
-    assert reply == b":0\r\n"
+    # The proxy gives either reply only after the target has answered the dump. The second one comes
+    # if the checkpoint has taken 4 s: tests/sim/test_dual_redis.c has that limit.
+    assert slow.resp_raw() in (b":0\r\n", STILL_MOVING)
+    assert target.call("EXISTS", "late") == b":0\r\n"
     assert client.resp("GET", "late") == b"$-1\r\n"
 
 
