@@ -278,12 +278,14 @@ static void note_divided_grant(const struct heal_write *w)
 	/* A forwarder gives one reply for all racks of its site. */
 	const uint32_t granters = w->good & ~w->idle & heal_site_of(h, w->copies->racks[0]);
 	const uint32_t emptied = granters & (lacks.filling | lacks.unknown);
+	/* If only emptied stores grant it, a whole rack that refuses may have the real holder. */
+	const bool has_winner = emptied != granters || (w->idle & ~lacks.filling) == 0;
 	if (w->blanks != 0) /* The client was refused, so those granters lack the lock. */
 		notes_add(h, f->key,
 			  (struct heal_note){ w->idle & ~lacks.filling,
 					      granters & (lacks.lacking | lacks.filling),
 					      NOTE_MISSED, PLACE_NOTE, w->start_us });
-	else if (w->is_acknowledged && emptied != granters) /* Filling must leave the winner. */
+	else if (w->is_acknowledged && has_winner) /* Filling must leave the winner. */
 		doubt_racks(w, emptied);
 }
 

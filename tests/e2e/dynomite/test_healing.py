@@ -256,6 +256,24 @@ def test_filling_leaves_a_lock_whose_quorum_the_store_has_completed(world):
     assert decode(emptied.store.call("MGET", "k", "lock")) == [b"v", b"winner"]
 
 
+def test_filling_leaves_a_lock_that_was_granted_while_all_stores_were_being_filled(world):
+    """The store with the loser's value is filled first, and is then the source of the others."""
+    cluster = started(world, [1, 1, 1], level=SAFE)
+    first, second, third = cluster.nodes
+    mark = f"0 {time.time_ns() // 10**6} empty"  # with an old mark, filling replaces fewer values
+    for node in cluster.nodes:
+        node.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}", "restart", mark)
+    wait_for(lambda: first.proxy.log().count("has no keys") == 3, 60, "the first node to know")
+    third.store.call("SET", "lock", "loser")
+    assert world.add(first.raw()).resp("SET", "lock", "winner", "NX") == OK
+    wait_for(lambda: notes(first, first) and notes(second, second), 60, "the doubts")
+    for node in third, second, first:
+        node.store.call("HDEL", "twinring:heal", "lease/")
+        wait_for(lambda n=node: not mark_of(n), 60, "the end of the filling")
+    assert each(cluster, "GET", "lock") == [b"winner", b"winner", b"loser"]
+    wait_reported(cluster, ["lock"])
+
+
 def test_of_two_missed_writes_none_replaces_the_other(world):
     cluster = started(world, {"east": [1], "west": [1]}, cuttable=True)
     east, west = cluster.nodes

@@ -201,10 +201,6 @@ class Judge:
         # It cannot know that it has had a key, if another store has since loaded an older state.
         if self.is_filling.get(store) and not copy.items and (taken or copy.removed & set(items)):
             is_excused |= self._was_in_a_snapshot(key, store, time)
-        # Racers leave copies different. If all were empty then, the first one to be filled wins.
-        if self.is_filling.get(store) and kind_of(key) == b"lock" and taken:
-            is_excused |= all(self._was_filling(other, copy.written)
-                              for _, other in self.owners(key))
         # It gets what the others have now, also if the source of an earlier copy has lost its data.
         if self.is_filling.get(store) and self._has_lost_between(store, copy.mended, time):
             taken -= copy.brought
@@ -220,16 +216,6 @@ class Judge:
         copy.items, copy.is_fragment = list(items), copy.is_fragment and not items
         if items:
             self._take_string(copy, key)
-
-    @staticmethod
-    def _was_filling(store, time):
-        is_filling = False
-        for words in (event.words for event in store.events if event.time <= time):
-            if words[0] == b"started":
-                is_filling |= words[1] == "empty"
-            elif words[1:3] == MARK:
-                is_filling = words[0].lower() == b"hset" and words[3].endswith(b" empty")
-        return is_filling
 
     def _has_lost_between(self, target, start, end):
         return any(event.words[0] == b"started" and event.words[1] not in ("first", "kept")
