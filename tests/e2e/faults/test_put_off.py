@@ -18,11 +18,12 @@ PASSWORD = {"password": "pw"}
 OUTCOMES = {"busy": "BUSY Redis is busy running a script.",
             "loading": "LOADING Redis is loading the dataset in memory",
             "masterdown": "MASTERDOWN Link with MASTER is down", "hangup": HANGS_UP}
-QUESTIONS = ["CLIENT SETNAME", "CLIENT ID", "CLIENT KILL", "CLIENT LIST", "CLIENT TRACKING", "HELLO",
-             "INFO", "GET TWINRING:LABEL", "CONFIG GET", "CONFIG SET", "FUNCTION LIST",
+QUESTIONS = ["CLIENT SETNAME", "CLIENT ID", "CLIENT KILL", "CLIENT LIST", "CLIENT TRACKING",
+             "HELLO", "INFO", "GET TWINRING:LABEL", "CONFIG GET", "CONFIG SET", "FUNCTION LIST",
              "SCRIPT EXISTS", "BGSAVE", "GET TWINRING:EPOCH"]
-GIVES_UP = re.compile("going on without|cannot report new keys|does not take the pool's|has no [A-Z]"
-                      "|does not speak RESP3|cannot be told to save|libraries are not known")
+GIVES_UP = re.compile("going on without|cannot report new keys|does not take the pool's"
+                      "|has no [A-Z]|does not speak RESP3|cannot be told to save"
+                      "|libraries are not known")
 LIBRARY = "#!lua name=mine\nredis.register_function('one', function() return 1 end)"
 
 
