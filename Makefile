@@ -145,14 +145,16 @@ recording: all ## record the terminal of the README anew: deploy/doc/images/expa
 	@unshare --map-root-user --net sh -c 'ip link set lo up && exec /usr/bin/python3 -B deploy/demo/recording.py $(B)' \
 		>build/expand.svg && mv build/expand.svg deploy/doc/images/expand.svg
 
-# --- check: everything, ending in "N passed, N failed" ------------------------------------------------
-.PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
+# --- check: the tests, ending in "N passed, N failed" ------------------------------------------------
+.PHONY: check check-more check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
 check: ## the tests for every change
 	@MODE=$(MODE) tests/check.sh
+check-more: ## all end-to-end tests that are not slow, and those of data also under ASan; runs nightly
+	@MODE=$(MODE) tests/check.sh more; status=$$?; MODE=asan tests/check.sh data-more && exit $$status
 check-unit: ## unit and simulation tests only
-	@MODE=$(MODE) tests/check.sh unit sim
-check-e2e: ## end-to-end tests only, also the costly ones; PYTEST_ARGS='-k swap' picks some
-	@MODE=$(MODE) tests/check.sh e2e-all
+	@MODE=$(MODE) tests/check.sh c
+check-e2e: ## end-to-end tests only, also those outside the gate; PYTEST_ARGS='-k swap' picks some
+	@MODE=$(MODE) tests/check.sh e2e
 check-long: ## the other tests, in parts of at most 20 minutes; goes on where it stopped; PART='NAME...' runs these
 	@deploy/install-deps.sh long && MODE=$(MODE) tests/check_long.py $(PART)
 .PHONY: check-servers

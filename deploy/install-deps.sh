@@ -7,7 +7,7 @@
 #   deploy/install-deps.sh build       only what `make` needs
 #   deploy/install-deps.sh demo        what `make demo` needs
 #   deploy/install-deps.sh unit        what `make check-unit` needs
-#   deploy/install-deps.sh check       what `make check` needs
+#   deploy/install-deps.sh check       what `make check` and `make check-more` need
 #   deploy/install-deps.sh long        what `make check-long` needs: also PHP, Ruby, Go, Node, Chromium
 #   deploy/install-deps.sh lint        what `make lint` needs
 #   deploy/install-deps.sh ci          what .ci/run needs

@@ -2,14 +2,15 @@
 # check.sh - build and run the tests. It ends with the 30 slowest tests, the seconds of each part, and
 # the line "N passed, N failed" over all parts; ", N skipped" follows if any test was skipped.
 #
-#   tests/check.sh              make check: unit, simulation, corpora, quick models, end-to-end
+#   tests/check.sh              make check: unit, simulation, corpora, quick models, the gate's cases
+#   tests/check.sh more         make check-more: all end-to-end cases that are not slow
 #   tests/check.sh long         make check-long: all parts of tests/long_parts.txt
 #   tests/check.sh unit e2e     only these parts (lint unit sim fuzz model e2e chaos, and more below)
 #
 # MODE=asan|tsan builds and tests with sanitizers, MODE=mutations with rules switched off.
 # PYTEST_ARGS is passed on, and E2E_JOBS is the number of end-to-end tests that run at a time.
 # E2E_FOLDERS names folders or files of tests/e2e to run, or with ! those to leave out.
-# Only `all` (the default) installs missing packages; the other parts name them.
+# Only `all` (the default) and `more` install missing packages; the other parts name them.
 # A test that did not run, or crashed before it could say anything, counts as failed.
 # shellcheck disable=SC2317  # it does not see that `timed` calls its arguments
 set -uo pipefail
@@ -19,13 +20,17 @@ if [ "${1:-}" = long ]; then exec make --no-print-directory check-long; fi
 
 mode=${MODE:-release}
 jobs=$(nproc)
-# Most end-to-end tests wait most of the time, so it takes more workers than CPUs to keep those busy.
-workers=${E2E_JOBS:-$((jobs < 4 ? 5 * jobs : 16))}
+# Most tests wait most of the time. The gate takes few workers all the same, so that none starves.
+gate_workers=${E2E_JOBS:-$((jobs < 8 ? 2 * jobs : 16))}
+workers=${E2E_JOBS:-$((jobs < 4 ? 4 * jobs : 16))}
+# The folders and files of tests/e2e whose tests guard data. CI runs them under the sanitizers.
+data_tests='transition replicas dynomite caching faults/test_life.py faults/test_put_off.py
+	redis/test_gone_waiter.py redis/test_redis_pops.py redis/test_redis_waits.py
+	redis/test_redis_wakeups.py cluster/test_cluster_redirections.py cluster/test_cluster_failures.py'
 parts=("${@:-all}")
 out=build/check-$mode
-# Parts run in processes of their own, so they write their results to files in this folder.
+# Some parts run in processes of their own, so all write their results to files in this folder.
 results=$out/results
-background=()
 
 count() { # PASSED FAILED NAME [SKIPPED]
 	echo "$1 $2 ${4:-0} $3" >>"$results/counts"
@@ -37,7 +42,7 @@ finish() {
 		step "the slowest tests"
 		sort -rn "$results/tests" | awk 'NR <= 30 { s = $1; $1 = ""; printf "%6d s %s\n", s, $0 }'
 	fi
-	step "seconds of each part (some run at the same time)"
+	step "seconds of each part"
 	cat "$results/parts"
 	printf '%6d s  in all\n' "$SECONDS"
 	while read -r good bad left name; do
@@ -69,29 +74,6 @@ timed() { # NAME COMMAND...
 # Warnings and errors go to standard error, and still show.
 build() { make --no-print-directory -j"$jobs" MODE="$mode" "$@" >/dev/null; }
 
-# Runs parts one after another, beside whatever follows. wait_for_background prints their output.
-in_background() { # PART...
-	local log=$results/background-${#background[@]}.log
-	set -m # a process group of its own, which stop_background can end
-	run_parts "$@" </dev/null >"$log" 2>&1 &
-	background+=($!)
-	set +m
-}
-
-wait_for_background() {
-	local i
-	for i in "${!background[@]}"; do
-		wait "${background[i]}" || count 0 1 "a part that ended early"
-		cat "$results/background-$i.log"
-	done
-	background=()
-}
-
-stop_background() {
-	local pid
-	for pid in "${background[@]}"; do kill -- "-$pid" 2>/dev/null; done
-}
-
 # One libcheck program; its output goes to $out/NAME.log. The time limits only end a test that hangs.
 run_program() { # NAME PROGRAM
 	local began=$SECONDS
@@ -122,16 +104,16 @@ count_program() { # NAME
 }
 
 # Two programs for each CPU at a time, because many wait for timers.
-run_folder() ( # unit|sim
+run_folders() ( # unit|sim...
 	local source name names=()
-	build "check-build-$1" || { count 0 1 "building the $1 tests"; return; }
+	build "${@/#/check-build-}" || { count 0 1 "building the tests of: $*"; return; }
 	while IFS= read -r source; do
 		name=${source#tests/}
 		name=${name%.c}
 		names+=("$(tr / - <<<"$name")")
 		while [ "$(jobs -rp | wc -l)" -ge $((2 * jobs)) ]; do wait -n; done
 		run_program "${names[-1]}" "build/$mode/tests/$name" &
-	done < <(find "tests/$1" -name 'test_*.c' 2>/dev/null | sort)
+	done < <(find "${@/#/tests/}" -name 'test_*.c' 2>/dev/null | sort)
 	wait
 	for name in "${names[@]}"; do count_program "$name"; done
 )
@@ -203,6 +185,7 @@ run_e2e() { # MARKERS JOBS
 			if [[ $name = '!'* ]]; then args+=("--ignore=tests/e2e/${name:1}"); else paths+=("tests/e2e/$name"); fi
 		done
 		args+=("${paths[@]:-tests/e2e}" -m "$1")
+		[ "$1" != gate ] || [ -n "${E2E_FOLDERS:-}" ] || args+=(--whole-gate)
 	fi
 	rm -f "$xml"
 	# This compiles the test files once. Otherwise each worker would compile them all.
@@ -244,14 +227,19 @@ run_parts() { # PART...
 	for part; do
 		case $part in
 		lint) timed "linters" run_lint ;;
-		unit) timed "unit tests" run_folder unit ;;
-		sim) timed "simulation" run_folder sim ;;
+		unit) timed "unit tests" run_folders unit ;;
+		sim) timed "simulation" run_folders sim ;;
+		c) timed "unit tests and simulation" run_folders unit sim ;;
 		fuzz) timed "fuzzing corpora" run_corpora "$mode" replay replay-build ;;
 		libfuzzer) timed "fuzzing corpora, with libFuzzer" run_corpora fuzz fuzz fuzz-build -runs=0 ;;
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
-		e2e) timed "end-to-end tests" run_e2e "not slow and not costly" "$workers" ;;
-		e2e-all) timed "end-to-end tests, also the costly ones" run_e2e "not slow" "$workers" ;;
+		gate) timed "the gate's end-to-end tests" run_e2e gate "$gate_workers" ;;
+		data-gate) E2E_FOLDERS=$data_tests timed "the gate's tests of data" run_e2e gate "$gate_workers" ;;
+		data-more)
+			E2E_FOLDERS=$data_tests timed "the other tests of data" run_e2e "not gate and not slow" $((workers * 3 / 4))
+			;;
+		e2e) timed "end-to-end tests" run_e2e "not slow" "$workers" ;;
 		e2e-alone) TWINRING_LONG=1 timed "end-to-end tests that need the machine" run_e2e alone 0 ;;
 		# These tests compute. More of them at a time overload two cores.
 		e2e-long) TWINRING_LONG=1 timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}" ;;
@@ -267,22 +255,23 @@ run_parts() { # PART...
 		# New actions, and no program may keep growing.
 		chaos-long) timed "17 minutes at random" run_chaos --seconds 1020 --watch-memory ;;
 		all) run_all ;;
-		*) give_up "usage: $0 [all|long|lint|unit|sim|fuzz|model|e2e|e2e-all|chaos]..." ;;
+		more) run_more ;;
+		*) give_up "usage: $0 [all|more|long|lint|unit|sim|fuzz|model|gate|e2e|chaos]..." ;;
 		esac
 	done
 	return 0
 }
 
-# The end-to-end tests mostly wait, and the others mostly compute.
 run_all() {
+	run_parts c fuzz
+	[ "$mode" != release ] || run_parts model-quick # no build changes the models
+	run_parts gate
+}
+
+# The simulation and the gate's cases run again, because some metrics move only there.
+run_more() {
 	export TWINRING_MOVED=$PWD/$results/moved
-	if [ "$mode" = release ]; then
-		in_background unit sim fuzz model-quick
-	else
-		run_parts unit sim fuzz # no build changes the models
-	fi
-	run_parts e2e
-	wait_for_background
+	run_parts sim e2e
 	if [ "$mode" = release ] && [ -z "${PYTEST_ARGS:-}" ]; then timed "metrics" run_moved; fi
 }
 
@@ -291,28 +280,26 @@ asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
 # So that later complaints are about the code and not about the machine.
 check_packages() {
 	local missing need=unit
-	! asked 'model|model-quick|e2e|e2e-all|chaos|chaos-long|chaos-replicas|chaos-caching|chaos-evicting|chaos-unattended|all' || need=check
+	! asked 'model|model-quick|gate|data-.*|e2e|chaos|chaos-.*|all|more' || need=check
 	! asked 'e2e-alone|e2e-long|libfuzzer' || need=long
 	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
 	[ -n "$missing" ] || return 0
 	echo "missing: $missing"
-	if asked all; then
+	if asked 'all|more'; then
 		deploy/install-deps.sh "$need"
 	else
 		echo "deploy/install-deps.sh $need installs them"
 	fi
 }
 
-# Before any part starts, because two runs of make must not write the same file.
 build_programs() {
 	local targets=(all)
-	! asked 'e2e|e2e-all|e2e-alone|e2e-long|all' || targets+=(check-build-e2e)
+	! asked 'gate|data-.*|e2e|e2e-alone|e2e-long|all|more' || targets+=(check-build-e2e)
 	build "${targets[@]}" || return
 	! asked 'chaos|chaos-long|chaos-replicas|chaos-caching|chaos-evicting' || build MODE=release check-build-chaos
 }
 
-trap stop_background EXIT
 rm -rf "$results"
 mkdir -p "$results" && touch "$results"/{counts,failures,parts,tests} || exit 1
 timed "packages" check_packages || give_up "deploy/install-deps.sh"

@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * *"
 
 permissions:
   contents: read
@@ -15,7 +17,7 @@ jobs:
       matrix:
         version: ["12", "13"]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     container:
       image: debian:${{ matrix.version }}
       # The tests of broken networks make namespaces, and all tests keep their files in /dev/shm.
@@ -27,5 +29,10 @@ jobs:
         with:
           fetch-depth: 0 # the tests build earlier releases
           persist-credentials: false
+      - name: Trust the checkout
+        run: git config --global --add safe.directory "$PWD"
       - name: Lint and test
-        run: git config --global --add safe.directory "$PWD" && .ci/run
+        run: .ci/run
+      - name: Run the other end-to-end tests
+        if: github.event_name == 'schedule'
+        run: make check-more

@@ -20,7 +20,7 @@ pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
     "advice", "client_programs", "ctl_tree", "deployment", "dns_pool", "growth", "labelled_store",
     "led_proxy", "mcrouter", "redis_walk", "routed", "web_page")))
 
-from harness import env, netns, schedule, timeouts  # noqa: E402
+from harness import env, gate, netns, schedule, timeouts  # noqa: E402
 from harness.agent import AGENT, Plane  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.deployment import KINDS, Deployment  # noqa: E402
@@ -255,15 +255,19 @@ def pytest_runtest_makereport(item, call):
 
 
 @pytest.hookimpl(hookwrapper=True)  # -m selects by markers at the yield
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
     for item in items:
         if {"node_clients", "browser"} & set(item.fixturenames):
             item.add_marker("slow")
         quick = item.get_closest_marker("quick_cases")
         if quick and item.callspec.id not in quick.args:
             item.add_marker("slow")
-        if schedule.is_costly(item.nodeid):
-            item.add_marker("costly")
+        if gate.has(item.nodeid) and not item.get_closest_marker("slow"):
+            item.add_marker("gate")
+    if config.getoption("whole_gate"):
+        lost = gate.missing_from(item.nodeid for item in items if item.get_closest_marker("gate"))
+        if lost:
+            raise pytest.UsageError(*(f"gate.txt names a case that is slow, or gone: {n}" for n in lost))
     items.sort(key=lambda item: schedule.place(item.nodeid))
     yield
     items[:] = share_of(items, "TWINRING_SHARE")
@@ -288,10 +292,14 @@ def pytest_xdist_make_scheduler(config, log):
     return schedule.SmallBatches(config, log) if config.getvalue("dist") == "load" else None
 
 
+def pytest_addoption(parser):
+    parser.addoption("--whole-gate", action="store_true", help="fail unless all cases of gate.txt are found")
+
+
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
-    config.addinivalue_line("markers", "costly: costly.txt names it")
+    config.addinivalue_line("markers", "gate: gate.txt names it, so make check runs it")
     config.addinivalue_line("markers", "quick_cases(*ids): the test's other cases are slow")
     config.addinivalue_line("markers", "short_timeouts: it waits for a timeout; see harness/timeouts.py")
     config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")

@@ -70,7 +70,7 @@ done)
 [ -z "$missing" ] || complain "$missing"
 
 # The list of faults and that of mcrouter's test modules name tests that exist.
-missing=$(grep -owE 'test_[a-z0-9_]+' tests/faults.md tests/mcrouter.md tests/e2e/costly.txt | sort -u |
+missing=$(grep -owE 'test_[a-z0-9_]+' tests/faults.md tests/mcrouter.md | sort -u |
 	while IFS=: read -r page name; do
 		grep -qrE "^def $name\(" tests/e2e || [ -n "$(find tests/e2e -name "$name.py")" ] ||
 			echo "$page: no test $name"

@@ -4,7 +4,6 @@ The tests of slowest.txt start first, so that no worker begins a slow test when 
 The other files are mixed, so that tests that wait run beside tests that compute.
 """
 
-import re
 import zlib
 from pathlib import Path
 
@@ -13,7 +12,6 @@ from xdist.scheduler import LoadScheduling
 _LINES = (Path(__file__).parents[1] / "slowest.txt").read_text().splitlines()
 RANKS = {name: rank for rank, name in enumerate(_LINES) if not name.startswith("#")}
 LAST = len(_LINES)
-COSTLY = set((Path(__file__).parents[1] / "costly.txt").read_text().splitlines())
 # Neighbouring tests share the servers of their module, so a worker gets several at a time.
 BATCH = 10
 # The run ends with these folders. Their tests are short, so all workers finish together.
@@ -24,11 +22,6 @@ def rank(nodeid):
     """The test's place in slowest.txt, by its name or else by its file; LAST for all others."""
     name = nodeid.partition("[")[0].rpartition("/")[2]
     return RANKS.get(name, RANKS.get(name.partition("::")[0], LAST))
-
-
-def is_costly(nodeid):
-    case = re.sub(r"(redis|valkey)-\d+\.\d+\.\d+", "SERVER", nodeid)
-    return case in COSTLY or case.partition("[")[0] in COSTLY
 
 
 def place(nodeid):

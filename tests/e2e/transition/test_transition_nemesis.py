@@ -40,7 +40,7 @@ def keep_in_drain(c):
 
 
 def run(world, ensemble, kind, nemesis, phase, seed):
-    """One transition, and back, with one disaster on each way; in `make check` there is no way back."""
+    """One transition, and back, with one disaster on each way; in `make check-more` there is no way back."""
     rng = random.Random(seed)
     protocol, storage = KINDS[kind]
     c = Cluster(world, ensemble, protocol, 4, 3, storage, keys=SMALL[kind], relays=True, rate=3000,

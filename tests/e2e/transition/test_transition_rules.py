@@ -13,7 +13,7 @@ from harness.scenario import DURABLE, HOT, Scene
 KINDS = [("memcached", False), ("redis", False), ("redis", True)]
 NAMES = ["memcached", "redis", "storage"]
 kinds = pytest.mark.parametrize("protocol, storage", KINDS, ids=NAMES)
-# In `make check` a Redis cache has the tests that differ from those of a Redis storage.
+# In `make check-more` a Redis cache has the tests that differ from those of a Redis storage.
 most = kinds if LONG else pytest.mark.parametrize("protocol, storage", [KINDS[0], KINDS[2]],
                                                   ids=[NAMES[0], NAMES[2]])
 pytestmark = pytest.mark.long
