@@ -6,7 +6,6 @@ import re
 
 import pytest
 
-from harness.agent import spec
 from harness.env import wait_for
 from harness.operated import OperatedPool
 from harness.proxy import pool
@@ -70,14 +69,17 @@ def test_a_relay_without_its_server_costs_no_login(world, first):
     assert "going on without" not in proxy.log()
 
 
-def test_an_agent_logs_in_after_a_relay_has_hung_up_on_that(world, plane):
-    [server] = world.redis(1, password="pw")
-    way = world.add(PuttingOff(server.addr, b"AUTH", HANGS_UP))
-    plane.set_spec(spec("redis", [way], auth=PASSWORD))
-    agent = plane.agent(nanny=True)
-    plane.wait_status("ok")
-    wait_for(lambda: "cmdstat_ping" in str(server.call("INFO", "commandstats")), 60, "a probe")
-    assert "NOAUTH" not in agent.log()
+def test_subscribers_get_the_login_back_when_a_redis_replaces_a_picky_server(world):
+    def hang_up_on_auth(conn):
+        while (words := conn.redis_request())[0].upper() != b"AUTH":
+            conn.send(b"+PONG\r\n" if words == [b"PING"] else OK)
+    relay = world.relay(world.fake(hang_up_on_auth).addr)
+    proxy = world.proxy({"p": pool("redis", [relay], auth=PASSWORD)}, threads=1)
+    c = world.add(proxy.raw())
+    assert c.resp("AUTH", "pw") == c.resp("SET", "k", "v") == OK
+    assert "closes connections on AUTH" in proxy.log()
+    relay.target = world.redis(1, password="pw")[0].addr
+    wait_for(lambda: c.resp("SUBSCRIBE", "news").endswith(b":1\r\n"), 60, "the channel")
 
 
 def test_a_relay_without_its_server_ends_no_meta_commands(world):

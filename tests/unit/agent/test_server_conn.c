@@ -145,6 +145,36 @@ START_TEST(greeting_refused)
 }
 END_TEST
 
+START_TEST(a_relay_without_its_server_costs_no_login)
+{
+	struct server_peer peer = peer_of(PROTOCOL_REDIS);
+	peer.login.password = "p";
+	fake.hang_up = true;
+	struct server_conn *c = server_conn_new(&loop, &peer, &events, &seen);
+	run(&seen.down, 3, 5000);
+	ck_assert_int_eq(seen.down, 3);
+	ck_assert_int_eq(seen.up, 0);
+	server_conn_free(&c);
+}
+END_TEST
+
+START_TEST(noauth_brings_the_login_back)
+{
+	struct server_peer peer = peer_of(PROTOCOL_REDIS);
+	peer.login.password = "p";
+	peer.quirks = &(struct greeting_quirks){ .left_out = GREETING_AUTH };
+	struct server_conn *c = open_conn(&peer);
+	fake.replies[0] = "-NOAUTH Authentication required.\r\n";
+	server_conn_command(c, on_answer, NULL, "PING");
+	run(&seen.down, 1, 5000);
+	ck_assert_int_eq(seen.lost, 1);
+	fake.replies[0] = "+OK\r\n";
+	run(&seen.up, 2, 5000);
+	ck_assert_ptr_nonnull(strstr(fake.got, "AUTH"));
+	server_conn_free(&c);
+}
+END_TEST
+
 static const struct {
 	const char *reply, *why;
 } breaks[] = {
@@ -264,6 +294,8 @@ int main(void)
 	tcase_add_test(t, many_questions_at_a_time);
 	tcase_add_test(t, greeting);
 	tcase_add_test(t, greeting_refused);
+	tcase_add_test(t, a_relay_without_its_server_costs_no_login);
+	tcase_add_test(t, noauth_brings_the_login_back);
 	tcase_add_loop_test(t, breaks_and_comes_again, 0, sizeof(breaks) / sizeof(breaks[0]));
 	tcase_add_loop_test(t, wrong_binary_replies, 0, 2);
 	tcase_add_test(t, idle_is_no_fault);
