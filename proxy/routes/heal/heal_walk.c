@@ -281,7 +281,7 @@ static void end(struct heal_walk *w, enum heal_job kind)
 	if (kind == JOB_STRAYS) {
 		h->tidy_era = w->has_gap || w->is_outdated ? 0 : w->era + 1;
 	} else if (kind == JOB_FILL) {
-		/* Until another server is back, the same walk would find nothing new. */
+		/* Until another server is back or filled, the same walk would find nothing new. */
 		const bool is_stuck = !w->has_gap && !end_mark(w) && !w->is_outdated;
 		*until = is_stuck ? UINT32_MAX : h->ticks + 2 * HEAL_TICKS_PER_S;
 	} else if (w->has_settled || w->is_outdated) {
@@ -372,15 +372,18 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 		end(w, kind);
 }
 
-/* A server that has become ready ends all rests. */
+/* A server that has become ready, or has been filled, ends all rests. */
 void walks_on_tick(struct healer *h)
 {
 	bool has_work = false, is_back = false;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) has_work |= s->leads;
 	for (struct heal_server *s = h->servers; (has_work || h->had_work) && s != NULL;
 	     s = s->next) {
-		is_back |= !s->was_ready && heal_server_is_ready(s);
-		s->was_ready = heal_server_is_ready(s);
+		const bool is_ready = heal_server_is_ready(s);
+		const bool is_full = is_ready && !heal_server_is_filling(s);
+		is_back |= (is_ready && !s->was_ready) || (is_full && !s->was_full);
+		s->was_ready = is_ready;
+		s->was_full = is_full;
 	}
 	if (is_back) h->tidy_era = 0;
 	for (enum heal_job kind = JOB_NOTES; kind <= JOB_STRAYS; kind++) {

@@ -86,8 +86,8 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
-	uint64_t walked_ms; /* names the mark for which filling may have copied keys */
-	bool was_ready;
+	uint64_t walked_ms;	  /* names the mark for which filling may have copied keys */
+	bool was_ready, was_full; /* at the last tick; full: ready, and not being filled */
 };
 
 struct heal_rack {
@@ -113,7 +113,7 @@ struct heal_walk {
 	uint64_t began_us, busy_us, marked_ms;
 	uint64_t done_us; /* when its last batch had ended; 0: not yet */
 	bool is_repeat;	  /* see batch_order */
-	bool is_outdated; /* a server has become ready since it began */
+	bool is_outdated; /* a server has become ready or full since it began */
 	bool is_scanning, must_drain, has_gap, has_settled;
 };
 

@@ -2,6 +2,7 @@
 
 import signal
 import threading
+import time
 
 import pytest
 import yaml
@@ -78,6 +79,26 @@ def test_stores_restart_one_by_one_while_a_rack_is_away(world):
         assert count_keys(node) == 100
     away.start()
     wait_healed(cluster, ("MGET", "k7", "gone"), [b"7", None])
+
+
+def test_filling_ends_when_its_source_has_been_filled_meanwhile(world):
+    """Another proxy seems to be filling the source. It finishes after our walk has begun."""
+    cluster = started(world, [1, 1, 1])
+    source, target, away = cluster.nodes
+    world.add(source.raw()).resp_all([("SET", f"k{i}", i) for i in range(100)])
+    wait_equal(cluster)
+    away.proxy.kill()
+    now_ms = int(time.time() * 1000)
+    run_id = source.store.call("INFO", "server").split(b"run_id:")[1].split()[0]
+    mark = f"{run_id.decode()} {now_ms}"
+    source.store.call("HSET", "twinring:heal", "restart", f"{mark} empty",
+                      "lease/", f"other {now_ms + 10**7}")
+    wait_for(lambda: "has no keys" in target.proxy.log(), 60, "the news")
+    empty(target)
+    wait_for(lambda: count_keys(target) == 100, 60, "the keys")
+    assert mark_of(target).endswith(b" empty")
+    source.store.call("HSET", "twinring:heal", "restart", mark)
+    wait_for(lambda: mark_of(target)[-1:].isdigit(), 60, "the end of the filling")
 
 
 def test_emptied_stores_form_a_quorum_while_nobody_can_fill_them(world):
