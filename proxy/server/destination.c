@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -836,8 +837,12 @@ static void dest_probe(struct dest *d)
 void dest_renew_probe(struct dest *d)
 {
 	const uint64_t deadline_us = core_now(d->core) + dest_probe_timeout_ms(d) * 1000ull;
-	for (struct request *req = d->probe->cursor; req; req = req->dest_next)
-		if (req->bottom.reply == dest_on_probe_reply) req->deadline_us = deadline_us;
+	struct request *probe = d->probe->cursor;
+	if (!probe || probe->bottom.reply != dest_on_probe_reply) return;
+	/* Requests time out in their order, so the probe must not hold up the one behind it. */
+	const uint64_t next_us = probe->dest_next ? probe->dest_next->deadline_us : 0;
+	probe->deadline_us =
+	    MAX(probe->deadline_us, next_us ? MIN(next_us, deadline_us) : deadline_us);
 }
 
 void dest_on_connected(struct dest *d, struct conn *c)

@@ -172,6 +172,29 @@ START_TEST(each_reply_of_a_greeting_renews_its_time_and_that_of_a_probe)
 }
 END_TEST
 
+START_TEST(a_request_behind_a_probe_times_out_in_time)
+{
+	sim_start("redis", 1,
+		  "    auth: {password: pw}\n    redis_db: 7\n    timeout_ms: 1000\n"
+		  "    server_failure_limit: 1\n",
+		  "");
+	struct sock *c = sim_client();
+	sim_send(c, "AUTH pw\r\n");
+	fake_set_accept(SIM_PORT, ACCEPT_REFUSE);
+	sim_send(c, "GET a\r\n");
+	fake_set_accept(SIM_PORT, ACCEPT_LATER);
+	for (int i = 0; i < 2000 && !sim_server(0); i++) sim_pass_ms(1);
+	sock_take(c, c->out_n);
+	sim_send(c, "GET a\r\n");
+	sim_pass_ms(900);
+	sim_send(sim_server(0), "+OK\r\n");
+	ck_assert_uint_eq(c->out_n, 0);
+	sim_pass_ms(250);
+	ck_assert_uint_gt(c->out_n, 0);
+	sim_stop();
+}
+END_TEST
+
 enum trouble { FORGOTTEN, HOST_IS_SILENT, SERVER_STALLS, TLS_WINDOW_IS_FULL, TROUBLES };
 
 /* Only a connection that is dead is given up with its write, and without blame. */
@@ -212,6 +235,7 @@ int main(void)
 	tcase_add_test(t, a_late_write_behind_it_sends_no_arriving_reply_to_the_gutter);
 	tcase_add_loop_test(t, a_request_that_the_server_takes_slowly_may_finish, 0, 2);
 	tcase_add_loop_test(t, each_reply_of_a_greeting_renews_its_time_and_that_of_a_probe, 0, 2);
+	tcase_add_test(t, a_request_behind_a_probe_times_out_in_time);
 	tcase_add_loop_test(t, a_forgotten_connection_costs_one_request, 0, TROUBLES);
 	return sim_run("progress", t);
 }
