@@ -149,30 +149,23 @@ static void on_settings(void *ctx, const struct server_answer *answer)
 static void compare_settings(const struct survey *s, struct asked_server *a)
 {
 	struct scratch text = { 0 };
-	json_t *names = json_object();
-	for (uint32_t i = 0; i < s->count; i++)
-		if (s->asked[i].is_settings_sample)
-			redis_settings_compare(a->settings, s->asked[i].settings, names);
+	json_t *names = json_object(), *worse = json_object();
+	for (uint32_t i = 0; i < s->count; i++) {
+		if (!s->asked[i].is_settings_sample) continue;
+		redis_settings_compare(a->settings, s->asked[i].settings, names);
+		size_settings_compare(a->settings, s->asked[i].settings, worse);
+	}
 	if (s->gives_events) json_object_del(names, REDIS_EVENTS_SETTING);
 	redis_settings_put_names(names, &text);
 	if (text.n > 0)
 		snprintf(a->facts.other_settings, sizeof(a->facts.other_settings), "%.*s",
 			 (int)text.n, text.p);
-	json_decref(names);
-	scratch_fini(&text);
-}
-
-static void compare_sizes(const struct survey *s, struct asked_server *a)
-{
-	struct scratch text = { 0 };
-	json_t *worse = json_object();
-	for (uint32_t i = 0; i < s->count; i++)
-		if (s->asked[i].is_settings_sample)
-			size_settings_compare(a->settings, s->asked[i].settings, worse);
+	scratch_clear(&text);
 	size_settings_put_worse(worse, &text);
 	if (text.n > 0)
 		snprintf(a->facts.worse_settings, sizeof(a->facts.worse_settings), "%.*s",
 			 (int)text.n, text.p);
+	json_decref(names);
 	json_decref(worse);
 	scratch_fini(&text);
 }
@@ -397,7 +390,6 @@ static void survey_on_timer(int fd, short what, void *owner)
 	}
 	for (uint32_t i = 0; i < s->count; i++) {
 		if (!s->asked[i].facts.is_source) compare_settings(s, &s->asked[i]);
-		if (!s->asked[i].facts.is_source) compare_sizes(s, &s->asked[i]);
 		s->result[i] = s->asked[i].facts;
 	}
 	s->done(s->ctx, s->result, s->count);
