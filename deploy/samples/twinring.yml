@@ -51,7 +51,7 @@ listeners:
     #   client_certificate: required  # or optional; default: none
     #   ca: /etc/twinring/tls/clients.pem
     #   client_names: ["*.shop.example"]
-    # tcpkeepalive: false
+    # tcpkeepalive: true
     # reuseport: false
   - listen: /run/twinring/sessions.sock 0660
     pool: sessions

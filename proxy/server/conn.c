@@ -1215,7 +1215,8 @@ static uint32_t conn_time_out_due(struct conn *c, const struct request *moving, 
 		else if (req->flags & REQ_AWAITED) conn_fail_late(c, req, &reader);
 	}
 	sent_reader_fini(&reader);
-	/* A client's answer may have put a stand-in in its place, or closed the connection. */
+	/* The next sweep begins at the spared request again. Look it up anew: while we answered the
+	 * others, its client may have left, or the connection may have closed. */
 	if (spared) c->cursor = conn_next_answered(c);
 	return late;
 }
