@@ -21,7 +21,7 @@ enum note_subject {
 	NOTE_FLUSH,
 	NOTE_WATCH, /* missed_flush.h; its key is the ring's epoch */
 	NOTE_LOSS,  /* only in records: notes for this server are lost */
-	NOTE_COPY,  /* the gutter's copy of the key; in records only for an upgrade */
+	NOTE_COPY,  /* the gutter's copy of the key */
 };
 
 struct note_name {

@@ -107,7 +107,7 @@ static void list_put_record(const struct note_list *list, struct note_name name,
 static void list_write_down(const struct note_list *list, struct note_name name)
 {
 	struct note_book *all = list->all;
-	if (!all->folder || name.kind == NOTE_COPY) return;
+	if (!all->folder) return;
 	scratch_clear(&all->record);
 	list_put_record(list, name, &all->record);
 	note_file_append(&all->file, all->folder, scratch_slice(&all->record));
@@ -138,7 +138,8 @@ static size_t bytes_of(struct note_name name)
 
 static size_t record_bytes_of(const struct note_list *list, struct note_name name)
 {
-	return name.kind == NOTE_COPY ? 0 : sizeof(struct kept_note) + list->hh.keylen + name.key.n;
+	const size_t with_copy = 2;
+	return with_copy * (sizeof(struct kept_note) + list->hh.keylen + name.key.n);
 }
 
 /* The link that leads to the note, or the end of its bucket. There must be buckets. */
@@ -220,6 +221,7 @@ static void set_copy(struct kept_note *n, struct note_list *copy_at)
 	end_copy(n);
 	copy_at->refs++;
 	n->copy_at = copy_at;
+	list_write_down(copy_at, (struct note_name){ NOTE_COPY, name_of(n).key });
 }
 
 static void drop(struct kept_note *n)
@@ -451,8 +453,7 @@ void notes_report(struct note_book *all, void (*fn)(void *ctx, struct note_repor
 }
 
 /* Append the records of some buckets from `first` on. The caller has the lock. */
-static void put_records(const struct note_book *all, uint32_t first, bool with_copies,
-			struct scratch *out)
+static void put_records(const struct note_book *all, uint32_t first, struct scratch *out)
 {
 	const struct note_list *list = first == 0 ? LIST_FIRST(&all->busy) : NULL;
 	for (; list; list = LIST_NEXT(list, busy))
@@ -460,9 +461,8 @@ static void put_records(const struct note_book *all, uint32_t first, bool with_c
 			list_put_record(list, (struct note_name){ .kind = NOTE_LOSS }, out);
 	for (uint32_t i = first; all->buckets && i < first + BUCKETS_PER_LOCK; i++)
 		for (const struct kept_note *n = all->buckets[i]; n; n = n->next) {
-			if (with_copies || n->kind != NOTE_COPY)
-				list_put_record(n->list, name_of(n), out);
-			if (with_copies && n->copy_at)
+			list_put_record(n->list, name_of(n), out);
+			if (n->copy_at)
 				list_put_record(n->copy_at,
 						(struct note_name){ NOTE_COPY, name_of(n).key },
 						out);
@@ -476,7 +476,7 @@ bool notes_write(struct note_book *all, int fd)
 	scratch_puts(&text, SLICE(NOTE_FILE_HEAD));
 	for (uint32_t first = 0; is_good && first < BUCKETS; first += BUCKETS_PER_LOCK) {
 		pthread_mutex_lock(&all->lock);
-		put_records(all, first, true, &text);
+		put_records(all, first, &text);
 		pthread_mutex_unlock(&all->lock);
 		is_good = write(fd, text.p, text.n) == (ssize_t)text.n;
 		scratch_clear(&text);
@@ -493,7 +493,7 @@ static void write_file_anew(struct note_book *all)
 	all->file = (struct note_file){ .told_us = old.told_us };
 	for (uint32_t first = 0; first < BUCKETS; first += BUCKETS_PER_LOCK) {
 		scratch_clear(&all->record);
-		put_records(all, first, false, &all->record);
+		put_records(all, first, &all->record);
 		if (all->record.n > 0)
 			is_good &=
 			    note_file_append(&all->file, all->folder, scratch_slice(&all->record));
@@ -595,9 +595,11 @@ struct note_book *notes_new(struct mailbox *main, const char *folder)
 uint32_t notes_free(struct note_book **all)
 {
 	uint32_t left = 0;
+	bool has_copies = false;
 	if (!*all) return 0;
 	for (struct note_list *list; (list = LIST_FIRST(&(*all)->busy));) {
 		left += list->has_overflowed;
+		has_copies |= list->copy_count > 0;
 		for (struct kept_note *n = TAILQ_FIRST(&list->notes), *next; n; n = next) {
 			next = TAILQ_NEXT(n, in_list);
 			left += n->kind != NOTE_COPY;
@@ -608,7 +610,7 @@ uint32_t notes_free(struct note_book **all)
 		LIST_REMOVE(list, busy);
 		list_unref(list);
 	}
-	note_file_close(&(*all)->file, left > 0 ? NOTE_FILE_STAYS : NOTE_FILE_GOES);
+	note_file_close(&(*all)->file, left > 0 || has_copies ? NOTE_FILE_STAYS : NOTE_FILE_GOES);
 	pthread_mutex_destroy(&(*all)->lock);
 	scratch_fini(&(*all)->record);
 	free((void *)(*all)->buckets);

@@ -96,7 +96,8 @@ void notes_report(struct note_book *all, void (*fn)(void *ctx, struct note_repor
 void notes_tidy(struct note_book *all);
 
 bool notes_are_empty(struct note_book *all);
-/* Write all notes to `fd`, as note_file_read() takes them. Each copy gets a note there. */
+/* Write all notes to `fd`, as note_file_read() takes them. Each copy gets a note there, as in
+ * the folder. */
 bool notes_write(struct note_book *all, int fd);
 /* Add the note of another process. */
 void notes_adopt(struct note_book *all, const struct note_record *record);

@@ -104,7 +104,12 @@ def test_without_a_folder_the_log_says_that_notes_are_lost(world):
 def test_the_file_does_not_grow_with_notes_that_have_ended(world):
     folder = world.dir / "spool"
     site, keys = missed(world, "redis", proxy_options={"spool": str(folder)})
-    many = site.keys(1, 600, b"m" * 3000)
+    # The notes of copies at s0 would not end, so these keys have s2 as their gutter server.
+    many = site.keys(1, 1500, b"m" * 3000)
+    without_s1 = world.proxy({"p": {**pool("redis", site.servers), "servers": [
+        f"{s.text}:1 s{i}" for i, s in enumerate(site.servers) if i != 1]}})
+    many = [key for key, name in without_s1.where("p", many).items() if name == b"s2"]
+    assert sum(map(len, many)) > 1500000
     site.cut(1)
     site.client().delete_all(many)
     site.mend(1)
@@ -180,6 +185,21 @@ def test_a_server_that_only_has_old_copies_is_not_reported_as_one_with_notes(wor
     wait_for(lambda: site.proxy.metric("twinring_server_waiting_copy_deletes", server="s1")
              == len(keys), 30, "the notes of the copies")
     assert site.proxy.metric("twinring_server_waiting_deletes", server="s1") == 0
+
+
+@both
+@pytest.mark.parametrize("end", ["kill", "stop"])
+def test_with_a_folder_a_restart_in_one_break_leaves_no_copy_for_the_next(world, protocol, end):
+    site = GutterSite(world, protocol, gutter_ms=3600000)
+    site.start(proxy_options={"spool": str(world.dir / "spool")})
+    keys = site.keys(0)
+    site.cut(0)
+    site.client().set_all(keys, b"first break")
+    assert len(site.all_copies()) == len(keys)
+    getattr(site.proxy, end)()
+    site.proxy.launch()
+    site.mend(0)
+    wait_for(lambda: site.all_copies() == [], 30, "the copies to go")
 
 
 @both
