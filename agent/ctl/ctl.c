@@ -34,11 +34,13 @@ enum ctl_exit ctl_take_defaults(struct ctl *c)
 	return CTL_OK;
 }
 
-/* The agent's digest file, if the source is the agent's: no other ZooKeeper gets its password. */
+/* The agent's digest file, if the source is the agent's: no other ZooKeeper gets its password. An
+ * agent whose file has no source is started with that of the environment, as in a pod. */
 static const char *agent_digest_file(const struct ctl *c)
 {
 	const struct agent_defaults *d = &c->defaults;
-	const bool is_same = d->source != NULL && strcmp(d->source, c->source) == 0;
+	const char *agents_source = d->source != NULL ? d->source : getenv("TWINRING_SOURCE");
+	const bool is_same = agents_source != NULL && strcmp(agents_source, c->source) == 0;
 	return is_same && strncmp(c->source, "zk:", 3) == 0 ? d->digest_file : NULL;
 }
 
@@ -107,6 +109,27 @@ static bool tree_is_there(struct store_client *client)
 	return found;
 }
 
+/* This host has a digest, or may have one, and a new tree would not get it. */
+static bool would_leave_tree_open(const struct ctl *c)
+{
+	return c->makes_tree && !c->has_digest && client_is_zookeeper(c->client) &&
+	       (c->defaults.digest_file != NULL || c->defaults.problem != NULL) &&
+	       !tree_is_there(c->client);
+}
+
+static enum ctl_exit refuse_open_tree(const struct ctl *c)
+{
+	const struct agent_defaults *d = &c->defaults;
+	if (d->problem != NULL) ctl_say("the agent's file may name a digest: %s", d->problem);
+	else if (agent_digest_file(c) != NULL)
+		ctl_say("you cannot read the digest in %s", d->digest_file);
+	else ctl_say("the digest in %s is only used for the agent's own source", d->digest_file);
+	ctl_say("refused: a new tree at %s would be open to everybody. Give --digest-file FILE, or "
+		"--agent-config '' if you want that",
+		c->source);
+	return CTL_REFUSED;
+}
+
 static enum ctl_exit say_no_tree(const struct ctl *c)
 {
 	ctl_say("%s: there is no tree of Twinring. %s", c->source, ADVISE(INIT, 0));
@@ -134,7 +157,7 @@ enum ctl_exit ctl_open(struct ctl *c)
 	if (e == CTL_OK && !c->makes_tree && client_is_zookeeper(c->client) &&
 	    !tree_is_there(c->client))
 		return say_no_tree(c);
-	return e;
+	return e == CTL_OK && would_leave_tree_open(c) ? refuse_open_tree(c) : e;
 }
 
 void ctl_explain_refusal(const struct ctl *c)

@@ -186,6 +186,24 @@ def test_source_and_digest_come_from_the_agents_file(world, tree):
     assert f"{agent.config_path}:2:1" in ctl(*config, "log", expect=USAGE).stderr
 
 
+def test_a_host_with_a_digest_makes_no_open_tree(world, zookeeper, monkeypatch):
+    plane = Plane(world, zookeeper, init=False)
+    plane.zk.add_auth("digest", "ops:secret")
+    digest, path = secret_file(world), world.dir / "agent.yml"
+    config = ("--agent-config", path)
+    for source, file in [(None, digest), ("zk:127.0.0.1:1/other", digest),
+                         (plane.source, world.dir / "unreadable")]:
+        path.write_text(json.dumps({"digest_file": str(file), "source": source}))
+        for words in (["init"], ["pool", "add", "p", "servers=[127.0.0.1:1:1]"]):
+            said = ctl(*config, "-s", plane.source, *words, expect=REFUSED).stderr
+            assert "would be open to everybody" in said
+    assert list(paths_of(plane.zk)) in ([], ["/"])
+    path.write_text(json.dumps({"digest_file": str(digest)}))
+    monkeypatch.setenv("TWINRING_SOURCE", plane.source)
+    subprocess.run([CTL, *config, "init"], check=True, timeout=60)
+    assert plane.zk.get_acls("cluster")[0][0].id.scheme == "digest"
+
+
 def test_a_directory_is_refused(world):
     ctl("-s", f"file:{world.dir}/tree", "init")
     said = ctl("-s", f"file:{world.dir}/tree", "secure", expect=REFUSED)
