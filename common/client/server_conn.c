@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/net/open_names.h"
 #include "common/net/tls.h"
 #include "common/net/resolver.h"
 #include "common/proto/codec.h"
@@ -50,8 +51,9 @@ struct server_conn {
 	uint64_t attempt_us; /* when this attempt began */
 	struct resolver *resolver;
 	uint32_t name;
-	char *host;    /* with TLS, its certificate must have this name */
-	char *process; /* see struct server_peer */
+	struct open_name *open_name; /* while it is connected to a name */
+	char *host;		     /* with TLS, its certificate must have this name */
+	char *process;		     /* see struct server_peer */
 	const char *unreachable;
 	struct tls_context *tls;
 	const struct codec *codec;
@@ -135,6 +137,7 @@ static void conn_close_socket(struct server_conn *c)
 		io_close(c->fd);
 		c->fd = -1;
 	}
+	open_name_release(&c->open_name);
 	scratch_clear(&c->out);
 	scratch_clear(&c->in);
 	scratch_trim(&c->in, KEEP_BYTES);
@@ -681,6 +684,9 @@ static void conn_read(struct server_conn *c)
 	ssize_t n = io_read(c->fd, scratch_reserve(&c->in, READ_BYTES), READ_BYTES);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
 	if (n <= 0) {
+		const int e = errno;
+		if (n < 0) open_name_doubt(c->open_name);
+		errno = e;
 		if ((n == 0 || errno == ECONNRESET) && conn_greet_again(c)) return;
 		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, SERVER_CLOSED);
 		return;
@@ -703,6 +709,7 @@ static void conn_on_event(int fd, short what, void *owner)
 			return;
 		}
 		if (c->resolver && !c->takes_turns) resolver_prefer(c->resolver, c->name, &c->addr);
+		c->open_name = open_name_hold(c->host, &c->addr);
 		c->state = SERVER_GREETING;
 		greeting_on_connected(&c->trial);
 		conn_greet(c);
@@ -869,6 +876,7 @@ void server_conn_free(struct server_conn **conn)
 		io_watch_stop(&c->watch);
 		io_close(c->fd);
 	}
+	open_name_release(&c->open_name);
 	resolver_free(&c->resolver);
 	tls_context_unref(&c->tls);
 	free(c->host);

@@ -12,6 +12,7 @@
 #include "common/base/slice.h"
 #include "common/net/dns_call.h"
 #include "common/net/dns_threads.h"
+#include "common/net/open_names.h"
 
 struct resolver_job {
 	struct dns_job job; /* must be first */
@@ -114,23 +115,28 @@ static void resolver_schedule_next(struct resolver_watch *w)
 
 /* Once for a row of failures of the same kind. */
 static void resolver_log_failure(const struct resolver_watch *w, enum lookup_outcome outcome,
-				 const char *why)
+				 const char *why, bool is_open)
 {
-	const char *effect = outcome == LOOKUP_NO_NAME
-				 ? "; no new connection goes to its last address"
-				 : "; its last address stays";
-	if (outcome != w->answer.outcome)
+	const bool ends = outcome == LOOKUP_NO_NAME && !is_open && w->answer.addresses.count > 0;
+	const char *effect = ends      ? "; no new connection goes to its last address"
+			     : is_open ? "; its last address stays while connections to it do"
+				       : "; its last address stays";
+	if (outcome != w->answer.outcome || ends)
 		log_warn("%s: %s%s", w->host, why, w->answer.addresses.count > 0 ? effect : "");
 }
 
 /* The watch may be gone when this returns: the callback may unwatch it. */
-static void resolver_answered(struct resolver_watch *w, const struct resolver_job *job)
+static void resolver_answered(struct resolver_watch *w, struct resolver_job *job)
 {
 	const struct resolver_config *config = &w->resolver->config;
 	struct resolver_answer *a = &w->answer;
 	const bool is_found = job->outcome == LOOKUP_FOUND;
 	const bool had_address = a->addresses.count > 0;
-	if (!is_found) resolver_log_failure(w, job->outcome, job->why);
+	struct net_addr open;
+	const bool is_open =
+	    job->outcome == LOOKUP_NO_NAME && open_name_find(w->host, w->port, &open);
+	if (is_open) address_list_add(&job->found, &open);
+	if (!is_found) resolver_log_failure(w, job->outcome, job->why, is_open);
 	else if (a->outcome != LOOKUP_FOUND) log_notice("%s: resolved again", w->host);
 	const bool has_moved =
 	    job->outcome != LOOKUP_NO_ANSWER && address_list_update(&a->addresses, &job->found);
@@ -184,7 +190,8 @@ static void resolver_ask(struct resolver_watch *w)
 {
 	if (!w->unfound_us) w->unfound_us = clock_now_us();
 	if (!resolver_start(w->resolver)) {
-		resolver_log_failure(w, LOOKUP_NO_ANSWER, "no descriptor left to resolve with");
+		resolver_log_failure(w, LOOKUP_NO_ANSWER, "no descriptor left to resolve with",
+				     false);
 		w->answer.outcome = LOOKUP_NO_ANSWER;
 		resolver_schedule(w, w->resolver->config.retry_ms);
 		return;

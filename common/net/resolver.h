@@ -1,11 +1,11 @@
 /* resolver.h - finds the addresses of server names, off the path of requests, again and again.
  *
  * getaddrinfo() blocks, so a few threads call it; they start with the first name that needs them.
- * An address stays in use until an answer comes without it. "No such name" empties the list, but
- * must end no open connection: getaddrinfo() also says so when one zone fails. A DNS that does not
- * answer, and answers in another order, change nothing. libevent's evdns cannot
- * take the threads' place: it reads /etc/hosts and /etc/resolv.conf only once, knows no other
- * source of nsswitch.conf, and fails where an answer needs TCP.
+ * An address stays in use until an answer comes without it. "No such name" leaves only the
+ * address of open connections (open_names.h), and must end none of them: getaddrinfo() also says so
+ * when one zone fails. A DNS that does not answer, and answers in another order, change nothing.
+ * libevent's evdns cannot take the threads' place: it reads /etc/hosts and /etc/resolv.conf only
+ * once, knows no other source of nsswitch.conf, and fails where an answer needs TCP.
  *
  * Threads:   all calls, and the callback, on the thread that runs the base.
  * Ownership: borrows base and ctx. resolver_free() does not wait for a lookup that hangs.

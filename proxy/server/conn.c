@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/net/net.h"
+#include "common/net/open_names.h"
 #include "common/net/tls.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"
@@ -153,6 +154,7 @@ static void conn_close_socket(struct conn *c)
 {
 	if (c->fd < 0) return;
 	conn_progress_end(c);
+	open_name_release(&c->open_name);
 	io_watch_stop(&c->watch);
 	if (c->forgets_unsent && c->count == 0) io_keep_unsent(c->fd);
 	io_close(c->fd);
@@ -220,6 +222,7 @@ static void conn_on_connected(struct conn *c)
 		d->address_skip = 0;
 		dest_follow_name(d);
 		if (c->state == CONN_RETRYING) return;
+		c->open_name = open_name_hold(d->server->spec->endpoint.host, &c->dial.addr);
 		c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
 	}
 	io_watch_set(&c->watch, IO_READ);
@@ -552,6 +555,7 @@ static void conn_break(struct conn *c, bool eof)
 	const bool was_dead =
 	    !eof && c->state == CONN_READY && c->head && !c->in && c->read_us <= c->head->start_us;
 	if (was_dead) dest_on_dead_conn(c->dest);
+	if (!eof) open_name_doubt(c->open_name);
 	if (has_hung_up) conn_redis_forget(c);
 	conn_count(c, eof ? SERVER_server_eof : SERVER_server_err, 1);
 	if (has_hung_up && !c->carried && conn_on_hangup(c)) return;

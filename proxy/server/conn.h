@@ -98,6 +98,7 @@ struct conn {
 	struct greeting_trial trial;
 	bool owes_login; /* conn_login.h; it also sets `inspects_requests` */
 	struct dial dial;
+	struct open_name *open_name; /* while it is connected to a name */
 	struct garbage garbage;
 	/* The request.unheard_bytes that it has taken since the server's last answer. */
 	struct {

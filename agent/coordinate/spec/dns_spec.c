@@ -5,6 +5,7 @@
 
 #include "agent/coordinate/spec/dns_spelling.h"
 #include "agent/coordinate/spec/dropped_servers.h"
+#include "agent/coordinate/spec/held_names.h"
 #include "agent/coordinate/spec/options.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -18,6 +19,7 @@ struct dns_spec {
 	struct server_set servers;  /* what the spec is to have; empty: not known yet */
 	struct server_set followed; /* the latest answer, if it names just those; else empty */
 	struct dropped_server *dropped;
+	struct held_name *held;
 	char warning[WARNING_MAX];
 };
 
@@ -156,6 +158,8 @@ void dns_spec_update(struct managed_pool *mp, const struct mirror_node *node)
 	if (confirmation_is_used(mp, node)) options_drop_shrink_confirmation(mp);
 	judge_answer(mp);
 	options_set_servers(mp, d->servers);
+	if (spec->dns.srv != NULL) held_names_update(&d->held, mp);
+	else held_names_free(&d->held);
 	dropped_servers_update(&d->dropped, mp, d->servers);
 }
 
@@ -187,6 +191,7 @@ void dns_spec_forget(struct managed_pool *mp)
 	if (mp->dns == NULL) return;
 	dns_watch_free(&mp->dns->watch);
 	dropped_servers_free(&mp->dns->dropped);
+	held_names_free(&mp->dns->held);
 	server_set_fini(&mp->dns->servers);
 	server_set_fini(&mp->dns->followed);
 	free(mp->dns);

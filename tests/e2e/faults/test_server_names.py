@@ -171,7 +171,7 @@ def test_a_name_that_dns_denies_keeps_its_open_connections(world, dns, kind):
     assert c("CLIENT", "TRACKING", "ON") == b"OK"
     c.holds("k")
     dns.names = {}
-    wait_for(lambda: "no new connection goes" in proxy.log(), 40, "the negative answer")
+    wait_for(lambda: "stays while connections" in proxy.log(), 40, "the negative answer")
     reload(proxy, {"p": {**spec_of_pool, "timeout_ms": 9000}})
     asked = dns.questions
     wait_for(lambda: dns.questions > asked, 40, "another lookup")
@@ -181,7 +181,7 @@ def test_a_name_that_dns_denies_keeps_its_open_connections(world, dns, kind):
 
 
 @pytest.mark.parametrize("options", [{}, {"auto_eject_hosts": True}], ids=["plain", "ejecting"])
-def test_connections_that_dns_prevents_do_not_mark_a_connected_server_down(world, dns, options):
+def test_a_name_that_dns_denies_takes_new_connections_while_its_process_lives(world, dns, options):
     [one] = start(world, ONE)
     dns.names = {"a.test": [ONE]}
     pools = {"p": pool("redis", [f"a.test:{one.port}"], server_connections=7, **options)}
@@ -190,10 +190,15 @@ def test_connections_that_dns_prevents_do_not_mark_a_connected_server_down(world
     c, other = world.add(proxy.raw()), world.add(proxy.raw())
     assert c.resp("SET", "k", 1) == OK
     dns.names = {}
-    wait_for(lambda: "no new connection goes" in proxy.log(), 40, "the negative answer")
-    for _ in range(5):
-        assert b"Host is down" in other.resp("GET", "k")  # it needs another connection
-    assert c.resp("SET", "k", 2) == OK
+    wait_for(lambda: "stays while connections" in proxy.log(), 40, "the negative answer")
+    before = proxy.metric("twinring_server_connections")
+    assert other.resp("GET", "k") == b"$1\r\n1\r\n"
+    assert proxy.metric("twinring_server_connections") == before + 1
+    one.kill()
+    one.restart()  # somebody else's server has the address now
+    for client in [c, other] * 3:
+        assert client.resp("SET", "k", 2).startswith(b"-ERR ")
+    assert not holds(one, "k")
 
 
 @pytest.mark.slow
@@ -204,7 +209,7 @@ def test_no_nanny_votes_against_a_healthy_server_whose_name_dns_denies(world, dn
     agent = plane.agent(run=dns.run, nanny=True)
     wait_for(lambda: f"a.test: is {ONE}" in agent.log(), 10, "the first lookup")
     del dns.names["a.test"]
-    wait_for(lambda: "no new connection goes" in agent.log(), 40, "the negative answer")
+    wait_for(lambda: "stays while connections" in agent.log(), 40, "the negative answer")
     time.sleep(12)
     assert not plane.ejected()
     one.kill()

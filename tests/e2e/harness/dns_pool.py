@@ -42,12 +42,13 @@ class Pods:
 class Fleet:
     """An agent and a proxy that ask the DNS of `pods`."""
 
-    def __init__(self, world, pods, **options):
+    def __init__(self, world, pods, nanny=False, **options):
         self.world, self.pods, self.tree = world, pods, world.dir / "tree"
         spec = {"dns": QUICK, **PATIENT, "moving": PATIENT_MOVING, "on_error": "error", **options}
         spec = {key: value for key, value in spec.items() if value is not None}
         (world.dir / "spec.json").write_text(json.dumps(spec))
-        self.agent = world.add(Agent(world.dir, "agent", f"file:{self.tree}", run=pods.dns.run))
+        self.agent = world.add(Agent(world.dir, "agent", f"file:{self.tree}", run=pods.dns.run,
+                                     nanny=nanny))
         self.ctl("init")
         self.ctl("pool", "add", "p", "--from", world.dir / "spec.json")
         self.agent.launch()

@@ -15,6 +15,7 @@ from harness.ctl import RunningCtl
 from harness.dns import Dns
 from harness.dns_pool import QUICK, SERVICE, Fleet, Pods, needs_root
 from harness.env import wait_for
+from harness.gutter import Client
 from harness.operated import CTL
 from harness.proxy import Proxy
 from harness.servers import Memcached
@@ -213,6 +214,39 @@ def test_scaling_down_does_not_wait_for_pods_that_have_ended(world, protocol, fa
         del pods.dns.names[f"cache-{i}.test"]
     pods.scale(2)
     fleet.wait_servers(2)
+
+
+@needs_root
+@pytest.mark.parametrize("protocol", [pytest.param("memcached", marks=pytest.mark.slow), "redis"])
+def test_a_pod_whose_name_is_gone_hands_its_keys_over(world, protocol):
+    """The agent is no nanny, so only the coordinator's own connection keeps the address."""
+    pods = Pods(world, 3, protocol)
+    pods.scale(3)
+    fleet = Fleet(world, pods, protocol=protocol, mode="cache")
+    fleet.proxy.launch()
+    fleet.wait_servers(3)
+    c, keys = world.add(Client(fleet.proxy.raw(), protocol)), [b"k%d" % i for i in range(300)]
+    wait_for(lambda: not c.set_all(keys, b"v"), 20, "writes")
+    del pods.dns.names["cache-2.test"]
+    pods.scale(2)
+    wait_for(lambda: not c.set_all(keys[:100], b"w") and fleet.read("state").get("transition"), 30,
+             "the change")
+    fleet.wait_servers(2)
+    assert (c.values(keys[:100]), c.values(keys[100:])) == ({b"w"}, {b"v"})
+
+
+@needs_root
+def test_a_pod_that_has_ended_is_ejected_as_one_that_refuses(world):
+    pods = Pods(world, 3, "redis")
+    pods.scale(3)
+    fleet = Fleet(world, pods, nanny=True, protocol="redis", mode="cache")
+    fleet.wait_servers(3)
+    wait_for(lambda: b"cmdstat_ping" in pods.servers[2].call("INFO", "commandstats"), 30, "a probe")
+    del pods.dns.names["cache-2.test"]
+    pods.servers[2].kill()
+    wait_for(lambda: fleet.read("state")["ejected"], 30, "the ejection")
+    vote = fleet.read("votes/cache-2.test:%d/agent" % pods.servers[2].port)
+    assert vote["refuses"] and "does not exist" in vote["why"]
 
 
 def lone_proxy(world, dns, /, **options):

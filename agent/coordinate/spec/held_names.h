@@ -1,0 +1,21 @@
+/* held_names.h - keeps a connection open to each server that SRV records have named.
+ *
+ * DNS denies a pod's name as soon as the pod begins to end. With this connection the coordinator
+ * still reaches the pod (common/net/open_names.h), and can move its keys.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: the caller owns the list; NULL is the empty one.
+ * Errors:    a connection that fails tries again.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_SPEC_HELD_NAMES_H
+#define TWINRING_AGENT_COORDINATE_SPEC_HELD_NAMES_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+
+struct held_name;
+
+/* Hold the names of the servers of the pool's rings, and no others. */
+void held_names_update(struct held_name **list, const struct managed_pool *mp);
+void held_names_free(struct held_name **list);
+
+#endif
