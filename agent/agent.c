@@ -25,6 +25,7 @@
 #include "agent/follow/usage_teller.h"
 #include "agent/gauges.h"
 #include "agent/health/nanny.h"
+#include "agent/health/nanny_duty.h"
 #include "agent/health/suspects.h"
 #include "agent/health/voter.h"
 #include "agent/notify/agent_metrics.h"
@@ -49,7 +50,8 @@ struct agent {
 	struct registration registration;
 	struct goodbye goodbye;
 	struct host_stop stop;
-	struct voter voter; /* its nanny is NULL unless this agent is one */
+	struct voter voter;	 /* its nanny is NULL unless this agent is one */
+	struct nanny_duty *duty; /* NULL unless `nanny` is auto */
 	struct suspects suspects;
 	struct host_notes *notes;
 	struct usage_teller *teller;
@@ -217,6 +219,19 @@ static void agent_on_topology(void *ctx, const json_t *doc, const struct topolog
 	agent_on_primaries(a);
 }
 
+static void agent_on_duty(void *ctx, bool is_chosen)
+{
+	struct agent *a = ctx;
+	log_notice(is_chosen ? "the coordinator has made this agent a nanny"
+			     : "this agent is no longer a nanny");
+	if (is_chosen) voter_start(&a->voter, a->loop);
+	else voter_stop(&a->voter);
+	if (!a->topology) return;
+	const bool needs_primaries = is_chosen || a->host.config->output_count > 0;
+	primary_topology_set(a->primaries, needs_primaries ? a->topology : &(struct topology){ 0 });
+	if (is_chosen) agent_on_primaries(a);
+}
+
 static void agent_on_refused(void *ctx)
 {
 	struct agent *a = ctx;
@@ -356,6 +371,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 	if (a->host.connected) {
 		reader_poke(a->host.reader);
 		mirror_changed(a->voter.mirror, NULL);
+		if (a->duty) nanny_duty_changed(a->duty, NULL);
 		usage_teller_changed(a->teller, NULL);
 		host_notes_changed(a->notes, NULL);
 		if (a->serials) serial_memory_changed(a->serials, NULL);
@@ -379,6 +395,7 @@ static void agent_on_change(void *ctx, const char *path)
 	identity_changed(a->host.identity, path);
 	reader_changed(a->host.reader, path);
 	mirror_changed(a->voter.mirror, path);
+	if (a->duty) nanny_duty_changed(a->duty, path);
 	usage_teller_changed(a->teller, path);
 	host_notes_changed(a->notes, path);
 	if (a->serials) serial_memory_changed(a->serials, path);
@@ -470,7 +487,9 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	a->notes = host_notes_new(a->loop, &a->host, &a->topology);
 	a->teller = usage_teller_new(a->loop, &a->host);
 	a->newer = newer_new(a->host.store);
-	if (c->nanny) voter_start(&a->voter, a->loop);
+	if (c->nanny == NANNY_ALWAYS) voter_start(&a->voter, a->loop);
+	if (c->nanny == NANNY_AUTO)
+		a->duty = nanny_duty_new(a->loop, a->host.store, c->id, agent_on_duty, a);
 	if (c->coordinator) {
 		struct coordinator_times times = { c->ring_grace_ms, c->deregister_after_ms,
 						   LEASE_MS };
@@ -550,6 +569,7 @@ void agent_free(struct agent **a)
 	host_notes_free(&x->notes);
 	keeper_free(&x->host.keeper);
 	mirror_free(&x->voter.mirror);
+	nanny_duty_free(&x->duty);
 	push_free(&x->host.push);
 	outputs_free(&x->outputs);
 	webhooks_free(&x->webhooks);

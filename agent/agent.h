@@ -1,6 +1,6 @@
 /* agent.h - one agent: follows the tree, and gives its topology to the proxies of this host.
  *
- * It writes back what the proxies have applied. With `nanny: true` it also probes servers, and it
+ * It writes back what the proxies have applied. As a nanny it also probes servers, and it
  * may be elected coordinator.
  *
  * Threads:   the loop's.

@@ -126,13 +126,41 @@ static void config_override_one(struct agent_config *c, const char *text, const 
 	r->label = file;
 }
 
+json_t *nanny_role_json(enum nanny_role role)
+{
+	return role == NANNY_AUTO ? json_string("auto") : json_boolean(role == NANNY_ALWAYS);
+}
+
+static bool nanny_role_set(void *field, const struct node *value, char *why, size_t cap)
+{
+	bool is_always = false;
+	if (node_truth(value, &is_always)) {
+		*(enum nanny_role *)field = is_always ? NANNY_ALWAYS : NANNY_NEVER;
+		return true;
+	}
+	if (value->kind == NODE_STRING && strcmp(value->text, "auto") == 0) {
+		*(enum nanny_role *)field = NANNY_AUTO;
+		return true;
+	}
+	snprintf(why, cap, "must be auto, true or false");
+	return false;
+}
+
+static json_t *nanny_role_to_json(const void *field)
+{
+	return nanny_role_json(*(const enum nanny_role *)field);
+}
+
+static const struct setting_ops nanny_role_ops = { .set = nanny_role_set,
+						   .to_json = nanny_role_to_json };
+
 static void config_override_role(struct agent_config *c, const char *role, struct report *r)
 {
 	const char *file = r->label;
 	if (role == NULL) return;
-	c->nanny = strcmp(role, "nanny") == 0;
+	c->nanny = strcmp(role, "nanny") == 0 ? NANNY_ALWAYS : NANNY_NEVER;
 	r->label = "--role";
-	if (!c->nanny && strcmp(role, "agent") != 0)
+	if (c->nanny == NANNY_NEVER && strcmp(role, "agent") != 0)
 		report_error(r, NULL, AT_VALUE, "must be agent or nanny, not '%.60s'", role);
 	r->label = file;
 }
@@ -283,8 +311,10 @@ static const struct setting agent_items[] = {
 	  .def = "(the name of the host)", .help = "where the agent runs, for people" },
 	{ .key = "rack", .type = SETTING_NAME, FIELD(rack), .min = 1, .max = 255,
 	  .help = "hosts with the same rack may fail together" },
-	{ .key = "nanny", .type = SETTING_BOOL, FIELD(nanny), .def = "false",
-	  .help = "probe the servers, and vote on ejections" },
+	{ .key = "nanny", .type = SETTING_CUSTOM, FIELD(nanny), .ops = &nanny_role_ops,
+	  .unit = "auto, true, false", .def = "auto",
+	  .help = "probe the servers, and vote on ejections. While no live agent says true, the "
+		  "coordinator chooses up to three of those with auto, in different racks if it can" },
 	{ .key = "coordinator", .type = SETTING_BOOL, FIELD(coordinator), .def = "true",
 	  .help = "this agent may be elected coordinator, which makes states from specs and ejects "
 		  "servers" },

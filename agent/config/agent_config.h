@@ -32,13 +32,18 @@ struct output_spec {
 	struct text_list command; /* run after a change */
 };
 
+enum nanny_role { NANNY_AUTO, NANNY_ALWAYS, NANNY_NEVER };
+
+/* As the file has it: "auto", true or false. A new reference. */
+json_t *nanny_role_json(enum nanny_role role);
+
 struct agent_config {
 	struct agent_source source;
 	struct agent_secret digest; /* "user:password" */
 	uint32_t session_timeout_ms;
 	char *id, *host; /* never NULL */
 	char *rack;	 /* NULL: not known */
-	bool nanny;
+	enum nanny_role nanny;
 	bool coordinator; /* may be elected */
 	char *run_dir, *state_dir;
 	char *scripts_dir;	    /* NULL: no health scripts */

@@ -6,6 +6,7 @@
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/fault_log.h"
 #include "agent/coordinate/gutter_gauges.h"
+#include "agent/coordinate/nanny_choice.h"
 #include "agent/coordinate/pool/barrier.h"
 #include "agent/coordinate/pool/managed_pool.h"
 #include "agent/coordinate/pool/replicas.h"
@@ -32,6 +33,7 @@ struct coordinator {
 	struct routes_log routes;
 	struct fault_log faults;
 	struct restart_log restarts;
+	struct nanny_choice nannies;
 	/* Removed pools. The first `removed_calls` calls of the store may still call back into
 	 * them. */
 	struct managed_pool *removed;
@@ -230,6 +232,7 @@ static void coordinator_pass(void *ctx)
 		routes_log_note(&coordinator->routes, c);
 		fault_log_note(&coordinator->faults, c);
 		restart_log_note(&coordinator->restarts, c);
+		nanny_choice_run(&coordinator->nannies, c);
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
 	coordinator_check_able(coordinator);
@@ -264,6 +267,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	routes_log_forget(&coordinator->routes);
 	fault_log_forget(&coordinator->faults);
 	restart_log_forget(&coordinator->restarts);
+	nanny_choice_forget(&coordinator->nannies);
 	barrier_forget_silent(c);
 	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_forget(mp);
 	if (elected) {
@@ -300,6 +304,7 @@ void coordinator_free(struct coordinator **c)
 	routes_log_forget(&(*c)->routes);
 	fault_log_forget(&(*c)->faults);
 	restart_log_forget(&(*c)->restarts);
+	nanny_choice_forget(&(*c)->nannies);
 	coordination_fini(shared);
 	free(*c);
 	*c = NULL;

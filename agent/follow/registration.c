@@ -104,6 +104,7 @@ static void report_self(struct registration *r)
 	    (json_int_t)epoch, "problem", problem ? json_cut_text(problem) : json_null(), "armed",
 	    r->armed, "proxies", report_proxies(r));
 	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
+	json_object_set_new(doc, "nanny", nanny_role_json(r->host->config->nanny));
 	json_object_set_new(doc, "final_dot", json_boolean(report_final_dot(r)));
 	json_object_set_new(doc, "checkpoints", report_checkpoints(r));
 	if (r->host->config->output_count > 0)

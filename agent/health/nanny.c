@@ -39,6 +39,7 @@ struct probed_server {
 	bool lacks_info;    /* see struct probe_result ... */
 	int64_t client_id;  /* ... for both */
 	bool has_failed;    /* its last probe */
+	bool has_opinion;   /* see nanny_has_opinions() */
 	bool unprobed_told; /* it was logged that it cannot be probed */
 	bool wanted;
 };
@@ -59,7 +60,7 @@ struct nanny {
 	struct nanny_events events;
 	struct resolver *resolver; /* NULL until there is a name */
 	LIST_HEAD(, probed_pool) pools;
-	uint32_t server_count;
+	uint32_t server_count, opinion_count;
 	LIST_HEAD(, probed_server) troubled; /* those that are bad, or whose last probe was */
 	uint64_t random;
 	json_t *losses; /* see nanny_set_losses(); may be NULL */
@@ -103,6 +104,7 @@ static void pool_set(struct probed_pool *pp, const struct nanny_pool *p)
 	const char *path = own->health.http_path;
 	set_text(&path, p->health.http_path);
 	own->health = p->health;
+	own->has_replicas = p->has_replicas;
 	own->gutter_ms = p->health.has_default_fall ? p->gutter_ms : 0;
 	own->health.http_path = (char *)path;
 	own->health.script = NULL;
@@ -429,6 +431,20 @@ static bool server_note_process(struct probed_server *ps, const struct probe_res
 	return true;
 }
 
+bool nanny_has_opinions(const struct nanny *n)
+{
+	return n->opinion_count == n->server_count;
+}
+
+static void server_form_opinion(struct probed_server *ps)
+{
+	struct nanny *n = ps->owner->nanny;
+	if (ps->has_opinion) return;
+	ps->has_opinion = true;
+	n->opinion_count++;
+	if (nanny_has_opinions(n) && n->events.on_opinions) n->events.on_opinions(n->events.ctx);
+}
+
 static void server_not_probed(struct probed_server *ps, const char *why)
 {
 	if (!ps->unprobed_told)
@@ -475,6 +491,8 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	if (ps->address) server_follow_name(ps, r);
 	if (r->outcome == PROBE_UNKNOWN) {
 		server_not_probed(ps, r->why);
+		/* Where it has no word, it only fails to eject; but it would veto a promotion. */
+		if (!ps->owner->pool.has_replicas) server_form_opinion(ps);
 		return;
 	}
 	ps->unprobed_told = false;
@@ -491,6 +509,7 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	 * it abstains a timer reviews, so that thousands of votes do not each count all servers. */
 	if (changed && !n->abstains) nanny_review(n);
 	if (changed || restarted || knows_more) server_vote(ps, changed, restarted);
+	if (ps->bad || ps->run == 0) server_form_opinion(ps);
 }
 
 static struct net_addr address_at(const struct net_addr *addr, uint16_t port)
@@ -552,9 +571,10 @@ static void server_on_timer(int fd, short what, void *owner)
 		server_probe(ps, &(struct address_list){ .items = { ps->proven }, .count = 1 });
 		return;
 	}
-	/* Proxies cannot connect again to a name that is gone, so that counts against the server.
+	/* Proxies cannot connect again to a name that is gone, so that counts as a refusal.
 	 */
-	struct probe_result r = { .outcome = name->is_gone ? PROBE_ILL : PROBE_UNKNOWN };
+	struct probe_result r = { .outcome = name->is_gone ? PROBE_ILL : PROBE_UNKNOWN,
+				  .is_refused = name->is_gone };
 	snprintf(r.why, sizeof(r.why), "%s",
 		 name->is_gone ? "its name does not exist any more"
 			       : "no address is known for its name");
@@ -569,6 +589,7 @@ static void server_on_line_down(void *ctx, const char *why)
 	(void)why;
 	struct probed_server *ps = ctx;
 	ps->proven.len = 0;
+	if (ps->address) resolver_refresh(ps->owner->nanny->resolver, ps->address, clock_now_us());
 	if (!ps->probe && !ps->bad && ps->owner->pool.health.has_default_fall)
 		io_timer_set(&ps->timer, REFUSED_AGAIN_US / 3);
 }
@@ -614,6 +635,7 @@ static void server_free(struct probed_server *ps, bool tell)
 	LIST_REMOVE(ps, link);
 	HASH_DEL(ps->owner->by_name, ps);
 	ps->owner->nanny->server_count--;
+	ps->owner->nanny->opinion_count -= ps->has_opinion;
 	server_set_troubled(ps, false);
 	if (tell && ps->bad) {
 		ps->bad = ps->refuses = ps->is_brief = false;

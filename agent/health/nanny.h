@@ -50,6 +50,7 @@ struct nanny_pool {
 	uint32_t gutter_ms;	   /* of a memcached pool; else 0 */
 	const struct nanny_server *servers;
 	uint32_t server_count;
+	bool has_replicas;
 	bool is_same; /* as in the last call: the fields above, but for `name`, are not read */
 };
 
@@ -77,6 +78,8 @@ struct nanny_events {
 	void (*on_vote)(void *ctx, const struct nanny_vote *v);
 	/* why NULL: its votes count again. */
 	void (*on_abstain)(void *ctx, const char *why);
+	/* A probe has made nanny_has_opinions() true. May be NULL. */
+	void (*on_opinions)(void *ctx);
 	void *ctx;
 	const char *script_dir; /* of health.script; NULL: scripts are whole paths */
 	uint32_t doubt_ms;	/* 0: NANNY_DOUBT_MS */
@@ -95,6 +98,8 @@ void nanny_want(struct nanny *n, const struct nanny_pool *pools, uint32_t count)
 void nanny_set_losses(struct nanny *n, json_t *losses);
 /* Tell the nanny to abstain, as when it has lost its connection to the store; or no longer. */
 void nanny_doubt(struct nanny *n, bool doubt, const char *why);
+/* True once each server has answered a probe well, or has got a vote. */
+bool nanny_has_opinions(const struct nanny *n);
 /* NULL: it does not abstain. */
 const char *nanny_abstains(const struct nanny *n);
 /* No callbacks come. Sets *n to NULL; NULL is a no-op. */

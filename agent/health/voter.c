@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/restarts.h"
 #include "common/model/pool/spec.h"
 
@@ -52,12 +53,18 @@ static void voter_on_vote(void *ctx, const struct nanny_vote *v)
 	json_decref(doc);
 }
 
+static void seat_path(const struct voter *voter, char path[STORE_PATH_MAX])
+{
+	snprintf(path, STORE_PATH_MAX, "lock/nanny/%.255s", voter->config->id);
+}
+
 void voter_register(struct voter *voter)
 {
 	char path[STORE_PATH_MAX];
+	if (voter->is_fresh) return;
 	json_t *doc = json_pack("{s:s?}", "abstains", voter->doubt[0] ? voter->doubt : NULL);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
-	snprintf(path, sizeof(path), "lock/nanny/%.255s", voter->config->id);
+	seat_path(voter, path);
 	if (text) keeper_set(voter->keeper, path, slice_of(text), true);
 	free(text);
 	json_decref(doc);
@@ -71,13 +78,40 @@ static void voter_on_abstain(void *ctx, const char *why)
 	voter_register(voter);
 }
 
+/* A nanny that does not vote against a server finds it good. So a chosen one gets its seat only
+ * when it has an opinion of every server. */
+static void voter_on_opinions(void *ctx)
+{
+	struct voter *voter = ctx;
+	if (!voter->is_fresh || !voter->knows_pools || !nanny_has_opinions(voter->nanny)) return;
+	voter->is_fresh = false;
+	voter_register(voter);
+}
+
+void voter_stop(struct voter *voter)
+{
+	char path[STORE_PATH_MAX];
+	seat_path(voter, path);
+	voter->is_fresh = true;
+	voter->knows_pools = false;
+	keeper_unset(voter->keeper, path);
+	nanny_want(voter->nanny, NULL, 0);
+	nanny_free(&voter->nanny);
+	voter->doubt[0] = '\0';
+	voter_fini(voter);
+	mirror_mark(voter->mirror);
+	mirror_sweep(voter->mirror);
+}
+
 void voter_start(struct voter *voter, struct io_loop *loop)
 {
 	struct nanny_events events = { .on_vote = voter_on_vote,
 				       .on_abstain = voter_on_abstain,
+				       .on_opinions = voter_on_opinions,
 				       .ctx = voter,
 				       .script_dir = voter->config->scripts_dir,
 				       .seed = clock_wall_us() };
+	voter->is_fresh = voter->config->nanny == NANNY_AUTO;
 	voter->nanny = nanny_new(loop, &events);
 }
 
@@ -125,6 +159,7 @@ static struct nanny_pool order_fill(struct pool_order *o, const struct pool_spec
 				    .health = o->spec->health,
 				    .gutter_ms =
 					pool->protocol == PROTOCOL_MEMCACHED ? pool->gutter_ms : 0,
+				    .has_replicas = pool_is_replicated(pool),
 				    .servers = o->servers,
 				    .server_count = o->members.count };
 }
@@ -136,6 +171,7 @@ void voter_follow(struct voter *voter, const struct topology *t)
 	struct pool_order *orders = xcalloc(t->pool_count + 1, sizeof(*orders));
 	json_t *health_ids = json_object();
 	uint32_t count = 0, place = 0;
+	bool is_pending = false;
 	mirror_mark(voter->mirror);
 	for (uint32_t i = 0; i < t->pool_count; i++) {
 		const char *name = t->pools[i].name;
@@ -143,6 +179,7 @@ void voter_follow(struct voter *voter, const struct topology *t)
 		if (pool_is_cluster(&t->pools[i])) continue; /* it checks its own nodes */
 		pool_path(path, name, "health");
 		const struct mirror_node *node = mirror_data(voter->mirror, path);
+		is_pending |= node->state == MIRROR_PENDING;
 		if (node->state != MIRROR_OK) continue;
 		json_t *id = json_integer(node->stat.mzxid);
 		json_object_set_new(health_ids, name, id);
@@ -168,6 +205,8 @@ void voter_follow(struct voter *voter, const struct topology *t)
 	voter_fini(voter);
 	voter->followed = topology_share(t);
 	voter->health_ids = health_ids;
+	voter->knows_pools = !is_pending;
+	voter_on_opinions(voter);
 }
 
 void voter_fini(struct voter *voter)

@@ -186,7 +186,7 @@ static json_t *why_it_stays(const struct pool_view *v, const json_t *report, con
 		return json_string(ADVISE(UNPIN, .pool = v->name, .server = server));
 	if (*out_string(report, "coordinator") == '\0') return json_string("no agent coordinates");
 	if (json_array_size(nannies) == 0)
-		return json_string("no agent has `nanny: true`, so nobody votes on servers");
+		return json_string("no agent is a nanny, so nobody votes on servers");
 	if (json_is_true(json_object_get(verdict, "panic"))) return why_capped(v, server);
 	json_array_foreach (nannies, i, nanny)
 		if (json_is_true(json_object_get(verdict, "blind")) &&

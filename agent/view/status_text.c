@@ -620,7 +620,8 @@ json_t *pools_worst_first(const json_t *pools)
 
 struct fleet {
 	json_int_t hosts, proxies, silent, behind, in_trouble, dead;
-	json_t *lines; /* texts: what needs an operator */
+	json_t *lines;	 /* texts: what needs an operator */
+	size_t warnings; /* so many of the last lines only warn */
 };
 
 static void say_host(struct fleet *f, const char *format, ...)
@@ -726,6 +727,27 @@ static void tell_sum(const json_t *report, const struct fleet *f, struct scratch
 	if (f->hosts > 0 && text->n == before) scratch_printf(text, ", all up to date");
 }
 
+static void tell_lack_of_nannies(const json_t *report, struct fleet *f)
+{
+	const char *older = NULL;
+	bool has_candidate = false;
+	const json_t *agent = NULL;
+	size_t i = 0;
+	if (json_array_size(json_object_get(report, "nannies")) > 0) return;
+	json_array_foreach (json_object_get(report, "agents"), i, agent) {
+		const json_t *role = json_object_get(agent, "nanny");
+		if (json_is_null(role) && older == NULL) older = out_string(agent, "agent");
+		has_candidate |=
+		    json_is_string(role) && json_is_true(json_object_get(agent, "live"));
+	}
+	const char *what = "warning: no agent is a nanny, so no failing server is ejected";
+	if (older != NULL)
+		say_host(f, "%s. Upgrade host %s, or give three agents `nanny: true`", what, older);
+	else if (!has_candidate) say_host(f, "%s. Give three agents `nanny: auto`", what);
+	else say_host(f, "%s. The chosen ones vote once they have probed every server", what);
+	f->warnings++;
+}
+
 /* Needs fleet_fini(). */
 static void tell_fleet(const json_t *report, struct fleet *f, struct scratch *sum)
 {
@@ -735,6 +757,7 @@ static void tell_fleet(const json_t *report, struct fleet *f, struct scratch *su
 	json_array_foreach (json_object_get(report, "agents"), i, one) tell_host(one, f);
 	if (*out_string(report, "coordinator") == '\0' && f->hosts > 0)
 		say_host(f, "no agent coordinates: changes wait until one does");
+	else if (f->hosts > 0) tell_lack_of_nannies(report, f);
 	tell_sum(report, f, sum);
 }
 
@@ -829,7 +852,8 @@ static json_t *first_words(const json_t *worst, const struct fleet *f, const str
 					  json_string_value(json_array_get(s.lines, 0)),
 					  s.impact != NULL ? "   " : "",
 					  s.impact != NULL ? json_string_value(s.impact) : ""));
-	else if (line != NULL) out = banner("ATTENTION", COLOR_YELLOW, json_incref(line));
+	else if (json_array_size(f->lines) > f->warnings)
+		out = banner("ATTENTION", COLOR_YELLOW, json_incref(line));
 	else out = banner("OK", COLOR_GREEN, json_stringn(sum->p, sum->n));
 	json_object_set_new(out, "rank", json_integer(s.rank));
 	pool_story_fini(&s);

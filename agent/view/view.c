@@ -285,6 +285,7 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 	take(out, from, "lineage");
 	take(out, from, "epoch");
 	take(out, from, "problem");
+	take(out, from, "nanny");
 	json_array_foreach (json_object_get(from, "proxies"), i, p)
 		json_array_append_new(proxies, proxy_of(p, wanted));
 	json_object_set_new(out, "proxies", proxies);

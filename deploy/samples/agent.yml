@@ -9,7 +9,7 @@ source: zk:127.0.0.1:2181/twinring/main   # or, without ZooKeeper, file:/var/lib
 # id: web17                               # default: the name of the host
 # host: web17.example.net
 # rack: r12                               # hosts that may fail together
-# nanny: false                            # probe the servers, and vote
+# nanny: auto                             # probe the servers, and vote
 # coordinator: true                       # may be elected
 
 # run_dir: /run/twinring                  # where the proxies' control sockets are

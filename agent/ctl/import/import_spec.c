@@ -58,10 +58,9 @@ void import_explain(const struct import *in, const struct pool_spec *p)
 		    "fails: a server that fails is emptied before it serves again",
 		    in->name);
 	if (p->auto_eject_hosts)
-		out_note(
-		    "%s: auto_eject_hosts is left out, as no keys can be moved with it. Agents "
-		    "with `nanny: true` eject failing servers instead, for all proxies at once",
-		    in->name);
+		out_note("%s: auto_eject_hosts is left out, as no keys can be moved with it. The "
+			 "agents eject failing servers instead, for all proxies at once",
+			 in->name);
 }
 
 /* Several shards on one Redis: the mover could not tell whose a key is. */

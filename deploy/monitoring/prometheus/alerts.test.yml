@@ -57,6 +57,8 @@ tests:
       - {series: 'twinring_config_last_reload_successful{instance="web2:9150"}', values: '0x40'}
       - {series: 'twinring_agent_coordinator{instance="web1:9151"}', values: '0x40'}
       - {series: 'twinring_agent_store_connected{instance="web1:9151"}', values: '0x40'}
+      - {series: 'twinring_agent_nanny{instance="web1:9151"}', values: '0x40'}
+      - {series: 'twinring_agent_nanny{instance="web2:9151"}', values: '0x15 1x25'}
     alert_rule_test:
       - {alertname: TwinringDown, eval_time: 30s, exp_alerts: []}
       - alertname: TwinringDown
@@ -92,6 +94,15 @@ tests:
               summary: >-
                 No agent is the coordinator: failing servers are not ejected, and changes of pools wait.
                 Does ZooKeeper answer? echo srvr | nc ZOOKEEPER 2181
+      - {alertname: TwinringNoNanny, eval_time: 4m, exp_alerts: []}
+      - alertname: TwinringNoNanny
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: >-
+                No agent is a nanny: failing servers are not ejected. Why: twinringctl status
+      - {alertname: TwinringNoNanny, eval_time: 10m, exp_alerts: []}
       - {alertname: TwinringAgentDisconnected, eval_time: 4m, exp_alerts: []}
       - alertname: TwinringAgentDisconnected
         eval_time: 5m

@@ -159,6 +159,14 @@ groups:
             No agent is the coordinator: failing servers are not ejected, and changes of pools wait.
             Does ZooKeeper answer? echo srvr | nc ZOOKEEPER 2181
 
+      - alert: TwinringNoNanny
+        expr: sum(twinring_agent_nanny) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            No agent is a nanny: failing servers are not ejected. Why: twinringctl status
+
       - alert: TwinringAgentDisconnected
         expr: twinring_agent_store_connected == 0
         for: 5m

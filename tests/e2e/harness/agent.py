@@ -47,7 +47,9 @@ class Agent(Process):
                         "session_timeout_ms": timeouts.current.session_ms,
                         "run_dir": str(self.run_dir), "state_dir": str(self.state_dir),
                         "confirm_ms": 500, "log_level": "info",
-                        "metrics": "127.0.0.1:0", **options}
+                        "metrics": "127.0.0.1:0", "nanny": False, **options}
+        if self.options["nanny"] is None:  # the default of the program
+            del self.options["nanny"]
         self.id = self.options["id"]
         self.ready = None
 

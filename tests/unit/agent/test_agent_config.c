@@ -97,7 +97,7 @@ START_TEST(defaults)
 	ck_assert_str_eq(config->id, host);
 	ck_assert_str_eq(config->host, host);
 	ck_assert_ptr_null(config->rack);
-	ck_assert(!config->nanny && config->coordinator);
+	ck_assert(config->nanny == NANNY_AUTO && config->coordinator);
 	ck_assert_uint_eq(config->session_timeout_ms, 10000);
 	ck_assert_str_eq(config->run_dir, "/run/twinring");
 	ck_assert_str_eq(config->state_dir, "/var/lib/twinring");
@@ -134,7 +134,7 @@ START_TEST(every_option)
 	ck_assert_str_eq(config->source.where, "/var/tree");
 	ck_assert_str_eq(config->id, "a-1");
 	ck_assert_str_eq(config->rack, "r1");
-	ck_assert(config->nanny && !config->coordinator);
+	ck_assert(config->nanny == NANNY_ALWAYS && !config->coordinator);
 	ck_assert_str_eq(config->metrics.host, "127.0.0.1");
 	ck_assert_uint_eq(config->log_level, 7);
 	ck_assert_uint_eq(config->webhook_count, 2);
@@ -327,7 +327,7 @@ START_TEST(options_go_before_the_file)
 	ck_assert_int_eq(config->source.kind, AGENT_SOURCE_ZK);
 	ck_assert_str_eq(config->source.where, "o:1/p");
 	ck_assert_str_eq(config->id, "o-1");
-	ck_assert(config->nanny);
+	ck_assert_int_eq(config->nanny, NANNY_ALWAYS);
 	ck_assert_str_eq(config->run_dir, "/or");
 	ck_assert_str_eq(config->state_dir, "/os");
 	ck_assert_str_eq(config->metrics.host, "::1");
@@ -335,7 +335,7 @@ START_TEST(options_go_before_the_file)
 	ck_assert_str_eq(config->log_file, "/ol");
 	ck_assert(parse_line("twinring-agent --role agent"));
 	parse_good(ZK "nanny: true\n");
-	ck_assert(!config->nanny);
+	ck_assert_int_eq(config->nanny, NANNY_NEVER);
 }
 END_TEST
 

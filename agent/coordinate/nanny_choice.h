@@ -1,0 +1,27 @@
+/* nanny_choice.h - chooses nannies while no live agent says `nanny: true`.
+ *
+ * The choice stands in lock/nannies, where health/nanny_duty.h reads it. It outlives the
+ * coordinator. It begins only when no registered agent is older than this rule.
+ *
+ * Threads:   the loop's.
+ * Ownership: begin with a zeroed struct; nanny_choice_forget() frees what it holds. The struct
+ *            must outlive the store.
+ * Errors:    a write that fails is decided anew.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_NANNY_CHOICE_H
+#define TWINRING_AGENT_COORDINATE_NANNY_CHOICE_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+
+struct nanny_choice {
+	struct coordination *c;
+	struct mirror_notes notes; /* the nodes that the last choice rests on */
+	uint64_t next_look_ms;	   /* monotonic */
+	bool is_settled, is_writing;
+};
+
+/* For each pass. */
+void nanny_choice_run(struct nanny_choice *n, struct coordination *c);
+void nanny_choice_forget(struct nanny_choice *n);
+
+#endif

@@ -1,0 +1,29 @@
+/* nanny_duty.h - tells an agent with `nanny: auto` whether the coordinator has chosen it.
+ *
+ * Threads:   the loop's.
+ * Ownership: borrows the store and `id`.
+ * Errors:    while the node cannot be read, the last answer stands.
+ */
+#ifndef TWINRING_AGENT_HEALTH_NANNY_DUTY_H
+#define TWINRING_AGENT_HEALTH_NANNY_DUTY_H
+
+#include <jansson.h>
+
+#include "agent/store/mirror.h"
+
+#define NANNIES_PATH "lock/nannies"
+
+/* The ids in that node: a new list, which is empty if the node is missing or broken. */
+json_t *nannies_parse(const struct mirror_node *node);
+bool nannies_have(const json_t *ids, const char *id);
+
+struct nanny_duty;
+
+struct nanny_duty *nanny_duty_new(struct io_loop *l, struct store *s, const char *id,
+				  void (*on_change)(void *ctx, bool is_chosen), void *ctx);
+/* The store says that `path` changed; NULL: that all may have. */
+void nanny_duty_changed(struct nanny_duty *d, const char *path);
+/* After store_free(). Sets *d to NULL; does nothing for NULL. */
+void nanny_duty_free(struct nanny_duty **d);
+
+#endif
