@@ -38,6 +38,7 @@ def test_a_quiet_pool_has_one_line(files):
         files.write(f"agents/{host}", json.dumps({"host": host, "proxies": proxies}))
         files.write(f"live/{host}", "{}")
     files.write("lock/coordinator/n-0000000001", '{"id": "web1"}')
+    files.write("lock/nanny/web1", '{"abstains": null}')
     assert files.out("status") == ("alpha  OK        3 servers\n"
                                    "coordinator: web1\n"
                                    "1 pool, 2 proxies on 2 hosts, all up to date\n")
