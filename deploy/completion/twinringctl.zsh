@@ -34,6 +34,7 @@ typeset -ga _twinringctl_names=(
 	'pool set:change a pool'\''s spec'
 	'pool rollback:write an earlier spec again: the last one, or the one so many steps back'
 	'pool add:make a pool from a spec'
+	'pool apply:make a pool from a file, or change it to match the file'
 	'pool remove:remove a pool from every proxy'
 	'route list:list the routes, each with the pools that it can reach'
 	'route show:print all routes, or one, as `route set` takes them'
@@ -191,6 +192,7 @@ _twinringctl_command() {
 	('promote') kind=pool options=(
 	'--wait[wait until the new primary takes writes, for a minute at most]'
 	'-w[wait until the new primary takes writes, for a minute at most]'
+	'--if-primary=[only if this copy is the primary, as before it stops]:HOST\:PORT:'
 	'--lose-writes[yes, promote although acknowledged writes may be lost]'
 	'--dry-run[write nothing]'
 	) ;;
@@ -274,6 +276,14 @@ _twinringctl_command() {
 	('pool add') kind=none options=(
 	'--from=[the spec, YAML or JSON; - for standard input]:FILE:_files'
 	'-f+[the spec, YAML or JSON; - for standard input]:FILE:_files'
+	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--dry-run[write nothing]'
+	) ;;
+	('pool apply') kind=pool options=(
+	'--from=[the spec, YAML or JSON; - for standard input]:FILE:_files'
+	'-f+[the spec, YAML or JSON; - for standard input]:FILE:_files'
+	'--wait[follow the change with progress until it is done]'
+	'-w[follow the change with progress until it is done]'
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--dry-run[write nothing]'
 	) ;;

@@ -8,6 +8,7 @@
 #include "agent/ctl/open_tree.h"
 #include "agent/ctl/route_names.h"
 #include "agent/ctl/routes_node.h"
+#include "agent/ctl/spec/added_options.h"
 #include "agent/ctl/spec/edit.h"
 #include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/last_good_spec.h"
@@ -62,36 +63,6 @@ static enum ctl_exit wanted_edit(const struct args *a, const struct pool_view *n
 	return e;
 }
 
-/* Steals `value`. */
-static enum ctl_exit set_unless_set(const char *pool, const char *key, json_t *value,
-				    struct scratch *text)
-{
-	json_t *doc = edit_document(scratch_slice(text));
-	enum ctl_exit e = CTL_OK;
-	if (json_is_object(doc) && json_object_get(doc, key) == NULL) {
-		struct scratch edited = { 0 };
-		const struct edit set = {
-			.op = EDIT_SET, .path = { { .key = key } }, .depth = 1, .value = value
-		};
-		e = spec_edit_text(scratch_slice(text), pool, &set, 1, &edited);
-		scratch_fini(text);
-		*text = edited;
-	}
-	json_decref(doc);
-	json_decref(value);
-	return e;
-}
-
-/* The file that `pool add` has read may come again, and does not name the timeout that was added.
- */
-static enum ctl_exit keep_added_timeout(const struct pool_view *now, struct scratch *text)
-{
-	const struct pool_spec *p = now->spec != NULL ? now->spec->pool : NULL;
-	if (p == NULL || p->timeout_ms == 0 || p->timeout_ms != pool_failover_timeout_ms(p))
-		return CTL_OK;
-	return set_unless_set(now->name, "timeout_ms", json_integer(p->timeout_ms), text);
-}
-
 /* The version of the node, or the modification id that `status --verbose` shows. */
 static bool version_is(const struct pool_view *now, const char *text)
 {
@@ -120,7 +91,7 @@ static enum ctl_exit wanted_text(void *ctx, const struct pool_view *now, struct 
 	enum ctl_exit e = wanted_edit(w->args, now, whole ? &w->file : NULL, text_out);
 	if (e == CTL_OK && whole && !assigns_gutter(w->args))
 		e = gutter_default_keep(w->ctl, now, text_out);
-	return e == CTL_OK && whole ? keep_added_timeout(now, text_out) : e;
+	return e == CTL_OK && whole ? added_options_keep_timeout(now, text_out) : e;
 }
 
 static enum ctl_exit wanted_read(struct wanted *w)
@@ -178,19 +149,6 @@ static void advise_on_protocol(const struct pool_spec *pool, struct slice text)
 	json_decref(doc);
 }
 
-/* Some memcached clients give up the whole proxy after one error in place of a value. And a request
- * has to outlast a failover. The options' defaults cannot change, because stored and imported pools
- * rely on them. */
-static enum ctl_exit add_better_defaults(const struct pool_spec *p, const char *pool,
-					 struct scratch *text)
-{
-	const uint32_t timeout_ms = pool_failover_timeout_ms(p);
-	if (p->protocol == PROTOCOL_MEMCACHED)
-		return set_unless_set(pool, "on_error", json_string("miss"), text);
-	if (timeout_ms == 0) return CTL_OK;
-	return set_unless_set(pool, "timeout_ms", json_integer(timeout_ms), text);
-}
-
 static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const struct pool_view *none)
 {
 	struct wanted w = { .ctl = c, .args = a };
@@ -204,10 +162,8 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 			       &spec, NULL);
 	if (spec != NULL) unlisted_replicas_warn(NULL, spec->pool);
 	/* A pool with a state is not new: only its spec was deleted. */
-	if (spec != NULL && none->state_node.rc != STORE_OK) {
-		e = add_better_defaults(spec->pool, none->name, &text);
-		if (e == CTL_OK) e = gutter_default_add(c, none->name, &text);
-	}
+	if (spec != NULL && none->state_node.rc != STORE_OK)
+		e = added_options_write(c, none, spec->pool, &text);
 	if (e == CTL_OK)
 		e = pool_write_new(c, none->name, scratch_slice(&text), lose_keys_given(a));
 	else if (e == CTL_REFUSED) ctl_say("%s: refused, nothing was changed", none->name);

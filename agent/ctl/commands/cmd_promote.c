@@ -31,7 +31,8 @@ struct promotion {
 	const char *pool, *server;
 	char path[STORE_PATH_MAX];
 	struct promotion_wish wish;
-	bool is_needless; /* the wanted copy is the primary already */
+	const char *if_primary; /* of --if-primary, or NULL */
+	bool is_needless;	/* the wanted copy is the primary already */
 };
 
 /* --- before anything is written ------------------------------------------------------------ */
@@ -71,6 +72,18 @@ static bool report_names_primary(const struct promotion *p)
 	return names;
 }
 
+/* The request names the primary's process, so it cannot hit a copy that is promoted meanwhile. */
+static enum ctl_exit spare_other_primary(struct promotion *p, const struct server_spec *s,
+					 const char *primary)
+{
+	struct promotion named = *p;
+	const enum ctl_exit e = choose_target(&named, s, p->if_primary);
+	if (e != CTL_OK || strcmp(named.wish.to, primary) == 0) return e;
+	snprintf(p->wish.to, sizeof(p->wish.to), "%s", primary);
+	p->is_needless = true;
+	return CTL_OK;
+}
+
 /* `target`: NULL lets the coordinator choose. */
 static enum ctl_exit prepare(struct promotion *p, const struct pool_view *v, const char *target)
 {
@@ -94,7 +107,8 @@ static enum ctl_exit prepare(struct promotion *p, const struct pool_view *v, con
 		const enum ctl_exit e = target != NULL ? choose_target(p, s, target) : CTL_OK;
 		p->is_needless =
 		    strcmp(p->wish.to, record.primary.address) == 0 && report_names_primary(p);
-		return e;
+		if (e != CTL_OK || p->if_primary == NULL) return e;
+		return spare_other_primary(p, s, record.primary.address);
 	}
 	return CTL_REFUSED;
 }
@@ -236,6 +250,7 @@ static enum ctl_exit promote_run(struct ctl *c, const struct args *a)
 	struct pool_views views;
 	char node[NODE_NAME_MAX];
 	p.wish.lose_writes = args_option(a, "lose-writes") != NULL;
+	p.if_primary = args_option(a, "if-primary");
 	enum ctl_exit e = views_read(c, p.pool, VIEW_STATE, &views);
 	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
 	if (e == CTL_OK) e = prepare(&p, views.items, a->count > 2 ? a->operands[2] : NULL);
@@ -256,6 +271,7 @@ static enum ctl_exit promote_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option promote_options[] = {
 	{ "wait", 'w', NULL, "wait until the new primary takes writes, for a minute at most" },
+	{ "if-primary", 0, "HOST:PORT", "only if this copy is the primary, as before it stops" },
 	{ "lose-writes", 0, NULL, "yes, promote although acknowledged writes may be lost" },
 	{ NULL, 0, NULL, NULL },
 };

@@ -33,6 +33,7 @@ const struct ctl_command *const commands[] = {
 	&cmd_pool_set,
 	&cmd_pool_rollback,
 	&cmd_pool_add,
+	&cmd_pool_apply,
 	&cmd_pool_remove,
 	&cmd_route_list,
 	&cmd_route_show,

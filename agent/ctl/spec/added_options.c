@@ -1,0 +1,59 @@
+#include "agent/ctl/spec/added_options.h"
+
+#include "agent/ctl/spec/edit.h"
+#include "agent/ctl/spec/gutter_default.h"
+#include "common/model/pool/replication.h"
+
+/* Steals `value`. */
+static enum ctl_exit set_unless_set(const char *pool, const char *key, json_t *value,
+				    struct scratch *text)
+{
+	json_t *doc = edit_document(scratch_slice(text));
+	enum ctl_exit e = CTL_OK;
+	if (json_is_object(doc) && json_object_get(doc, key) == NULL) {
+		struct scratch edited = { 0 };
+		const struct edit set = {
+			.op = EDIT_SET, .path = { { .key = key } }, .depth = 1, .value = value
+		};
+		e = spec_edit_text(scratch_slice(text), pool, &set, 1, &edited);
+		scratch_fini(text);
+		*text = edited;
+	}
+	json_decref(doc);
+	json_decref(value);
+	return e;
+}
+
+/* The file that `pool add` has read may come again, and does not name the timeout that was added.
+ */
+enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scratch *text)
+{
+	const struct pool_spec *p = now->spec != NULL ? now->spec->pool : NULL;
+	if (p == NULL || p->timeout_ms == 0 || p->timeout_ms != pool_failover_timeout_ms(p))
+		return CTL_OK;
+	return set_unless_set(now->name, "timeout_ms", json_integer(p->timeout_ms), text);
+}
+
+/* Some memcached clients give up the whole proxy after one error in place of a value. And a request
+ * has to outlast a failover. */
+static enum ctl_exit add_better_defaults(const struct pool_spec *p, const char *pool,
+					 struct scratch *text)
+{
+	const uint32_t timeout_ms = pool_failover_timeout_ms(p);
+	if (p->protocol == PROTOCOL_MEMCACHED)
+		return set_unless_set(pool, "on_error", json_string("miss"), text);
+	if (timeout_ms == 0) return CTL_OK;
+	return set_unless_set(pool, "timeout_ms", json_integer(timeout_ms), text);
+}
+
+enum ctl_exit added_options_write(struct ctl *c, const struct pool_view *now,
+				  const struct pool_spec *p, struct scratch *text)
+{
+	const enum ctl_exit e = add_better_defaults(p, now->name, text);
+	if (e != CTL_OK) return e;
+	/* An older host keeps a pool from getting a gutter, but not from keeping it. */
+	json_t *doc = edit_document(scratch_slice(text));
+	const bool keeps = gutter_default_is_set(now) && !gutter_default_is_declined(doc);
+	json_decref(doc);
+	return keeps ? gutter_default_keep(c, now, text) : gutter_default_add(c, now->name, text);
+}
