@@ -17,7 +17,6 @@ data:
       - {listen: "[::]:11211", pool: cache}
   agent.yml: |
     metrics: "[::]:9151"
-    nanny: true
     leave_at_stop_ms: 35000         # longer than the proxy's two times, shorter than the grace period
     deregister_after_ms: 300000     # for pods that are killed, and nodes that are gone
 ---

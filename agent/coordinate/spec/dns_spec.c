@@ -158,8 +158,7 @@ void dns_spec_update(struct managed_pool *mp, const struct mirror_node *node)
 	if (confirmation_is_used(mp, node)) options_drop_shrink_confirmation(mp);
 	judge_answer(mp);
 	options_set_servers(mp, d->servers);
-	if (spec->dns.srv != NULL) held_names_update(&d->held, mp);
-	else held_names_free(&d->held);
+	held_names_update(&d->held, mp);
 	dropped_servers_update(&d->dropped, mp, d->servers);
 }
 

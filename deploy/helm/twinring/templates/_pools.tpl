@@ -1,0 +1,52 @@
+{{/* All pools by name, as YAML. Each has the values of its type, and its whole `spec`. */}}
+{{- define "twinring.pools" -}}
+{{- $pools := dict }}
+{{- $ports := dict "9150" "the proxy's metrics" "9151" "the agent's metrics" }}
+{{- range $name, $given := .Values.pools }}{{ if $given }}
+  {{- $pool := mergeOverwrite (deepCopy (get $.Values $given.type | default dict)) (deepCopy $given) }}
+  {{- $port := int $pool.port | toString }}
+  {{- if hasKey $ports $port }}{{ fail (printf "pools.%s.port: %s is the port of %s" $name $port (get $ports $port)) }}{{ end }}
+  {{- $_ := set $ports $port (print "the pool " $name) }}
+  {{- $spec := $given.spec | default dict }}
+  {{- $hasServers := or (hasKey $spec "servers") (hasKey $spec "dns") }}
+  {{- if ne $hasServers (eq $pool.type "external") }}
+    {{- fail (printf "pools.%s: for your own servers, set type to external, and spec.servers or spec.dns" $name) }}
+  {{- end }}
+  {{- $base := include (print "twinring.spec." $pool.type) (list (print (include "twinring.name" $) "-" $name) $pool) | fromYaml }}
+  {{- $_ := set $pool "spec" (mergeOverwrite $base (deepCopy $spec)) }}
+  {{- $_ := set $pools $name $pool }}
+{{- end }}{{ end }}
+{{- if not $pools }}{{ fail "pools: there is no pool" }}{{ end }}
+{{- toYaml $pools }}
+{{- end }}
+
+{{/* These take (list SERVICE POOL). A pod that DNS drops hands its keys over, so many may go at once. */}}
+{{- define "twinring.spec.memcached" -}}
+hash: murmur
+max_shrink_percent: 100
+dns: {host: {{ first . | quote }}, port: 11211}
+{{- end }}
+
+{{- define "twinring.spec.redis" -}}
+{{- $service := first . }}{{ $pool := last . -}}
+protocol: redis
+mode: storage
+hash: murmur
+hash_tag: "{}"
+max_shrink_percent: 100
+servers:
+{{- range $shard := until (int $pool.shards) }}
+  - name: shard-{{ $shard }}
+    host: {{ $service }}-{{ $shard }}-0.{{ $service }}
+    port: 6379
+    replicas:
+    {{- range $copy := untilStep 1 (int $pool.copies) 1 }}
+      - {{ $service }}-{{ $shard }}-{{ $copy }}.{{ $service }}:6379
+    {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Other programs may have filled these servers, so the hash stays twemproxy's. */}}
+{{- define "twinring.spec.external" -}}
+{}
+{{- end }}

@@ -1,0 +1,95 @@
+{{- $name := include "twinring.name" . }}
+{{- $pools := include "twinring.pools" . | fromYaml }}
+{{- $listeners := list }}
+{{- range $pool, $values := $pools }}
+{{- $listeners = append $listeners (dict "listen" (printf "[::]:%d" (int $values.port)) "pool" $pool) }}
+{{- end }}
+{{- $proxy := merge (dict "control" "/run/twinring/proxy.sock" "metrics" "[::]:9150") .Values.proxy.options }}
+{{- /* The agent outlasts the proxy, and then deregisters the pod. */}}
+{{- $leaveMs := add $proxy.shutdown_delay_ms $proxy.shutdown_timeout_ms 15000 }}
+{{- $agent := merge (dict "digest_file" "/etc/twinring/digest" "metrics" "[::]:9151" "leave_at_stop_ms" $leaveMs) .Values.agent.options }}
+{{- $files := dict "proxy.yml" (dict "proxy" $proxy "listeners" $listeners | toPrettyJson) "agent.yml" (toPrettyJson $agent) }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "twinring.metadata" (list . $name "proxy") | nindent 2 }}
+data: {{- toYaml $files | nindent 2 }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {{- include "twinring.metadata" (list . $name "proxy") | nindent 2 }}
+spec:
+  selector:
+    matchLabels: {{- include "twinring.selector" (list . "proxy") | nindent 6 }}
+  updateStrategy:
+    type: RollingUpdate
+    # The new pod of a node is ready before the old one gets TERM.
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  template:
+    metadata:
+      labels: {{- include "twinring.selector" (list . "proxy") | nindent 8 }}
+      annotations: {{ merge (dict "checksum/files" (toJson $files | sha256sum)) .Values.proxy.podAnnotations | toJson }}
+    spec:
+      terminationGracePeriodSeconds: {{ add (div $leaveMs 1000) 5 }}
+      {{- include "twinring.pod" (list . 800) | nindent 6 }}
+      {{- include "twinring.placement" (list . .Values.proxy) | nindent 6 }}
+      {{- include "twinring.tree.init" . | nindent 6 }}
+      containers:
+        # The first container is the one that `kubectl exec` takes, and this one has the digest.
+        - name: agent
+          {{- include "twinring.image" . | nindent 10 }}
+          command: [twinring-agent, -c, /config/agent.yml, "--source=$(TWINRING_SOURCE)", "--id=$(POD_NAME)"]
+          env:
+            {{- include "twinring.tree.env" . | nindent 12 }}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          ports:
+            - {name: agent-metrics, containerPort: 9151}
+          livenessProbe:
+            httpGet: {path: /healthz, port: agent-metrics}
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.agent.resources }}
+          volumeMounts:
+            {{- include "twinring.tree.mounts" . | nindent 12 }}
+            - {name: config, mountPath: /config, readOnly: true}
+            - {name: run, mountPath: /run/twinring}
+            - {name: state, mountPath: /var/lib/twinring}
+        - name: proxy
+          {{- include "twinring.image" . | nindent 10 }}
+          command: [twinring-proxy, -c, /config/proxy.yml]
+          env: {{ toJson .Values.env }}
+          ports:
+            {{- range $pool, $values := $pools }}
+            - {name: {{ quote $pool }}, containerPort: {{ int $values.port }}}
+            {{- end }}
+            - {name: proxy-metrics, containerPort: 9150}
+          readinessProbe:
+            httpGet: {path: /readyz, port: proxy-metrics}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: proxy-metrics}
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.proxy.resources }}
+          volumeMounts:
+            - {name: config, mountPath: /config, readOnly: true}
+            - {name: run, mountPath: /run/twinring}
+            {{- range .Values.volumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        {{- include "twinring.tree.volumes" (list . false) | nindent 8 }}
+        - name: config
+          configMap: {name: {{ quote $name }}}
+        - {name: run, emptyDir: {}}
+        - {name: state, emptyDir: {}}
+---
+apiVersion: v1
+kind: Service
+metadata: {{- include "twinring.metadata" (list . $name "proxy") | nindent 2 }}
+spec:
+  selector: {{- include "twinring.selector" (list . "proxy") | nindent 4 }}
+  internalTrafficPolicy: Local
+  ports:
+    {{- range $pool, $values := $pools }}
+    - {name: {{ quote $pool }}, port: {{ int $values.port }}, targetPort: {{ quote $pool }}}
+    {{- end }}

@@ -1,0 +1,89 @@
+{{- range $pool, $values := include "twinring.pools" . | fromYaml }}
+{{- if eq $values.type "redis" }}
+{{- $service := print (include "twinring.name" $) "-" $pool }}
+---
+apiVersion: v1
+kind: Service
+metadata: {{- include "twinring.metadata" (list $ $service $pool) | nindent 2 }}
+spec:
+  clusterIP: None
+  # A copy gets in step, and so ready, only after the coordinator has reached it by its name.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "twinring.release" $ | nindent 4 }}
+    twinring/store: {{ quote $pool }}
+  ports:
+    - {name: redis, port: 6379}
+{{- range $shard := until (int $values.shards) }}
+{{- $name := print $service "-" $shard }}
+{{- $component := print $pool "-" $shard }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{- include "twinring.metadata" (list $ $name $component) | nindent 2 }}
+spec:
+  serviceName: {{ quote $service }}
+  replicas: {{ int $values.copies }}
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "twinring.selector" (list $ $component) | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "twinring.selector" (list $ $component) | nindent 8 }}
+        twinring/store: {{ quote $pool }}
+      annotations: {{ toJson $values.podAnnotations }}
+    spec:
+      terminationGracePeriodSeconds: 120
+      {{- include "twinring.pod" (list $ 999) | nindent 6 }}
+      {{- include "twinring.placement" (list $ $values) | nindent 6 }}
+      {{- include "twinring.spread" (list $ $component) | nindent 6 }}
+      {{- include "twinring.tree.init" $ | nindent 6 }}
+      containers:
+        - name: redis
+          image: {{ quote $values.image }}
+          # It starts as a replica of nobody; the coordinator gives it its role.
+          command: {{ concat (splitList " " (printf "redis-server --dir /data --appendonly yes --protected-mode no --replicaof 127.0.0.1 0 --repl-diskless-sync-delay 0 --maxmemory %dmb" (int $values.memoryMb))) $values.args | toStrings | toJson }}
+          ports:
+            - {name: redis, containerPort: 6379}
+          lifecycle:
+            preStop:
+              exec:
+                command: [sh, -c, "until [ -e /var/tmp/handed-over ]; do sleep 0.2; done"]
+          {{- include "twinring.resources" (list $values (add (mul $values.memoryMb 2) 64)) | nindent 10 }}
+          {{- include "twinring.restricted" $ | nindent 10 }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: temporary, mountPath: /var/tmp}
+        # It holds a roll until this copy is in step, and promotes another before a primary ends.
+        - name: role
+          {{- include "twinring.image" $ | nindent 10 }}
+          command: [sh, -c, "rm -f /var/tmp/handed-over; trap exit TERM; sleep infinity & wait"]
+          env: {{- include "twinring.tree.env" $ | nindent 12 }}
+          readinessProbe:
+            exec:
+              command: [sh, -c, 'twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379"']
+            periodSeconds: 3
+            timeoutSeconds: 8
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - |
+                    for try in 1 2 3 4 5; do
+                      twinringctl --timeout 2 promote --wait {{ $pool }} shard-{{ $shard }} \
+                        --if-primary "$(hostname).{{ $service }}:6379" && break
+                      sleep 2
+                    done
+                    touch /var/tmp/handed-over
+          {{- include "twinring.tree.resources" $ | nindent 10 }}
+          volumeMounts: {{- include "twinring.tree.mounts" $ | nindent 12 }}
+      volumes: {{- include "twinring.tree.volumes" (list $ false) | nindent 8 }}
+  {{- include "twinring.claim" $values | nindent 2 }}
+---
+{{ include "twinring.budget" (list $ $name $component) }}
+{{- end }}
+{{- end }}
+{{- end }}

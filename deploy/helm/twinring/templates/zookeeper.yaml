@@ -1,0 +1,79 @@
+{{- if not .Values.zookeeper.source }}
+{{- $name := print (include "twinring.name" .) "-zookeeper" }}
+{{- $values := .Values.zookeeper }}
+{{- $file := list "dataDir=/data" "clientPort=2181" "tickTime=2000" "initLimit=10" "syncLimit=5" "maxClientCnxns=0" "admin.enableServer=false" "autopurge.purgeInterval=1" "quorumListenOnAllIPs=true" }}
+{{- range $i := until (int $values.replicas) }}
+{{- $file = append $file (printf "server.%d=%s-%d.%s:2888:3888" (add1 $i) $name $i $name) }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "twinring.metadata" (list . $name "zookeeper") | nindent 2 }}
+data:
+  zoo.cfg: | {{- join "\n" $file | nindent 4 }}
+---
+apiVersion: v1
+kind: Service
+metadata: {{- include "twinring.metadata" (list . $name "zookeeper") | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true    # the servers are ready only when they have found each other
+  selector: {{- include "twinring.selector" (list . "zookeeper") | nindent 4 }}
+  ports:
+    - {name: client, port: 2181}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{- include "twinring.metadata" (list . $name "zookeeper") | nindent 2 }}
+spec:
+  serviceName: {{ quote $name }}
+  replicas: {{ int $values.replicas }}
+  podManagementPolicy: Parallel
+  minReadySeconds: 40               # DNS may need 30 s to tell the others a new address
+  selector:
+    matchLabels: {{- include "twinring.selector" (list . "zookeeper") | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "twinring.selector" (list . "zookeeper") | nindent 8 }}
+      annotations: {{ merge (dict "checksum/files" (toJson $file | sha256sum)) $values.podAnnotations | toJson }}
+    spec:
+      {{- include "twinring.pod" (list . 1000) | nindent 6 }}
+      {{- include "twinring.placement" (list . $values) | nindent 6 }}
+      {{- include "twinring.spread" (list . "zookeeper") | nindent 6 }}
+      containers:
+        - name: zookeeper
+          image: {{ quote $values.image }}
+          command:
+            - bash
+            - -ec
+            - |
+              expr "${HOSTNAME##*-}" + 1 >/data/myid
+              exec zkServer.sh start-foreground /config/zoo.cfg
+          env:
+            - {name: ZK_SERVER_HEAP, value: "{{ int $values.heapMb }}"}
+            - {name: ZOO_LOG_DIR, value: /tmp}
+            - {name: JMXDISABLE, value: "true"}
+            # Java must not add its own cache to that of the cluster's DNS.
+            - {name: JVMFLAGS, value: "-Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=1 -Dzookeeper.electionPortBindRetry=0"}
+          ports:
+            - {name: client, containerPort: 2181}
+            - {name: quorum, containerPort: 2888}
+            - {name: election, containerPort: 3888}
+          readinessProbe:
+            exec:
+              command: [bash, -c, "exec 3<>/dev/tcp/127.0.0.1/2181 && echo srvr >&3 && grep -q ^Mode: <&3"]
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources: {{ toJson $values.resources }}
+          {{- include "twinring.restricted" . | nindent 10 }}
+          volumeMounts:
+            - {name: config, mountPath: /config, readOnly: true}
+            - {name: data, mountPath: /data}
+            - {name: temporary, mountPath: /tmp}
+      volumes:
+        - name: config
+          configMap: {name: {{ quote $name }}}
+        - {name: temporary, emptyDir: {}}
+  {{- include "twinring.claim" $values | nindent 2 }}
+---
+{{ include "twinring.budget" (list . $name "zookeeper") }}
+{{- end }}

@@ -1,0 +1,116 @@
+# The manual's page on Kubernetes explains the chart. values.schema.json checks these values.
+
+image:
+  repository: twinring
+  tag: ""                           # default: the chart's version
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The name of the proxies' Service, and the beginning of all other names. Default: RELEASE-twinring,
+# or RELEASE if that has "twinring" in it.
+fullnameOverride: ""
+
+# Applications reach each pool at the Service, on the pool's `port`. `cache: null` removes this one.
+#
+#   type: memcached   a cache on servers that the chart runs
+#   type: redis       a store with replicas, on servers that the chart runs
+#   type: external    your own servers: `spec` has `servers` or `dns`
+#
+# `spec` takes all options of a pool. A pool may also set any value of its type's section below,
+# such as `replicas`.
+pools:
+  cache:
+    type: memcached
+    port: 11211
+    spec: {}
+
+memcached:
+  image: memcached:1.6
+  replicas: 3
+  memoryMb: 512                     # for the items of each server
+  args: []
+  # A pod that ends waits at most this long for its keys to move.
+  terminationGracePeriodSeconds: 900
+  # A roll waits this long before it ends the next pod. DNS may need 30 s to name a new pod.
+  minReadySeconds: 60
+  resources:                        # the memory follows memoryMb, unless you set it here
+    requests: {cpu: 100m}
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+redis:
+  image: redis:7.4
+  shards: 1                         # keys move when this changes
+  copies: 2                         # of each shard: one primary, and its replicas
+  memoryMb: 512                     # maxmemory of each copy
+  args: []
+  storage: 4Gi
+  storageClassName: ""              # default: that of the cluster
+  resources:                        # the memory follows memoryMb, unless you set it here
+    requests: {cpu: 100m}
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+zookeeper:
+  # Your own ZooKeeper, as zk:HOST:PORT,HOST:PORT/CHROOT. The chart then runs none.
+  source: ""
+  # A Secret whose key `digest` has USER:PASSWORD. It closes the tree. Default: the chart makes one.
+  # Name your own where `helm template` renders the chart, as with Argo CD.
+  existingSecret: ""
+  image: zookeeper:3.9
+  replicas: 3
+  heapMb: 256
+  storage: 2Gi
+  storageClassName: ""
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+# The pod on each node, with a proxy and an agent.
+proxy:
+  options:                          # the section `proxy` of its file
+    threads: 2
+    shutdown_delay_ms: 10000        # after TERM: not ready, but still serving
+    shutdown_timeout_ms: 10000      # then open requests finish
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
+  nodeSelector: {}
+  tolerations:                      # an application reaches only the proxy of its own node
+    - operator: Exists
+  podAnnotations: {}
+agent:
+  options:                          # its file
+    deregister_after_ms: 300000     # for pods that are killed, and nodes that are gone
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 1Gi}
+
+# For passwords and certificates of your own servers. Each container of Twinring gets these.
+env: []
+volumes: []
+volumeMounts: []
+
+priorityClass:
+  name: ""                          # an existing class; default: the chart makes one
+  value: 1000000
+
+networkPolicy:
+  enabled: true
+  clients:                          # who may use the pools; default: the pods of this namespace
+    - podSelector: {}
+  monitors:                         # who may read the metrics and the web page
+    - podSelector: {}
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}
+
+monitoring:
+  podMonitor: false                 # needs the Prometheus Operator
+  alerts: false                     # needs it, too
+  dashboards: false                 # a ConfigMap for Grafana's sidecar
+  labels: {}                        # of all three, so that Prometheus selects them
