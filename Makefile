@@ -160,6 +160,10 @@ check-long: ## the other tests, in parts of at most 20 minutes; goes on where it
 .PHONY: check-servers
 check-servers: all ## ring changes over each server program, and mixed, and a Redis Cluster of each; SERVERS='PATH PATH ...'
 	@MODE=$(MODE) SERVERS='$(SERVERS)' tests/check_servers.sh
+.PHONY: check-kubernetes
+check-kubernetes: all ## the chart and the manifests on a real control plane, which it fetches; needs root; PYTEST_ARGS='-k roll' picks some
+	@deploy/install-deps.sh check && tests/kubernetes/fetch.sh
+	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -v tests/kubernetes $(PYTEST_ARGS)
 .PHONY: check-alerts
 check-alerts: all ## metrics, alerts and dashboards with a real Prometheus, whose package it installs
 	@deploy/install-deps.sh alerts
