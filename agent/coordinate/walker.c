@@ -447,6 +447,7 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.emptied = sources_are_emptied(mp, false),
 	};
 	f->marking = redis && jobs_marking(k->jobs);
+	f->lacks_room = jobs_lack_room(k->jobs);
 	bool unknown;
 	f->keys_left = jobs_keys_left(k->jobs, &unknown) > 0;
 	memcpy(f->phases, t->rules.phases, sizeof(f->phases));

@@ -191,6 +191,14 @@ struct node_checkpoint {
 	struct name_queue to_drop, to_free; /* as a source; as a target */
 };
 
+/* A target's state in mover_room.c. */
+struct node_room {
+	struct redis_memory memory;
+	uint64_t looked_us;
+	double added_bytes; /* a guess: of the keys since that look */
+	bool is_looking;
+};
+
 /* One key that is being worked on. */
 struct mover_key {
 	LIST_ENTRY(mover_key) link;   /* of src->busy */
@@ -289,6 +297,7 @@ struct mover_node {
 	struct mover_rate rate;
 	struct mover_half_copies half_copies;
 	struct node_checkpoint checkpoint;
+	struct node_room room;
 	struct mover_batch batches[BATCH_STEPS];
 	bool has_listed_last;		   /* no batch was sent since the last SCAN */
 	LIST_HEAD(, mover_script) scripts; /* see mover_script.h */
@@ -397,6 +406,7 @@ struct mover {
 	bool keeps_both;
 	enum mover_stage stage;
 	struct mover_checkpoint checkpoint;
+	bool lacks_room; /* see mover_room.h */
 	char *mark;
 	uint64_t move_max_bytes;
 	struct mover_limits limits;

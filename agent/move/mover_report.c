@@ -88,6 +88,7 @@ void mover_progress(const struct mover *m, struct mover_progress *out)
 	}
 	out->share = keys > 0 ? done / keys : 0;
 	out->checked = m->tally.checked;
+	out->lacks_room = m->lacks_room;
 	mover_count_left(m, out);
 }
 

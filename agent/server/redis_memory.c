@@ -7,6 +7,8 @@
 #include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/redis_tags.h"
 
+enum { FILL_PERCENT = 95 };
+
 static uint64_t number_of(struct slice info, const char *name)
 {
 	uint64_t number;
@@ -48,14 +50,22 @@ void redis_memory_read(struct redis_memory *m, struct slice reply)
 	const uint64_t own_bytes = number_of(info, "used_memory_startup") +
 				   number_of(info, "mem_clients_normal") +
 				   number_of(info, "mem_replication_backlog");
-	double all_keys = 0;
+	double all_keys = 0, expiring_keys = 0;
 	m->keys = 0;
 	for (struct info_database db; redis_info_next_database(&info, &db);) {
 		all_keys += (double)db.keys;
+		expiring_keys += (double)db.expires;
 		if (db.number == m->database) m->keys = db.keys;
 	}
+	m->evicts_most =
+	    slice_begins(policy, SLICE("allkeys")) || (m->evicts && expiring_keys > all_keys / 2);
 	const double part = m->keys > 0 ? (double)m->keys / all_keys : 0;
 	m->data_bytes = (uint64_t)((double)less(m->used_bytes, own_bytes) * part);
+}
+
+uint64_t redis_memory_fill_limit(const struct redis_memory *m)
+{
+	return m->evicts_most ? 0 : m->limit_bytes / 100 * FILL_PERCENT;
 }
 
 static void memory_on_info(void *ctx, const struct server_answer *a)

@@ -18,6 +18,7 @@ struct redis_memory {
 	uint64_t used_bytes;  /* as it counts them against maxmemory */
 	uint64_t limit_bytes; /* maxmemory; 0: none */
 	bool evicts;	      /* its maxmemory-policy is not noeviction */
+	bool evicts_most;     /* ... and covers most of its keys; needs the whole INFO */
 	/* Of the pool's database. */
 	uint64_t keys, data_bytes;
 	uint32_t name_bytes; /* of a key, on average */
@@ -40,5 +41,7 @@ void redis_memory_ask(struct redis_memory *m, struct server_conn *c);
 void redis_memory_ask_again(struct redis_memory *m, struct server_conn *c);
 /* Take what an answer to INFO tells. `INFO memory` tells the use, the limit and `evicts`. */
 void redis_memory_read(struct redis_memory *m, struct slice reply);
+/* How far a move may fill a cache's server, so that it still takes writes. 0: there is no limit. */
+uint64_t redis_memory_fill_limit(const struct redis_memory *m);
 
 #endif

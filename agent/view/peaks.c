@@ -146,7 +146,8 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 			  .limit_bytes = m->limit_bytes,
 			  .needed_bytes = (uint64_t)ceil(needed * advice_factor / MIB) * MIB };
 	if (m->limit_bytes == 0 || needed <= (double)m->limit_bytes) p.verdict = PEAK_FITS;
-	else if (!q->is_store) p.verdict = gains ? PEAK_EVICTS : PEAK_FITS;
+	else if (!q->is_store)
+		p.verdict = !gains ? PEAK_FITS : m->evicts ? PEAK_EVICTS : PEAK_GIVES_UP;
 	else p.verdict = (gains || m->evicts) && !q->is_abort ? PEAK_LACKS_ROOM : PEAK_FULL;
 	if (!q->is_store && m->limit_bytes > 0 && p.peak_bytes > m->limit_bytes)
 		p.peak_bytes = m->limit_bytes;
@@ -187,6 +188,7 @@ void peak_text(const struct peak *p, struct scratch *out)
 		[PEAK_LACKS_ROOM] = "has too little memory for this change",
 		[PEAK_FULL] = "may refuse writes until the change is over, or evict keys",
 		[PEAK_EVICTS] = "will evict keys",
+		[PEAK_GIVES_UP] = "cannot evict, so some keys will be given up",
 	};
 	scratch_printf(out, "%.60s (%.80s:%u) %s: it needs maxmemory %llumb, and has %.1fmb",
 		       p->server->ring_name, p->server->endpoint.host, p->server->endpoint.port,

@@ -22,6 +22,7 @@ enum peak_verdict {
 	PEAK_LACKS_ROOM, /* a store's server gains keys, or would evict some: the change waits */
 	PEAK_FULL,	 /* any other server of a store: the change is its cure, and goes on */
 	PEAK_EVICTS,	 /* a cache */
+	PEAK_GIVES_UP,	 /* a cache whose server cannot evict */
 };
 
 struct peak {

@@ -49,7 +49,7 @@ struct job {
 	uint32_t big_tries; /* in a row that ended with keys that cannot be moved */
 	bool met_big;	    /* this one has met such a key                         */
 	uint64_t left;	    /* what its movers said last: see jobs_keys_left()     */
-	bool left_known;
+	bool left_known, lacks_room;
 	json_t *swept; /* ... and see jobs_has_swept()                        */
 	uint32_t told_count;
 	uint64_t told[BIGS_TOLD_MAX]; /* hashes of such keys that were reported */
@@ -105,6 +105,7 @@ static void job_note_mover(struct job *b)
 	struct mover_progress p;
 	if (!b->mover) return;
 	mover_progress(b->mover, &p);
+	b->lacks_room |= p.lacks_room;
 	if (p.unknown == 0 || !b->left_known) {
 		b->left = p.left;
 		b->left_known = p.unknown == 0;
@@ -656,7 +657,7 @@ static void job_set(struct job *b, const char *about)
 	b->why[0] = b->silent[0] = 0;
 	b->big_tries = b->told_count = 0;
 	b->left = 0;
-	b->left_known = false;
+	b->left_known = b->lacks_room = false;
 	json_object_clear(b->swept);
 	snprintf(b->about, sizeof(b->about), "%s", about);
 }
@@ -862,6 +863,11 @@ uint64_t jobs_keys_left(struct jobs *j, bool *unknown_out)
 	job_note_mover(b);
 	*unknown_out = !b->left_known;
 	return b->left;
+}
+
+bool jobs_lack_room(const struct jobs *j)
+{
+	return j->job[JOB_MOVE].lacks_room;
 }
 
 uint64_t jobs_keys_only_at(const struct jobs *j, const char *server)

@@ -87,6 +87,8 @@ void jobs_progress(const struct jobs *j, struct progress_facts *out);
 /* JOB_MOVE: about how many keys are not moved. *unknown_out: some servers were never listed, so
  * that their keys are missing from that number. */
 uint64_t jobs_keys_left(struct jobs *j, bool *unknown_out);
+/* JOB_MOVE of a cache has stopped, because a target is nearly full and cannot evict. */
+bool jobs_lack_room(const struct jobs *j);
 /* While the mover runs: about how many of its keys are lost with this member. */
 uint64_t jobs_keys_only_at(const struct jobs *j, const char *server);
 /* JOB_SWEEP: has this source, by its ring name, no old copies any more? */

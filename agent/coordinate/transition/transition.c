@@ -285,7 +285,8 @@ static bool moved(const struct transition_facts *f, struct transition_choice *c)
 	if (f->cold) return true;
 	bool done = f->jobs[JOB_MOVE] == JOB_DONE;
 	/* `marking`: it has given up already, and the mover would be refused. */
-	bool leaves_keys = done ? f->keys_left : f->marking || gives_up(f, c, WISH_SKIP_MOVE);
+	bool leaves_keys =
+	    done ? f->keys_left : f->marking || f->lacks_room || gives_up(f, c, WISH_SKIP_MOVE);
 	if (leaves_keys) return !f->paused && imports_are_stopped(f, c);
 	return job_done(f, c, JOB_MOVE, WAIT_MOVE);
 }
@@ -299,6 +300,7 @@ static const char *why_moved(const struct transition_facts *f, const char *done)
 	if (f->cold)
 		return "no key is moved: a server lacks meta commands or cas, or a host is silent";
 	if (f->wish == WISH_SKIP_MOVE) return "an operator gives up the keys that are not moved";
+	if (f->lacks_room) return "a server is nearly full, and cannot evict";
 	return "the mover has made no progress for dual_max_ms";
 }
 

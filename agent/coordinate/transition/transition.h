@@ -164,9 +164,10 @@ struct transition_facts {
 	bool restored;	 /* the old ring is wanted again                             */
 	enum transition_wish wish;
 	enum job_state jobs[TRANSITION_JOB_MAX];
-	bool cold;	/* a memcached lacks meta commands or cas: nothing is copied */
-	bool keys_left; /* JOB_MOVE is done, but some keys had to stay at their sources */
-	bool emptied;	/* each source is swept, or was emptied: see `empty_sources` */
+	bool cold;	 /* a memcached lacks meta commands or cas: nothing is copied */
+	bool lacks_room; /* see jobs_lack_room() */
+	bool keys_left;	 /* JOB_MOVE is done, but some keys had to stay at their sources */
+	bool emptied;	 /* each source is swept, or was emptied: see `empty_sources` */
 	bool marking; /* JOB_MARK has begun in this step: some servers may have its mark already */
 	/* Time, all in ms. */
 	uint64_t step_ms;    /* since this step was first seen                        */

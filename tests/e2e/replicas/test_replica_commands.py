@@ -209,6 +209,8 @@ def test_a_server_moves_to_another_redis_by_way_of_a_replica(world):
     assert "is no copy of s0" in tree.refuses("promote", "p", "s0", "127.0.0.1:1")
     assert "already" in tree.ctl("promote", "p", "s0", old.text)
     tree.ctl("promote", "p", "s0", "--dry-run")
+    assert "is no copy of s0" in tree.refuses("promote", "p", "s0", "--if-primary", "127.0.0.1:1")
+    assert f"{old.text} is the primary" in tree.ctl("promote", "p", "s0", "--if-primary", new.text)
     assert not (tree.path / "pools/p/promote").exists()
     assert f"{new.text} is the primary of s0" in tree.ctl("promote", "p", "s0", "--wait")
     assert tree.server()["primary"] == new.text and tree.server()["term"] > server["term"]
@@ -218,6 +220,15 @@ def test_a_server_moves_to_another_redis_by_way_of_a_replica(world):
     assert tree.roles() == {new.text: "primary"}
     assert new.call("GET", "k") == b"$1\r\nv\r\n"
     tree.wait_good()
+
+
+def test_a_copy_that_stops_gives_up_its_role_once(world):
+    old, new = some_redis(world, 2)
+    tree = Tree(world, [entry("s0", old, new)]).start()
+    for _ in range(2):
+        said = tree.ctl("promote", "p", "s0", "--wait", "--if-primary", old.text)
+        assert f"{new.text} is the primary of s0" in said
+    assert tree.metric("promotions_total") == [1]
 
 
 def test_status_gives_the_command_when_nobody_can_be_promoted(world):

@@ -130,6 +130,21 @@ def test_a_cache_never_waits(world):
     pool.wait_at_rest()
 
 
+@pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
+def test_a_cache_that_cannot_evict_gives_up_keys_and_takes_writes(world, policy):
+    pool, old, new = filled_pool(world, "cache")
+    assert new.call("CONFIG", "SET", "maxmemory-policy", policy) == OK
+    limit(new, info(old, "used_memory") * 3 // 4)
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: "keys given up" in pool.ctl("log"), "the end of the move")
+    pool.wait_at_rest()
+    assert "cannot evict" in pool.ctl("log")
+    assert b"errorstat_OOM" not in new.call("INFO", "errorstats")
+    assert KEYS // 5 < decode(new.call("DBSIZE")) < KEYS
+    assert set(client.resp_all([("SET", f"new{i}", "v") for i in range(500)])) == {OK}
+
+
 def test_an_abort_that_does_not_fit_is_warned_of(world):
     pool, old, new = filled_pool(world, moving={"keys_per_s": 500})
     pool.begin("replace", "p", "s0", new.text)
