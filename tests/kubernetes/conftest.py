@@ -4,10 +4,18 @@ import contextlib
 import shutil
 import tempfile
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
 from kubelab.lab import Lab
+
+_kept: list[str] = []
+
+
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    for line in _kept:
+        terminalreporter.write_line(line)
 
 
 @contextlib.contextmanager
@@ -26,7 +34,7 @@ def _running_lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
     finally:
         lab.stop()
     if has_failed:
-        print(f"The logs of the lab are in {lab.folder}")
+        _kept.append(f"{request.node.name}: the logs of its lab are in {lab.folder}")
     else:
         shutil.rmtree(lab.folder)
     assert not lab.errors()

@@ -181,6 +181,25 @@ def test_a_drain_kills_what_outlasts_its_grace_period(module_lab):
     assert "still ran at the end of the grace" in lab.kubectl("events", "--for=pod/deaf-0")
 
 
+def test_an_ending_pod_is_still_probed_and_a_forced_deletion_kills_it(module_lab):
+    lab = module_lab
+    main = container(
+        "exec memcached -t 1", ports=[{"name": "cache", "containerPort": 11211}],
+        startupProbe={"tcpSocket": {"port": "cache"}, "periodSeconds": 1, "failureThreshold": 99},
+        readinessProbe={"exec": {"command": ["test", "!", "-e", "/dev/shm/ending"]},
+                        "periodSeconds": 1},
+        lifecycle={"preStop": {"exec": {"command": ["sh", "-c", ">/dev/shm/ending; sleep 600"]}}})
+    apply(lab, manifest("Pod", "slow", spec=pod_spec(main, terminationGracePeriodSeconds=600)))
+    wait_ready(lab, "slow")
+    with socket.create_connection((lab.get("pod", "slow")["status"]["podIP"], 11211), 60) as client:
+        lab.kubectl("delete", "pod", "slow", "--wait=false")
+        lab.kubectl("wait", "pod", "slow", "--for=condition=Ready=false", "--timeout=60s")
+        client.sendall(b"mn\r\n")
+        assert client.recv(10) == b"MN\r\n"
+        lab.kubectl("delete", "pod", "slow", "--grace-period=0", "--force")
+        assert client.recv(10) == b""
+
+
 def test_helm_runs_hooks_and_tests_in_another_namespace(module_lab, tmp_path):
     lab = module_lab
     hook = manifest("Job", "hook", spec={"template": {"spec": pod_spec(

@@ -13,7 +13,7 @@ from . import linux
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # Each image has the programs of these packages, as debian:slim does. So none has curl or ps.
 BASE_PACKAGES = ("bash dash coreutils debianutils diffutils findutils grep gzip hostname libc-bin "
-                 "mawk perl-base sed tar util-linux").split()
+                 "mawk perl-base sed sysvinit-utils tar util-linux").split()
 HOST = "/.host"  # where a container has this machine's /usr; it is not on the PATH
 SMALL_JVM = ("-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Xms16m "
              "-XX:CompileThresholdScaling=5")

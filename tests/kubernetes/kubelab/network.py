@@ -24,7 +24,7 @@ def node_address(node: str) -> str:
 
 def resolv_conf(namespace: str, options: dict[str, str | None]) -> str:
     words = [name if value is None else f"{name}:{value}"
-             for name, value in {"ndots": "5", **options}.items()]
+             for name, value in ({"ndots": "5"} | options).items()]
     return (f"search {namespace}.svc.cluster.local svc.cluster.local cluster.local\n"
             f"nameserver {DNS}\noptions {' '.join(words)}\n")
 

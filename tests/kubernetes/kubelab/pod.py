@@ -16,7 +16,7 @@ from .sources import ConfigError
 from .status import Status
 from .supported import unknown_fields
 
-# After the last container has ended, the pod's ports refuse for so long. Then its address is silent.
+# After its last container has ended, a pod's ports refuse for so long. Then its address is silent.
 TEARDOWN_SECONDS = 0.5
 
 
@@ -49,7 +49,9 @@ class Pod:
         if any(pod["spec"].get(key) != self.spec.get(key) for key in
                ("containers", "initContainers", "ephemeralContainers", "activeDeadlineSeconds")):
             logging.error("pod %s: the lab cannot change a pod that runs", self.name)
-        self.object["metadata"] = pod["metadata"]
+        old, self.object["metadata"] = self.object["metadata"], pod["metadata"]
+        if any(old.get(key) != pod["metadata"].get(key) for key in ("labels", "annotations")):
+            self.update_volumes()
         if "deletionTimestamp" in pod["metadata"]:
             self.delete(pod["metadata"]["deletionGracePeriodSeconds"])
 
@@ -93,8 +95,8 @@ class Pod:
                 "metadata": {"generateName": f"{self.name}-"}, "type": "Warning", "reason": reason,
                 "message": message, "firstTimestamp": now(), "lastTimestamp": now(), "count": 1,
                 "source": {"component": "kubelet"},
-                "involvedObject": {"kind": "Pod", "namespace": self.namespace, "name": self.name,
-                                   "uid": self.uid}})
+                "involvedObject": {"apiVersion": "v1", "kind": "Pod", "namespace": self.namespace,
+                                   "name": self.name, "uid": self.uid}})
 
     @contextlib.contextmanager
     def _unless_gone(self) -> Iterator[None]:

@@ -37,8 +37,8 @@ class Sources:
             if reference.get("optional"):
                 return {}
             raise ConfigError(f'{kind} "{name}" not found')
-        decode = base64.b64decode if kind == "secret" else str.encode
-        data = {key: decode(text) for key, text in found.get("data", {}).items()}
+        data = {key: base64.b64decode(text) if kind == "secret" else text.encode()
+                for key, text in found.get("data", {}).items()}
         data |= {key: base64.b64decode(text) for key, text in found.get("binaryData", {}).items()}
         for key in keys:
             if key not in data and not reference.get("optional"):

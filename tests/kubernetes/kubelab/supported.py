@@ -14,8 +14,8 @@ def _any(names: str) -> Json:
     return dict.fromkeys(names.split(), ANY)
 
 
-ACTION = {"exec": ANY, "tcpSocket": _any("port"),
-          "httpGet": {**_any("path port httpHeaders"), "scheme": ("HTTP",)}}
+ACTION: Json = {"exec": ANY, "tcpSocket": _any("port"),
+                "httpGet": {**_any("path port httpHeaders"), "scheme": ("HTTP",)}}
 PROBE = {**ACTION, **_any("initialDelaySeconds periodSeconds timeoutSeconds successThreshold "
                           "failureThreshold")}
 HOOK = {**ACTION, "sleep": ANY}
