@@ -163,7 +163,7 @@ check-servers: all ## ring changes over each server program, and mixed, and a Re
 .PHONY: check-kubernetes
 check-kubernetes: all ## the chart and the manifests on a real control plane, which it fetches; needs root; PYTEST_ARGS='-k roll' picks some
 	@deploy/install-deps.sh check && tests/kubernetes/fetch.sh
-	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -v tests/kubernetes $(PYTEST_ARGS)
+	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -v -rP -n 4 --dist loadfile tests/kubernetes $(PYTEST_ARGS)
 .PHONY: check-alerts
 check-alerts: all ## metrics, alerts and dashboards with a real Prometheus, whose package it installs
 	@deploy/install-deps.sh alerts

@@ -56,6 +56,16 @@ def test_manifests_are_consistent_and_want_no_privileges(name):
         assert agent_ms < 1000 * pod["terminationGracePeriodSeconds"]
 
 
+def test_the_chart_has_the_version_and_the_hook_of_the_manifests():
+    chart = env.ROOT / "deploy/helm/twinring"
+    about = yaml.safe_load((chart / "Chart.yaml").read_text())
+    version = re.search(r"^VERSION := (.*)", (env.ROOT / "Makefile").read_text(), re.M)[1]
+    assert about["version"] == about["appVersion"] == version
+    server, = documents("memcached.yaml")["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+    script = server["lifecycle"]["preStop"]["exec"]["command"][2]
+    assert (chart / "files/hand-over.sh").read_text().endswith(script)
+
+
 def test_the_image_has_every_program_and_name(tmp_path):
     assert all(f"/deb/{program}_*.deb" in DOCKERFILE for program in PROGRAMS)
     assert "ca-certificates" in DOCKERFILE.split("\nFROM ")[-1]

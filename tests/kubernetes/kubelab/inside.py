@@ -30,7 +30,7 @@ def _set_up_network(folder: Path) -> None:
     (folder / "resolv.conf").write_text(network.resolv_conf("default", {}))
     linux.bind(folder / "resolv.conf", Path("/etc/resolv.conf"))
     for node in network.NODES:
-        clients = network.Sandbox(node, node)
+        clients = network.Sandbox(node, node, {})
         linux.bind(Path(f"/proc/{clients.pid}/ns/net"), node_network_file(folder, node))
 
 

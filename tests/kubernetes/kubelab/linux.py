@@ -5,7 +5,9 @@ a thread that ends afterwards, and a container is a direct child of the kubelet.
 """
 
 import ctypes
+import errno
 import os
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -69,7 +71,14 @@ def bind(source: Path, target: Path, *, read_only: bool = False) -> None:
 
 
 def make_read_only(target: str | Path) -> None:
-    mount("", target, MS_REMOUNT | MS_BIND | MS_RDONLY)
+    """A child that another thread has just forked can still hold a file that we wrote there."""
+    for tries_left in reversed(range(200)):
+        try:
+            return mount("", target, MS_REMOUNT | MS_BIND | MS_RDONLY)
+        except OSError as error:
+            if error.errno != errno.EBUSY or tries_left == 0:
+                raise
+            time.sleep(0.05)
 
 
 def change_root(root: Path) -> None:

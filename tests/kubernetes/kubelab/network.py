@@ -54,7 +54,7 @@ class Sandbox:
     """The namespaces of a pod, with an address that no pod had before. An idle process holds them,
     and is process 1 for containers that share their processes."""
 
-    def __init__(self, node: str, hostname: str) -> None:
+    def __init__(self, node: str, hostname: str, sysctls: dict[str, int]) -> None:
         address = NODES[node][next(_hosts[node])]
         self.address = str(address)
         self.port = f"veth{int(address):x}"
@@ -69,6 +69,8 @@ class Sandbox:
             _ip("link set lo up", f"address add {address}/16 dev eth0", "link set eth0 up",
                 f"route add default via {GATEWAY}")
             _sysctl("ipv4/ip_unprivileged_port_start", 0)  # as containerd does
+            for name, value in sysctls.items():
+                _sysctl(name.removeprefix("net.").replace(".", "/"), value)
 
         self.holder = linux.in_thread(hold)
         self.pid = self.holder.pid

@@ -41,7 +41,9 @@ class PodSite:
         self.spec, self.folder = pod["spec"], folder
         namespace = pod["metadata"]["namespace"]
         self.hostname = self.spec.get("hostname") or pod["metadata"]["name"][:63].rstrip("-.")
-        self.sandbox = Sandbox(self.spec["nodeName"], self.hostname)
+        sysctls = self.spec.get("securityContext", {}).get("sysctls", [])
+        self.sandbox = Sandbox(self.spec["nodeName"], self.hostname,
+                               {entry["name"]: int(entry["value"]) for entry in sysctls})
         self.sources = Sources(api, pod, self.sandbox.address)
         self.volumes = Volumes(self.sources, folder / "volumes")
         names = self.hostname

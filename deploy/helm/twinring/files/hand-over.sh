@@ -1,3 +1,4 @@
+#!/bin/sh
 # Proxies and agents close their connections when the keys have moved. 2BCB is port 11211, and 01
 # an open connection. Without another pod in DNS, nobody can take the keys.
 idle=0

@@ -1,3 +1,4 @@
+#!/bin/sh
 # Makes the tree match the chart's values. The pools are in POOLS, and their specs in SPEC_NAME.
 #   check    before Helm changes anything
 #   apply    while Helm starts the pods, which are ready only when their pools exist

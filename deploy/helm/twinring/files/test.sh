@@ -1,3 +1,4 @@
+#!/bin/bash
 # Writes and reads a key in each pool, through the Service. The arguments are PROTOCOL:PORT.
 set -eu
 key=helm-test-$RANDOM

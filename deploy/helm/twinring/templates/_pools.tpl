@@ -8,7 +8,7 @@
   {{- if hasKey $ports $port }}{{ fail (printf "pools.%s.port: %s is the port of %s" $name $port (get $ports $port)) }}{{ end }}
   {{- $_ := set $ports $port (print "the pool " $name) }}
   {{- $spec := $given.spec | default dict }}
-  {{- $hasServers := or (hasKey $spec "servers") (hasKey $spec "dns") }}
+  {{- $hasServers := or (hasKey $spec "servers") (ne "" (print (dig "dns" "host" "" $spec) (dig "dns" "srv" "" $spec))) }}
   {{- if ne $hasServers (eq $pool.type "external") }}
     {{- fail (printf "pools.%s: for your own servers, set type to external, and spec.servers or spec.dns" $name) }}
   {{- end }}
@@ -24,6 +24,7 @@
 {{- define "twinring.spec.memcached" -}}
 hash: murmur
 max_shrink_percent: 100
+moving: {hold_park_ms: 5000}        # a write waits, also if ZooKeeper's disk is slow
 dns: {host: {{ first . | quote }}, port: 11211}
 {{- end }}
 

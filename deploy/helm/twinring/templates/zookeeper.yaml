@@ -1,9 +1,9 @@
 {{- if not .Values.zookeeper.source }}
 {{- $name := print (include "twinring.name" .) "-zookeeper" }}
 {{- $values := .Values.zookeeper }}
-{{- $file := list "dataDir=/data" "clientPort=2181" "tickTime=2000" "initLimit=10" "syncLimit=5" "maxClientCnxns=0" "admin.enableServer=false" "autopurge.purgeInterval=1" "quorumListenOnAllIPs=true" }}
+{{- $file := list "dataDir=/data" "clientPort=2181" "tickTime=2000" "initLimit=10" "syncLimit=5" "maxClientCnxns=0" "admin.enableServer=false" "autopurge.purgeInterval=1" }}
 {{- range $i := until (int $values.replicas) }}
-{{- $file = append $file (printf "server.%d=%s-%d.%s:2888:3888" (add1 $i) $name $i $name) }}
+{{- $file = append $file (printf "server.%d=%s-%d.DOMAIN:2888:3888" (add1 $i) $name $i) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
@@ -47,13 +47,16 @@ spec:
             - -ec
             - |
               expr "${HOSTNAME##*-}" + 1 >/data/myid
-              exec zkServer.sh start-foreground /config/zoo.cfg
+              # /etc/hosts has the pod's full name. DNS may still give the address of the old pod.
+              sed "s/DOMAIN/$(hostname -d)/" /config/zoo.cfg >/tmp/zoo.cfg
+              exec zkServer.sh start-foreground /tmp/zoo.cfg
           env:
             - {name: ZK_SERVER_HEAP, value: "{{ int $values.heapMb }}"}
             - {name: ZOO_LOG_DIR, value: /tmp}
             - {name: JMXDISABLE, value: "true"}
-            # Java must not add its own cache to that of the cluster's DNS.
-            - {name: JVMFLAGS, value: "-Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=1 -Dzookeeper.electionPortBindRetry=0"}
+            # A server must not wait long before it looks for the others again.
+            - name: JVMFLAGS
+              value: -Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=1 -Dzookeeper.fastleader.maxNotificationInterval=2000
           ports:
             - {name: client, containerPort: 2181}
             - {name: quorum, containerPort: 2888}

@@ -1,0 +1,138 @@
+"""Clients on each node that write and read through a Service, and check every answer."""
+
+import random
+import socket
+import threading
+import time
+from collections import Counter
+
+from kubelab.network import NODES
+
+
+class Connection:
+    """An error reply raises ValueError, and a closed connection ConnectionError."""
+
+    def __init__(self, address, is_redis):
+        self.socket, self.is_redis = socket.create_connection(address, 60), is_redis
+        self.file = self.socket.makefile("rb")
+
+    def close(self):
+        self.file.close()
+        self.socket.close()
+
+    def line(self):
+        line = self.file.readline().decode()
+        if not line.endswith("\r\n"):
+            raise ConnectionError("closed")
+        return line[:-2]
+
+    def ask(self, request, *beginnings):
+        self.socket.sendall(f"{request}\r\n".encode())
+        line = self.line()
+        if not line.startswith(beginnings):
+            raise ValueError(line)
+        return line
+
+    def set(self, key, value):
+        if self.is_redis:
+            self.ask(f"SET {key} {value}", "+OK")
+        else:
+            self.ask(f"set {key} 0 0 {len(value)}\r\n{value}", "STORED")
+
+    def get(self, key):
+        if self.is_redis:
+            return None if self.ask(f"GET {key}", "$") == "$-1" else self.line()
+        if self.ask(f"get {key}", "VALUE", "END") == "END":
+            return None
+        return (self.line(), self.line())[0]
+
+
+class Client(threading.Thread):
+    """It alone uses its keys. It writes only the first half, so the others must be moved."""
+
+    def __init__(self, address, is_redis, keys, padding):
+        super().__init__(daemon=True)
+        self.address, self.is_redis, self.keys, self.padding = address, is_redis, keys, padding
+        self.allowed = {}  # of each key: its value, and those of later writes that failed
+        self.lost, self.old, self.errors, self.counts = set(), set(), [], Counter()
+        self.connection, self.is_filled, self.ends = None, threading.Event(), threading.Event()
+
+    def write(self, key):
+        self.counts["writes"] += 1
+        value = f"{self.counts['writes']}{'x' * self.padding}"
+        self.allowed.setdefault(key, {None}).add(value)
+        self.connection.set(key, value)
+        self.allowed[key] = {value}
+
+    def read(self, key):
+        self.counts["reads"] += 1
+        value = self.connection.get(key)
+        if value not in self.allowed[key]:
+            (self.lost if value is None else self.old).add(key)
+
+    def attempt(self, action, key):
+        try:
+            self.connection = self.connection or Connection(self.address, self.is_redis)
+        except OSError as error:
+            self.errors.append(f"{time.strftime('%T')} connect: {error!r}")
+            return False
+        try:
+            action(key)
+            return True
+        except ConnectionError:
+            self.counts["closed"] += 1
+        except (ValueError, OSError) as error:
+            self.errors.append(f"{time.strftime('%T')} {action.__name__}: {error!r}")
+        self.connection.close()
+        self.connection = None
+        return False
+
+    def run(self):
+        for key in self.keys:
+            self.attempt(self.write, key)
+        self.is_filled.set()
+        while not self.ends.wait(0.01):
+            self.attempt(random.choice([self.read, self.write]),
+                         random.choice(self.keys[:len(self.keys) // 2]))
+        for key in self.keys:
+            if not any(self.attempt(self.read, key) for _ in range(2)):
+                self.lost.add(key)
+        if self.connection:
+            self.connection.close()
+
+
+class Load:
+    """Use it in a `with`. It ends with a read of each key."""
+
+    def __init__(self, lab, service, port, is_redis=False, keys=3000, padding=0):
+        self.lab, address = lab, (lab.address_of(service), port)
+        self.keys = [f"key:{i}" for i in range(keys)]
+        self.clients = [Client(address, is_redis, self.keys[i::len(NODES)], padding)
+                        for i in range(len(NODES))]
+
+    def __enter__(self):
+        for node, client in zip(NODES, self.clients):
+            with self.lab.network(node):
+                client.start()
+        assert all(client.is_filled.wait(600) for client in self.clients)
+        return self
+
+    def __exit__(self, *_):
+        for client in self.clients:
+            client.ends.set()
+        for client in self.clients:
+            client.join(600)
+            assert not client.is_alive()
+        self.lost = set().union(*(client.lost for client in self.clients))
+        self.old = set().union(*(client.old for client in self.clients))
+        self.errors = [error for client in self.clients for error in client.errors]
+        self.counts = sum((client.counts for client in self.clients), Counter())
+        print(f"{len(self.keys)} keys, {dict(self.counts)}: {len(self.lost)} lost, "
+              f"{len(self.old)} old, {len(self.errors)} errors")
+
+    def check(self, may_lose=(), closed=0):
+        """`closed`: how often a proxy may have closed a connection."""
+        assert not self.errors, self.errors[:10]
+        assert not self.old
+        assert len(self.lost - set(may_lose)) == 0
+        assert self.counts["closed"] <= closed

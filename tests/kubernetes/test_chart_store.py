@@ -1,0 +1,59 @@
+"""The chart's Redis store loses no acknowledged write."""
+
+import pytest
+
+from harness.env import wait_for
+from release import NAME, Release
+
+SHOP = f"{NAME}-shop"
+
+
+def values(**shop):
+    return {"pools": {"cache": None, "shop": {"type": "redis", "port": 6379, **shop}}}
+
+
+@pytest.fixture(scope="module")
+def release(module_lab):
+    return Release(module_lab).apply(values())
+
+
+def load_of(release):
+    return release.load(6379, is_redis=True)
+
+
+def test_a_roll(release):
+    before = {pod.uid for pod in release.servers(SHOP)}
+    with load_of(release) as load:
+        release.roll(f"statefulset/{SHOP}-0")
+    load.check()
+    assert not before & {pod.uid for pod in release.servers(SHOP)}
+    assert release.pool("shop")["replicated"]["shard-0"]["term"] > 1
+    release.assert_no_pod_was_killed()
+
+
+def test_more_shards_and_a_rollback(release):
+    with load_of(release) as load:
+        release.apply(values(shards=2))
+        wait_for(lambda: (pool := release.pool("shop"))["servers"] == 2 and not pool["transition"],
+                 300, "the second shard", every=2)
+        release.lab.helm("rollback", NAME, "--wait")
+        release.wait_ended()
+    load.check()
+    assert release.pool("shop")["servers"] == 1 and len(release.servers(SHOP)) == 2
+
+
+def test_a_roll_of_zookeeper(release):
+    with load_of(release) as load:
+        release.roll(f"statefulset/{NAME}-zookeeper")
+        release.ctl("replica", "protected", "--wait", "shop")
+    load.check()
+
+
+def test_a_new_release_goes_on_with_the_data(release):
+    lab = release.lab
+    lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
+    lab.helm("uninstall", NAME, "--wait")
+    release.wait_ended()
+    release.assert_no_pod_was_killed()
+    release.apply(values())
+    assert lab.run("redis-cli", "-h", NAME, "GET", "order") == "paid\n"
