@@ -26,9 +26,8 @@ bool mover_room_admits(struct mover_node *dst, size_t name_bytes)
 	if (!dst->conn || !server_conn_up(dst->conn)) return true;
 	/* Half of the room, as the sizes of the keys are only a guess. */
 	const double most = (double)redis_memory_fill_limit(&r->memory);
-	const bool must_look =
-	    r->looked_us == 0 ||
-	    (most > 0 && r->added_bytes > (most - (double)r->memory.used_bytes) / 2);
+	const double room = most - (double)r->memory.used_bytes;
+	const bool must_look = most > 0 && r->added_bytes > room / 2;
 	if (!r->is_looking && (must_look || clock_now_us() >= r->looked_us + LOOK_US)) {
 		r->is_looking = true;
 		server_conn_command(dst->conn, on_info, dst, "INFO");
