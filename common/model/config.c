@@ -175,6 +175,21 @@ static void config_read_proxy(struct config *c, const struct node *proxy, struct
 			       "'stats_interval_ms' has no effect: statistics are always current");
 }
 
+static void config_read_pools(struct config *c, const struct node *doc, const struct node *pools,
+			      struct report *r)
+{
+	static const char hint[] = "name the pools there; or, for an agent to send them, leave "
+				   "'pools' out and set 'control' in 'proxy'";
+	if (pools == NULL) {
+		if (c->proxy.control == NULL)
+			report_error(r, doc, AT_VALUE, "'pools' is missing: %s", hint);
+	} else if (pools->kind == NODE_NULL || (pools->kind == NODE_MAP && pools->count == 0)) {
+		report_error(r, pools, AT_KEY, "'pools' is empty: %s", hint);
+	} else {
+		topology_read_pools(c->topology, doc, pools, &dns_pool_settings, r);
+	}
+}
+
 /* The option's own default cannot change, because stored pools rely on it. */
 static void config_outlast_failovers(const struct config *c, const struct node *pools)
 {
@@ -202,8 +217,7 @@ void config_read_native(struct config *c, const struct node *doc, struct report 
 	if (proxy != NULL && settings_expect(proxy, NODE_MAP, "proxy", r))
 		config_read_proxy(c, proxy, r);
 	const struct node *pools = node_get(doc, "pools");
-	if (pools != NULL || c->proxy.control == NULL)
-		topology_read_pools(c->topology, doc, pools, &dns_pool_settings, r);
+	config_read_pools(c, doc, pools, r);
 	if (c->topology->pool_count > 0) config_outlast_failovers(c, pools);
 	dns_pools_read(&c->dns_pools, c->topology, pools, r);
 	typos_check_own_rack(c->topology, c->proxy.rack, proxy, r);

@@ -471,6 +471,13 @@ START_TEST(native_refusals)
 	parse_bad(NATIVE("tls: {ca: a, key: k}"), "f:2:45",
 		  "'certificate' and 'key' need each other");
 	parse_bad("pools: {a: {servers: [h:1]}}", "f:1:1", "'listeners' is missing");
+	ck_assert_int_eq(parse(LISTENERS), ERR_INVALID);
+	expect("f:1:1", "'pools' is missing: name the pools there; or, for an agent");
+	ck_assert_int_eq(parse(LISTENERS "pools:"), ERR_INVALID);
+	expect("f:2:1", "leave 'pools' out and set 'control' in 'proxy'");
+	ck_assert_int_eq(parse(LISTENERS "pools: {}"), ERR_INVALID);
+	expect("f:2:1", "'pools' is empty: name the pools there");
+	parse_good(LISTENERS "proxy: {control: /run/twinring/proxy.sock}");
 	parse_bad("[1]", "f:1:1", "must be a mapping, not a list");
 	parse_bad("", "f", "the file is empty");
 }
