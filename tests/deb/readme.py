@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """readme.py - the README in a clean Debian 12, as it stands: install, then each of its commands; and the
-demo, in another clean Debian.
+demo and the guide to a fleet, each in another clean Debian.
 
-    tests/deb/readme.py [install] [demo]        default: both
+    tests/deb/readme.py [install] [demo] [fleet]        default: all
 
 Prints how long each took, and how many packages it installed. Needs root and the network.
 """
 
 import contextlib
+import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -17,7 +19,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from harness import netns, page  # noqa: E402
+from harness import env, fleet_guide, netns, page  # noqa: E402
+from harness.process import Process  # noqa: E402
 
 README = ROOT / "README.md"
 INSTALL = "deploy/install.sh"
@@ -88,10 +91,61 @@ def try_demo(workdir):
         measured("demo", root, "deploy/demo.sh", reader)
 
 
+# What a rented host has: systemd, and root's key for ssh.
+RENTED = """deploy/install-packages.sh systemd-sysv openssh-server curl
+ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519 && cp ~/.ssh/id_ed25519.pub ~/.ssh/authorized_keys
+echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >~/.ssh/known_hosts
+systemctl mask systemd-{sysctl,binfmt,modules-load,timesyncd,pstore}.service  # they change the machine
+"""
+
+
+def boot(stack, workdir, image, name, network):
+    """A shell of root on a host that has booted a copy of `image`."""
+    root = image.with_name(name)
+    stack.callback(subprocess.run, ["rm", "-rf", root], check=True)
+    subprocess.run(["cp", "-a", "--no-target-directory", image, root], check=True)
+    (root / "etc/hostname").write_text(f"{name}\n")
+    systemd = Process(workdir, f"{name}-systemd", [
+        *network.run, ROOT / "tests/deb/systemd.sh", root, "multi-user.target"]).start()
+
+    def first_pid():
+        pid = systemd.pid
+        while Path(f"/proc/{pid}/comm").read_text() != "systemd\n":
+            children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+            if len(children) != 1:
+                return None
+            pid = int(children[0])
+        return pid
+    pid = env.wait_for(first_pid, 60, f"systemd on {name}", every=0.5)
+    stack.callback(systemd.wait, 60)
+    stack.callback(os.kill, pid, signal.SIGKILL)
+    reader = page.Shell(workdir, name, ["nsenter", "--all", f"--target={pid}", *ENVIRONMENT]).begin()
+    stack.callback(reader.stop)
+    reader.paste("cd /root/twinring\n"
+                 "until systemctl --quiet is-active multi-user.target; do sleep 0.2; done", 300)
+    return reader
+
+
+def try_fleet(workdir):
+    """The guide's first block runs once, because all hosts would get the same files from it."""
+    with clean_debian("fleet") as image, contextlib.ExitStack() as stack:
+        with shell(workdir, image) as reader:
+            reader.paste(RENTED, PATIENCE_S)
+            measured("install", image, fleet_guide.INSTALL, reader)
+        switch, shells = stack.enter_context(contextlib.closing(netns.Switch())), {}
+        for name, address in fleet_guide.HOSTS.items():
+            network = stack.enter_context(contextlib.closing(netns.Namespace()))
+            switch.plug(network, f"{address}/24")
+            shells[name] = boot(stack, workdir, image, name, network)
+        began = time.monotonic()
+        fleet_guide.follow(shells, 300)
+        print(f"the guide to a fleet: {time.monotonic() - began:.0f} s")
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="tw-readme-") as workdir:
-        for part in sys.argv[1:] or ["install", "demo"]:
-            {"install": try_install, "demo": try_demo}[part](workdir)
+        for part in sys.argv[1:] or ["install", "demo", "fleet"]:
+            {"install": try_install, "demo": try_demo, "fleet": try_fleet}[part](workdir)
 
 
 if __name__ == "__main__":

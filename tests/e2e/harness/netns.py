@@ -73,6 +73,27 @@ class Namespace:
         os.close(self.fd)
 
 
+class Switch(Namespace):
+    """Joins namespaces into one network, which has no way out."""
+
+    def __init__(self):
+        super().__init__()
+        self.ports = 0
+        self._ip(self, "link add name switch up type bridge")
+
+    @staticmethod
+    def _ip(namespace, *commands):
+        subprocess.run([*namespace.run, "ip", "-batch", "-"], input="\n".join(commands) + "\n",
+                       text=True, check=True)
+
+    def plug(self, namespace, address):
+        """address: such as 10.0.0.1/24."""
+        self.ports += 1
+        self._ip(self, f"link add name port{self.ports} up master switch type veth "
+                       f"peer name eth0 netns /proc/{os.getpid()}/fd/{namespace.fd}")
+        self._ip(namespace, f"address add {address} dev eth0", "link set eth0 up")
+
+
 class Window(ChaosRelay):
     """`target` of our network at the same address in the namespace, or at another port."""
 

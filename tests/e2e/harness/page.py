@@ -6,6 +6,8 @@ A fenced block is marked with what it is:
     text    what the commands before it print
     yaml    a file, whose first line is a comment with its name
 
+On a page with several hosts, commands begin with a comment such as `# on web1`.
+
 Printed text must be that of the page, with two exceptions. `...` stands for any text, and alone on its
 line for any lines. A number after "about" or before "%" may be another one: it depends on timing.
 """
@@ -19,6 +21,7 @@ from .env import scaled
 from .process import Process
 
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
+PLACE = re.compile(r"# on (.+)\n")
 ANY_TEXT = re.compile(r"\.\.\.")
 ANY_NUMBER = re.compile(r"(?<=about )[\d,.]*\d|\d[\d,.]*(?= %)")
 END = "end-of-block"
@@ -29,7 +32,9 @@ STOP = "kill $(cat proxy.pid)\n"
 
 class Block:
     def __init__(self, kind, text):
-        self.kind, self.text = kind, text
+        found = PLACE.match(text)
+        self.kind, self.text = kind, text[found.end():] if found else text
+        self.place = found and found[1]
 
     @property
     def first_line(self):
@@ -103,19 +108,27 @@ def run(shell, text, seconds):
 
 def follow(shell, page, skip, seconds=60):
     """Do what the page says, but for blocks that begin with a line in `skip`."""
-    printed, before, look = "", "", ""
+    follow_on({None: [shell]}, page, skip, seconds)
+
+
+def follow_on(places, page, skip, seconds=60):
+    """The same on several hosts. places: {Block.place: shells}. Files go to those of None, and
+    printed text is that of the last shell."""
+    shell, printed, before, look = None, "", "", ""
     for block in blocks(page):
         if block.first_line in skip:
             printed, look = "", ""
         elif block.kind == "sh":
-            printed, before, look = run(shell, block.text, seconds)
+            for shell in places[block.place]:
+                printed, before, look = run(shell, block.text, seconds)
         elif block.kind == "text":
             until = time.monotonic() + scaled(10)
             while look and not matches(block.text, printed) and time.monotonic() < until:
                 printed = before + shell.paste(look, seconds)
             assert matches(block.text, printed), f"the page says:\n{block.text}\nprinted:\n{printed}"
         elif block.kind == "yaml" and block.file_name:
-            shell.paste(f"cat >{block.file_name} <<'END'\n{block.text}END")
+            for each in places[None]:
+                each.paste(f"cat >{block.file_name} <<'END'\n{block.text}END")
         else:
             raise AssertionError(f"{page}: nothing runs this block, and nothing says why:\n{block.text}")
 

@@ -21,6 +21,21 @@ def read_unit(name):
     return dict(line.split("=", 1) for line in lines if "=" in line and line[0] != "#")
 
 
+def unit_argv(name, writable=()):
+    """What runs the unit's program on a Host."""
+    unit = read_unit(name)
+    user, group = unit["User"], unit["Group"]
+    own = [f"{top}/{unit[key]}" for key, top in FOLDERS.items() if key in unit]
+    command = unit["ExecStart"].removeprefix("/usr/bin/")
+    assert unit["ProtectSystem"] == "strict"
+    steps = [*(f"install -d -m 755 -o {user} -g {group} {p}" for p in own),
+             *(f"mount --bind {p} {p}" for p in (*own, *writable)),
+             *(f"mount -o remount,bind,ro {p}" for p in ("/", "/etc", *FOLDERS.values())),
+             f"umask {unit['UMask']}", f"cd {unit.get('WorkingDirectory', '/')}",
+             f"exec {shlex.join(as_user(user, group))} {command}"]
+    return ["unshare", "--mount", "sh", "-ec", "\n".join(steps)]
+
+
 class Host:
     def __init__(self, world):
         self.world = world
@@ -42,15 +57,5 @@ class Host:
 
     def start(self, name, writable=()):
         """As `systemctl start`, but it does not wait. writable: a drop-in's ReadWritePaths."""
-        unit = read_unit(name)
-        user, group = unit["User"], unit["Group"]
-        own = [f"{top}/{unit[key]}" for key, top in FOLDERS.items() if key in unit]
-        command = unit["ExecStart"].removeprefix("/usr/bin/")
-        assert unit["ProtectSystem"] == "strict"
-        steps = [*(f"install -d -m 755 -o {user} -g {group} {p}" for p in own),
-                 *(f"mount --bind {p} {p}" for p in (*own, *writable)),
-                 *(f"mount -o remount,bind,ro {p}" for p in ("/", "/etc", *FOLDERS.values())),
-                 f"umask {unit['UMask']}", f"cd {unit.get('WorkingDirectory', '/')}",
-                 f"exec {shlex.join(as_user(user, group))} {command}"]
-        argv = [*self.run, "unshare", "--mount", "sh", "-ec", "\n".join(steps)]
+        argv = [*self.run, *unit_argv(name, writable)]
         return self.world.add(Process(self.world.dir, self.world.name(name), argv)).start()

@@ -10,7 +10,6 @@ import socket
 import subprocess
 
 import pytest
-import yaml
 
 from harness import env, netns, page
 from harness.env import wait_for
@@ -23,6 +22,7 @@ needs_units = pytest.mark.skipif(not netns.available() or not shutil.which("syst
                                  reason="needs root and systemd-sysusers")
 DOC = env.ROOT / "deploy/doc"
 SOURCE = "file:/var/lib/twinring/tree"
+PROXY_YML = "/etc/twinring/proxy.yml"
 TWINRINGCTL = f"twinringctl --source {SOURCE}"
 CURE = "set `control_group: twinring` in the proxy's file, and restart the proxy"
 
@@ -38,9 +38,8 @@ def wait_log(process, text):
 def start_fleet(world, proxy_yml, agent_options=None, **start):
     """The guide to a fleet, with a directory of files. root is the operator."""
     host = Host(world)
-    agent_yml = {**yaml.safe_load(example("guides/fleet.md", "agent.yml")), "source": SOURCE,
-                 "metrics": "127.0.0.1:9151", "nanny": False, **(agent_options or {})}
-    del agent_yml["digest_file"]  # it is for ZooKeeper
+    agent_yml = {"source": SOURCE, "metrics": "127.0.0.1:9151", "nanny": False,
+                 **(agent_options or {})}
     host.write("/etc/twinring/agent.yml", json.dumps(agent_yml))
     host.write("/etc/twinring/proxy.yml", proxy_yml)
     agent = host.start("twinring-agent", **start)
@@ -50,7 +49,7 @@ def start_fleet(world, proxy_yml, agent_options=None, **start):
 
 
 def without_group():
-    text = example("guides/fleet.md", "proxy.yml")
+    text = example("guides/fleet.md", PROXY_YML)
     broken = re.sub(r"control_group.*", "metrics: 127.0.0.1:9150", text)
     assert broken != text
     return broken
@@ -79,7 +78,7 @@ def test_the_fleet_works_and_a_missing_group_names_its_cure(world):
     wait_log(agent, "add ReadWritePaths=/etc/twinring to the service")
 
     proxy.stop()
-    host.write("/etc/twinring/proxy.yml", example("guides/fleet.md", "proxy.yml"))
+    host.write(PROXY_YML, example("guides/fleet.md", PROXY_YML))
     wait_log(host.start("twinring-proxy"), "ready {")
     wait_for(lambda: "all up to date\npassed" in check(), 20, "the fleet to work")
 
@@ -171,6 +170,16 @@ def test_make_install_needs_no_root(world):
                        env={"PATH": os.environ["PATH"]}, stdout=subprocess.DEVNULL)
         for path in ("bin/twinringctl", "sbin/nutcracker", "etc/logrotate.d/twinring-proxy"):
             assert (prefix / path).exists() == (target == "install")
+
+
+def test_the_manual_names_what_root_installs_outside_the_prefix():
+    def outside(*variables):  # with a DESTDIR, every user gets the paths of root
+        paths = subprocess.check_output(["make", "-s", "install-list", "DESTDIR=/x", *variables],
+                                        cwd=env.ROOT, env={"PATH": os.environ["PATH"]}, text=True)
+        return {path for path in paths.split() if not path.startswith("/usr/local/")}
+    manual = (DOC / "start/install.md").read_text()
+    assert outside() and outside() <= set(re.findall(r"`(/[^`]+)`", manual))
+    assert not outside(re.search(r"`(SYSCONFDIR=\S+)`", manual)[1])
 
 
 def test_abort_wants_yes_only_on_a_terminal(world):

@@ -5,10 +5,12 @@ are. Packages are installed by `make check-readme`, in a clean Debian.
 """
 
 import os
+import re
+import shutil
 
 import pytest
 
-from harness import env, netns, page
+from harness import env, fleet_guide, netns, page
 
 SKIPPED = {
     "make demo     # on Debian 12 or 13: says what it installs, builds, shows everything at work, cleans up":
@@ -27,37 +29,33 @@ READERS_HAVE = {  # before they begin to read
     "deploy/doc/guides/one-proxy.md": [page.nutcracker_yml("nutcracker.yml", 22121),
                                        MEMCACHED % 11211, MEMCACHED % 11212,
                                        REDIS % 6379, REDIS % 6380],
-    "deploy/doc/guides/fleet.md": ["mount -t tmpfs none /run && mount -t tmpfs none /var/lib",
-                                   "cp -a /etc etc && mount --bind etc /etc",  # for groupadd
-                                   *(MEMCACHED % port for port in (11211, 11212, 11213))],
     "deploy/doc/guides/replicas.md": [],
     "deploy/doc/guides/routes.md": [],
     "deploy/doc/start/quick-start.md": [],
 }
 
 
-class Network(netns.Namespace):
-    """What is reached in it: ZooKeeper at its usual port."""
-
-    def __init__(self, zookeeper):
-        super().__init__()
-        self.window = netns.Window(self, zookeeper, 2181)
-
-    def close(self):
-        self.window.close()
-        super().close()
-
-
 @pytest.mark.skipif(not netns.available(), reason="only root can make namespaces")
 @pytest.mark.parametrize("path", READERS_HAVE)
-def test_page(world, zookeeper, path):
-    network = world.add(Network(zookeeper.servers[0].addr))
+def test_page(world, path):
+    network = world.add(netns.Namespace())
     own_processes = ["unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc"]
     shell = world.add(page.Shell(world.dir, "reader", [*network.run, *own_processes], {
         "PATH": f"{env.PROXY.parent}:{os.environ['PATH']}:/usr/sbin", "TMPDIR": str(world.dir)})).begin()
     for commands in READERS_HAVE[path]:
         shell.paste(commands)
     page.follow(shell, env.ROOT / path, SKIPPED, env.scaled(60))
+
+
+@pytest.mark.skipif(not netns.available() or not shutil.which("systemd-sysusers"),
+                    reason="needs root and systemd-sysusers")
+def test_the_guide_to_a_fleet_on_three_hosts(world):
+    fleet_guide.follow(fleet_guide.quick_hosts(world), env.patience(60))
+
+
+def test_the_guide_to_a_fleet_has_no_command_outside_its_blocks():
+    prose = page.BLOCK.sub("", fleet_guide.GUIDE.read_text(encoding="utf-8"))
+    assert not re.findall(r"`(?:twinring[\w-]*|sudo|systemctl|chown) [^`]*`", prose)
 
 
 def test_nothing_is_skipped_that_is_not_there():
