@@ -118,11 +118,12 @@ def boot(stack, workdir, image, name, network):
         return pid
     pid = env.wait_for(first_pid, 60, f"systemd on {name}", every=0.5)
     stack.callback(systemd.wait, 60)
-    stack.callback(os.kill, pid, signal.SIGKILL)
+    stack.callback(signal.pidfd_send_signal, os.pidfd_open(pid), signal.SIGKILL)
     reader = page.Shell(workdir, name, ["nsenter", "--all", f"--target={pid}", *ENVIRONMENT]).begin()
     stack.callback(reader.stop)
     reader.paste("cd /root/twinring\n"
-                 "until systemctl --quiet is-active multi-user.target; do sleep 0.2; done", 300)
+                 "until systemctl --quiet is-active multi-user.target; do sleep 0.2; done\n"
+                 "HOSTNAME=$(hostname)  # the shell may have started before systemd set it", 300)
     return reader
 
 

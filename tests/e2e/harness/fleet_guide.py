@@ -39,9 +39,11 @@ start_memcached() {{
 start_twinring-agent() {{ exec {agent}; }}
 start_twinring-proxy() {{ exec {proxy}; }}
 systemctl() {{
+    [[ $1 != stop ]] || {{ kill "$(cat /run/$2.pid)"; return; }}
     [[ $1 = start || $1 = restart ]] || return
     for unit in "${{@:2}}"; do
         start_$unit </dev/null &>>{logs}-$unit.log &
+        echo $! >/run/$unit.pid
         until [[ $unit != twinring-* ]] || grep -qs 'ready {{' {logs}-$unit.log; do
             kill -0 $! && sleep 0.02 || {{ cat {logs}-$unit.log; return 1; }}
         done
@@ -95,6 +97,6 @@ def follow(shells, seconds):
     assert "cache3" in web1.paste("cat pools.yml")
     for shell in fleet:
         shell.paste("test -d /var/lib/zookeeper/version-2")
-    shells["web3"].paste("kill $(cat /run/memcached/memcached.pid)")
+    shells["web3"].paste("systemctl stop memcached")
     env.wait_for(lambda: "out since" in web1.paste("twinringctl servers cache"), seconds,
                  "the agents to eject cache3", every=0.2)
