@@ -49,11 +49,20 @@ def test_a_roll_of_zookeeper(release):
     load.check()
 
 
-def test_a_new_release_goes_on_with_the_data(release):
+def test_a_new_release_goes_on_with_the_data_and_without_the_old_agents(release):
     lab = release.lab
     lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
     lab.helm("uninstall", NAME, "--wait")
+    release.apply(values())
     release.wait_ended()
     release.assert_no_pod_was_killed()
-    release.apply(values())
     assert lab.run("redis-cli", "-h", NAME, "GET", "order") == "paid\n"
+    assert "3 proxies on 3 hosts" in release.ctl("status")
+
+
+def test_a_store_is_not_removed_by_mistake(release):
+    done = release.attempt({"pools": {"cache": {"replicas": 2}}})
+    assert done.returncode != 0 and "name it in removedStores" in done.stdout + done.stderr
+    assert [pod.is_ending for pod in release.servers(SHOP)] == [False, False]
+    release.apply({"removedStores": ["shop"]})
+    assert "shop" not in release.ctl("pool", "list")

@@ -49,6 +49,11 @@ def test_a_refused_spec_fails_the_upgrade_with_its_reason(release):
     done = release.attempt(values({"timout_ms": 700}))
     assert done.returncode != 0 and "timout_ms" in done.stdout + done.stderr
     assert spec_of(release) == before
+    files = release.lab.get("configmap", NAME)["data"]
+    for program in ("proxy", "agent"):
+        done = release.attempt({**values(), program: {"options": {"thraeds": 4}}})
+        assert done.returncode != 0 and "thraeds" in done.stdout + done.stderr
+    assert release.lab.get("configmap", NAME)["data"] == files
 
 
 def test_own_servers_come_and_go(release):

@@ -24,6 +24,9 @@ pools:
     port: 11211
     spec: {}
 
+# An upgrade fails if a store is missing from `pools`, unless you name it here. Its volumes stay.
+removedStores: []
+
 memcached:
   image: memcached:1.6
   replicas: 3
@@ -32,7 +35,7 @@ memcached:
   # A pod that ends waits at most this long for its keys to move.
   terminationGracePeriodSeconds: 900
   # A roll waits this long before it ends the next pod. DNS may need 30 s to name a new pod.
-  minReadySeconds: 60
+  minReadySeconds: 40
   resources:                        # the memory follows memoryMb, unless you set it here
     requests: {cpu: 100m}
   nodeSelector: {}
@@ -45,13 +48,14 @@ redis:
   copies: 2                         # of each shard: one primary, and its replicas
   memoryMb: 512                     # maxmemory of each copy
   args: []
-  storage: 4Gi
+  storage: 4Gi                      # Kubernetes refuses a later change of these two
   storageClassName: ""              # default: that of the cluster
   resources:                        # the memory follows memoryMb, unless you set it here
     requests: {cpu: 100m}
   nodeSelector: {}
   tolerations: []
-  podAnnotations: {}
+  podAnnotations:                   # its emptyDir volumes must not keep a node from being removed
+    cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
 
 zookeeper:
   # Your own ZooKeeper, as zk:HOST:PORT,HOST:PORT/CHROOT. The chart then runs none.
@@ -64,12 +68,12 @@ zookeeper:
   heapMb: 256
   storage: 2Gi
   storageClassName: ""
-  resources:
-    requests: {cpu: 100m, memory: 512Mi}
-    limits: {memory: 512Mi}
+  resources:                        # the memory follows heapMb, unless you set it here
+    requests: {cpu: 100m}
   nodeSelector: {}
   tolerations: []
-  podAnnotations: {}
+  podAnnotations:                   # its emptyDir volumes must not keep a node from being removed
+    cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
 
 # The pod on each node, with a proxy and an agent.
 proxy:

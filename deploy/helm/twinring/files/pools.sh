@@ -1,29 +1,59 @@
 #!/bin/sh
 # Makes the tree match the chart's values. The pools are in POOLS, and their specs in SPEC_NAME.
-#   check    before Helm changes anything
-#   apply    while Helm starts the pods, which are ready only when their pools exist
-#   finish   after an upgrade: a refused spec fails it, and pools that left the values go
+#   validate  before an install
+#   check     before an upgrade changes anything
+#   apply     while Helm starts the pods, which are ready only when their pools exist
+#   finish    after an upgrade: a refused spec fails it, and pools that left the values go
 set -u
 cd "$TMPDIR" || exit 1
 for pool in $POOLS; do
   { echo "$MARK" && printenv "SPEC_$(echo "$pool" | tr - _)"; } >"$pool.yml"
 done
 
-# Helm is about to delete the pods that the values no longer have. Their keys must move first.
-empty_lost_pods() {
-  getent hosts "$NAME-$1" >/dev/null || return 0 # the store has no pods yet
-  twinringctl servers "$1" >servers.txt
-  case $? in 0) ;; 3) return 0 ;; *) return 1 ;; esac
-  grep -o "$NAME-$1-[0-9]*-[0-9]*\." servers.txt | while read -r pod; do
-    grep -qF "$pod" "$1.yml" && continue
-    twinringctl pool apply --wait --from "$1.yml" "$1"
-    exit
-  done
+# An old pod whose container starts again would read these files, too.
+validate() {
+  echo "$PROXY_FILE" >proxy.json && twinring-proxy -t -c proxy.json || return
+  echo "$AGENT_FILE" | sed 's|"/etc/twinring/digest"|"/var/tmp/digest"|' >agent.json
+  (umask 077 && echo user:password >digest) # the Secret may not exist yet
+  twinring-agent -t -c agent.json --source="$TWINRING_SOURCE" || return
+  for pool in $POOLS; do twinringctl validate "$pool.yml" || return; done
 }
 
+# Prints the pools of this release that the values no longer have.
+list_dropped_pools() {
+  twinringctl pool list >pools.txt || return
+  while read -r pool _; do
+    [ -e "$pool.yml" ] || ! twinringctl pool show "$pool" 2>/dev/null | grep -qxF "$MARK" || echo "$pool"
+  done <pools.txt
+}
+
+# Prints the pods that the chart runs for this pool, if it is a store.
+list_store_pods() {
+  twinringctl servers "$1" | grep -o "$NAME-$1-[0-9]*-[0-9]*\."
+}
+
+# Helm is about to delete the pods that the values no longer have.
 check() {
-  for pool in $POOLS; do twinringctl validate "$pool.yml" || return; done
-  for pool in $STORES; do empty_lost_pods "$pool" || return; done
+  validate || return
+  dropped=$(list_dropped_pools)
+  case $? in
+  0) ;;
+  3) return 0 ;; # there is no tree yet
+  *) for pool in $STORES; do ! getent hosts "$NAME-$pool" >/dev/null || return; done; return 0 ;;
+  esac
+  for pool in $dropped; do
+    case " $REMOVED_STORES " in *" $pool "*) continue ;; esac
+    list_store_pods "$pool" >/dev/null || continue
+    echo "The values lack the store $pool. To remove it, name it in removedStores."
+    return 1
+  done
+  for pool in $STORES; do
+    for pod in $(list_store_pods "$pool" 2>/dev/null); do
+      grep -qF "$pod" "$pool.yml" && continue
+      twinringctl pool apply --wait --from "$pool.yml" "$pool" || return
+      break
+    done
+  done
 }
 
 # ZooKeeper may still be starting.
@@ -40,11 +70,8 @@ apply() {
 
 finish() {
   apply || return
-  twinringctl pool list | while read -r pool _; do
-    [ -e "$pool.yml" ] && continue
-    twinringctl pool show "$pool" 2>/dev/null | grep -qxF "$MARK" || continue
-    twinringctl pool remove --yes "$pool" || exit
-  done
+  dropped=$(list_dropped_pools) || return
+  for pool in $dropped; do twinringctl pool remove --yes "$pool" || return; done
 }
 
 "$1"

@@ -25,7 +25,7 @@
 hash: murmur
 max_shrink_percent: 100
 moving: {hold_park_ms: 5000}        # a write waits, also if ZooKeeper's disk is slow
-dns: {host: {{ first . | quote }}, port: 11211}
+dns: {host: {{ first . | quote }}, port: 11211, interval_ms: 1000, settle_ms: 5000}
 {{- end }}
 
 {{- define "twinring.spec.redis" -}}

@@ -1,10 +1,10 @@
-{{- /* The three steps of files/pools.sh. Takes (list ROOT STEP). */}}
+{{- /* The steps of files/pools.sh. Takes (list ROOT STEP). */}}
 {{- define "twinring.job" -}}
 {{- $ := first . }}{{ $step := last . }}
 {{- $pools := include "twinring.pools" $ | fromYaml }}
 {{- $stores := list }}
 {{- range $pool, $values := $pools }}{{ if eq $values.type "redis" }}{{ $stores = append $stores $pool }}{{ end }}{{ end -}}
-backoffLimit: {{ ternary 0 (ternary 1 6 (eq $step "finish")) (eq $step "check") }}
+backoffLimit: {{ get (dict "apply" 6 "finish" 1) $step | default 0 }}
 template:
   metadata:
     labels: {{- include "twinring.selector" (list $ "pools") | nindent 6 }}
@@ -23,6 +23,9 @@ template:
           - {name: MARK, value: "# From the values of the Helm release {{ $.Release.Namespace }}/{{ $.Release.Name }}."}
           - {name: POOLS, value: {{ keys $pools | sortAlpha | join " " | quote }}}
           - {name: STORES, value: {{ join " " $stores | quote }}}
+          - {name: REMOVED_STORES, value: {{ join " " $.Values.removedStores | quote }}}
+          - {name: PROXY_FILE, value: {{ include "twinring.proxy.file" $ | replace "$" "$$" | quote }}}
+          - {name: AGENT_FILE, value: {{ include "twinring.agent.file" $ | replace "$" "$$" | quote }}}
           {{- range $pool, $values := $pools }}
           - name: SPEC_{{ replace "-" "_" $pool }}
             value: {{ toPrettyJson $values.spec | replace "$" "$$" | quote }}
@@ -31,7 +34,7 @@ template:
             value: | {{- $.Files.Get "files/pools.sh" | trim | nindent 14 }}
         {{- include "twinring.tree.resources" $ | nindent 8 }}
         volumeMounts: {{- include "twinring.tree.mounts" $ | nindent 10 }}
-    volumes: {{- include "twinring.tree.volumes" (list $ (eq $step "check")) | nindent 6 }}
+    volumes: {{- include "twinring.tree.volumes" (list $ (has $step (list "validate" "check"))) | nindent 6 }}
 {{- end }}
 
 {{- $name := include "twinring.name" . }}
@@ -41,7 +44,7 @@ apiVersion: batch/v1
 kind: Job
 metadata: {{- include "twinring.metadata" (list . (printf "%s-pools-%d-%s" $name .Release.Revision (sha256sum $apply | trunc 6)) "pools") | nindent 2 }}
 spec: {{- $apply | nindent 2 }}
-{{- range $step, $hooks := dict "check" "pre-install,pre-upgrade,pre-rollback" "finish" "post-upgrade,post-rollback" }}
+{{- range $step, $hooks := dict "validate" "pre-install" "check" "pre-upgrade,pre-rollback" "finish" "post-upgrade,post-rollback" }}
 ---
 apiVersion: batch/v1
 kind: Job

@@ -1,14 +1,6 @@
 {{- $name := include "twinring.name" . }}
 {{- $pools := include "twinring.pools" . | fromYaml }}
-{{- $listeners := list }}
-{{- range $pool, $values := $pools }}
-{{- $listeners = append $listeners (dict "listen" (printf "[::]:%d" (int $values.port)) "pool" $pool) }}
-{{- end }}
-{{- $proxy := merge (dict "control" "/run/twinring/proxy.sock" "metrics" "[::]:9150") .Values.proxy.options }}
-{{- /* The agent outlasts the proxy, and then deregisters the pod. */}}
-{{- $leaveMs := add $proxy.shutdown_delay_ms $proxy.shutdown_timeout_ms 15000 }}
-{{- $agent := merge (dict "digest_file" "/etc/twinring/digest" "metrics" "[::]:9151" "leave_at_stop_ms" $leaveMs) .Values.agent.options }}
-{{- $files := dict "proxy.yml" (dict "proxy" $proxy "listeners" $listeners | toPrettyJson) "agent.yml" (toPrettyJson $agent) }}
+{{- $files := dict "proxy.yml" (include "twinring.proxy.file" .) "agent.yml" (include "twinring.agent.file" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "twinring.metadata" (list . $name "proxy") | nindent 2 }}
@@ -29,7 +21,7 @@ spec:
       labels: {{- include "twinring.selector" (list . "proxy") | nindent 8 }}
       annotations: {{ merge (dict "checksum/files" (toJson $files | sha256sum)) .Values.proxy.podAnnotations | toJson }}
     spec:
-      terminationGracePeriodSeconds: {{ add (div $leaveMs 1000) 5 }}
+      terminationGracePeriodSeconds: {{ add (div (include "twinring.leaveMs" .) 1000) 5 }}
       {{- include "twinring.pod" (list . 800) | nindent 6 }}
       {{- include "twinring.placement" (list . .Values.proxy) | nindent 6 }}
       {{- include "twinring.tree.init" . | nindent 6 }}

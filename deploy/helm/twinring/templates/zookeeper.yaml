@@ -1,6 +1,7 @@
 {{- if not .Values.zookeeper.source }}
 {{- $name := print (include "twinring.name" .) "-zookeeper" }}
 {{- $values := .Values.zookeeper }}
+{{- $leaveSeconds := 25 }}
 {{- $file := list "dataDir=/data" "clientPort=2181" "tickTime=2000" "initLimit=10" "syncLimit=5" "maxClientCnxns=0" "admin.enableServer=false" "autopurge.purgeInterval=1" }}
 {{- range $i := until (int $values.replicas) }}
 {{- $file = append $file (printf "server.%d=%s-%d.DOMAIN:2888:3888" (add1 $i) $name $i) }}
@@ -36,6 +37,7 @@ spec:
       labels: {{- include "twinring.selector" (list . "zookeeper") | nindent 8 }}
       annotations: {{ merge (dict "checksum/files" (toJson $file | sha256sum)) $values.podAnnotations | toJson }}
     spec:
+      terminationGracePeriodSeconds: {{ add $leaveSeconds 30 }}
       {{- include "twinring.pod" (list . 1000) | nindent 6 }}
       {{- include "twinring.placement" (list . $values) | nindent 6 }}
       {{- include "twinring.spread" (list . "zookeeper") | nindent 6 }}
@@ -66,7 +68,12 @@ spec:
               command: [bash, -c, "exec 3<>/dev/tcp/127.0.0.1/2181 && echo srvr >&3 && grep -q ^Mode: <&3"]
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: {{ toJson $values.resources }}
+          lifecycle:
+            # If all pods end together, the agents must still be able to deregister.
+            preStop:
+              exec:
+                command: [sleep, "{{ $leaveSeconds }}"]
+          {{- include "twinring.resources" (list $values (add $values.heapMb 256)) | nindent 10 }}
           {{- include "twinring.restricted" . | nindent 10 }}
           volumeMounts:
             - {name: config, mountPath: /config, readOnly: true}
