@@ -220,5 +220,6 @@ def test_the_screens_warn_of_a_slow_replica_that_still_counts(world, plane):
         report = fleet.report()
         problems = [copy["problem"] for copy in report["copies"] if copy["problem"]]
         return report["protected"] and problems == ["it needs more than 500 ms to confirm a write"]
-    wait_for(warning, 30, "the warning")
-    assert "is slow: it needs more" in ctl("--source", plane.source, "status").stdout
+    # The warning ends soon after the pauses, so a late `status` has to be tried again.
+    wait_for(lambda: warning() and "is slow: it needs more" in ctl(
+        "--source", plane.source, "status").stdout, 60, "the warning")
