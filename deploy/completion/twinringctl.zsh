@@ -34,8 +34,8 @@ typeset -ga _twinringctl_names=(
 	'pool set:change a pool'\''s spec'
 	'pool rollback:write an earlier spec again: the last one, or the one so many steps back'
 	'pool add:make a pool from a spec'
-	'pool apply:make a pool from a file, or change it to match the file'
 	'pool remove:remove a pool from every proxy'
+	'pool apply:make a pool from a file, or change it to match the file'
 	'route list:list the routes, each with the pools that it can reach'
 	'route show:print all routes, or one, as `route set` takes them'
 	'route set:add or replace routes'
@@ -279,20 +279,20 @@ _twinringctl_command() {
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--dry-run[write nothing]'
 	) ;;
-	('pool apply') kind=pool options=(
-	'--from=[the spec, YAML or JSON; - for standard input]:FILE:_files'
-	'-f+[the spec, YAML or JSON; - for standard input]:FILE:_files'
-	'--wait[follow the change with progress until it is done]'
-	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
-	'--dry-run[write nothing]'
-	) ;;
 	('pool remove') kind=pool options=(
 	'--yes[yes, remove it]'
 	'-y[yes, remove it]'
 	'--wait=[seconds that moving keys may take to go back; default 600]:S:'
 	'-w+[seconds that moving keys may take to go back; default 600]:S:'
 	'--lose-keys[do not wait for keys that are on their way]'
+	'--dry-run[write nothing]'
+	) ;;
+	('pool apply') kind=pool options=(
+	'--from=[the spec, YAML or JSON; - for standard input]:FILE:_files'
+	'-f+[the spec, YAML or JSON; - for standard input]:FILE:_files'
+	'--wait[follow the change with progress until it is done]'
+	'-w[follow the change with progress until it is done]'
+	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--dry-run[write nothing]'
 	) ;;
 	('route list') kind=none options=(
