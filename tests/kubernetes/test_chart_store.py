@@ -60,6 +60,11 @@ def test_a_new_release_goes_on_with_the_data_and_without_the_old_agents(release)
     assert "3 proxies on 3 hosts" in release.ctl("status")
 
 
+def test_the_number_of_zookeepers_stays(release):
+    done = release.attempt({**values(), "zookeeper": {"replicas": 7}})
+    assert done.returncode != 0 and "zookeeper.replicas must stay 3" in done.stderr
+
+
 def test_a_store_is_not_removed_by_mistake(release):
     done = release.attempt({"pools": {"cache": {"replicas": 2}}})
     assert done.returncode != 0 and "name it in removedStores" in done.stdout + done.stderr

@@ -96,6 +96,14 @@ def test_pods_that_all_end_wait_for_nobody(release):
     load.check()
 
 
+def test_a_new_release_on_the_old_tree_works_when_helm_returns(release):
+    release.lab.helm("uninstall", NAME, "--wait")
+    release.apply(values())
+    with release.load(keys=300) as load:
+        pass
+    load.check()
+
+
 @pytest.mark.parametrize("setting, said", [
     ("pools.cache.replica=4", "replica"),
     ("pools.cache.shards=2", "shards"),

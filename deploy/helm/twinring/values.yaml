@@ -64,7 +64,7 @@ zookeeper:
   # Name your own where `helm template` renders the chart, as with Argo CD.
   existingSecret: ""
   image: zookeeper:3.9
-  replicas: 3
+  replicas: 3                       # never change it after the install
   heapMb: 256
   storage: 2Gi
   storageClassName: ""
@@ -90,7 +90,7 @@ proxy:
   podAnnotations: {}
 agent:
   options:                          # its file
-    deregister_after_ms: 300000     # for pods that are killed, and nodes that are gone
+    deregister_after_ms: 120000     # for pods that are killed, and nodes that are gone
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 1Gi}

@@ -3,6 +3,7 @@
 #   validate  before an install
 #   check     before an upgrade changes anything
 #   apply     while Helm starts the pods, which are ready only when their pools exist
+#   settle    after an install
 #   finish    after an upgrade: a refused spec fails it, and pools that left the values go
 set -u
 cd "$TMPDIR" || exit 1
@@ -66,6 +67,23 @@ apply() {
   done
   for pool in $POOLS; do twinringctl pool apply --from "$pool.yml" "$pool" || failed=1; done
   return $failed
+}
+
+# True if the pool is well. A cache of the chart must also have each address that DNS names.
+has_its_pods() {
+  twinringctl status --check "$1" >/dev/null && twinringctl servers "$1" >servers.txt || return
+  grep -q "\"host\": \"$NAME-$1\"" "$1.yml" || return 0
+  getent hosts "$NAME-$1" >pods.txt || return
+  while read -r address _; do grep -qwF "$address" servers.txt || return; done <pods.txt
+}
+
+# The tree of an earlier release still has the addresses of its pods.
+settle() {
+  end=$(($(date +%s) + 150))
+  for pool in $POOLS; do
+    until has_its_pods "$pool" || [ "$(date +%s)" -ge "$end" ]; do sleep 2; done
+  done
+  twinringctl status || true # without `helm --wait`, the pods may need longer
 }
 
 finish() {

@@ -2,6 +2,10 @@
 {{- $name := print (include "twinring.name" .) "-zookeeper" }}
 {{- $values := .Values.zookeeper }}
 {{- $leaveSeconds := 25 }}
+{{- $running := dig "spec" "replicas" $values.replicas (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) | int }}
+{{- if and (gt $running 0) (ne $running (int $values.replicas)) }}
+{{- fail (printf "zookeeper.replicas must stay %d: new, empty servers could outvote those with the tree" $running) }}
+{{- end }}
 {{- $file := list "dataDir=/data" "clientPort=2181" "tickTime=2000" "initLimit=10" "syncLimit=5" "maxClientCnxns=0" "admin.enableServer=false" "autopurge.purgeInterval=1" }}
 {{- range $i := until (int $values.replicas) }}
 {{- $file = append $file (printf "server.%d=%s-%d.DOMAIN:2888:3888" (add1 $i) $name $i) }}
