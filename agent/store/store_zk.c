@@ -68,7 +68,7 @@ void store_zk_share_open_tree(struct store *s)
  * delivered, then to the receiver. */
 
 enum zk_mail {
-	ZK_OPENED,    /* p: zhandle_t *, or NULL with an errno in fd; auth is added */
+	ZK_OPENED,    /* p: zhandle_t *, or NULL with an errno in fd */
 	ZK_SESSION,   /* fd: the new state (ZOO_*_STATE); id: of the session       */
 	ZK_CHANGED,   /* p: the path, malloc'ed: now the receiver's; fd: ZOO_*_EVENT */
 	ZK_REPLY,     /* p: struct zk_ticket, now the receiver's                    */
@@ -821,7 +821,8 @@ struct zk_handle {
 	struct zk_keeper *keeper;
 	uint32_t generation;
 	char *addresses;
-	zhandle_t *zh; /* keeper's thread only */
+	zhandle_t *zh;	 /* keeper's thread only */
+	bool has_digest; /* the library's thread of callbacks only */
 	pthread_mutex_t lock;
 	struct mailbox *box; /* NULL once dropped */
 	LIST_HEAD(zk_tickets, zk_ticket) tickets;
@@ -857,10 +858,26 @@ static bool zk_handle_post(struct zk_handle *h, struct mail *m)
 	return open;
 }
 
+static void zk_on_auth(int rc, const void *data)
+{
+	(void)data;
+	if (rc != ZOK && rc != ZCLOSING) log_warn("adding the digest: %s", zerror(rc));
+}
+
+/* The library refuses a digest between two connections. Once it has one, it sends it on each. */
+static void zk_add_digest(struct zk_handle *h, zhandle_t *zh)
+{
+	const char *digest = h->keeper->config.digest;
+	if (!digest || h->has_digest) return;
+	h->has_digest =
+	    zoo_add_auth(zh, "digest", digest, (int)strlen(digest), zk_on_auth, NULL) == ZOK;
+}
+
 static void zk_on_session(zhandle_t *zh, int type, int state, const char *path, void *handle)
 {
 	(void)path;
 	if (type != ZOO_SESSION_EVENT) return;
+	if (state == ZOO_CONNECTED_STATE) zk_add_digest(handle, zh);
 	zk_handle_post(handle, &(struct mail){ .kind = ZK_SESSION,
 					       .fd = state,
 					       .id = (uint64_t)zoo_client_id(zh)->client_id });
@@ -1018,12 +1035,6 @@ static void zk_on_path(int rc, const char *path, const void *ticket)
 
 /* --- the keeper's thread ------------------------------------------------------------------- */
 
-static void zk_on_auth(int rc, const void *data)
-{
-	(void)data;
-	if (rc != ZOK && rc != ZCLOSING) log_warn("adding the digest: %s", zerror(rc));
-}
-
 static void zk_keeper_open(struct zk_keeper *k, struct zk_handle *h)
 {
 	pthread_mutex_lock(&h->lock);
@@ -1037,8 +1048,6 @@ static void zk_keeper_open(struct zk_keeper *k, struct zk_handle *h)
 	int problem = errno ? errno : EINVAL;
 	/* By default the library calls getaddrinfo() for each packet, even for IP addresses. */
 	if (h->zh) zoo_set_servers_resolution_delay(h->zh, ZK_RESOLVE_MS);
-	if (h->zh && c->digest)
-		zoo_add_auth(h->zh, "digest", c->digest, (int)strlen(c->digest), zk_on_auth, NULL);
 	zk_handle_post(h, &(struct mail){ .kind = ZK_OPENED, .fd = problem, .p = h->zh });
 }
 

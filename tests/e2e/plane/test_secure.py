@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -349,3 +350,27 @@ def test_an_older_tree_is_closed_under_load_while_keys_move(world, zookeeper, ve
             fleet.give_digest(agent, released if agents == "old" else CTL.parent)
             fleet.load.go_on()
     fleet.close_while_keys_move(give_digests)
+
+
+SLOW_START = """
+/* LD_PRELOAD: the thread that has just opened ZooKeeper's handle stalls. */
+#include <unistd.h>
+int zoo_set_servers_resolution_delay(void *handle, int ms) { return usleep(100000); }
+"""
+
+
+def test_the_digest_counts_if_zookeeper_has_refused_the_first_connection(world, tree):
+    digest = secret_file(world)
+    ctl("-s", tree.source, "-d", digest, "secure")
+    library = world.dir / "slow_start.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=SLOW_START,
+                   text=True, check=True)
+    relay = world.relay(tree.ensemble.servers[0].addr)
+    relay.refuse()
+    run = ["env", f"LD_PRELOAD={library}", "ASAN_OPTIONS=verify_asan_link_order=0"]
+    agent = world.add(Agent(world.dir, "late", f"zk:{relay.text}{tree.chroot}", run=run,
+                            digest_file=str(digest))).launch()
+    wait_for(lambda: "refused" in agent.log(), 20, "the refusal")
+    time.sleep(0.2)  # the stall
+    relay.listen()
+    wait_for(lambda: "late" in tree.zk.get_children("/live"), 30, "the agent")
