@@ -33,6 +33,12 @@ list_store_pods() {
   twinringctl servers "$1" | grep -o "$NAME-$1-[0-9]*-[0-9]*\."
 }
 
+# True if the store still uses pods that the values do not have.
+needs_other_pods() {
+  for pod in $(list_store_pods "$1" 2>/dev/null); do grep -qF "$pod" "$1.yml" || return 0; done
+  return 1
+}
+
 # Helm is about to delete the pods that the values no longer have.
 check() {
   validate || return
@@ -46,14 +52,12 @@ check() {
     case " $REMOVED_STORES " in *" $pool "*) continue ;; esac
     list_store_pods "$pool" >/dev/null || continue
     echo "The values lack the store $pool. To remove it, name it in removedStores."
+    echo "If this was a rollback, Helm now needs one to the revision that is deployed."
     return 1
   done
   for pool in $STORES; do
-    for pod in $(list_store_pods "$pool" 2>/dev/null); do
-      grep -qF "$pod" "$pool.yml" && continue
-      twinringctl pool apply --wait --from "$pool.yml" "$pool" || return
-      break
-    done
+    needs_other_pods "$pool" || continue
+    twinringctl pool apply --wait --from "$pool.yml" "$pool" || return
   done
 }
 
@@ -83,7 +87,12 @@ settle() {
   for pool in $POOLS; do
     until has_its_pods "$pool" || [ "$(date +%s)" -ge "$end" ]; do sleep 2; done
   done
-  twinringctl status || true # without `helm --wait`, the pods may need longer
+  twinringctl status # without `helm --wait`, the pods may need longer
+  for pool in $STORES; do
+    needs_other_pods "$pool" || continue
+    echo "The store $pool had more shards or copies. Upgrade to those, and only then to fewer."
+    return 1
+  done
 }
 
 finish() {
