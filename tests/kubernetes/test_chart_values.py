@@ -69,6 +69,18 @@ def test_own_servers_come_and_go(release):
     release.wait_ended()
 
 
+def test_a_store_outlives_a_rollback_to_a_revision_without_it(release):
+    lab, with_store = release.lab, values(shop={"type": "redis", "port": 6379})
+    release.apply(with_store)
+    lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
+    lab.helm("rollback", NAME, "--wait")
+    release.wait_ended()
+    release.apply(with_store)
+    assert lab.run("redis-cli", "-h", NAME, "GET", "order") == "paid\n"
+    release.apply({**values(), "removedStores": ["shop"]})
+    release.wait_ended()
+
+
 def test_a_roll_that_is_faster_than_the_moves_loses_no_key(release):
     release.apply(values({"moving": {"keys_per_s": 40}}))
     with release.load() as load:

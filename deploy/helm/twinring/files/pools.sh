@@ -2,6 +2,7 @@
 # Makes the tree match the chart's values. The pools are in POOLS, and their specs in SPEC_NAME.
 #   validate  before an install
 #   check     before an upgrade changes anything
+#   back      before a rollback does
 #   apply     while Helm starts the pods, which are ready only when their pools exist
 #   settle    after an install
 #   finish    after an upgrade: a refused spec fails it, and pools that left the values go
@@ -39,6 +40,11 @@ needs_other_pods() {
   return 1
 }
 
+may_remove() {
+  case " $REMOVED_STORES " in *" $1 "*) return 0 ;; esac
+  ! list_store_pods "$1" >/dev/null
+}
+
 # Helm is about to delete the pods that the values no longer have.
 check() {
   validate || return
@@ -49,10 +55,8 @@ check() {
   *) for pool in $STORES; do ! getent hosts "$NAME-$pool" >/dev/null || return; done; return 0 ;;
   esac
   for pool in $dropped; do
-    case " $REMOVED_STORES " in *" $pool "*) continue ;; esac
-    list_store_pods "$pool" >/dev/null || continue
+    if [ "${1:-}" = rollback ] || may_remove "$pool"; then continue; fi
     echo "The values lack the store $pool. To remove it, name it in removedStores."
-    echo "If this was a rollback, Helm now needs one to the revision that is deployed."
     return 1
   done
   for pool in $STORES; do
@@ -60,6 +64,9 @@ check() {
     twinringctl pool apply --wait --from "$pool.yml" "$pool" || return
   done
 }
+
+# A rollback that fails blocks Helm. So a store may lose its pods, and stays in the tree for them.
+back() { check rollback; }
 
 # ZooKeeper may still be starting.
 apply() {
@@ -98,7 +105,9 @@ settle() {
 finish() {
   apply || return
   dropped=$(list_dropped_pools) || return
-  for pool in $dropped; do twinringctl pool remove --yes "$pool" || return; done
+  for pool in $dropped; do
+    if may_remove "$pool"; then twinringctl pool remove --yes "$pool" || return; fi
+  done
 }
 
 "$1"

@@ -44,7 +44,7 @@ apiVersion: batch/v1
 kind: Job
 metadata: {{- include "twinring.metadata" (list . (printf "%s-pools-%d-%s" $name .Release.Revision (sha256sum $apply | trunc 6)) "pools") | nindent 2 }}
 spec: {{- $apply | nindent 2 }}
-{{- range $step, $hooks := dict "validate" "pre-install" "settle" "post-install" "check" "pre-upgrade,pre-rollback" "finish" "post-upgrade,post-rollback" }}
+{{- range $step, $hooks := dict "validate" "pre-install" "settle" "post-install" "check" "pre-upgrade" "back" "pre-rollback" "finish" "post-upgrade,post-rollback" }}
 ---
 apiVersion: batch/v1
 kind: Job
