@@ -48,8 +48,8 @@ POD = {
     **_any("restartPolicy terminationGracePeriodSeconds hostname subdomain enableServiceLinks "
            "shareProcessNamespace imagePullSecrets"),
     "dnsPolicy": ("ClusterFirst",), "dnsConfig": _any("options"),
-    "securityContext": {**SECURITY, **_any("fsGroup fsGroupChangePolicy supplementalGroups"),
-                        "sysctls": ANY},
+    "securityContext": {**SECURITY,
+                        **_any("fsGroup fsGroupChangePolicy supplementalGroups sysctls")},
     "containers": CONTAINER, "initContainers": CONTAINER, "volumes": VOLUME,
 }
 
