@@ -71,7 +71,8 @@ def test_a_write_crosses_once(world, protocol, level):
 
     def count(node):
         if protocol == "redis":
-            return decode(node.store.call("DBSIZE"))
+            # Healing has a key of its own while a write is open.
+            return sum(not k.startswith(b"twinring:") for k in decode(node.store.call("KEYS", "*")))
         return int(node.store.stats()["curr_items"])
 
     def by_rack():
