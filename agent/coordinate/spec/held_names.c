@@ -4,6 +4,7 @@
 
 #include "common/base/list.h"
 #include "common/base/memory.h"
+#include "common/base/scratch.h"
 #include "common/client/server_conn.h"
 #include "common/model/pool/replication.h"
 
@@ -13,24 +14,39 @@ enum { TIMEOUT_MS = 2000, ANSWER_MAX = 65536 };
 #define CLIENT_NAME COORDINATOR_CLIENT_PREFIX "-names"
 
 struct held_name {
-	char *key; /* "HOST PORT" */
+	char *key; /* the address and the login */
 	struct server_conn *conn;
 	bool is_wanted;
 	UT_hash_handle hh;
 };
+
+/* A connection with an old login could not come back. */
+static char *key_of(const struct endpoint *at, const struct server_login *login)
+{
+	const char *const texts[] = { login->user, login->password, login->password_file,
+				      login->password_env };
+	struct scratch key = { 0 };
+	scratch_printf(&key, "%s %u\n", at->host, at->port);
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		scratch_printf(&key, "%s\n", texts[i] ? texts[i] : "");
+	tls_spec_put(login->tls, &key);
+	scratch_put(&key, "", 1);
+	return key.p;
+}
 
 static void hold_ring(struct held_name **list, struct io_loop *loop, const struct pool_spec *ring)
 {
 	static const struct server_conn_events none = { 0 };
 	for (uint32_t i = 0; i < ring->server_count; i++) {
 		const struct server_spec *s = &ring->servers[i];
-		char *key = xasprintf("%s %u", s->endpoint.host, s->endpoint.port);
+		const struct server_login login = server_login_of(ring, s);
+		char *key = key_of(&s->endpoint, &login);
 		struct held_name *h = NULL;
 		HASH_FIND_STR(*list, key, h);
 		if (h == NULL) {
 			const struct server_peer peer = { .endpoint = s->endpoint,
 							  .protocol = ring->protocol,
-							  .login = server_login_of(ring, s),
+							  .login = login,
 							  .timeout_ms = TIMEOUT_MS,
 							  .answer_max = ANSWER_MAX,
 							  .client_name = CLIENT_NAME };

@@ -236,6 +236,21 @@ def test_a_pod_whose_name_is_gone_hands_its_keys_over(world, protocol):
 
 
 @needs_root
+def test_the_connection_that_keeps_an_address_follows_a_new_password(world):
+    pods = Pods(world, 1, "redis")
+    pods.scale(1)
+    fleet, [server] = Fleet(world, pods, protocol="redis", mode="cache"), pods.servers
+    c = world.add(server.raw())
+    wait_for(lambda: b"-names " in c.resp("CLIENT", "LIST"), 30, "the connection")
+    assert c.resp("CONFIG", "SET", "requirepass", "new") == b"+OK\r\n"
+    c.resp("CLIENT", "KILL", "TYPE", "normal")
+    (world.dir / "new.password").write_text("new")
+    (world.dir / "new.password").chmod(0o600)
+    fleet.ctl("pool", "set", "p", f"auth.password_file={world.dir / 'new.password'}")
+    wait_for(lambda: b"-names " in c.resp("CLIENT", "LIST"), 30, "the new connection")
+
+
+@needs_root
 def test_a_pod_that_has_ended_is_ejected_as_one_that_refuses(world):
     pods = Pods(world, 3, "redis")
     pods.scale(3)
