@@ -147,7 +147,7 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 			  .needed_bytes = (uint64_t)ceil(needed * advice_factor / MIB) * MIB };
 	if (m->limit_bytes == 0 || needed <= (double)m->limit_bytes) p.verdict = PEAK_FITS;
 	else if (!q->is_store)
-		p.verdict = !gains ? PEAK_FITS : m->evicts ? PEAK_EVICTS : PEAK_GIVES_UP;
+		p.verdict = !gains ? PEAK_FITS : m->evicts_most ? PEAK_EVICTS : PEAK_GIVES_UP;
 	else p.verdict = (gains || m->evicts) && !q->is_abort ? PEAK_LACKS_ROOM : PEAK_FULL;
 	if (!q->is_store && m->limit_bytes > 0 && p.peak_bytes > m->limit_bytes)
 		p.peak_bytes = m->limit_bytes;

@@ -136,6 +136,7 @@ def test_a_cache_that_cannot_evict_gives_up_keys_and_takes_writes(world, policy)
     assert new.call("CONFIG", "SET", "maxmemory-policy", policy) == OK
     limit(new, info(old, "used_memory") * 3 // 4)
     client = world.add(pool.proxies[0].raw(timeout=60))
+    assert "will be given up" in pool.warnings("replace", "p", "s0", new.text, "--dry-run")
     pool.begin("replace", "p", "s0", new.text)
     pool.wait(lambda: "keys given up" in pool.ctl("log"), "the end of the move")
     pool.wait_at_rest()
@@ -143,6 +144,20 @@ def test_a_cache_that_cannot_evict_gives_up_keys_and_takes_writes(world, policy)
     assert b"errorstat_OOM" not in new.call("INFO", "errorstats")
     assert KEYS // 5 < decode(new.call("DBSIZE")) < KEYS
     assert set(client.resp_all([("SET", f"new{i}", "v") for i in range(500)])) == {OK}
+
+
+def test_the_abort_of_a_cache_that_cannot_evict_ends_and_takes_writes(world):
+    pool, old, new = filled_pool(world, "cache", moving={"keys_per_s": 5000})
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: decode(new.call("DBSIZE")) > KEYS // 3, "keys to move")
+    pool.ctl("transition", "pause", "p")
+    limit(old, info(old, "used_memory") * 11 // 10)
+    pool.abort()
+    pool.wait_at_rest("undone")
+    assert b"errorstat_OOM" not in old.call("INFO", "errorstats")
+    assert set(client.resp_all([("SET", f"new{i}", "v") for i in range(100)])) == {OK}
+    assert decode(old.call("DBSIZE")) < KEYS
 
 
 def test_an_abort_that_does_not_fit_is_warned_of(world):
