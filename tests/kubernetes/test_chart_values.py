@@ -81,6 +81,15 @@ def test_a_store_outlives_a_rollback_to_a_revision_without_it(release):
     release.wait_ended()
 
 
+def test_a_store_is_not_removed_while_zookeeper_is_away(release):
+    release.apply(values(shop={"type": "redis", "port": 6379}))
+    done = release.attempt({**values(), "zookeeper": {"source": "zk:zookeeper:1/own"}})
+    assert done.returncode != 0 and "pods the store shop needs" in done.stdout + done.stderr
+    assert [pod.is_ending for pod in release.servers(f"{NAME}-shop")] == [False, False]
+    release.apply({**values(), "removedStores": ["shop"]})
+    release.wait_ended()
+
+
 def test_a_roll_that_is_faster_than_the_moves_loses_no_key(release):
     release.apply(values({"moving": {"keys_per_s": 40}}))
     with release.load() as load:

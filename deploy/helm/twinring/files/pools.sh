@@ -21,28 +21,46 @@ validate() {
   for pool in $POOLS; do twinringctl validate "$pool.yml" || return; done
 }
 
+# Writes the answer to answer.txt; a pool that does not exist has none. Any other failure ends this
+# shell, since a store must not be taken for gone.
+ask() {
+  twinringctl "$@" >answer.txt 2>error.txt || [ $? = 3 ] || { cat error.txt >&2; exit 1; }
+}
+
 # Prints the pools of this release that the values no longer have.
 list_dropped_pools() {
   twinringctl pool list >pools.txt || return
   while read -r pool _; do
-    [ -e "$pool.yml" ] || ! twinringctl pool show "$pool" 2>/dev/null | grep -qxF "$MARK" || echo "$pool"
+    [ ! -e "$pool.yml" ] || continue
+    ask pool show "$pool"
+    ! grep -qxF "$MARK" answer.txt || echo "$pool"
   done <pools.txt
 }
 
-# Prints the pods that the chart runs for this pool, if it is a store.
-list_store_pods() {
-  twinringctl servers "$1" | grep -o "$NAME-$1-[0-9]*-[0-9]*\."
+# True if the pool is a store with pods of the chart. Writes them to store.txt.
+has_store_pods() {
+  ask servers "$1"
+  grep -o "$NAME-$1-[0-9]*-[0-9]*\." answer.txt >store.txt
 }
 
 # True if the store still uses pods that the values do not have.
 needs_other_pods() {
-  for pod in $(list_store_pods "$1" 2>/dev/null); do grep -qF "$pod" "$1.yml" || return 0; done
+  has_store_pods "$1" || return
+  while read -r pod; do grep -qF "$pod" "$1.yml" || return 0; done <store.txt
   return 1
 }
 
 may_remove() {
   case " $REMOVED_STORES " in *" $1 "*) return 0 ;; esac
-  ! list_store_pods "$1" >/dev/null
+  ! has_store_pods "$1"
+}
+
+has_no_store() {
+  for pool in $STORES $RUNNING_STORES; do
+    getent hosts "$NAME-$pool" >/dev/null || continue
+    echo "Without ZooKeeper, nobody knows which pods the store $pool needs."
+    return 1
+  done
 }
 
 # Helm is about to delete the pods that the values no longer have.
@@ -52,7 +70,7 @@ check() {
   case $? in
   0) ;;
   3) return 0 ;; # there is no tree yet
-  *) for pool in $STORES; do ! getent hosts "$NAME-$pool" >/dev/null || return; done; return 0 ;;
+  *) has_no_store; return ;; # the upgrade may be the mend of ZooKeeper
   esac
   for pool in $dropped; do
     if [ "${1:-}" = rollback ] || may_remove "$pool"; then continue; fi

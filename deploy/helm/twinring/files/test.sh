@@ -13,7 +13,7 @@ for pool in "$@"; do
   exec 3<>"/dev/tcp/$NAME/${pool#*:}"
   if [ "${pool%:*}" = redis ]; then
     printf 'SET %s works EX 60\r\nGET %s\r\n' "$key" "$key" >&3
-    expect +OK || { [[ $line == -NOAUTH* ]] && continue; }
+    expect +OK || { [[ $line == -NOAUTH* ]] && echo "$pool: not tried, as it has a password" && continue; }
     expect "\$5"
   else
     printf 'set %s 0 60 5\r\nworks\r\nget %s\r\n' "$key" "$key" >&3

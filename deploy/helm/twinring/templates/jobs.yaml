@@ -2,7 +2,12 @@
 {{- define "twinring.job" -}}
 {{- $ := first . }}{{ $step := last . }}
 {{- $pools := include "twinring.pools" $ | fromYaml }}
-{{- $stores := list }}
+{{- $stores := list }}{{ $running := list }}
+{{- if eq $step "check" }}
+{{- range (lookup "v1" "Service" $.Release.Namespace "").items }}
+{{- with dig "spec" "selector" "twinring/store" "" . }}{{ $running = append $running . }}{{ end }}
+{{- end }}
+{{- end }}
 {{- range $pool, $values := $pools }}{{ if eq $values.type "redis" }}{{ $stores = append $stores $pool }}{{ end }}{{ end -}}
 backoffLimit: {{ get (dict "apply" 6 "finish" 1) $step | default 0 }}
 template:
@@ -23,6 +28,7 @@ template:
           - {name: MARK, value: "# From the values of the Helm release {{ $.Release.Namespace }}/{{ $.Release.Name }}."}
           - {name: POOLS, value: {{ keys $pools | sortAlpha | join " " | quote }}}
           - {name: STORES, value: {{ join " " $stores | quote }}}
+          - {name: RUNNING_STORES, value: {{ join " " $running | quote }}}
           - {name: REMOVED_STORES, value: {{ join " " $.Values.removedStores | quote }}}
           - {name: PROXY_FILE, value: {{ include "twinring.proxy.file" $ | replace "$" "$$" | quote }}}
           - {name: AGENT_FILE, value: {{ include "twinring.agent.file" $ | replace "$" "$$" | quote }}}
