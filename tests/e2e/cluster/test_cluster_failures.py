@@ -240,11 +240,14 @@ def test_requests_for_a_dead_shard_leave_room_for_others(world):
     c = world.add(proxy.raw())
     cluster.owner(0).kill()
     # Ten fill the queues first. In one burst, refused requests take room until they are answered.
-    for slot in range(10):
-        world.add(proxy.raw()).send(command("GET", key_in(slot)))
+    asking = [world.add(proxy.raw()).send(command("GET", key_in(slot))) for slot in range(10)]
     wait_for(lambda: proxy.metric("twinring_pool_cluster_waits_total") == 10, 30, "full queues")
     for slot in range(10, 15):
-        assert world.add(proxy.raw()).resp("GET", key_in(slot)).startswith(b"-TRYAGAIN ")
+        # While all ten are being tried again, one of them may be refused in place of the new one.
+        asking.append(world.add(proxy.raw()).send(command("GET", key_in(slot))))
+        refused = wait_for(lambda: [one for one in asking if not one.silent(0.001)], 30, "a reply")
+        assert refused[0].resp_raw().startswith(b"-TRYAGAIN ")
+        asking.remove(refused[0])
     assert c.resp("MSET", key_in(16383, "a"), 1, key_in(16383, "b"), 2) == b"+OK\r\n"
 
 
