@@ -195,7 +195,8 @@ struct node_checkpoint {
 struct node_room {
 	struct redis_memory memory;
 	uint64_t looked_us;
-	double added_bytes; /* a guess: of the keys since that look */
+	double added_bytes;  /* a guess: of the keys since that look */
+	uint32_t full_looks; /* in a row */
 	bool is_looking;
 };
 

@@ -3,7 +3,11 @@
 #include "common/base/clock.h"
 #include "common/proto/redis/redis_checkpoint.h"
 
-enum { LOOK_US = 1000000 };
+enum {
+	LOOK_US = 1000000,
+	/* A server may need a moment to free our records, or its old table of keys. */
+	FULL_LOOKS_MAX = 4,
+};
 
 static void on_info(void *ctx, const struct server_answer *a)
 {
@@ -14,7 +18,9 @@ static void on_info(void *ctx, const struct server_answer *a)
 	r->added_bytes = n->m->byte_guess * n->incoming;
 	if (!a->why) redis_memory_read(&r->memory, a->bytes);
 	const uint64_t most = redis_memory_fill_limit(&r->memory);
-	if (!a->why && most > 0 && r->memory.used_bytes >= most) n->m->lacks_room = true;
+	const bool is_full = !a->why && most > 0 && r->memory.used_bytes >= most;
+	r->full_looks = is_full ? r->full_looks + 1 : 0;
+	if (r->full_looks >= FULL_LOOKS_MAX) n->m->lacks_room = true;
 }
 
 bool mover_room_admits(struct mover_node *dst, size_t name_bytes)
@@ -28,7 +34,8 @@ bool mover_room_admits(struct mover_node *dst, size_t name_bytes)
 	const double most = (double)redis_memory_fill_limit(&r->memory);
 	const double room = most - (double)r->memory.used_bytes;
 	const bool must_look = most > 0 && r->added_bytes > room / 2;
-	if (!r->is_looking && (must_look || clock_now_us() >= r->looked_us + LOOK_US)) {
+	const bool is_urgent = must_look && r->full_looks == 0;
+	if (!r->is_looking && (is_urgent || clock_now_us() >= r->looked_us + LOOK_US)) {
 		r->is_looking = true;
 		server_conn_command(dst->conn, on_info, dst, "INFO");
 	}

@@ -1,7 +1,7 @@
 /* mover_room.h - a cache's move does not fill a Redis that cannot evict.
  *
- * Such a server would refuse its clients' writes. So the job stops when one is nearly full, and the
- * coordinator gives up the keys that are left.
+ * Such a server would refuse its clients' writes. So the job stops when one stays nearly full, and
+ * the coordinator gives up the keys that are left.
  *
  * Threads:   the loop's.
  * Ownership: the job owns all state (mover_impl.h).

@@ -146,6 +146,18 @@ def test_a_cache_that_cannot_evict_gives_up_keys_and_takes_writes(world, policy)
     assert set(client.resp_all([("SET", f"new{i}", "v") for i in range(500)])) == {OK}
 
 
+def test_a_cache_that_is_full_for_a_moment_gives_up_no_key(world):
+    pool, old, new = filled_pool(world, "cache", moving={"keys_per_s": 8000})
+    limit(new, 30 << 20)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: decode(new.call("DBSIZE")) > 100, "keys to move")
+    with new.raw() as c:
+        c.resp_all([("SELECT", 9), ("MULTI",), ("SETRANGE", "ballast", 30 << 20, "x"),
+                    ("PEXPIRE", "ballast", 1500), ("EXEC",)])
+    pool.wait_at_rest()
+    assert "keys given up" not in pool.ctl("log") and decode(new.call("DBSIZE")) >= KEYS
+
+
 def test_the_abort_of_a_cache_that_cannot_evict_ends_and_takes_writes(world):
     pool, old, new = filled_pool(world, "cache", moving={"keys_per_s": 5000})
     client = world.add(pool.proxies[0].raw(timeout=60))
