@@ -202,12 +202,14 @@ def test_on_rejoin_keep_keeps_the_values(world, plane):
 
 def test_servers_take_turns_if_one_host_has_lost_notes_for_all(world, plane):
     site = Site(world, plane, count=4)
-    direct = [world.add(server.raw()) for server in site.servers]
-    for c in direct:
-        c.mc_set(b"k", b"old")
+    # Each has a key that it owns: a return may move any other key to its owner.
+    direct = dict(zip([b"k1", b"k4", b"k0", b"k2"], (world.add(s.raw()) for s in site.servers)))
+    for key, c in direct.items():
+        c.mc_set(key, b"old")
     site.proxy.say(**{f"s{i}": {"address": server.text, "notes_lost": True}
                       for i, server in enumerate(site.servers)})
     wait_for(lambda: len(plane.decided("returned")) >= 2, 60, "the first turn")
     assert len(plane.decided("ejected")) == 2 and not plane.decided("emptied")
     wait_for(lambda: len(plane.decided("returned")) == 4, 90, "the second turn")
-    assert {c.mc_get(b"k") for c in direct} == {None}
+    wait_for(lambda: not plane.ejected() and not plane.state().get("transition"), 60, "the end")
+    assert {c.mc_get(key) for key, c in direct.items()} == {None}
