@@ -23,6 +23,9 @@ def sockets(*query):
 
 
 def forget_connections(port, firewall):
+    # A delayed ACK would meet the firewall, and end the connection before any request does.
+    env.wait_for(lambda: all(line.split()[1] == "0" for line in sockets(f"sport = :{port}")), 20,
+                 "the last replies to be acknowledged")
     for line in sockets(f"dport = :{port}"):
         chain, *verdict = FIREWALLS[firewall]
         subprocess.run(["iptables", "-w", "-A", chain, "-p", "tcp", "--dport", str(port),
