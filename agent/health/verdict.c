@@ -367,6 +367,15 @@ static void check_address(struct verdict_record *r, const struct verdict_server 
 	if (s->serves && !r->pinned) r->out = false;
 }
 
+/* A server with a new address has another name until its transition ends. */
+static bool is_out_for_lost_notes(const struct verdict *v, const char *address)
+{
+	for (uint32_t i = 0; i < v->count; i++)
+		if (v->records[i]->lost_notes && !strcmp(v->records[i]->address, address))
+			return true;
+	return false;
+}
+
 /* The write of a state may have failed, or a transition has changed who is out. */
 static struct verdict_record *follow_state(struct verdict_call *c, const struct verdict_server *s,
 					   struct verdict_record *r)
@@ -374,7 +383,8 @@ static struct verdict_record *follow_state(struct verdict_call *c, const struct 
 	if ((r && r->out) != s->serves) return r;
 	if (!r) r = verdict_add(c->v, s->name, s->address);
 	r->out = !s->serves;
-	r->pinned = r->quarantined = r->refused = r->lost_notes = false;
+	r->pinned = r->quarantined = r->refused = false;
+	r->lost_notes = r->out && is_out_for_lost_notes(c->v, s->address);
 	r->since_ms = r->until_ms = c->now;
 	return r;
 }
