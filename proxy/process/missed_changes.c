@@ -21,9 +21,10 @@ void missed_changes_send(struct proxy *p)
 static const struct pool_server *find_server(const struct proxy *p, const struct note_report *r)
 {
 	const struct route *root = snapshot_pool_route(p->snapshot, r->pool);
-	for (uint32_t i = 0; root && i < root->pool->spec->server_count; i++)
-		if (endpoint_equal(&root->pool->servers[i].spec->endpoint, r->server))
-			return &root->pool->servers[i];
+	for (const struct server_pool *ring = root ? root->pool : NULL; ring; ring = ring->next)
+		for (uint32_t i = 0; i < ring->spec->server_count; i++)
+			if (endpoint_equal(&ring->servers[i].spec->endpoint, r->server))
+				return &ring->servers[i];
 	return NULL;
 }
 

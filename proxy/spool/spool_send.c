@@ -4,6 +4,7 @@
 #include "proxy/core/route.h"
 #include "proxy/server/site_link.h"
 #include "proxy/spool/missed_flush.h"
+#include "proxy/spool/note_target.h"
 #include "proxy/spool/spool_compare.h"
 #include "proxy/spool/spool_delete.h"
 
@@ -92,6 +93,7 @@ static void note_begin(struct batch_key *k)
 {
 	const struct spool_batch *b = k->batch;
 	if (note_claim(b->list, name_of(k), CARRIER_BATCH, &k->version) != CLAIM_GRANTED) return;
+	if (b->pool && k->kind == NOTE_KEY) note_target_add(b->pool, b->list, batch_key_text(k));
 	if (note_is_void(k)) {
 		k->state = KEY_DONE;
 		key_settle(k, NOTE_DONE);

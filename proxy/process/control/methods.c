@@ -477,6 +477,19 @@ static json_t *health_of(const struct pool_server *server)
 	return d;
 }
 
+/* Servers that only the next ring has are listed for their notes. */
+static void health_add_new_servers(const struct server_pool *pool, json_t *servers)
+{
+	for (uint32_t i = 0; pool->next && i < pool->next->spec->server_count; i++) {
+		const struct pool_server *server = &pool->next->servers[i];
+		const struct stats_server *s = server->stats;
+		if (!json_object_get(servers, s->name) &&
+		    (stats_server_sum(s, SERVER_waiting_deletes) > 0 ||
+		     stats_server_sum(s, SERVER_keeps_old_values) > 0))
+			json_object_set_new(servers, s->name, health_of(server));
+	}
+}
+
 /* {POOL: [moving_hits, moving_misses]} of pools in transition. */
 static json_t *health_hits(const struct proxy *p)
 {
@@ -520,6 +533,7 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 			if (lists_all || health_is_troubled(pool->servers[k].stats))
 				json_object_set_new(servers, pool->spec->servers[k].ring_name,
 						    health_of(&pool->servers[k]));
+		health_add_new_servers(pool, servers);
 		json_object_set_new(pools, pool->spec->name, servers);
 	}
 	json_t *event =

@@ -2,6 +2,7 @@
 
 #include "proxy/shared/write_stamps.h"
 #include "proxy/spool/missed_flush.h"
+#include "proxy/spool/note_target.h"
 #include "proxy/spool/notes.h"
 
 bool gutter_is_away(const struct pool_server *server)
@@ -41,6 +42,7 @@ static void note_at_home(const struct server_pool *pool, const struct core *core
 	if (home == RING_NONE) return;
 	count(pool, core,
 	      note_add(pool->servers[home].notes, (struct note_name){ NOTE_KEY, key }, copy_at));
+	note_target_add(pool, pool->servers[home].notes, key);
 	if (pool->has_local_cache) stamp_change(stamp_of_key(stamp_hash(key)));
 }
 

@@ -7,7 +7,9 @@ import pytest
 from harness.agent import spec
 from harness.env import wait_for
 from harness.gutter import Client
+from harness.partial_relay import PartialRelay
 from harness.successor import reaper, take_over  # noqa: F401
+from harness.wire import command
 
 
 class Fleet:
@@ -59,6 +61,60 @@ def test_the_proxy_ends(world, plane, protocol, how):
     fleet = Fleet(world, plane, protocol)
     fleet.proxy.signal(how)
     fleet.check_emptied()
+
+
+@pytest.mark.parametrize("protocol", ["memcached", "redis"])
+@pytest.mark.parametrize("noted", ["before", "meanwhile"])
+@pytest.mark.parametrize("new_name", ["s0", "s2"], ids=["new address", "new name"])
+def test_the_proxy_ends_with_notes_of_keys_that_have_moved(world, plane, protocol, noted, new_name):
+    """Only that proxy's deletes have failed. The old values are at the new server."""
+    old, other, new = world.servers(protocol, 3)
+    relays = [world.add(PartialRelay(server.addr)) for server in (old, new)]
+
+    def want(first, name):
+        doc = spec(protocol, [], gutter_ms=3600000, hash="md5", transition="two_ring", ejection={},
+                   moving={"keys_per_s": 1}, health={"probe": "none"})
+        plane.set_spec({**doc, "servers": [f"{first.text}:1 {name}", f"{other.text}:1 s1"]})
+
+    def move_keys():
+        for key in keys:
+            if protocol == "redis":
+                reader.raw.resp("PERSIST", key)
+        return reader.values(keys) and len(found_at(new, protocol, keys)) > 5
+
+    def fail_deletes(relay):
+        relay.sock.shut_out = proxy
+        relay.drop_all()
+        with proxy.raw() as c:
+            for key in keys:
+                c.send(command("DEL", key) if protocol == "redis" else b"delete %s\r\n" % key)
+                c.line()
+    want(relays[0], "s0")
+    first = plane.agent()
+    plane.wait_status("ok")
+    reader = world.add(Client(plane.proxy(first).raw(), protocol))
+    proxy = plane.proxy(plane.agent(coordinator=False))
+    names = [b"key%d" % i for i in range(400)]
+    reader.set_all(names, b"old")
+    keys = found_at(old, protocol, names)[:20]
+    relays[1].sock.shut_out = proxy
+    if noted == "before":
+        fail_deletes(relays[0])
+    want(relays[1], new_name)
+    wait_for(move_keys, 60, "keys at the new server")
+    keys = found_at(new, protocol, keys)
+    if noted == "meanwhile":
+        fail_deletes(relays[1])
+    wait_for(lambda: any(plane.names(f"pools/p/gutter/{name}") for name in plane.names(
+        "pools/p/gutter") if name not in ("s0", "s1")), 20, "the report of the new server's notes")
+    proxy.signal(signal.SIGKILL)
+    wait_for(lambda: not found_at(new, protocol, keys) and not plane.ejected(), 60, "the flush")
+    assert b"old" not in reader.values(keys)
+
+
+def found_at(server, protocol, keys):
+    with server.raw() as raw:
+        return [key for key in keys if Client(raw, protocol).get(key)]
 
 
 def test_the_host_ends(world, plane):
