@@ -109,7 +109,8 @@ def test_the_proxy_ends_with_notes_of_keys_that_have_moved(world, plane, protoco
         "pools/p/gutter") if name not in ("s0", "s1")), 20, "the report of the new server's notes")
     proxy.signal(signal.SIGKILL)
     wait_for(lambda: not found_at(new, protocol, keys) and not plane.ejected(), 60, "the flush")
-    assert b"old" not in reader.values(keys)
+    # The reader's proxy may not know of the return yet.
+    assert b"old" not in wait_for(lambda: reader.values(keys), 30, "answers")
 
 
 def found_at(server, protocol, keys):
