@@ -93,13 +93,15 @@ static void note_begin(struct batch_key *k)
 {
 	const struct spool_batch *b = k->batch;
 	if (note_claim(b->list, name_of(k), CARRIER_BATCH, &k->version) != CLAIM_GRANTED) return;
-	if (b->pool && k->kind == NOTE_KEY) note_target_add(b->pool, b->list, batch_key_text(k));
+	const bool is_key = b->pool && k->kind == NOTE_KEY;
+	if (is_key) note_target_add(b->pool, b->list, batch_key_text(k));
+	const bool waits = is_key && note_target_waits(b->pool, b->list, batch_key_text(k));
 	if (note_is_void(k)) {
 		k->state = KEY_DONE;
 		key_settle(k, NOTE_DONE);
-	} else if (k->kind != NOTE_WATCH && server_is_reachable(b)) {
+	} else if (!waits && k->kind != NOTE_WATCH && server_is_reachable(b)) {
 		key_send(k, TO_SERVER);
-	} else if (key_has_moved(k)) {
+	} else if (!waits && key_has_moved(k)) {
 		key_send(k, TO_POOL);
 	} else {
 		key_settle(k, NOTE_FAILED);

@@ -1,5 +1,7 @@
 """One proxy of a fleet cannot reach a server and has notes for it. Then the pool changes."""
 
+import time
+
 import pytest
 
 from harness.env import wait_for
@@ -67,6 +69,20 @@ def test_some_keys_move_and_the_others_wait_for_their_server(world, protocol):
     fleet.mend()
     fleet.check_no_old_value()
     assert fleet.other.values(fleet.untouched) == {b"old"}
+
+
+def test_notes_that_wait_leave_the_writes_of_other_hosts_alone(world, protocol):
+    fleet = Fleet(world, protocol, keys_per_s=1)
+    fleet.pool.begin("shrink", "p", "s0")
+    fleet.pool.wait_phase("dual")
+
+    def writes_stay():
+        """Notes are tried again each second."""
+        fleet.other.set_all(fleet.changed, b"newest")
+        time.sleep(2.5)
+        return fleet.other.values(fleet.changed) == {b"newest"}
+    wait_for(writes_stay, 15, "writes that stay")
+    assert fleet.pool.transition()["phase"] == "dual"
 
 
 @pytest.mark.parametrize("returns", ["during", "after"])
