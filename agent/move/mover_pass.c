@@ -277,7 +277,8 @@ static void node_work(struct mover_node *n, uint64_t now)
 		mover_key_moves(m, key, &owner, &dst);
 		if (m->kind == MOVER_MOVE && dst->incoming >= MOVER_INCOMING_MAX) return;
 		if (m->kind == MOVER_MOVE && needs_time && !mover_node_has_time(dst, now)) return;
-		if (!mover_room_admits(dst, key.n) || !mover_checkpoint_admits(n, dst, key.n))
+		if (m->kind == MOVER_MOVE &&
+		    (!mover_room_admits(dst, key.n) || !mover_checkpoint_admits(n, dst, key.n)))
 			return;
 		rate_take(&n->rate);
 		key_begin(n, owner, dst);

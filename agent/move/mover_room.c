@@ -27,7 +27,7 @@ bool mover_room_admits(struct mover_node *dst, size_t name_bytes)
 {
 	const struct mover *m = dst->m;
 	struct node_room *r = &dst->room;
-	if (m->protocol != PROTOCOL_REDIS || m->kind != MOVER_MOVE || m->storage) return true;
+	if (m->protocol != PROTOCOL_REDIS || m->storage) return true;
 	if (m->lacks_room) return false;
 	if (!dst->conn || !server_conn_up(dst->conn)) return true;
 	/* Half of the room, as the sizes of the keys are only a guess. */

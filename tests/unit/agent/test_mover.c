@@ -320,6 +320,21 @@ START_TEST(mc_moves)
 }
 END_TEST
 
+START_TEST(mc_is_swept_while_the_other_ring_has_no_server)
+{
+	const char *key = moving_key();
+	struct rig_client *other = source_of(key) == &clients[0] ? &clients[1] : &clients[0];
+	struct mover_plan plan = plan_of(MOVER_SCRUB_SOURCES);
+	json_t *names = json_pack("[s, s]", "c0", "c1");
+	plan.unswept = names;
+	for (uint32_t i = 0; i < server_count; i++) to.servers[i].ejected = true;
+	mc_set(other, key, 1, 0, "old");
+	mc_sync(other);
+	ck_assert_int_eq(run_plan(&plan), 1);
+	json_decref(names);
+}
+END_TEST
+
 START_TEST(mc_moves_back)
 {
 	enum { KEYS = 3000 };
@@ -1745,6 +1760,7 @@ int main(void)
 	tcase_add_checked_fixture(t, setup_mc, teardown);
 	tcase_set_timeout(t, 240);
 	tcase_add_test(t, mc_moves);
+	tcase_add_test(t, mc_is_swept_while_the_other_ring_has_no_server);
 	tcase_add_test(t, mc_moves_back);
 	tcase_add_test(t, mc_moves_no_hollow_values);
 	tcase_add_test(t, mc_long_ttl);
