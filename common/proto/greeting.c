@@ -21,6 +21,7 @@ enum greeting_step greeting_step_of(const struct pool_spec *pool, const struct s
 	case RESP_SETNAME: return GREETING_SETNAME;
 	case RESP_OWN_ID: return GREETING_ID;
 	case RESP_KILL_ID: return GREETING_KILL;
+	case RESP_NO_TOUCH: return GREETING_NO_TOUCH;
 	default: return GREETING_NEEDED;
 	}
 }
@@ -33,6 +34,7 @@ const char *greeting_step_name(enum greeting_step step)
 	case GREETING_SETNAME: return "CLIENT SETNAME";
 	case GREETING_ID: return "CLIENT ID";
 	case GREETING_KILL: return "CLIENT KILL";
+	case GREETING_NO_TOUCH: return "CLIENT NO-TOUCH";
 	case GREETING_STATS: return "stats";
 	case GREETING_VERSION: return "version";
 	case GREETING_NEEDED: break;

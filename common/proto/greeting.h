@@ -20,14 +20,15 @@
 
 /* The requests that a connection can do without. */
 enum greeting_step {
-	GREETING_NEEDED = 0,   /* any other request */
-	GREETING_AUTH = 1,     /* Redis: AUTH without a user */
-	GREETING_HELLO = 2,    /* Redis: without it the server does not speak RESP3 */
-	GREETING_SETNAME = 4,  /* Redis: CLIENT SETNAME */
-	GREETING_STATS = 8,    /* memcached: without it cas tokens get no tag */
-	GREETING_VERSION = 16, /* memcached: without it the server gets no meta commands */
-	GREETING_ID = 32,      /* Redis: CLIENT ID */
-	GREETING_KILL = 64,    /* Redis: CLIENT KILL */
+	GREETING_NEEDED = 0,	 /* any other request */
+	GREETING_AUTH = 1,	 /* Redis: AUTH without a user */
+	GREETING_HELLO = 2,	 /* Redis: without it the server does not speak RESP3 */
+	GREETING_SETNAME = 4,	 /* Redis: CLIENT SETNAME */
+	GREETING_STATS = 8,	 /* memcached: without it cas tokens get no tag */
+	GREETING_VERSION = 16,	 /* memcached: without it the server gets no meta commands */
+	GREETING_ID = 32,	 /* Redis: CLIENT ID */
+	GREETING_KILL = 64,	 /* Redis: CLIENT KILL */
+	GREETING_NO_TOUCH = 128, /* Redis: CLIENT NO-TOUCH */
 };
 
 /* What is known of one server. */

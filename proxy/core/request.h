@@ -98,7 +98,8 @@ enum lane_kind {
 	 * waits behind them, and they get SLOW_REQUEST_MS instead of the pool's `timeout_ms`. */
 	LANE_SLOW,
 	LANE_OWN,    /* Redis: for one client at a time */
-	LANE_BYPASS, /* Redis: past an open WAIT (retry/gate.h), and for healing's dumps */
+	LANE_BYPASS, /* Redis: past an open WAIT (retry/gate.h) */
+	LANE_LOOK,   /* Redis: for healing's dumps, which must not count as a use of their keys */
 	LANE_SITE,   /* for a rack of another site: server/site_link.h */
 };
 
@@ -117,6 +118,11 @@ struct lane_choice {
 static inline struct lane_choice lane_shared(uint8_t dialect)
 {
 	return (struct lane_choice){ .dialect = dialect, .kind = LANE_SHARED };
+}
+
+static inline struct lane_choice lane_look(uint8_t dialect)
+{
+	return (struct lane_choice){ .dialect = dialect, .kind = LANE_LOOK };
 }
 
 static inline struct lane_choice lane_bypass(uint8_t dialect)

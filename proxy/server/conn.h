@@ -28,6 +28,7 @@ enum conn_state {
 enum conn_question {
 	CONN_ASKS_NOTHING, /* the handshake is still under way, or nothing is to be asked */
 	CONN_ASKS_VERSION, /* memcached: dest.meta */
+	CONN_ASKS_NO_TOUCH,
 	CONN_ASKS_ID,
 	CONN_ASKS_MAY_KILL,
 	CONN_ASKS_PROCESS,

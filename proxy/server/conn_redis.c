@@ -241,7 +241,8 @@ void conn_redis_reread_label(struct conn *c, const struct request *req)
 static enum conn_question conn_next_question(const struct conn *c)
 {
 	switch ((enum conn_question)c->question) {
-	case CONN_ASKS_NOTHING: return CONN_ASKS_ID;
+	case CONN_ASKS_NOTHING:
+	case CONN_ASKS_NO_TOUCH: return CONN_ASKS_ID;
 	case CONN_ASKS_ID: return CONN_ASKS_MAY_KILL;
 	case CONN_ASKS_MAY_KILL: return CONN_ASKS_PROCESS;
 	case CONN_ASKS_PROCESS:
@@ -260,6 +261,11 @@ static enum conn_question conn_next_question(const struct conn *c)
 const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 {
 	const struct server_copy *copy = c->dest->server->copy;
+	if (c->question == CONN_ASKS_NOTHING && dest_lane_is_for_looks(c->dest, c->lane) &&
+	    !(c->dest->quirks.greeting.left_out & GREETING_NO_TOUCH)) {
+		c->question = CONN_ASKS_NO_TOUCH;
+		return resp_put_no_touch(out);
+	}
 	if (!c->dest->pool->checks_labels && !copy) return NULL;
 	c->question = (uint8_t)conn_next_question(c);
 	if (!c->dest->pool->checks_labels && c->question < CONN_ASKS_ROLE)
@@ -285,6 +291,7 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	case CONN_ASKS_ROLE: return conn_role_ask(c->dest, out);
 	case CONN_ASKS_NOTHING:
 	case CONN_ASKS_VERSION:
+	case CONN_ASKS_NO_TOUCH:
 	case CONN_HAS_ASKED: break;
 	}
 	return NULL;
@@ -301,6 +308,7 @@ static bool conn_must_ask_again(const struct conn *c, struct slice reply)
 {
 	/* conn_role.c judges the answer to INFO. */
 	if (c->question == CONN_ASKS_ROLE && !c->dest->pool->slots) return false;
+	if (c->question == CONN_ASKS_NO_TOUCH) return false;
 	if (redis_must_ask_again(reply)) return true;
 	/* While an old connection is to be closed, only a clear refusal lets us go on without that.
 	 */
@@ -337,6 +345,7 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 	case CONN_ASKS_ROLE: return conn_role_answer(c->dest, bytes);
 	case CONN_ASKS_NOTHING:
 	case CONN_ASKS_VERSION:
+	case CONN_ASKS_NO_TOUCH: /* Redis before 7.2 refuses it */
 	case CONN_HAS_ASKED: break;
 	}
 	return ERR_NONE;

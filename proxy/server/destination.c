@@ -890,7 +890,7 @@ void dest_look_again(struct dest *d)
 
 static uint32_t dest_own_lane(const struct dest *d, struct lane_choice via)
 {
-	return 2 * (d->pool->spec->server_connections + 1 + via.own) + (via.dialect & 1);
+	return 2 * (d->pool->spec->server_connections + 2 + via.own) + (via.dialect & 1);
 }
 
 static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d, uint32_t client,
@@ -900,6 +900,7 @@ static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
 	if (via.kind == LANE_OWN) return dest_own_lane(d, via);
 	if (via.kind == LANE_SLOW) return d->pool->lanes - 1;
 	if (via.kind == LANE_BYPASS) return 2 * n + (via.dialect & 1);
+	if (via.kind == LANE_LOOK) return 2 * (n + 1) + (via.dialect & 1);
 	return client % n + (via.dialect == 3 ? n : 0);
 }
 

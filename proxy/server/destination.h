@@ -159,10 +159,11 @@ static inline bool dest_replica_lags(const struct dest *d)
 	return count != NULL && __atomic_load_n(count, __ATOMIC_RELAXED) > 0;
 }
 
-/* Lanes are numbered so: those that clients share, the same for RESP3, and for the bypass and each
- * own lane one of both kinds. An own lane is for one client at a time, whose server has to remember
- * something of it (WATCH). Requests with via = dest_own_choice() go there, and to no other
- * connection if that one is closed before they are sent. redis/transaction/own_lanes.h lends them.
+/* Lanes are numbered so: those that clients share, the same for RESP3, and for the bypass, for
+ * looks and for each own lane one of both kinds. An own lane is for one client at a time, whose
+ * server has to remember something of it (WATCH). Requests with via = dest_own_choice() go there,
+ * and to no other connection if that one is closed before they are sent.
+ * redis/transaction/own_lanes.h lends them.
  */
 static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dialect)
 {
@@ -172,7 +173,12 @@ static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dial
 
 static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
 {
-	return lane >= 2 * (d->pool->spec->server_connections + 1);
+	return lane >= 2 * (d->pool->spec->server_connections + 2);
+}
+
+static inline bool dest_lane_is_for_looks(const struct dest *d, uint32_t lane)
+{
+	return lane / 2 == d->pool->spec->server_connections + 1;
 }
 
 static inline bool dest_lane_is_bypass(const struct dest *d, uint32_t lane)

@@ -66,7 +66,10 @@ static inline __attribute__((always_inline)) void request_send_multi(struct clie
 								     struct buf *in)
 {
 	struct request *req = client_request(c, entry, cmd, in);
-	if (cmd->info->scripts) request_keep_script(req);
+	if (cmd->info->scripts) {
+		request_keep_script(req);
+		side_route_mark_look(c, req);
+	}
 	multi_send(&c->worker->core, entry, req, cmd);
 }
 

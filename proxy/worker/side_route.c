@@ -57,6 +57,12 @@ bool side_route_take_question(struct client_conn *c, const struct command *cmd)
 	return true;
 }
 
+void side_route_mark_look(const struct client_conn *c, struct request *req)
+{
+	if (slice_eq(req->key, SLICE(HEAL_LOOK_KEY)) && is_peer(c))
+		req->via = lane_look(req->via.dialect);
+}
+
 bool side_route_take_site(struct client_conn *c, struct slice input)
 {
 	char words[SITE_WORDS_MAX];

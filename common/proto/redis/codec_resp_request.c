@@ -276,6 +276,15 @@ static const struct op_info *resp_handshake(const struct pool_spec *pool, const 
 	return NULL;
 }
 
+const struct op_info *resp_put_no_touch(struct scratch *out)
+{
+	resp_put_head(out, '*', 3);
+	resp_put_bulk(out, SLICE("CLIENT"));
+	resp_put_bulk(out, SLICE("NO-TOUCH"));
+	resp_put_bulk(out, SLICE("ON"));
+	return resp_op(RESP_NO_TOUCH);
+}
+
 const struct op_info *resp_put_own_id(struct scratch *out)
 {
 	resp_put_head(out, '*', 2);

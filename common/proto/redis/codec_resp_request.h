@@ -20,6 +20,8 @@ enum parse_result resp_parse_inline(struct parser *p, const struct codec_limits 
 /* For the vtable: codec.h. */
 enum op_group resp_group_of(const struct op_info *info);
 
+/* From Redis 7.2 on, the reads of this connection then do not keep a key from eviction. */
+const struct op_info *resp_put_no_touch(struct scratch *out);
 /* The number that the server gives the connection: an integer. */
 const struct op_info *resp_put_own_id(struct scratch *out);
 /* Have the server close another connection of ours. */

@@ -102,7 +102,7 @@ static void send_command(struct heal_call *call, unsigned id, struct slice comma
 	struct request *req = request_new_own(d->core, &resp_command_at(id)->op, bottom, command);
 	req->retry_mode = RETRY_MODE_NONE;
 	/* Dumps may take long on a slow link. Clients and polls must not wait behind them. */
-	if (call->script == lua_heal_look) req->via = lane_bypass(2);
+	if (call->script == lua_heal_look) req->via = lane_look(2);
 	if (call->script != lua_heal_put) {
 		dest_send_direct(d, req);
 		return;
@@ -122,7 +122,8 @@ static void send_script(struct heal_call *call)
 	struct scratch *command = call->is_by_digest ? &by_digest : &text;
 	/* A node's proxy wants a key, and refuses ours. No script uses this one. */
 	resp_put_bulk(command, SLICE("1"));
-	resp_put_bulk(command, SLICE("twinring"));
+	resp_put_bulk(command,
+		      slice_of(call->script == lua_heal_look ? HEAL_LOOK_KEY : "twinring"));
 	scratch_puts(command, scratch_slice(&call->args.text));
 	send_command(call, RESP_IMPORT_PIECE, scratch_slice(command));
 	scratch_fini(&text);

@@ -16,6 +16,9 @@
  * stores once. */
 #define HEAL_QUESTION "twinring_heals"
 
+/* The key of heal_look.lua. By it, another node knows that the script belongs on LANE_LOOK. */
+#define HEAL_LOOK_KEY "twinring-look"
+
 struct heal_args {
 	struct scratch text;
 	uint32_t count;

@@ -48,6 +48,12 @@ uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan
 	return copies_in(copies, lacks.lacking | lacks.filling);
 }
 
+uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f)
+{
+	const struct key_lacks lacks = lacks_of_request(copies->healer, f);
+	return copies_in(copies, lacks_givers(copies->healer, &lacks));
+}
+
 /* h->rack_count: the route is none of its racks. */
 static uint32_t rack_of(const struct healer *h, const struct route *r)
 {

@@ -28,6 +28,8 @@ uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan 
  * keys and can answer in their place. Else 0. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
 			      uint32_t *giver_out);
+/* The copies that are up to date for all keys of the request, and may acknowledge a write. */
+uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f);
 /* Should a read pass this child of its route by, as a later one is up and has what it lacks? */
 bool heal_passes_child(const struct fan *f, uint32_t child);
 

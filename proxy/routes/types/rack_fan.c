@@ -43,6 +43,7 @@ struct rack_fan_request {
 	uint32_t yielding;   /* a bit for each copy that lacks a write of the keys ... */
 	uint32_t giver;	     /* ... and the copy that answers for them */
 	uint32_t abstaining; /* see rack_ballot */
+	uint32_t stand_ins;  /* see rack_ballot */
 	uint32_t adders;     /* a bit for each copy that has stored an `add` */
 	struct heal_write heal;
 	uint16_t write_number; /* for site_mark_write() */
@@ -181,7 +182,9 @@ static void begin_healing(struct fan *f, const struct heal_copies *copies)
 	struct rack_fan_request *r = request_of(f);
 	const struct rack_plan *plan = r->votes.plan;
 	if (f->info->access == OP_WRITE) heal_write_begin(&r->heal, copies, f);
+	if (r->heal.copies) r->stand_ins = UINT32_MAX;
 	if (!f->core->heal.is_wary) return;
+	if (r->heal.copies) r->stand_ins = heal_whole_copies(copies, f);
 	if (plan->compares) r->abstaining = heal_filling_copies(copies, f, &r->may_side);
 	else r->yielding = heal_yielding_copies(copies, f, &r->giver);
 	RACKS_FOREACH (i, r->yielding) r->awaits_giver |= plan->copies[i].is_needed;
@@ -336,6 +339,7 @@ static enum rack_outcome judge_keys(struct fan *f)
 		const struct rack_ballot ballot = { .votes =
 							rack_votes_of_key(&r->votes, r->judged),
 						    .is_read = f->info->access == OP_READ,
+						    .stand_ins = r->stand_ins,
 						    .abstaining = r->abstaining,
 						    .may_side = r->may_side,
 						    .keeps_order = r->keeps_order };

@@ -99,14 +99,20 @@ static inline struct rack_verdict judge(const struct plan_rule *rule, const stru
 	return (struct rack_verdict){ RACK_ANSWERS, rule->copy };
 }
 
+static bool may_stand_in(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	return b->is_read || (rule->kind == RULE_OF_COPY && rule->copy < 32 &&
+			      (b->stand_ins >> rule->copy & 1) != 0);
+}
+
 static struct rack_verdict judge_first(const struct plan_rule *rule, const struct rack_ballot *b)
 {
 	RULE_FOREACH_CHILD(child, rule)
 	{
+		if (child != rule + 1 && !may_stand_in(child, b)) continue;
 		const struct rack_verdict v = judge(child, b);
 		/* Another copy can stand in for one copy, but not for a majority. */
-		if (v.outcome != RACK_TOO_FEW || !b->is_read || child->kind != RULE_OF_COPY)
-			return v;
+		if (v.outcome != RACK_TOO_FEW || child->kind != RULE_OF_COPY) return v;
 	}
 	return verdict_of(RACK_TOO_FEW);
 }

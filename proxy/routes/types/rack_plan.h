@@ -52,6 +52,7 @@ struct rack_vote {
 struct rack_ballot {
 	const struct rack_vote *votes; /* [copy_count] */
 	bool is_read;		       /* AllInitialRoute goes on when its first child fails */
+	uint32_t stand_ins;	       /* ... and for a write to these copies: a bit for each */
 	uint32_t abstaining;	       /* a bit for each copy that has no vote in a majority */
 	bool may_side;	  /* those copies count where they agree with one that has a vote */
 	bool keeps_order; /* the answer has a token or a cursor, so earlier copies are awaited */

@@ -455,8 +455,13 @@ def test_a_quorum_read_has_an_outvoted_copy_reported(world):
     assert each(cluster, "MGET", "k", "deleted") == [[b"x", b"x"], [b"y", None], [b"y", None]]
 
 
+def started_with_a_lone_rack(world, size=1, others=(1, 1), **options):
+    """The first rack is its site's quorum, so no other one acknowledges a write in its place."""
+    return started(world, {"east": [size], "west": list(others)}, level=QUORUM, **options)
+
+
 def test_a_failed_pop_or_lock_does_not_spread(world):
-    cluster = started(world, [1, 1, 1])
+    cluster = started_with_a_lone_rack(world)
     own = cluster.nodes[0]
     c = world.add(own.raw())
     c.resp_all([("RPUSH", "jobs", 1, 2, 3), ("RPUSH", "batch", 1, 2), ("ZADD", "due", 1, "a"),
@@ -478,7 +483,7 @@ def test_a_failed_pop_or_lock_does_not_spread(world):
 
 
 def test_the_retries_of_a_failed_trim_take_no_job_from_the_own_rack(world):
-    cluster = started(world, [1, 1, 1])
+    cluster = started_with_a_lone_rack(world)
     own = cluster.nodes[0]
     c = world.add(own.raw())
     c.resp_all([("RPUSH", "jobs", 1, 2, 3, 4), ("ZADD", "due", 1, "a", 2, "b", 3, "c")])
@@ -495,7 +500,7 @@ def test_the_retries_of_a_failed_trim_take_no_job_from_the_own_rack(world):
 
 @pytest.mark.parametrize("size", [1, 2], ids=["own store", "store of another node"])
 def test_a_pipeline_whose_store_is_down_runs_whole_in_the_other_racks(world, size):
-    cluster = started(world, [size, 1, 1], stores=saving_stores(world, size + 2))
+    cluster = started_with_a_lone_rack(world, size, stores=saving_stores(world, size + 2))
     owners = cluster.owners(b"k")
     down = owners[0].store
     c = world.add(next((n for n in cluster.rack(1) if n is not owners[0]), owners[0]).raw())
@@ -553,7 +558,7 @@ def test_a_restarted_node_waits_for_its_comparison_if_its_site_has_another_rack(
 
 
 def test_a_copy_that_lacks_only_failed_writes_answers_itself(world):
-    cluster = started(world, [1, 1])
+    cluster = started_with_a_lone_rack(world, others=[1])
     own, other = cluster.nodes
     c = world.add(own.raw())
     assert c.resp("INCR", "ids") == b":1\r\n"

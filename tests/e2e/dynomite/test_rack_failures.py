@@ -9,6 +9,7 @@ import pytest
 
 from harness.dynomite import EACH, LEVELS, ONE, QUORUM, SAFE, Cluster, started
 from harness.env import wait_for
+from harness.healing import wait_polled
 from harness.wire import decode
 
 PROTOCOLS = ("redis", "memcached")
@@ -156,10 +157,12 @@ def test_memcached_keeps_a_missed_write_as_a_delete(world):
 def test_the_own_store_is_dead(world, protocol, level):
     cluster = started(world, [1, 1, 1], protocol, level)
     c = Client(cluster)
+    if protocol == "redis":
+        wait_polled(cluster.nodes[0])  # a rack that has just started answers for no other one
     cluster.nodes[0].store.kill()
     result = c.set(b"k", b"v")
-    if level == ONE:
-        assert says(result, rb"^(UNCONFIRMED|SERVER_ERROR) written to 2 of 3 copies"), result
+    if level == ONE and protocol == "memcached":
+        assert says(result, rb"^SERVER_ERROR written to 2 of 3 copies"), result
     else:
         assert result is True
     assert c.get(b"k") == b"v"
@@ -225,7 +228,10 @@ def test_the_own_store_hangs(world, protocol, level):
         return
     # On a busy machine the other racks may miss so short a timeout, too.
     wait_for(lambda: c.get(b"k") == b"v", 20, "a read from another rack")
-    assert says(c.set(b"k", b"w"), rb"written to [012] of 3 copies")
+    if protocol == "redis":
+        wait_for(lambda: c.set(b"k", b"w") is True, 20, "another rack to acknowledge")
+    else:
+        assert says(c.set(b"k", b"w"), rb"written to [012] of 3 copies")
 
 
 @cases(("memcached", ONE))
@@ -233,11 +239,13 @@ def test_the_owner_in_the_own_rack_is_dead(world, protocol, level):
     cluster = started(world, [2, 1, 1], protocol, level)
     keys, c, dead = [b"k%d" % i for i in range(20)], Client(cluster), cluster.nodes[1]
     fill(cluster, keys)
+    if protocol == "redis":
+        wait_polled(cluster.nodes[0])
     dead.proxy.kill()
     assert [c.get(k) for k in keys] == c.get_all(keys) == [b"v"] * len(keys)
     for key in keys:
         result = c.set(key, b"w")
-        if level == ONE and dead in cluster.owners(key):
+        if level == ONE and protocol == "memcached" and dead in cluster.owners(key):
             assert says(result, rb"written to 2 of 3 copies"), result
         else:
             assert result is True

@@ -91,7 +91,7 @@ def test_the_bound_counts_the_bytes_of_the_writes(world):
 
 
 def test_only_other_nodes_get_the_extra_time(world):
-    cluster = started(world, [2, 1], timeout_ms=300)
+    cluster = started(world, [2, 1], timeout_ms=300, argv=["--no-heal"])
     own, neighbour, _ = cluster.nodes
     mine, theirs = (next(k for k in (b"k%d" % i for i in range(99)) if node in cluster.owners(k))
                     for node in (own, neighbour))
