@@ -131,6 +131,7 @@ struct server_pool {
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */
 	bool in_transition;		/* it, or the pool that it is the next of, is          */
+	uint32_t plain_timeout_ms;	/* pool_plain_timeout_ms() */
 	bool has_replicas;		/* in this ring, or in the other one of its transition */
 	bool reads_replicas;		/* `reads: near` or `replicas` */
 	bool has_local_cache;

@@ -88,6 +88,10 @@ static void send_try(struct read_entry *e, uint32_t place)
 	e->place = place;
 	try->keeps_dest = true;
 	if (find_place(e, place + 1) != NO_PLACE) try->retry_mode = RETRY_MODE_ONE_TRY;
+	/* Only a primary is worth the whole wait. */
+	const uint32_t ms = e->primary->pool->plain_timeout_ms;
+	if (place != e->preferred && ms < e->primary->pool->spec->timeout_ms)
+		try->deadline_us = core_now(e->primary->core) + ms * UINT64_C(1000);
 	dest_send(dest_at(e, place), try);
 }
 

@@ -229,6 +229,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 	p->asks_first = p->checks_labels && in->asks_first;
 	p->label_spec = spec;
 	p->has_replicas = pool_is_replicated(spec);
+	p->plain_timeout_ms = pool_plain_timeout_ms(spec);
 	p->cluster = b->cluster;
 	/* The new servers of a next ring get their labels only in the course of the change. */
 	p->is_labelled = is_in_force && is_labelled(p, in);

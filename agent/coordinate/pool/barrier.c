@@ -11,6 +11,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
 
 enum {
 	BLOCKED_MAX = 50,
@@ -125,7 +126,7 @@ static bool agent_is_armed(struct managed_pool *mp, const char *agent, bool *pen
 /* So long after the last renewal of a lease no proxy acts on it any more, whatever it had begun. */
 static uint64_t lease_end_ms(const struct managed_pool *mp, uint32_t lease_ms)
 {
-	uint32_t timeout_ms = mp->body->pools[0].timeout_ms;
+	uint32_t timeout_ms = pool_plain_timeout_ms(&mp->body->pools[0]);
 	if (!timeout_ms) timeout_ms = OP_TIMEOUT_MS;
 	return (uint64_t)lease_ms * LEASE_MARGIN_PERCENT / 100 +
 	       (uint64_t)timeout_ms * OP_ROUND_TRIPS;

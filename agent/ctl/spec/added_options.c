@@ -29,7 +29,10 @@ static enum ctl_exit set_unless_set(const char *pool, const char *key, json_t *v
 enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scratch *text)
 {
 	const struct pool_spec *p = now->spec != NULL ? now->spec->pool : NULL;
-	if (p == NULL || p->timeout_ms == 0 || p->timeout_ms != pool_failover_timeout_ms(p))
+	if (p == NULL || p->timeout_ms == 0) return CTL_OK;
+	/* Releases before 0.5.0 added the shorter one. */
+	if (p->timeout_ms != pool_stall_timeout_ms(p) &&
+	    p->timeout_ms != pool_failover_timeout_ms(p))
 		return CTL_OK;
 	return set_unless_set(now->name, "timeout_ms", json_integer(p->timeout_ms), text);
 }
@@ -39,7 +42,7 @@ enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scr
 static enum ctl_exit add_better_defaults(const struct pool_spec *p, const char *pool,
 					 struct scratch *text)
 {
-	const uint32_t timeout_ms = pool_failover_timeout_ms(p);
+	const uint32_t timeout_ms = pool_stall_timeout_ms(p);
 	if (p->protocol == PROTOCOL_MEMCACHED)
 		return set_unless_set(pool, "on_error", json_string("miss"), text);
 	if (timeout_ms == 0) return CTL_OK;
@@ -49,7 +52,8 @@ static enum ctl_exit add_better_defaults(const struct pool_spec *p, const char *
 enum ctl_exit added_options_write(struct ctl *c, const struct pool_view *now,
 				  const struct pool_spec *p, struct scratch *text)
 {
-	const enum ctl_exit e = add_better_defaults(p, now->name, text);
+	enum ctl_exit e = pool_is_replicated(p) ? added_options_keep_timeout(now, text) : CTL_OK;
+	if (e == CTL_OK) e = add_better_defaults(p, now->name, text);
 	if (e != CTL_OK) return e;
 	/* An older host keeps a pool from getting a gutter, but not from keeping it. */
 	json_t *doc = edit_document(scratch_slice(text));

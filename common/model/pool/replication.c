@@ -28,9 +28,22 @@ uint32_t pool_failover_timeout_ms(const struct pool_spec *p)
 	return pool_is_replicated(p) || !pool_is_coordinated(p) ? PROMOTION_MS : 0;
 }
 
+uint32_t pool_stall_timeout_ms(const struct pool_spec *p)
+{
+	const uint32_t ms = pool_failover_timeout_ms(p);
+	return ms > 0 && pool_is_coordinated(p) ? ms + BUSY_PRIMARY_MS : ms;
+}
+
+uint32_t pool_plain_timeout_ms(const struct pool_spec *p)
+{
+	const uint32_t least = pool_failover_timeout_ms(p), most = pool_stall_timeout_ms(p);
+	if (p->timeout_ms <= least) return p->timeout_ms;
+	return p->timeout_ms <= most ? least : p->timeout_ms - (most - least);
+}
+
 uint32_t pool_confirm_ms(const struct pool_spec *p)
 {
-	return p->timeout_ms == 0 ? 1000 : (p->timeout_ms + 1) / 2;
+	return p->timeout_ms == 0 ? 1000 : (pool_plain_timeout_ms(p) + 1) / 2;
 }
 
 bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s)

@@ -23,15 +23,23 @@
 
 enum { COPIES_MAX = REPLICAS_MAX + 1 };
 
+/* A slow command may keep a primary from answering for so long before it is replaced. */
+enum { BUSY_PRIMARY_MS = 15000 };
+
 /* The values in force, with their defaults. `write_copies_min` and `reads` are plain fields. */
 enum promoted_by pool_promoted_by(const struct pool_spec *p);
 uint32_t pool_write_copies(const struct pool_spec *p);
 
-/* The `timeout_ms` that a new pool with replicas gets unless it is set: longer than a failover
- * takes at default settings. 0: the pool has no replicas. */
+/* A `timeout_ms` that is longer than a failover takes at default settings. 0: the pool has no
+ * replicas. */
 uint32_t pool_failover_timeout_ms(const struct pool_spec *p);
+/* One that also outlasts a busy primary, if the coordinator promotes. */
+uint32_t pool_stall_timeout_ms(const struct pool_spec *p);
+/* The pool's `timeout_ms` without the part that is for a busy primary. The waits for replicas,
+ * hosts and holds follow this time. */
+uint32_t pool_plain_timeout_ms(const struct pool_spec *p);
 
-/* A proxy waits so long for a replica to confirm a write. */
+/* The coordinator gives up a replica that needs longer to confirm a write. */
 uint32_t pool_confirm_ms(const struct pool_spec *p);
 
 /* True with `promoted_by: agent` and `operator`: the coordinator sets up replication, and the

@@ -474,7 +474,7 @@ static void spec_finish(struct spec *s, const struct node *doc)
 	    node_get(doc, "cas_tags") == NULL)
 		p->cas_tags = true;
 	if (is_unstated(doc, "moving", "hold_park_ms"))
-		s->moving.hold_park_ms = hold_park_default_ms(p->timeout_ms);
+		s->moving.hold_park_ms = hold_park_default_ms(pool_plain_timeout_ms(p));
 	if (s->health.probe == PROBE_AUTO)
 		s->health.probe = p->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
 	spec_finish_health(s, doc);
@@ -846,7 +846,7 @@ static const struct setting moving_items[] = {
 	  .help = "the longest time for which writes of moving keys wait; then the transition goes "
 		  "back one phase. 0: 2 s, and 1 s more for each 2,000 agents" },
 	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(moving.hold_park_ms),
-	  .max = HOLD_PARK_MAX_MS, .def = "(the pool's timeout_ms, from 250 to 60000; 5000 if that is 0)",
+	  .max = HOLD_PARK_MAX_MS, .def = "(the pool's timeout_ms without the time for a busy primary, from 250 to 60000; 5000 if that is 0)",
 	  .unit = "ms", .help = "how long such a write waits before it fails" },
 	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
 	  .def = "600000", .unit = "ms",

@@ -1,10 +1,12 @@
 """What waits for a replica or a primary, for how long, and what if its client gives up."""
 
 import socket
+import threading
 import time
 
 import pytest
 
+from harness.client_programs import HERE, run
 from harness.ctl import ctl
 from harness.env import patience, wait_for
 from harness.promotions import OK, QUICK, Fleet, info
@@ -205,9 +207,44 @@ def test_pool_add_takes_that_timeout_and_the_same_file_keeps_it(world, plane):
         return [line for line in lines if "timeout_ms" in line]
     pair = f"{{name: s0, host: 127.0.0.1, port: {primary.port}, replicas: ['{replica.text}']}}"
     assert stored_timeout("add", "plain", f"{alone.text}:1") == []
-    assert stored_timeout("add", "p", pair) == ["timeout_ms: 5000"]
-    assert stored_timeout("set", "p", pair, "allow_flush: true\n") == ["timeout_ms: 5000"]
+    assert stored_timeout("add", "p", pair) == ["timeout_ms: 20000"]
+    for ms in (20000, 5000):  # earlier releases have added 5000
+        ctl("--source", plane.source, "pool", "set", "p", f"timeout_ms={ms}")
+        for verb in ("set", "apply"):
+            assert stored_timeout(verb, "p", pair, f"# {verb}\n") == [f"timeout_ms: {ms}"]
     assert stored_timeout("set", "p", pair, "timeout_ms: 700\n") == ["timeout_ms: 700"]
+    ctl("--source", plane.source, "pool", "remove", "--yes", "p")
+    assert stored_timeout("add", "q", pair, "promoted_by: other\n") == ["timeout_ms: 5000"]
+
+
+@pytest.mark.slow
+def test_a_stall_fails_no_request_of_a_client_with_one_connection(world, plane, node_clients):
+    """Its replies come in order, so those of healthy servers wait too."""
+    fleet = Fleet(world, plane, servers=2, health=None, timeout_ms=20000).start()
+    fleet.put(0, 30)
+    keys = [decode(fleet.primary(name).call("KEYS", "k*"))[0].decode() for name in ("s0", "s1")]
+    stalled = fleet.primary()
+    stalled.pause()
+    waking = threading.Timer(8, stalled.resume)
+    waking.start()
+    said = run(["node", HERE / "node/shared_connection.js", fleet.proxy.addr()[1], *keys],
+               environ=node_clients)
+    waking.join()
+    first, second = (key[1:] for key in keys)
+    assert said.splitlines() == [f"apart {second}", f"stalled {first}", f"behind {second}"]
+    assert fleet.record()["term"] == 1
+
+
+@pytest.mark.slow
+def test_a_silent_replica_does_not_get_the_time_of_a_busy_primary(world, plane):
+    fleet = Fleet(world, plane, copies=2, health=None, reads="replicas", timeout_ms=20000).start()
+    fleet.put(0, 1)
+    [replica], c = fleet.replicas(), world.add(fleet.proxy.raw(timeout=60))
+    wait_for(lambda: c.resp("STRLEN", "k0") and "cmdstat_strlen" in info(replica, "commandstats"),
+             20, "a read at the replica")
+    replica.pause()
+    began = time.monotonic()
+    assert c.resp("STRLEN", "k0") == b":1\r\n" and time.monotonic() - began < 15
 
 
 def test_the_screens_warn_of_a_slow_replica_that_still_counts(world, plane):

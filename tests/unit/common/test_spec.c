@@ -6,6 +6,8 @@
 
 #include "common/model/pool/spec.h"
 
+#include "common/model/pool/replication.h"
+
 static struct spec *spec;
 static struct config_issues issues;
 static struct err_at at;
@@ -205,6 +207,32 @@ START_TEST(a_write_waits_in_hold_as_long_as_the_timeout_allows)
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		good(rows[i].text);
 		ck_assert_uint_eq(spec->moving.hold_park_ms, rows[i].ms);
+	}
+}
+END_TEST
+
+START_TEST(the_time_for_a_busy_primary_lengthens_no_other_wait)
+{
+	static const struct {
+		const char *options;
+		uint32_t plain_ms;
+	} rows[] = {
+		{ "timeout_ms: 1000", 1000 },
+		{ "timeout_ms: 5000", 5000 },
+		{ "timeout_ms: 20000", 5000 },
+		{ "timeout_ms: 20000, promoted_by: operator", 5000 },
+		{ "timeout_ms: 30000", 15000 },
+		{ "timeout_ms: 20000, promoted_by: other", 20000 },
+	};
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		char text[300];
+		snprintf(text, sizeof(text),
+			 "{protocol: redis, mode: storage, %s, "
+			 "servers: [{name: a, host: a, port: 1, replicas: ['b:1']}]}",
+			 rows[i].options);
+		good(text);
+		ck_assert_uint_eq(spec->moving.hold_park_ms, rows[i].plain_ms);
+		ck_assert_uint_eq(pool_confirm_ms(spec->pool), rows[i].plain_ms / 2);
 	}
 }
 END_TEST
@@ -604,6 +632,7 @@ int main(void)
 	tcase_add_test(tc, every_option_there_and_back);
 	tcase_add_test(tc, storage_has_defaults_of_its_own);
 	tcase_add_test(tc, a_write_waits_in_hold_as_long_as_the_timeout_allows);
+	tcase_add_test(tc, the_time_for_a_busy_primary_lengthens_no_other_wait);
 	tcase_add_loop_test(tc, a_redis_pool_without_a_mode_keeps_its_data_if_it_can, 0,
 			    sizeof(without_mode) / sizeof(without_mode[0]));
 	ADD_LOOP(tc, refused, refusals);
