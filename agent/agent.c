@@ -67,8 +67,9 @@ struct agent {
 	struct topology *at_primaries; /* see agent_on_primaries() */
 	struct topology *topology;     /* newest, parsed; NULL: none yet */
 	struct warmth *warmth;	       /* of pools in transition, by our own proxies */
+	struct store *office;	       /* the election's and the coordinator's; may be the host's */
 	bool joined;		       /* our id was ours in this session: we may be elected */
-	enum store_session session;
+	enum store_session session, office_session;
 	bool stale;    /* what is in force has not been confirmed for too long */
 	bool may_trim; /* the topology has changed within the last second */
 	struct io_timer second;
@@ -151,7 +152,8 @@ bool agent_metrics_name(const struct agent *a, char name[NET_NAME_MAX])
 
 enum {
 	SECOND_US = 1000000,
-	ALARM_SECONDS = 3, /* what is mended by then was only on its way */
+	OFFICE_SESSION_MS = 4000, /* the least that ZooKeeper grants by default */
+	ALARM_SECONDS = 3,	  /* what is mended by then was only on its way */
 };
 
 static void agent_webhook(struct agent *a, const char *event, json_t *body)
@@ -349,12 +351,30 @@ static void agent_on_identity(void *ctx)
 	bool ours = identity_ours(a->host.identity);
 	keeper_session(a->host.keeper, ours ? a->session : STORE_LOST);
 	if (ours) {
-		agent_join(a, a->session);
+		agent_join(a, a->office_session);
 		return;
 	}
 	/* Nobody waits for proxies that we speak for without an id. */
 	a->lease.synced_us = 0;
 	push_lease(a->host.push, 0, 0);
+}
+
+/* The election and all writes of the coordinator use this session. So an agent that has lost its
+ * office cannot write as coordinator, however long its host's session lasts. */
+static void agent_on_office_session(void *ctx, enum store_session session)
+{
+	struct agent *a = ctx;
+	a->office_session = session;
+	if (session != STORE_CONNECTED) agent_join(a, STORE_LOST);
+	a->joined = false; /* until the id is ours again */
+	if (a->office != a->host.store && identity_ours(a->host.identity)) agent_join(a, session);
+}
+
+static void agent_on_office_change(void *ctx, const char *path)
+{
+	struct agent *a = ctx;
+	if (a->coordinator) coordinator_changed(a->coordinator, path);
+	if (a->election) election_changed(a->election, path);
 }
 
 static void agent_on_session(void *ctx, enum store_session session)
@@ -365,8 +385,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 	a->session = session;
 	if (session == STORE_NEW_SESSION) agent_count(&a->metrics, AGENT_METRIC_store_sessions);
 	if (session == STORE_LOST) agent_count(&a->metrics, AGENT_METRIC_store_losses);
-	if (session != STORE_CONNECTED) agent_join(a, STORE_LOST);
-	a->joined = false; /* until the id is ours again */
+	if (a->office == a->host.store) agent_on_office_session(a, session);
 	identity_session(a->host.identity, session);
 	if (a->host.connected) {
 		reader_poke(a->host.reader);
@@ -399,8 +418,7 @@ static void agent_on_change(void *ctx, const char *path)
 	usage_teller_changed(a->teller, path);
 	host_notes_changed(a->notes, path);
 	if (a->serials) serial_memory_changed(a->serials, path);
-	if (a->coordinator) coordinator_changed(a->coordinator, path);
-	if (a->election) election_changed(a->election, path);
+	if (a->office == a->host.store) agent_on_office_change(a, path);
 	if (a->contest) reach_contest_changed(a->contest, path);
 }
 
@@ -455,6 +473,21 @@ static enum err agent_open_store(struct agent *a, struct err_at *where_out)
 	return e;
 }
 
+/* A dead coordinator must be replaced soon, but a silent host must not be passed over so soon. */
+static enum err agent_open_office(struct agent *a, struct err_at *where_out)
+{
+	const struct agent_config *c = a->host.config;
+	const struct store_events events = { agent_on_office_session, agent_on_office_change, a };
+	a->office = a->host.store;
+	a->office_session = STORE_LOST;
+	if (c->source.kind == AGENT_SOURCE_FILE || !c->coordinator || c->states_session)
+		return ERR_NONE;
+	const enum err e = store_zk_new(a->loop, c->source.text, c->digest.text, OFFICE_SESSION_MS,
+					&events, &a->office, where_out);
+	if (e == ERR_NONE) store_zk_share_open_tree(a->office);
+	return e;
+}
+
 static enum err agent_start(struct agent *a, struct err_at *where_out)
 {
 	const struct agent_config *c = a->host.config;
@@ -474,6 +507,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	snprintf(proxies, sizeof(proxies), "%.500s/proxies.json", c->state_dir);
 	push_remember(a->host.push, proxies);
 	enum err e = agent_open_store(a, where_out);
+	if (e == ERR_NONE) e = agent_open_office(a, where_out);
 	if (e != ERR_NONE) return e;
 	a->host.identity = identity_new(a->loop, a->host.store, c, agent_on_identity, a);
 	a->host.keeper = keeper_new(a->loop, a->host.store);
@@ -495,9 +529,8 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 						   LEASE_MS };
 		a->serials = serial_memory_new(a->loop, a->host.store, c->state_dir);
 		coordinates.serials = a->serials;
-		a->coordinator =
-		    coordinator_new(a->loop, a->host.store, c->id, &times, &coordinates);
-		a->election = election_new(a->loop, a->host.store, "lock/coordinator", c->id,
+		a->coordinator = coordinator_new(a->loop, a->office, c->id, &times, &coordinates);
+		a->election = election_new(a->loop, a->office, "lock/coordinator", c->id,
 					   agent_on_elected, a);
 		a->contest = reach_contest_new(
 		    &(struct reach_home){ a->loop, a->host.store, a->host.keeper, a->election,
@@ -557,6 +590,7 @@ void agent_free(struct agent **a)
 	nanny_free(&x->voter.nanny);
 	voter_fini(&x->voter);
 	/* First, so that every call that is under way gets its answer while its owner still is. */
+	if (x->office != x->host.store) store_free(&x->office);
 	store_free(&x->host.store);
 	reach_contest_free(&x->contest);
 	election_free(&x->election);

@@ -208,6 +208,7 @@ static void config_read(struct agent_config *c, const struct node *doc,
 	if (doc != NULL) {
 		report_duplicate_keys_deep(r, doc);
 		settings_read(&agent_settings, c, doc, r);
+		c->states_session = node_get(doc, "session_timeout_ms") != NULL;
 		config_read_webhooks(c, doc, r);
 		config_read_outputs(c, doc, r);
 		config_check_paths(c, doc, r);
@@ -303,7 +304,9 @@ static const struct setting agent_items[] = {
 		  "digest and `twinringctl secure` has not closed it yet" },
 	{ .key = "session_timeout_ms", .type = SETTING_U32, FIELD(session_timeout_ms),
 	  .min = 1000, .max = 600000, .def = "10000", .unit = "ms",
-	  .help = "ZooKeeper ends the session of an agent that is silent for this time" },
+	  .help = "ZooKeeper ends the session of an agent that is silent for this time. Unless you "
+		  "set it, a coordinator loses its office after 4 s; for that, each agent that may be "
+		  "elected has a second session" },
 	{ .key = "id", .type = SETTING_CUSTOM, FIELD(id), .ops = &agent_id_ops,
 	  .unit = "letters, digits and . _ - : @", .def = "(the name of the host)",
 	  .help = "name of this agent in the tree; no two agents may have the same" },

@@ -41,8 +41,9 @@ struct agent_config {
 	struct agent_source source;
 	struct agent_secret digest; /* "user:password" */
 	uint32_t session_timeout_ms;
-	char *id, *host; /* never NULL */
-	char *rack;	 /* NULL: not known */
+	bool states_session; /* the file has that option */
+	char *id, *host;     /* never NULL */
+	char *rack;	     /* NULL: not known */
 	enum nanny_role nanny;
 	bool coordinator; /* may be elected */
 	char *run_dir, *state_dir;

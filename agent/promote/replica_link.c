@@ -177,7 +177,7 @@ static void end_probe(struct replica_link *l)
 		return;
 	}
 	copy->view = *v;
-	copy->is_tried = copy->is_answering = true;
+	copy->is_tried = copy->is_answering = copy->was_heard = true;
 	copy->is_greeting = false;
 	copy->failing_us = 0;
 	l->events.on_news(l->events.ctx, copy, done);

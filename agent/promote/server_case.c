@@ -51,6 +51,14 @@ static bool may_run_slow_command(const struct server_case *c, const struct copy 
 	return is_busy && c->settings.waits_for_busy && !c->has_wish && copy == case_primary(c);
 }
 
+/* The nannies speak of the primary, and the primary speaks of its replicas. */
+static bool others_miss(const struct server_case *c, const struct copy *copy)
+{
+	const struct copy *primary = case_primary(c);
+	if (copy == primary) return c->nannies == NANNIES_FIND_BAD;
+	return copy_is(primary, c->record.primary.process) && primary->view.acking_count == 0;
+}
+
 bool case_has_failed(const struct server_case *c, const struct copy *copy)
 {
 	const struct case_settings *s = &c->settings;
@@ -58,6 +66,8 @@ bool case_has_failed(const struct server_case *c, const struct copy *copy)
 	/* A closed connection is a failed probe at once, but the next attempt gets its time. */
 	uint64_t ms = (uint64_t)(s->fall - 1) * s->interval_ms;
 	if (ms < s->timeout_ms) ms = s->timeout_ms;
+	/* A new coordinator need not repeat what others have seen. */
+	if (!copy->was_heard && others_miss(c, copy)) ms = 0;
 	if (ms < BUSY_PRIMARY_MS && may_run_slow_command(c, copy)) ms = BUSY_PRIMARY_MS;
 	return copy->failing_us != 0 && !copy->is_greeting &&
 	       c->now_us >= copy->failing_us + ms * 1000;

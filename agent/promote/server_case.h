@@ -16,12 +16,12 @@
 #include "common/client/replica_progress.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/promotion_wish.h"
+#include "common/model/pool/replication.h"
 
 enum {
 	CASE_COPIES_MAX = 3 * (PRIMARIES_FOLLOWERS_MAX + 1), /* in force, wanted, recorded */
 	RACK_NOT_PREFERRED = 1000,
 	COPY_WHY_SIZE = 200,
-	BUSY_PRIMARY_MS = 15000, /* a slow command may keep a primary from answering for so long */
 };
 
 /* What the rules remember about a copy. It is cleared when the primary or the copy is another
@@ -72,6 +72,7 @@ struct copy {
 
 	/* Facts. */
 	struct replica_view view; /* the last one; of no use unless is_answering */
+	bool was_heard;		  /* it has answered this coordinator */
 	bool is_tried;		  /* it has answered or failed at least once */
 	/* it answers, and no other coordinator can give it orders */
 	bool is_answering;
@@ -107,7 +108,7 @@ struct case_settings {
 	bool was_labelled;   /* the servers of the pool have had labels */
 	bool waits_for_busy; /* the spec does not state `fall` */
 	uint32_t interval_ms, timeout_ms, fall;
-	uint32_t confirm_ms; /* proxies wait so long for a replica; 0: they do not wait */
+	uint32_t confirm_ms; /* a replica must confirm so soon; 0: proxies wait for none */
 };
 
 enum switchover_phase {
@@ -254,7 +255,8 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 bool case_follows_as(const struct server_case *c, const struct copy *copy,
 		     enum follower_state state);
 /* True if the copy has failed `fall` probes, or its port refuses connections. With waits_for_busy,
- * a primary that may be running a slow command gets BUSY_PRIMARY_MS. */
+ * a primary that may be running a slow command gets BUSY_PRIMARY_MS. One probe is enough for a copy
+ * that this coordinator has never heard, if others miss it too. */
 bool case_has_failed(const struct server_case *c, const struct copy *copy);
 /* The error with which a copy that is not answering turns us away; FAULT_NONE: it is silent. */
 enum fault copy_refusal(const struct copy *copy);

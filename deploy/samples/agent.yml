@@ -4,7 +4,7 @@
 
 source: zk:127.0.0.1:2181/twinring/main   # or, without ZooKeeper, file:/var/lib/twinring/tree
 # digest_file: /etc/twinring/digest       # user:password for ZooKeeper; chmod 0400
-# session_timeout_ms: 10000
+# session_timeout_ms: 10000               # if set, a dead coordinator keeps its office so long
 
 # id: web17                               # default: the name of the host
 # host: web17.example.net

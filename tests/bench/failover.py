@@ -6,6 +6,7 @@ import argparse
 import concurrent.futures
 import itertools
 import os
+import random
 import shutil
 import signal
 import socket
@@ -24,7 +25,9 @@ from failover_site import OTHERS_IP, Site, make_bridge, wait_until
 from failover_systems import ZOOKEEPER_PORT, Copies, RedisSentinel, Twinring
 
 SYSTEMS = {"twinring": Twinring, "sentinel": RedisSentinel}
-FAULTS = ("kill", "stop", "partition", "restart-empty")
+# The coordinator's machine dies. It has this copy: the first primary is copy 0 or 1.
+DEATHS = {"coordinator-with-primary": 0, "coordinator-with-replica": 1}
+FAULTS = ("kill", "stop", "partition", "restart-empty", *DEATHS)
 WRITE_EVERY_S = 0.02
 FAULT_S = 10  # at least; the fault lasts until writes go on
 JARS = ":".join(f"/usr/share/java/{name}.jar" for name in (
@@ -64,7 +67,11 @@ class Writer(threading.Thread):
 def disturb(site: Site, copies: Copies, fault: str, writer: Writer) -> None:
     """Makes the fault, and mends it when the writer on the other side goes on."""
     primary = copies.processes[0]
-    if fault == "partition":
+    if fault in DEATHS:
+        # ZooKeeper ends sessions at its ticks, so the moment matters.
+        time.sleep(random.uniform(0, 2))
+        site.cut_power()
+    elif fault == "partition":
         site.plug(False)
     elif fault == "stop":
         primary.send_signal(signal.SIGSTOP)
@@ -76,6 +83,8 @@ def disturb(site: Site, copies: Copies, fault: str, writer: Writer) -> None:
     began = time.monotonic()
     time.sleep(FAULT_S)
     wait_until(lambda: writer.count_since(began + 1) > 50, 120, "writes to go on")
+    if fault in DEATHS:
+        return
     if fault == "partition":
         site.plug(True)
     elif fault == "stop":
@@ -86,8 +95,8 @@ def disturb(site: Site, copies: Copies, fault: str, writer: Writer) -> None:
 
 
 def measure(site: Site, build: Path, name: str, replica_count: int, fault: str) -> Result:
-    copies = Copies(site, replica_count)
-    system: Any = SYSTEMS[name](site, copies, build)
+    copies = Copies(site, replica_count, DEATHS.get(fault, 0))
+    system: Any = SYSTEMS[name](site, copies, build, 0 if fault in DEATHS else 1)
     writers = [Writer(system.client(False), "far"), Writer(system.client(True), "near")]
     try:
         wait_until(lambda: all(len(w.acknowledged) > 100 for w in writers), 60, "writes")

@@ -43,6 +43,7 @@ class Site:
         self.folder, self.number, self.cable = folder, number, f"run{number}"
         self.primary_ip = f"10.98.1.{number + 1}"
         self.programs: list[subprocess.Popen[bytes]] = []
+        self.on_machine: list[subprocess.Popen[bytes]] = []
         folder.mkdir()
         self.machine = self.start("machine", ["unshare", "--net", "sleep", "infinity"]).pid
         own = os.readlink("/proc/self/ns/net")
@@ -62,7 +63,14 @@ class Site:
         with open(self.folder / f"{name}.log", "ab") as log:
             self.programs.append(subprocess.Popen([*enter, *map(str, argv)], cwd=self.folder,
                                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+        if beside_primary:
+            self.on_machine.append(self.programs[-1])
         return self.programs[-1]
+
+    def cut_power(self) -> None:
+        self.plug(False)
+        for program in self.on_machine:
+            program.kill()
 
     def plug(self, is_in: bool) -> None:
         """Without the cable, packets vanish and nobody gets an error."""

@@ -20,10 +20,10 @@ def local_client(path: Path) -> Any:
 
 
 class Copies:
-    """The Redis servers. They keep nothing on disk. Copy 0 is the first primary."""
+    """The Redis servers. They keep nothing on disk. Copy 0 is on the machine that fails."""
 
-    def __init__(self, site: Site, replica_count: int) -> None:
-        self.site, self.count = site, 1 + replica_count
+    def __init__(self, site: Site, replica_count: int, first_primary: int) -> None:
+        self.site, self.count, self.first_primary = site, 1 + replica_count, first_primary
         self.addresses = [(OTHERS_IP if i else site.primary_ip, site.port(i))
                           for i in range(self.count)]
         self.processes = [self.start(i) for i in range(self.count)]
@@ -48,17 +48,18 @@ class Copies:
 
 
 class Twinring:
-    def __init__(self, site: Site, copies: Copies, build: Path) -> None:
+    def __init__(self, site: Site, copies: Copies, build: Path, coordinator: int) -> None:
         self.site, self.build = site, build
         self.source = f"zk:{OTHERS_IP}:{ZOOKEEPER_PORT}/run{site.number}"
-        (host, port), *replicas = copies.addresses
+        replicas = list(copies.addresses)
+        host, port = replicas.pop(copies.first_primary)
         servers = [{"name": "s0", "host": host, "port": port,
                     "replicas": ["%s:%d" % address for address in replicas]}]
         self.ctl("--timeout", "60", "init")
-        self.start_host(1)
+        self.start_host(coordinator)
         wait_until(lambda: json.loads(self.ctl("status", "-j"))["coordinator"], 60, "a coordinator")
         self.start_host(2)
-        self.start_host(0)
+        self.start_host(1 - coordinator)
         self.ctl("pool", "add", "p", "protocol=redis", "mode=storage",
                  "servers=" + json.dumps(servers))
         wait_until(self.is_protected, 120, "the replicas")
@@ -104,10 +105,10 @@ class ClientBesidePrimary:
 
 
 class RedisSentinel:
-    def __init__(self, site: Site, copies: Copies, build: Path) -> None:
+    def __init__(self, site: Site, copies: Copies, build: Path, coordinator: int) -> None:
         self.copies = copies
-        host, port = copies.addresses[0]
-        for i in range(1, copies.count):
+        host, port = copies.addresses[copies.first_primary]
+        for i in set(range(copies.count)) - {copies.first_primary}:
             copies.client(i).execute_command("REPLICAOF", host, port)
         wait_until(copies.are_in_step, 60, "the replicas")
         for i in range(3):

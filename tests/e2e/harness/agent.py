@@ -48,8 +48,9 @@ class Agent(Process):
                         "run_dir": str(self.run_dir), "state_dir": str(self.state_dir),
                         "confirm_ms": 500, "log_level": "info",
                         "metrics": "127.0.0.1:0", "nanny": False, **options}
-        if self.options["nanny"] is None:  # the default of the program
-            del self.options["nanny"]
+        for key in ("nanny", "session_timeout_ms"):
+            if self.options[key] is None:  # the default of the program
+                del self.options[key]
         self.id = self.options["id"]
         self.ready = None
 

@@ -64,6 +64,7 @@ static void make_copy(struct copy *copy, const char *name)
 	*copy =
 	    (struct copy){ .port = 1, .is_listed = true, .is_tried = true, .is_answering = true };
 	struct replica_view *v = &copy->view;
+	copy->was_heard = true;
 	SET(copy->host, name);
 	snprintf(copy->address, sizeof(copy->address), "%s:1", name);
 	SET(v->role.process, name);
@@ -781,6 +782,27 @@ START_TEST(test_a_port_that_refuses_is_a_failure_at_once)
 }
 END_TEST
 
+/* 0: they count. 1: this coordinator has heard the primary. 2: no votes. 3: it may be busy. */
+START_TEST(test_standing_votes_spare_a_new_coordinator_its_probes)
+{
+	silence(a);
+	a->was_heard = _i == 1;
+	c.nannies = _i == 2 ? NANNIES_UNDECIDED : NANNIES_FIND_BAD;
+	a->is_stalled = c.settings.waits_for_busy = _i == 3;
+	ck_assert_int_eq(next(), _i == 0 ? STEP_RECORD : STEP_NONE);
+}
+END_TEST
+
+/* 0: so it does. 1: this coordinator has heard the replica. 2: the primary hears a replica. */
+START_TEST(test_a_primary_without_acknowledgements_spares_them_too)
+{
+	silence(b);
+	b->was_heard = _i == 1;
+	a->view.acking_count = _i == 2;
+	ck_assert(case_has_failed(&c, b) == (_i == 0));
+}
+END_TEST
+
 START_TEST(test_the_agents_own_writes_of_a_ring_change_raise_no_doubt)
 {
 	for (int i = 0; i < 5; i++) {
@@ -850,6 +872,8 @@ int main(void)
 	tcase_add_test(tc, test_full_copies_that_fail_come_to_an_end);
 	tcase_add_loop_test(tc, test_a_promotion_that_fails_goes_on_to_the_next_replica, 0, 2);
 	tcase_add_test(tc, test_a_port_that_refuses_is_a_failure_at_once);
+	tcase_add_loop_test(tc, test_standing_votes_spare_a_new_coordinator_its_probes, 0, 4);
+	tcase_add_loop_test(tc, test_a_primary_without_acknowledgements_spares_them_too, 0, 3);
 	tcase_add_loop_test(tc, test_writers_that_do_not_count_are_recorded, 0, 2);
 	tcase_add_loop_test(tc, test_a_joining_follower_confirms_the_writes_in_its_snapshot, 0, 2);
 	tcase_add_test(tc, test_a_held_follower_gets_a_password_only_after_the_record_has_changed);
