@@ -107,9 +107,12 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 	/* A server that is out will be emptied anyway, so there is no need to wait for the agent.
 	 */
 	const bool serves = m && pool_state_serves(&r->mp->state, m->name);
-	if (!is_lost && (is_live || (serves && !has_ended(r, agent)))) return;
+	/* A change of the ring would carry the old values to other servers meanwhile. */
+	const struct pool_state *s = &r->mp->state;
+	const bool may_wait = serves && (!s->transition || pool_state_is_returning(s));
+	if (!is_lost && (is_live || (may_wait && !has_ended(r, agent)))) return;
 	const bool matters = m && (is_lost || has_notes);
-	if (matters && r->flushes && serves && !has_turn(r, m->name)) return;
+	if (matters && r->flushes && may_wait && !has_turn(r, m->name)) return;
 	if (matters && r->flushes)
 		add_found(r->notes, m->name,
 			  json_sprintf(is_lost ? "a proxy of %s has lost deletes for it"

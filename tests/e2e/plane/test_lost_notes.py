@@ -10,6 +10,7 @@ from harness.noting_proxy import NotingProxy
 from harness.zookeeper import Ensemble
 
 PATIENCE_S = 6  # longer than the coordinator waits for an agent without a session
+TURN_MS = 30000
 
 
 class Site:
@@ -19,9 +20,10 @@ class Site:
         self.world, self.plane = world, plane
         self.servers = world.memcached(count)
         self.direct = world.add(self.servers[0].raw())
-        plane.set_spec(spec("memcached", self.servers, **{
+        self.spec = spec("memcached", self.servers, **{
             "gutter_ms": 60000, "transition": "two_ring",
-            "ejection": {"backoff_ms": 900000, "quarantine_after": 1}, **options}))
+            "ejection": {"backoff_ms": 900000, "quarantine_after": 1}, **options})
+        plane.set_spec(self.spec)
         plane.agent(nanny=nanny)
         plane.wait_status("ok")
         self.agent = plane.agent(coordinator=False)
@@ -198,6 +200,33 @@ def test_on_rejoin_keep_keeps_the_values(world, plane):
     site = Site(world, plane, on_rejoin="keep")
     site.proxy.end()
     site.assert_kept()
+
+
+def test_no_server_waits_for_its_turn_while_keys_move(world, plane):
+    """The old values of a source would move to a target that has had its turn."""
+    site = Site(world, plane, count=4, moving={"keys_per_s": 1})
+    for i in range(400):
+        site.direct.mc_set(b"key%d" % i, b"old")
+    plane.set_spec({**site.spec, "servers": site.spec["servers"][1:]})
+    wait_for(lambda: plane.state().get("transition"), 20, "the change")
+    site.proxy.say(**{f"s{i}": {"address": server.text, "notes_lost": True}
+                      for i, server in enumerate(site.servers)})
+
+    def began_ms():
+        return {e["server"]: e["time"] for e in plane.decided("ejected") + plane.decided("emptied")}
+    wait_for(lambda: len(began_ms()) == 4, 60, "all servers")
+    assert max(began_ms().values()) - min(began_ms().values()) < TURN_MS
+
+
+def test_a_change_does_not_outrun_the_loss_of_a_host(world, plane):
+    site = Site(world, plane)
+    site.agent.kill()
+    site.proxy.end()
+    plane.set_spec({**site.spec, "servers": site.spec["servers"][1:]})
+    wait_for(lambda: not plane.zk.exists(f"live/{site.agent.id}"), 30, "the end of its session")
+    plane.zk.delete(f"agents/{site.agent.id}", recursive=True)
+    wait_for(lambda: len(plane.decided("step")) >= 2, 30, "keys to move")
+    assert plane.decided("ejected", "s0")
 
 
 def test_servers_take_turns_if_one_host_has_lost_notes_for_all(world, plane):
