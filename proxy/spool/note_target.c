@@ -1,11 +1,16 @@
 #include "proxy/spool/note_target.h"
 
-void note_target_add(const struct server_pool *pool, const struct note_list *list, struct slice key)
+/* NULL: the ring has no server. */
+static struct note_list *notes_of_owner(const struct server_pool *pool, struct slice key)
 {
 	uint64_t rng = 1; /* no ring with a gutter draws lots */
-	if (pool->next == NULL) return;
-	const uint32_t i = ring_lookup(pool->next->ring, key, &rng);
-	struct note_list *target = i != RING_NONE ? pool->next->servers[i].notes : NULL;
+	const uint32_t i = ring_lookup(pool->ring, key, &rng);
+	return i != RING_NONE ? pool->servers[i].notes : NULL;
+}
+
+void note_target_add(const struct server_pool *pool, const struct note_list *list, struct slice key)
+{
+	struct note_list *target = pool->next != NULL ? notes_of_owner(pool->next, key) : NULL;
 	if (target != NULL && target != list)
 		note_add(target, (struct note_name){ NOTE_KEY, key }, NULL);
 }
@@ -13,9 +18,7 @@ void note_target_add(const struct server_pool *pool, const struct note_list *lis
 bool note_target_waits(const struct server_pool *pool, const struct note_list *list,
 		       struct slice key)
 {
-	uint64_t rng = 1;
-	if (pool->next == NULL) return false;
-	const uint32_t i = ring_lookup(pool->ring, key, &rng);
-	struct note_list *old = i != RING_NONE ? pool->servers[i].notes : NULL;
+	if (pool->next == NULL || notes_of_owner(pool->next, key) != list) return false;
+	struct note_list *old = notes_of_owner(pool, key);
 	return old != NULL && old != list && note_exists(old, (struct note_name){ NOTE_KEY, key });
 }

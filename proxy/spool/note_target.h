@@ -16,8 +16,9 @@
  * under way, or if the key goes to the server of that list. */
 void note_target_add(const struct server_pool *pool, const struct note_list *list,
 		     struct slice key);
-/* True while the key's old server has its note, too. That note's delete serves both. Until it gets
- * through, each try at the new server would remove what other hosts have written. */
+/* True if `list` is the new server's, and the key's old server has its note, too. That note's
+ * delete serves both. Until it gets through, each try at the new server would remove what other
+ * hosts have written. */
 bool note_target_waits(const struct server_pool *pool, const struct note_list *list,
 		       struct slice key);
 

@@ -121,6 +121,18 @@ def test_an_ejection_ends_the_notes_and_no_request_fails(world, protocol):
     fleet.mend()
 
 
+def test_an_ejection_ends_the_notes_while_other_keys_move(world, protocol):
+    """Only then are the copies deleted, which the hold before the server's return would show."""
+    fleet = Fleet(world, protocol, keys_per_s=1)
+    fleet.other.set_all([b"more%d" % i for i in range(2000)], b"v")  # so the change goes on
+    fleet.pool.begin("shrink", "p", "s1")
+    fleet.pool.wait_phase("dual")
+    fleet.pool.ctl("server", "eject", "p", "s0")
+    wait_for(lambda: not fleet.pool.proxies[0].metric("twinring_server_waiting_deletes"), 30,
+             "the notes to end")
+    assert fleet.pool.transition()["phase"] == "dual"
+
+
 @pytest.mark.parametrize("end", ["kill", "stop"])
 def test_a_proxy_that_ends_with_notes_costs_the_servers_keys(world, protocol, end):
     fleet = Fleet(world, protocol)
