@@ -60,8 +60,10 @@ static void sweep_on_progress(void *ctx)
 	managed_pool_run_in(s->sweeper->mp, 0);
 }
 
-static void sweep_on_done(void *ctx, bool ok, const char *why)
+static void sweep_on_done(void *ctx, const struct failure *failure)
 {
+	const bool ok = failure == NULL;
+	const char *why = failure_text(failure);
 	struct sweep *s = ctx;
 	struct sweeper *w = s->sweeper;
 	if (!ok && strcmp(s->why, why) != 0) log_warn("pool %s: sweep: %s", w->mp->name, why);

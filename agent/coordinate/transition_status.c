@@ -2,6 +2,7 @@
 
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/transition/way_out.h"
+#include "agent/server/failure.h"
 
 static int hit_percent(const struct managed_pool *mp)
 {
@@ -56,11 +57,11 @@ static json_t *describe_waits(const struct managed_pool *mp,
 }
 
 /* A mover keeps its last error after the cause has passed. */
-static const char *present_error(const json_t *job)
+static const char *server_without_replica(const json_t *job)
 {
 	const char *state = json_string_value(json_object_get(job, "state"));
 	if (state && strcmp(state, "waiting") != 0) return NULL;
-	return json_string_value(json_object_get(job, "last_error"));
+	return failure_server_in(job, FAILURE_NO_REPLICA);
 }
 
 static json_t *describe_way_out(const struct managed_pool *mp,
@@ -81,7 +82,7 @@ static json_t *describe_way_out(const struct managed_pool *mp,
 		.agent = json_string_value(json_array_get(b->agents, 0)),
 		.silent = c->wait == WAIT_RETRY ? s->hold_silent
 						: json_string_value(json_object_get(job, "silent")),
-		.error = c->wait == WAIT_RETRY ? s->hold_obstacle : present_error(job)
+		.lacks_replica = server_without_replica(job)
 	};
 	return way_out_list(&f);
 }

@@ -45,6 +45,7 @@ struct mark_node {
 	enum node_state state;
 	uint64_t moved_us; /* when it last made progress */
 	char last_why[MARK_WHY_MAX];
+	enum failure_code last_code;
 	int64_t own_id;
 	uint32_t round;	    /* of closing connections                             */
 	int64_t highest_id; /* of the clients in the second list; later ones stay */
@@ -71,8 +72,8 @@ struct epoch_mark {
 	uint32_t timeout_ms;
 	struct io_timer timer;
 	bool over, ok;
-	char why[MARK_WHY_MAX];
-	const struct mark_node *failed; /* `why` is about this one */
+	struct failure failure;
+	const struct mark_node *failed; /* `failure` is of this one */
 	void (*on_conflict)(void *ctx, const char *server, const char *why);
 	epoch_mark_fn done;
 	void *ctx;
@@ -121,8 +122,7 @@ static void mark_go_on(struct epoch_mark *e)
 	}
 }
 
-__attribute__((format(printf, 2, 3))) static void node_fail(struct mark_node *n, const char *format,
-							    ...)
+static void node_fail(struct mark_node *n, enum failure_code code, const char *why)
 {
 	struct epoch_mark *e = n->e;
 	if (e->over) return;
@@ -130,19 +130,12 @@ __attribute__((format(printf, 2, 3))) static void node_fail(struct mark_node *n,
 	 */
 	const bool may_fail = n->left || n->is_replica;
 	n->state = may_fail ? NODE_DONE : NODE_FAILED;
-	if (may_fail || e->why[0]) { /* the first counts */
+	if (may_fail || e->failed) { /* the first counts */
 		mark_go_on(e);
 		return;
 	}
 	e->failed = n;
-	int at = snprintf(e->why, sizeof(e->why), "%s: ", n->name);
-	if (at < 0 || at >= MARK_WHY_MAX) at = 0;
-	va_list args;
-	va_start(args, format);
-	vsnprintf(e->why + at, sizeof(e->why) - (size_t)at, format, args);
-	va_end(args);
-	for (char *p = e->why; *p; p++)
-		if (*p < ' ' || *p > '~') *p = '?';
+	e->failure = failure_of(code, n->name, "%s", why);
 	if (mark_is_patient(e)) mark_go_on(e);
 	else mark_over(e, false);
 }
@@ -150,9 +143,11 @@ __attribute__((format(printf, 2, 3))) static void node_fail(struct mark_node *n,
 /* The answer is not what it should be. */
 static void node_refused(struct mark_node *n, const char *doing, struct slice answer)
 {
-	while (answer.n && (answer.p[answer.n - 1] == '\n' || answer.p[answer.n - 1] == '\r'))
-		answer.n--;
-	node_fail(n, "%s: %.*s", doing, (int)(answer.n < 120 ? answer.n : 120), answer.p);
+	char why[MARK_WHY_MAX];
+	answer = slice_trim_newline(answer);
+	snprintf(why, sizeof(why), "%s: %.*s", doing, (int)(answer.n < 120 ? answer.n : 120),
+		 answer.p);
+	node_fail(n, failure_code_of_reply(answer), why);
 }
 
 /* --- asking -------------------------------------------------------------------------------- */
@@ -181,6 +176,7 @@ static void node_on_copied(void *ctx, const char *why)
 	}
 	/* Try again until the node's time is up. A new connection begins anew. */
 	snprintf(n->last_why, sizeof(n->last_why), "%s", why);
+	n->last_code = n->replica_wait.code;
 	n->wait_is_due = server_conn_up(n->conn);
 }
 
@@ -305,7 +301,7 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 
 static void kill_round(struct mark_node *n)
 {
-	if (n->round++ == KILL_ROUNDS) node_fail(n, "connections do not close");
+	if (n->round++ == KILL_ROUNDS) node_fail(n, FAILURE_OTHER, "connections do not close");
 	else NODE_ASK(n, list_on_answer, "CLIENT", "LIST", "TYPE", "normal");
 }
 
@@ -438,7 +434,7 @@ static void node_on_label(void *ctx, const char *why, bool conflict)
 	if (e->over) return;
 	n->moved_us = clock_now_us();
 	if (conflict && !n->left && e->on_conflict) e->on_conflict(e->ctx, n->name, why);
-	if (why) node_fail(n, "%s", why);
+	if (why) node_fail(n, n->label.code, why);
 	else node_begin(n);
 }
 
@@ -470,9 +466,10 @@ static void node_on_down(void *ctx, const char *why)
 {
 	struct mark_node *n = ctx;
 	snprintf(n->last_why, sizeof(n->last_why), "%s", why);
+	n->last_code = FAILURE_OTHER;
 	n->wait_is_due = false;
 	leftovers_stop(&n->leftovers);
-	if (n->is_replica && n->state != NODE_DONE) node_fail(n, "%s", why);
+	if (n->is_replica && n->state != NODE_DONE) node_fail(n, FAILURE_OTHER, why);
 }
 
 /* `peer` says where to connect; the rest is set here. */
@@ -604,7 +601,7 @@ static void mark_on_timer(int fd, short what, void *owner)
 	struct epoch_mark *e = owner;
 	uint64_t now = clock_now_us();
 	if (e->over) {
-		e->done(e->ctx, e->ok, e->ok ? "" : e->why);
+		e->done(e->ctx, e->ok ? NULL : &e->failure);
 		mark_free(e);
 		return;
 	}
@@ -617,7 +614,8 @@ static void mark_on_timer(int fd, short what, void *owner)
 		}
 		/* This one only waits for the others. */
 		if (e->task == EPOCH_CLEAN && n->state == NODE_MARKED && !n->is_deleting) continue;
-		node_fail(n, "%s", n->last_why[0] ? n->last_why : "no answer in time");
+		if (n->last_why[0]) node_fail(n, n->last_code, n->last_why);
+		else node_fail(n, FAILURE_OTHER, "no answer in time");
 	}
 	io_timer_set(&e->timer, e->over ? 0 : e->timeout_ms * 100ull);
 }
@@ -663,7 +661,7 @@ struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_p
 
 void epoch_mark_pending(const struct epoch_mark *e, char *out, size_t size)
 {
-	snprintf(out, size, "%s", e->why);
+	snprintf(out, size, "%s", e->failure.text);
 	for (const struct mark_node *n = e->nodes; n < e->nodes + e->node_count && !out[0]; n++)
 		if (n->state != NODE_DONE)
 			snprintf(out, size, "%s: %s", n->name,

@@ -23,6 +23,7 @@
 #ifndef TWINRING_AGENT_MOVE_EPOCH_MARK_H
 #define TWINRING_AGENT_MOVE_EPOCH_MARK_H
 
+#include "agent/server/failure.h"
 #include "agent/server/primary_watch.h"
 #include "agent/server/server_label.h"
 #include "common/net/io.h"
@@ -67,9 +68,9 @@ struct epoch_mark_plan {
 };
 
 struct epoch_mark;
-/* ok: every server has done it. `why` names the first one that has not: "cache1: ..."; borrowed.
+/* `failure` is of the first server that has not done it, and borrowed; NULL: every server has.
  * With EPOCH_LABEL and EPOCH_CLEAN the other servers are finished all the same. */
-typedef void (*epoch_mark_fn)(void *ctx, bool ok, const char *why);
+typedef void (*epoch_mark_fn)(void *ctx, const struct failure *failure);
 
 struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_plan *plan,
 				    epoch_mark_fn done, void *ctx);

@@ -38,8 +38,10 @@ static void keeper_on_timer(int fd, short what, void *owner)
 	k->on_change(k->ctx);
 }
 
-static void keeper_on_done(void *ctx, bool ok, const char *why)
+static void keeper_on_done(void *ctx, const struct failure *failure)
 {
+	const bool ok = failure == NULL;
+	const char *why = failure_text(failure);
 	struct label_keeper *k = ctx;
 	k->task = NULL;
 	k->ended = true;

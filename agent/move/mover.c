@@ -171,7 +171,7 @@ static void job_tell(struct mover *m)
 		server_conn_free(&n->list);
 		server_conn_free(&n->ping);
 	}
-	if (m->events->on_done) m->events->on_done(m->ctx, m->ok, m->ok ? "" : m->why);
+	if (m->events->on_done) m->events->on_done(m->ctx, m->ok ? NULL : &m->failure);
 }
 
 static void mover_on_timer(int fd, short what, void *owner)

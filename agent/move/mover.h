@@ -26,6 +26,7 @@
 
 #include <jansson.h>
 
+#include "agent/server/failure.h"
 #include "agent/server/primary_watch.h"
 #include "common/net/io.h"
 #include "common/model/pool/topology.h"
@@ -112,14 +113,12 @@ struct mover_events {
 	void (*on_progress)(void *ctx);
 	/* A key cannot be moved. Once for each of the first MOVER_BIG_KEYS_MAX. */
 	void (*on_big_key)(void *ctx, const struct mover_big_key *big);
-	/* Once, later than mover_new(). `why` is borrowed for the call, "" when ok. */
-	void (*on_done)(void *ctx, bool ok, const char *why);
+	/* Once, later than mover_new(). `failure` is borrowed for the call; NULL: the job is done.
+	 */
+	void (*on_done)(void *ctx, const struct failure *failure);
 	/* Does another pool use this server, with any database? NULL: none does. */
 	enum server_use (*use_of)(void *ctx, const struct server_spec *server);
 };
-
-/* Part of `why` when a server has another mark, or has lost it: an operator has to look. */
-#define MOVER_MARK_GONE "is not in force there"
 
 struct mover;
 

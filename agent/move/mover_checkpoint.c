@@ -156,7 +156,7 @@ static bool has_answer(struct mover_node *n, const struct server_answer *a)
 	if (a->why) return false;
 	const struct slice text = mover_text(a->bytes);
 	if (slice_begins(text, SLICE("-EPOCH "))) mover_mark_gone(n);
-	else mover_error(n, "checkpoint: %.*s", (int)text.n, text.p);
+	else mover_refused(n, "checkpoint", text);
 	return false;
 }
 

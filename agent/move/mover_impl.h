@@ -439,11 +439,11 @@ struct mover {
 	bool handovers_known;
 	bool held_up; /* nothing is read from the sources: too many values are under way */
 	bool revived; /* copies have taken the place of lost keys, and are not saved yet */
-	char why[MOVER_WHY_MAX];
-	char last_error[MOVER_WHY_MAX];
-	size_t held;	    /* bytes of values between source and target */
-	double byte_tokens; /* may fall below 0: sizes are known only afterwards */
-	double byte_guess;  /* what a value has on average */
+	struct failure failure;	   /* that has ended the job */
+	struct failure last_error; /* what was tried again */
+	size_t held;		   /* bytes of values between source and target */
+	double byte_tokens;	   /* may fall below 0: sizes are known only afterwards */
+	double byte_guess;	   /* what a value has on average */
 	uint64_t byte_at_us;
 	struct mover_tally tally;
 	uint64_t worked_before; /* moved and deleted, a second ago */

@@ -73,7 +73,7 @@ static void key_retry(struct mover_key *k, struct mover_node *n, const char *why
 		return;
 	}
 	mover_error(n, "a key that needs the binary protocol is given up: %s", why);
-	log_warn("%s", n->m->last_error);
+	log_warn("%s", n->m->last_error.text);
 	n->m->tally.refused++;
 	k->src->round_found--; /* another round would not help */
 	mover_key_done(k);

@@ -21,7 +21,7 @@
 
 static void fail_by_two_names(struct mover *m, const char *name, const char *other)
 {
-	mover_fail(m, NULL, "%s: it is the same server as %s", name, other);
+	mover_fail_by(m, failure_of(FAILURE_OTHER, name, "it is the same server as %s", other));
 }
 
 /* The data of a server is at an address and in a database; its name may differ between the rings.

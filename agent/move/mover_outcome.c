@@ -9,7 +9,7 @@
 #include "agent/move/mover_impl.h"
 #include "common/base/clock.h"
 
-enum { SECOND_US = 1000000 };
+enum { SECOND_US = 1000000, TEXT_MAX = 120 };
 
 void mover_end(struct mover *m, bool ok)
 {
@@ -18,17 +18,19 @@ void mover_end(struct mover *m, bool ok)
 	io_timer_set(&m->timer, 0);
 }
 
-void mover_fail(struct mover *m, const struct mover_node *n, const char *format, ...)
+void mover_fail_by(struct mover *m, struct failure failure)
 {
 	if (m->over) return;
-	int at = n ? snprintf(m->why, sizeof(m->why), "%s: ", n->name) : 0;
-	if (at < 0 || at >= MOVER_WHY_MAX) at = 0;
+	m->failure = failure;
+	mover_end(m, false);
+}
+
+void mover_fail(struct mover *m, const struct mover_node *n, const char *format, ...)
+{
 	va_list args;
 	va_start(args, format);
-	vsnprintf(m->why + at, sizeof(m->why) - (size_t)at, format, args);
+	mover_fail_by(m, failure_of_args(FAILURE_OTHER, n ? n->name : NULL, format, args));
 	va_end(args);
-	text_make_printable(m->why);
-	mover_end(m, false);
 }
 
 bool mover_awake(struct mover *m)
@@ -46,15 +48,31 @@ bool mover_awake(struct mover *m)
 
 void mover_error(struct mover_node *n, const char *format, ...)
 {
-	struct mover *m = n->m;
-	int at = snprintf(m->last_error, sizeof(m->last_error), "%s: ", n->name);
-	if (at < 0 || at >= MOVER_WHY_MAX) at = 0;
 	va_list args;
 	va_start(args, format);
-	vsnprintf(m->last_error + at, sizeof(m->last_error) - (size_t)at, format, args);
+	n->m->last_error = failure_of_args(FAILURE_OTHER, n->name, format, args);
 	va_end(args);
-	text_make_printable(m->last_error);
-	m->tally.errors++;
+	n->m->tally.errors++;
+}
+
+void mover_error_by(struct mover_node *n, enum failure_code code, const char *why)
+{
+	mover_error(n, "%s", why);
+	n->m->last_error.code = code;
+}
+
+struct slice mover_text(struct slice answer)
+{
+	answer = slice_trim_newline(answer);
+	if (answer.n > TEXT_MAX) answer.n = TEXT_MAX;
+	return answer;
+}
+
+void mover_refused(struct mover_node *n, const char *what, struct slice answer)
+{
+	const struct slice text = mover_text(answer);
+	mover_error(n, "%s: %.*s", what, (int)text.n, text.p);
+	n->m->last_error.code = failure_code_of_reply(text);
 }
 
 /* Two servers have the same name while one replaces the other, so errors have the address too. */
@@ -70,12 +88,13 @@ void mover_key_error(const struct mover_key *k, struct mover_node *at, const cha
 		     struct slice answer)
 {
 	struct scratch place = { 0 };
+	scratch_puts(&place, SLICE("key "));
 	scratch_put_printable(&place, mover_key_slice(k), 80);
 	scratch_puts(&place, SLICE(" at "));
 	put_address(&place, at);
-	answer = slice_trim_newline(answer);
-	mover_error(at, "key %.*s: %s: %.*s", (int)place.n, place.p, what,
-		    (int)(answer.n < 120 ? answer.n : 120), answer.p);
+	scratch_printf(&place, ": %s", what);
+	scratch_put(&place, "", 1);
+	mover_refused(at, place.p, answer);
 	scratch_fini(&place);
 }
 

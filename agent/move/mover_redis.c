@@ -30,20 +30,10 @@
  * moved. A server that was restarted may have other cursors: with a new connection the scan begins
  * again. */
 
-enum { TEXT_MAX = 120 };
-
 static void ask(struct server_conn *c, const struct scratch *request, server_answer_fn fn,
 		void *ctx)
 {
 	server_conn_ask(c, SERVER_RESP, scratch_slice(request), fn, ctx);
-}
-
-struct slice mover_text(struct slice answer)
-{
-	while (answer.n && (answer.p[answer.n - 1] == '\n' || answer.p[answer.n - 1] == '\r'))
-		answer.n--;
-	if (answer.n > TEXT_MAX) answer.n = TEXT_MAX;
-	return answer;
 }
 
 struct redis_import mover_import(const struct mover *m)
@@ -63,10 +53,11 @@ uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys
 
 void mover_mark_gone(struct mover_node *n)
 {
-	mover_fail(n->m, n,
-		   "mark %s " MOVER_MARK_GONE ": it was restarted, or another transition has "
-		   "begun",
-		   n->m->mark);
+	mover_fail_by(n->m,
+		      failure_of(FAILURE_MARK_GONE, n->name,
+				 "mark %s is not in force there: it was restarted, or another "
+				 "transition has begun",
+				 n->m->mark));
 }
 
 /* --- which server is it? ------------------------------------------------------------------- */
@@ -199,8 +190,7 @@ static void scan_on_answer(void *ctx, const struct server_answer *a)
 	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
 	struct redis_scan scan;
 	if (!redis_tags_read_scan(a->bytes, &scan)) {
-		struct slice text = mover_text(a->bytes);
-		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
+		mover_refused(n, "SCAN", a->bytes);
 		mover_node_restart(n);
 		return;
 	}

@@ -12,8 +12,6 @@
 extern const struct mover_ops mover_redis_ops;
 
 struct redis_import mover_import(const struct mover *m);
-/* An answer without its line end, and not too long for a message. */
-struct slice mover_text(struct slice answer);
 /* When the next SCAN may go by the server's pace. The last one was due at `last_us`, and counts as
  * so many moved keys. */
 uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys);

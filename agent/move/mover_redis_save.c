@@ -74,7 +74,7 @@ static bool run_goes_on(struct mover_node *n, const struct server_answer *a)
 	if (!resp_is_error(a->bytes)) return true;
 	const struct slice text = mover_text(a->bytes);
 	if (says(text, "-EPOCH ")) mover_mark_gone(n);
-	else mover_error(n, "its run id cannot be written: %.*s", (int)text.n, text.p);
+	else mover_refused(n, "its run id cannot be written", text);
 	return false;
 }
 
@@ -132,8 +132,7 @@ static void save_on_got(struct mover_node *n, struct slice answer)
 {
 	int64_t keys;
 	if (!resp_integer(answer, &keys)) {
-		struct slice text = mover_text(answer);
-		mover_error(n, "HLEN: %.*s", (int)text.n, text.p);
+		mover_refused(n, "HLEN", answer);
 		save_step(n, SAVE_GOT, SECOND_US);
 	} else {
 		n->copies.must_prove = keys > 0 && n->copies.rule == REPLICA_RULE_BY_KEY;
@@ -191,7 +190,7 @@ static void save_on_snapshot(struct mover_node *n, struct slice answer)
 		save_step(n, SAVE_DONE, 0);
 	} else { /* another snapshot is under way, or there is no memory to begin one */
 		n->m->checkpoint.has_failed |= !says(text, "in progress");
-		mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
+		mover_refused(n, "BGSAVE", text);
 		save_step(n, SAVE_SNAPSHOT, SECOND_US);
 	}
 }
@@ -203,8 +202,7 @@ static void save_on_blind(struct mover_node *n, struct slice answer)
 	} else if (!resp_is_error(answer)) {
 		save_step(n, n->save == SAVE_BLIND ? SAVE_BLIND_WAIT : SAVE_DONE, POLL_US);
 	} else {
-		const struct slice text = mover_text(answer);
-		if (n->save == SAVE_BLIND) mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
+		if (n->save == SAVE_BLIND) mover_refused(n, "BGSAVE", answer);
 		save_step(n, n->save, SECOND_US);
 	}
 }
@@ -242,8 +240,7 @@ static void dropped_on_answer(void *ctx, const struct server_answer *a)
 	if (says(a->bytes, "-EPOCH ")) {
 		mover_mark_gone(n);
 	} else if (!resp_integer(a->bytes, &revived)) {
-		struct slice text = mover_text(a->bytes);
-		mover_error(n, "copies: %.*s", (int)text.n, text.p);
+		mover_refused(n, "copies", a->bytes);
 		n->drop_failed = true;
 	} else if (revived > 0) {
 		n->m->revived = true;
@@ -326,8 +323,7 @@ static void drop_on_scan(struct mover_node *n, struct slice answer)
 {
 	struct redis_scan scan;
 	if (!redis_tags_read_scan(answer, &scan)) {
-		const struct slice text = mover_text(answer);
-		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
+		mover_refused(n, "SCAN", answer);
 		save_step(n, DROP_ANY, SECOND_US);
 		return;
 	}

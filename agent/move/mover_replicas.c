@@ -38,9 +38,8 @@ static void look_again(struct mover_node *n)
 
 bool mover_replicas_see_refusal(struct mover_node *n, struct slice answer)
 {
-	const struct slice word = SLICE("NOREPLICAS ");
 	if (n->copies.rule != REPLICA_RULE_BY_KEY || !resp_is_error(answer) ||
-	    !memmem(answer.p, answer.n, word.p, word.n))
+	    failure_code_of_reply(answer) != FAILURE_NO_REPLICA)
 		return false;
 	n->copies.is_unprotected = true;
 	return true;
@@ -76,7 +75,7 @@ const char *mover_replicas_unprotected(const struct mover *m)
 
 /* --- a batch of keys ----------------------------------------------------------------------- */
 
-static void batch_end(struct mover_node *n, const char *why)
+static void batch_end(struct mover_node *n, enum failure_code code, const char *why)
 {
 	const bool is_alone =
 	    !why && n->copies.batch_wait.alone && !n->m->limits.accepts_unprotected;
@@ -95,12 +94,13 @@ static void batch_end(struct mover_node *n, const char *why)
 			mover_key_done(k);
 		}
 	}
-	if (why) mover_error(n, "%s", why);
+	if (why) mover_error_by(n, code, why);
 }
 
 static void batch_on_waited(void *ctx, const char *why)
 {
-	batch_end(ctx, why);
+	struct mover_node *n = ctx;
+	batch_end(n, n->copies.batch_wait.code, why);
 }
 
 void mover_replicas_turn(struct mover_node *n)
@@ -116,7 +116,7 @@ void mover_replicas_turn(struct mover_node *n)
 	c->wait_count++;
 	if (n->sink && server_conn_up(n->sink))
 		replica_wait_start(&c->batch_wait, n->sink, c->rule, batch_on_waited, n);
-	else batch_end(n, "not connected");
+	else batch_end(n, FAILURE_OTHER, "not connected");
 }
 
 void mover_replicas_await(struct mover_key *k, struct mover_node *n,
@@ -152,7 +152,7 @@ static void all_on_waited(void *ctx, const char *why)
 	struct mover_node *n = ctx;
 	n->copies.is_due = why != NULL;
 	n->copies.retry_us = why ? clock_now_us() + RETRY_US : 0;
-	if (why) mover_error(n, "%s", why);
+	if (why) mover_error_by(n, n->copies.all_wait.code, why);
 }
 
 bool mover_replicas_have_all(struct mover *m, uint64_t now_us)

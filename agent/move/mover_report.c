@@ -158,7 +158,7 @@ json_t *mover_describe(const struct mover *m)
 {
 	const struct mover_tally *t = &m->tally;
 	const struct mover_eta eta = mover_eta(m);
-	return json_pack(
+	json_t *doc = json_pack(
 	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:I,s:s*,s:s*"
 	    "}",
 	    "kind", mover_kind_name(m->kind), "state", state_name(m), "passes",
@@ -167,10 +167,13 @@ json_t *mover_describe(const struct mover *m)
 	    (json_int_t)t->bytes, "held", (json_int_t)m->held, "left", estimate(eta.keys), "rate",
 	    (json_int_t)m->per_s, "eta_s", estimate(eta.job_s), "pace", (json_int_t)slowest_pace(m),
 	    "errors", (json_int_t)t->errors, "last_error",
-	    m->last_error[0] ? printable(slice_of(m->last_error)) : json_null(), "big_key_count",
-	    (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m), "change_eta_s",
-	    estimate(eta.change_s), "servers_spared", shared_count(m), "unprotected",
-	    mover_replicas_unprotected(m), "silent", silent_server(m));
+	    m->last_error.code != FAILURE_NONE ? printable(slice_of(m->last_error.text))
+					       : json_null(),
+	    "big_key_count", (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m),
+	    "change_eta_s", estimate(eta.change_s), "servers_spared", shared_count(m),
+	    "unprotected", mover_replicas_unprotected(m), "silent", silent_server(m));
+	failure_add_to(doc, &m->last_error);
+	return doc;
 }
 
 void mover_note_swept(const struct mover *m, json_t *swept)

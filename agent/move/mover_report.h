@@ -11,8 +11,9 @@
 
 /* {kind, state, passes, scanned, found, moved, deleted, bytes, held, left, rate, eta_s, pace,
  * errors, last_error, big_key_count, big_keys: [{server, key, bytes, why}], change_eta_s,
- * servers_spared}: a new reference. `left` and both times are estimates (mover_eta.h), null as long
- * as none can be made. `servers_spared` have clients, and the job takes only a share of their time.
+ * servers_spared}, with failure_add_to(): a new reference. `left` and both times are estimates
+ * (mover_eta.h), null as long as none can be made. `servers_spared` have clients, and the job takes
+ * only a share of their time.
  */
 json_t *mover_describe(const struct mover *m);
 

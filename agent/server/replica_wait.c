@@ -12,9 +12,11 @@ enum replica_rule replica_rule_of(const struct pool_spec *pool, const struct ser
 	return pool_is_coordinated(pool) ? REPLICA_RULE_BY_KEY : REPLICA_RULE_ALWAYS;
 }
 
-static void note_failure(struct replica_wait *w, const char *command, struct slice why)
+static void note_failure(struct replica_wait *w, enum failure_code code, const char *command,
+			 struct slice why)
 {
 	if (w->why[0]) return;
+	w->code = code;
 	why = slice_trim_newline(why);
 	snprintf(w->why, sizeof(w->why), "%s: %.*s", command, (int)(why.n < 120 ? why.n : 120),
 		 why.p);
@@ -25,7 +27,8 @@ static void note_failure(struct replica_wait *w, const char *command, struct sli
 static bool is_answered(struct replica_wait *w, const char *command, const struct server_answer *a)
 {
 	if (!a->why && !resp_is_error(a->bytes)) return true;
-	note_failure(w, command, a->why ? slice_of(a->why) : a->bytes);
+	if (a->why) note_failure(w, FAILURE_OTHER, command, slice_of(a->why));
+	else note_failure(w, failure_code_of_reply(a->bytes), command, a->bytes);
 	return false;
 }
 
@@ -44,7 +47,8 @@ static void on_waited(void *ctx, const struct server_answer *a)
 	struct replica_wait *w = ctx;
 	int64_t replicas = 0;
 	if (is_answered(w, "WAIT", a) && (!resp_integer(a->bytes, &replicas) || replicas < 1))
-		note_failure(w, "WAIT", SLICE("no replica has confirmed the writes"));
+		note_failure(w, FAILURE_NO_REPLICA, "WAIT",
+			     SLICE("no replica has confirmed the writes"));
 	if (w->must_count_again && !w->why[0]) ask_replicas(w);
 	else finish(w);
 }
@@ -87,7 +91,9 @@ static void on_copies(void *ctx, const struct server_answer *a)
 	if (is_answered(w, "GET " REDIS_COPIES_KEY, a)) {
 		const struct slice copies = resp_text(a->bytes);
 		w->alone = slice_eq(copies, SLICE("1"));
-		if (!copies.p) note_failure(w, REDIS_COPIES_KEY, SLICE("the key is missing"));
+		if (!copies.p)
+			note_failure(w, FAILURE_OTHER, REDIS_COPIES_KEY,
+				     SLICE("the key is missing"));
 	}
 	if (w->why[0] || (w->alone && w->way == PROGRESS_NOT_COUNTED)) finish(w);
 	else ask_replicas(w);

@@ -13,6 +13,7 @@
 #ifndef TWINRING_AGENT_SERVER_REPLICA_WAIT_H
 #define TWINRING_AGENT_SERVER_REPLICA_WAIT_H
 
+#include "agent/server/failure.h"
 #include "common/client/server_conn.h"
 #include "common/proto/redis/redis_progress.h"
 
@@ -38,8 +39,9 @@ struct replica_wait {
 	enum progress_way way;
 	bool must_count_again; /* the server has refused the last way */
 	bool runs;
-	bool alone;    /* after success: the primary goes on without a replica */
-	char why[160]; /* the first failure */
+	bool alone;		/* after success: the primary goes on without a replica */
+	char why[160];		/* the first failure ... */
+	enum failure_code code; /* ... and its code */
 };
 
 /* `conn` is up, `rule` is not REPLICA_RULE_NEVER, and no earlier wait of `w` runs. */

@@ -73,6 +73,7 @@ static void label_read(struct server_label *w);
 static void label_refused(struct server_label *w, struct slice reply)
 {
 	char why[LABEL_WHY_MAX];
+	w->code = failure_code_of_reply(reply);
 	reply = slice_trim_newline(reply);
 	snprintf(why, sizeof(why), REDIS_LABEL_KEY ": %.*s", (int)(reply.n < 120 ? reply.n : 120),
 		 reply.p);
@@ -142,6 +143,7 @@ static void label_read(struct server_label *w)
 
 void server_label_write(struct server_label *w)
 {
+	w->code = FAILURE_OTHER;
 	w->tries = 0;
 	label_read(w);
 }

@@ -15,6 +15,7 @@
 
 #include <jansson.h>
 
+#include "agent/server/failure.h"
 #include "common/client/server_conn.h"
 #include "common/model/pool/label.h"
 
@@ -53,11 +54,12 @@ struct server_label {
 	const struct label_order *order;
 	const char *server; /* its name in the ring */
 	unsigned tries;
+	enum failure_code code; /* of the failure that `done` gets */
 	server_label_fn done;
 	void *ctx;
 };
 
-/* Start. The caller has set all members but `tries`. */
+/* Start. The caller has set all members but `tries` and `code`. */
 void server_label_write(struct server_label *w);
 
 #endif

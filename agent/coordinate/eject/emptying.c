@@ -174,12 +174,16 @@ bool emptying_has_failed(const struct managed_pool *mp, const char *name)
 	return e && !e->clean && e->why[0];
 }
 
-static void set_up_on_done(void *ctx, bool ok, const char *why)
+static void set_up_end(struct emptying *e, const char *why)
 {
-	struct emptying *e = ctx;
-	if (!ok) log_warn("pool %s: server %s is not set up: %s", e->pool, e->server, why);
+	if (why != NULL) log_warn("pool %s: server %s is not set up: %s", e->pool, e->server, why);
 	mover_free(&e->set_up);
 	managed_pool_run_in(e->owner, 0);
+}
+
+static void set_up_on_done(void *ctx, const struct failure *failure)
+{
+	set_up_end(ctx, failure != NULL ? failure->text : NULL);
 }
 
 static void set_up_start(struct emptying *e, const struct pool_member *m)
@@ -207,7 +211,7 @@ bool emptying_set_up(struct managed_pool *mp, const struct pool_member *m)
 	if (!e || !e->clean) return false;
 	if (!e->set_up_until_us) set_up_start(e, m);
 	if (e->set_up && clock_now_us() >= e->set_up_until_us)
-		set_up_on_done(e, false, "not all servers answer");
+		set_up_end(e, "not all servers answer");
 	if (e->set_up) managed_pool_run_in(mp, SET_UP_MS / 4);
 	return e->set_up == NULL;
 }

@@ -39,7 +39,7 @@ struct job {
 	enum transition_job kind;
 	enum job_state state;
 	char about[160]; /* the facts that its result depends on: when they change, do it again */
-	char why[600];	 /* it failed, or what it waits for */
+	struct failure failure;	     /* of its last try */
 	char silent[LOST_ENTRY_MAX]; /* the mark has failed, as this server did not answer; or "" */
 	uint64_t retry_us, done_us;
 	struct mover *mover;
@@ -128,29 +128,24 @@ static void job_stop(struct job *b)
 /* Has a cache lost the mark? It may evict it like any other key. */
 static bool job_misses_mark(const struct job *b)
 {
-	return !jobs_rules(b->jobs)->storage && strstr(b->why, MOVER_MARK_GONE);
+	return !jobs_rules(b->jobs)->storage && b->failure.code == FAILURE_MARK_GONE;
 }
 
 /* A job has failed. If that was because a lost server answers again, but has no mark, the server
  * gets the next marks like all others, so that keys can move to it. In a store this is safe only
  * when the change cannot be aborted any more: an abort takes no keys from lost servers. */
-static void note_returned(struct jobs *j, const char *why)
+static void note_returned(struct jobs *j, const struct failure *failure)
 {
 	const struct pool_spec *ring = &j->ring->pools[0], *next = &j->next->pools[0];
 	const struct transition_rules *rules = jobs_rules(j);
 	const char *name = NULL;
-	for (uint32_t i = 0; i < rules->lost_count && !name; i++) {
-		const size_t n = strlen(rules->lost[i]);
-		char *shown = xstrdup(rules->lost[i]);
-		text_make_printable(shown); /* as in `why` */
-		if (strncmp(why, shown, n) == 0 && why[n] == ':') name = rules->lost[i];
-		free(shown);
-	}
+	for (uint32_t i = 0; i < rules->lost_count; i++)
+		if (strcmp(failure->server, rules->lost[i]) == 0) name = rules->lost[i];
 	const struct server_spec *is = name ? pool_spec_server(next, name) : NULL;
 	/* What has taken the place of a lost server is not lost. */
 	if (!name || (is && !transition_is_lost_box(rules, ring, is))) return;
-	if (strstr(why, MOVER_MARK_GONE) && (!rules->storage || j->state.transition->back ||
-					     pool_change_is_one_way(rules, ring, next)))
+	if (failure->code == FAILURE_MARK_GONE && (!rules->storage || j->state.transition->back ||
+						   pool_change_is_one_way(rules, ring, next)))
 		json_object_set_new(j->returned, name, json_true());
 	else json_object_del(j->returned, name);
 }
@@ -164,20 +159,22 @@ static uint32_t job_retry_ms(struct job *b)
 	return ms;
 }
 
-static void job_end(struct job *b, bool ok, const char *why)
+/* `failure`: NULL if the job is done. It may belong to what is freed here. */
+static void job_end(struct job *b, const struct failure *failure)
 {
 	struct jobs *j = b->jobs;
+	const bool ok = failure == NULL;
 	b->state = ok ? JOB_DONE : JOB_FAILED;
-	snprintf(b->why, sizeof(b->why), "%s", why); /* `why` may belong to what is freed now */
-	text_make_valid(b->why);
+	b->failure = ok ? (struct failure){ 0 } : *failure;
+	text_make_valid(b->failure.text);
 	job_note_mover(b);
 	mover_free(&b->mover);
 	memcached_check_free(&b->check);
 	survey_free(&b->survey);
 	b->done_us = clock_now_us();
 	b->retry_us = clock_now_us() + job_retry_ms(b) * 1000ull;
-	if (!ok) log_warn("%s: %s", transition_job_name(b->kind), b->why);
-	if (!ok) note_returned(j, b->why);
+	if (!ok) log_warn("%s: %s", transition_job_name(b->kind), b->failure.text);
+	if (!ok) note_returned(j, &b->failure);
 	/* After the return to PREPARE the check tells operators which server it was, and why. */
 	if (!ok && b->kind == JOB_MARK) j->job[JOB_CHECK].state = JOB_IDLE;
 	j->events.on_change(j->events.ctx, NULL);
@@ -236,11 +233,11 @@ static void mover_on_big_key(void *ctx, const struct mover_big_key *big)
 	scratch_fini(&text);
 }
 
-static void mover_on_done(void *ctx, bool ok, const char *why)
+static void mover_on_done(void *ctx, const struct failure *failure)
 {
 	struct job *b = ctx;
-	if (ok) failpoint(mover_jobs[b->kind].done);
-	job_end(b, ok, why);
+	if (failure == NULL) failpoint(mover_jobs[b->kind].done);
+	job_end(b, failure);
 }
 
 /* Names of lost sources. On the way back the sources are the servers of the next ring. The caller
@@ -411,14 +408,14 @@ static void mark_begin(struct job *b, enum epoch_task task, const char *mark, ui
 	free(names);
 }
 
-static void mark_on_done(void *ctx, bool ok, const char *why)
+static void mark_on_done(void *ctx, const struct failure *failure)
 {
 	struct job *b = ctx;
 	const char *silent = epoch_mark_silent(b->mark);
 	snprintf(b->silent, sizeof(b->silent), "%s", silent ? silent : "");
 	b->mark = NULL;
-	if (ok) failpoint("mark done");
-	job_end(b, ok, why);
+	if (failure == NULL) failpoint("mark done");
+	job_end(b, failure);
 }
 
 static void jobs_shut_lost(struct jobs *j)
@@ -442,28 +439,26 @@ static void scrub_mark(const struct jobs *j, char out[48])
 
 /* The server refuses our mark because it has a later one: see epoch_mark.c. Agents would have put a
  * later state into the tree; so none of them knows it any more. */
-static void scrub_is_outdated(struct job *b, const char *why)
+static void scrub_is_outdated(struct job *b, const struct failure *refusal)
 {
-	char text[sizeof(b->why)];
 	const char *pool = b->jobs->ring->pools[0].name;
-	snprintf(
-	    text, sizeof(text),
-	    "%.*s has taken part in a later step of this change than the tree knows of, as if the "
+	const struct failure failure = failure_of(
+	    FAILURE_LATER_MARK, NULL,
+	    "%s has taken part in a later step of this change than the tree knows of, as if the "
 	    "tree came from an older backup; %.200s; then, %.200s",
-	    (int)strcspn(why, ":"), why, ADVISE(GO_BACK, .pool = pool),
-	    ADVISE(BEGIN_AGAIN, .pool = pool));
-	job_end(b, false, text);
+	    refusal->server, ADVISE(GO_BACK, .pool = pool), ADVISE(BEGIN_AGAIN, .pool = pool));
+	job_end(b, &failure);
 }
 
-static void scrub_on_marked(void *ctx, bool ok, const char *why)
+static void scrub_on_marked(void *ctx, const struct failure *failure)
 {
 	struct job *b = ctx;
 	char mark[48];
 	b->mark = NULL;
 	scrub_mark(b->jobs, mark);
-	if (ok) mover_begin(b, mark);
-	else if (strstr(why, "-EPOCH is ")) scrub_is_outdated(b, why);
-	else job_end(b, false, why);
+	if (failure == NULL) mover_begin(b, mark);
+	else if (failure->code == FAILURE_LATER_MARK) scrub_is_outdated(b, failure);
+	else job_end(b, failure);
 }
 
 /* --- begin --------------------------------------------------------------------------------- */
@@ -471,9 +466,11 @@ static void scrub_on_marked(void *ctx, bool ok, const char *why)
 static void check_on_done(void *ctx, bool ok, bool promote, const char *why)
 {
 	struct job *b = ctx;
+	struct failure failure = { .code = FAILURE_OTHER };
 	b->jobs->promote = promote;
 	if (ok) failpoint("check done");
-	job_end(b, ok, why);
+	strlcpy(failure.text, why, sizeof(failure.text));
+	job_end(b, ok ? NULL : &failure);
 }
 
 static void jobs_set_notes(struct jobs *j, char notes[SURVEY_NOTES_MAX])
@@ -560,12 +557,12 @@ static void begin_mark(struct job *b)
 	mark_begin(b, EPOCH_WRITE_AND_KILL, b->jobs->mark, MARK_TIMEOUT_MS, mark_on_done);
 }
 
-static void mover_on_marked(void *ctx, bool ok, const char *why)
+static void mover_on_marked(void *ctx, const struct failure *failure)
 {
 	struct job *b = ctx;
 	b->mark = NULL;
-	if (ok) mover_begin(b, NULL);
-	else job_end(b, false, why);
+	if (failure == NULL) mover_begin(b, NULL);
+	else job_end(b, failure);
 }
 
 static void begin_mover(struct job *b)
@@ -654,7 +651,8 @@ static void job_set(struct job *b, const char *about)
 	if (strcmp(b->about, about) == 0) return;
 	job_stop(b);
 	b->state = JOB_IDLE;
-	b->why[0] = b->silent[0] = 0;
+	b->failure = (struct failure){ 0 };
+	b->silent[0] = 0;
 	b->big_tries = b->told_count = 0;
 	b->left = 0;
 	b->left_known = b->lacks_room = false;
@@ -815,16 +813,15 @@ const char *jobs_mark(const struct jobs *j)
 bool jobs_marking(const struct jobs *j)
 {
 	/* The mover of a cache meets a higher mark when a predecessor had begun to write one. */
-	const char *why = j->job[JOB_MOVE].why;
-	return j->is_marking || (!jobs_rules(j)->storage && strstr(why, "-EPOCH is ") &&
-				 !strstr(why, "-EPOCH is not "));
+	return j->is_marking ||
+	       (!jobs_rules(j)->storage && j->job[JOB_MOVE].failure.code == FAILURE_LATER_MARK);
 }
 
 void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size)
 {
 	const struct job *b = &j->job[JOB_MARK];
 	if (b->mark) epoch_mark_pending(b->mark, out, size);
-	else snprintf(out, size, "%s", b->why);
+	else snprintf(out, size, "%s", b->failure.text);
 	text_make_valid(out);
 }
 
@@ -839,9 +836,11 @@ json_t *jobs_describe(const struct jobs *j, enum transition_job job)
 {
 	const struct job *b = &j->job[job];
 	if (b->mover) return mover_describe(b->mover);
-	if (!b->why[0]) return NULL;
-	return json_pack("{s:s, s:s, s:s*}", "kind", transition_job_name(job), "last_error", b->why,
-			 "silent", b->silent[0] ? b->silent : NULL);
+	if (b->failure.code == FAILURE_NONE) return NULL;
+	json_t *doc = json_pack("{s:s, s:s, s:s*}", "kind", transition_job_name(job), "last_error",
+				b->failure.text, "silent", b->silent[0] ? b->silent : NULL);
+	failure_add_to(doc, &b->failure);
+	return doc;
 }
 
 void jobs_progress(const struct jobs *j, struct progress_facts *out)
@@ -891,8 +890,8 @@ bool jobs_has_swept(const struct jobs *j, const char *server)
 const char *jobs_restarted(const struct jobs *j)
 {
 	const struct job *b = &j->job[JOB_MOVE];
-	bool gone = b->state == JOB_FAILED && strstr(b->why, MOVER_MARK_GONE);
-	return gone && !job_misses_mark(b) ? b->why : NULL;
+	bool gone = b->state == JOB_FAILED && b->failure.code == FAILURE_MARK_GONE;
+	return gone && !job_misses_mark(b) ? b->failure.text : NULL;
 }
 
 const json_t *jobs_has_data(const struct jobs *j)

@@ -12,12 +12,11 @@ enum { SHUT_MS = 400 }; /* then try again: a lost server may come back at any mo
 
 static void shut_begin(struct lost_fence *f);
 
-static void shut_on_done(void *ctx, bool ok, const char *why)
+static void shut_on_done(void *ctx, const struct failure *failure)
 {
 	struct lost_fence *f = ctx;
-	(void)why;
 	f->shut = NULL;
-	if (!ok) {
+	if (failure != NULL) {
 		/* One that has answered, and refuses, is not asked again at once. */
 		const bool refuses = clock_now_us() - f->began_us < SHUT_MS * 500ull;
 		if (refuses) io_timer_set(&f->again, SHUT_MS * 1000ull);

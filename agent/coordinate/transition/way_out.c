@@ -3,23 +3,9 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "common/base/scratch.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
-
-/* The errors of jobs begin with "SERVER: ". */
-static const struct server_spec *server_in_error(const struct pool_spec *pool, const char *error)
-{
-	for (uint32_t i = 0; error && i < pool->server_count; i++) {
-		char *shown = xasprintf("%s: ", pool->servers[i].ring_name);
-		text_make_printable(shown);
-		const bool named = slice_begins(slice_of(error), slice_of(shown));
-		free(shown);
-		if (named) return &pool->servers[i];
-	}
-	return NULL;
-}
 
 static bool can_abort(const struct way_out_facts *f)
 {
@@ -79,13 +65,7 @@ static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
 static bool add_for_missing_replica(const struct way_out_facts *f, json_t *out)
 {
 	const char *pool = f->ring->name, *name = f->unprotected;
-	const bool lacks_replica =
-	    f->error && (strstr(f->error, "NOREPLICAS") || strstr(f->error, "WAIT: no replica"));
-	if (!name && lacks_replica && pool_is_coordinated(f->ring)) {
-		const struct server_spec *s = server_in_error(f->next, f->error);
-		if (!s) s = server_in_error(f->ring, f->error);
-		name = s ? s->ring_name : NULL;
-	}
+	if (!name && pool_is_coordinated(f->ring)) name = f->lacks_replica;
 	if (!name) return false;
 	const bool is_in_spec = !f->wanted || pool_spec_server(f->wanted, name);
 	if (!is_in_spec)

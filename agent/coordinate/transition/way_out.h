@@ -23,7 +23,7 @@ struct way_out_facts {
 	const char *agent;	 /* an agent that has not acknowledged the step; NULL: none */
 	const char
 	    *silent; /* a server that the job needs and that does not answer; NULL or "": none */
-	const char *error; /* what holds up the job, mostly "SERVER: why"; NULL: nothing */
+	const char *lacks_replica; /* a server that holds the job up for that reason; NULL: none */
 };
 
 /* A list of sentences such as "to go on: twinringctl transition resume p". */

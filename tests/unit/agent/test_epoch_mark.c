@@ -12,15 +12,17 @@ static struct rig_client admin[3]; /* of no name: they are closed like others */
 static struct {
 	int calls;
 	bool ok;
+	struct failure failure;
 	char why[200];
 } answer;
 
-static void on_done(void *ctx, bool ok, const char *why)
+static void on_done(void *ctx, const struct failure *failure)
 {
 	ck_assert_ptr_eq(ctx, &answer);
 	answer.calls++;
-	answer.ok = ok;
-	snprintf(answer.why, sizeof(answer.why), "%s", why);
+	answer.ok = failure == NULL;
+	answer.failure = failure != NULL ? *failure : (struct failure){ 0 };
+	strlcpy(answer.why, failure_text(failure), sizeof(answer.why));
 }
 
 static void on_tick(int fd, short what, void *owner)
@@ -111,11 +113,14 @@ START_TEST(all_nodes_get_the_mark)
 	ck_assert(write_mark("8.1"));
 	ck_assert(!write_mark("7.13")); /* who comes late */
 	ck_assert_ptr_nonnull(strstr(answer.why, ": twinring:epoch: -EPOCH is 8.1"));
+	ck_assert_int_eq(answer.failure.code, FAILURE_LATER_MARK);
 	for (int i = 0; i < 3; i++) ck_assert_str_eq(mark_of(i), "8.1");
 	ck_assert_str_eq(say(&admin[2], "DEL twinring:epoch"), ":1");
 	ck_assert_str_eq(say(&admin[2], "LPUSH twinring:epoch x"), ":1");
 	ck_assert(!write_mark("9.1"));
 	ck_assert_ptr_nonnull(strstr(answer.why, "c2: twinring:epoch: -WRONGTYPE"));
+	ck_assert_int_eq(answer.failure.code, FAILURE_OTHER);
+	ck_assert_str_eq(answer.failure.server, "c2");
 }
 END_TEST
 

@@ -21,17 +21,19 @@ static struct rig_client clients[RIG_SERVERS];
 static struct {
 	int calls, bigs, progress;
 	bool ok, may_go_on;
+	struct failure failure;
 	char why[200], big[300];
 	uint64_t big_bytes;
 	struct mover *free_in_done;
 } job;
 
-static void on_done(void *ctx, bool ok, const char *why)
+static void on_done(void *ctx, const struct failure *failure)
 {
 	ck_assert_ptr_eq(ctx, &job);
 	job.calls++;
-	job.ok = ok;
-	snprintf(job.why, sizeof(job.why), "%s", why);
+	job.ok = failure == NULL;
+	job.failure = failure != NULL ? *failure : (struct failure){ 0 };
+	strlcpy(job.why, failure_text(failure), sizeof(job.why));
 	mover_free(&job.free_in_done);
 }
 
@@ -1400,6 +1402,8 @@ START_TEST(redis_restarted_in_the_middle)
 	ck_assert_int_eq(job.calls, 1);
 	ck_assert(!job.ok);
 	ck_assert_ptr_nonnull(strstr(job.why, "c2: mark 7.3 is not in force there"));
+	ck_assert_int_eq(job.failure.code, FAILURE_MARK_GONE);
+	ck_assert_str_eq(job.failure.server, "c2");
 	mover_free(&m);
 }
 END_TEST

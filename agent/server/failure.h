@@ -1,0 +1,48 @@
+/* failure.h - why work at a server has failed: a code for programs, and a text for people.
+ *
+ * Decide by the code and the server. The words of the text may change.
+ *
+ * Threads:   any.
+ * Ownership: plain data. A zeroed struct says that nothing has failed.
+ * Errors:    a text that is too long is cut.
+ */
+#ifndef TWINRING_AGENT_SERVER_FAILURE_H
+#define TWINRING_AGENT_SERVER_FAILURE_H
+
+#include <jansson.h>
+#include <stdarg.h>
+
+#include "common/base/slice.h"
+#include "common/model/pool/topology.h"
+
+enum failure_code {
+	FAILURE_NONE,
+	FAILURE_OTHER,	    /* no program tells these apart */
+	FAILURE_MARK_GONE,  /* the server has lost the job's mark, or has another one */
+	FAILURE_LATER_MARK, /* it refuses a new mark, as it has a later one */
+	FAILURE_NO_REPLICA, /* it takes or confirms no write without a replica */
+};
+
+enum { FAILURE_TEXT_SIZE = 600 };
+
+struct failure {
+	enum failure_code code;
+	char server[LOST_ENTRY_MAX];  /* its ring name; "": the failure is of no one server */
+	char text[FAILURE_TEXT_SIZE]; /* printable; begins with "SERVER: " if there is one */
+};
+
+/* `server` may be NULL. */
+struct failure failure_of(enum failure_code code, const char *server, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+struct failure failure_of_args(enum failure_code code, const char *server, const char *format,
+			       va_list args) __attribute__((format(printf, 3, 0)));
+/* The text of `f`; "" for NULL. */
+const char *failure_text(const struct failure *f);
+/* The code for a server's error reply. */
+enum failure_code failure_code_of_reply(struct slice reply);
+/* Sets "error_code" and "error_server" in `doc`, as far as `f` has them. */
+void failure_add_to(json_t *doc, const struct failure *f);
+/* The "error_server" of `doc` if its failure has this code; else NULL. */
+const char *failure_server_in(const json_t *doc, enum failure_code code);
+
+#endif
