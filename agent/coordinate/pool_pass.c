@@ -13,7 +13,7 @@
 #include "agent/coordinate/spec/shared_servers.h"
 #include "agent/coordinate/spec/spec_loss.h"
 #include "agent/coordinate/walker.h"
-#include "agent/move/label_keeper.h"
+#include "agent/move/marks/label_keeper.h"
 
 /* What the steps of one pass share. */
 struct pool_pass {

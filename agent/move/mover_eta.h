@@ -1,13 +1,13 @@
 /* mover_eta.h - how many keys a job has left, and how long it will take.
  *
  * Threads:   the loop's.
- * Ownership: the job owns all state (mover_impl.h).
+ * Ownership: the job owns all state (mover_state.h).
  * Errors:    none.
  */
 #ifndef TWINRING_AGENT_MOVE_MOVER_ETA_H
 #define TWINRING_AGENT_MOVE_MOVER_ETA_H
 
-#include "agent/move/mover_impl.h"
+#include "agent/move/mover.h"
 
 /* Each is negative as long as no estimate can be made. */
 struct mover_eta {

@@ -26,7 +26,7 @@ struct mover_progress {
 	uint64_t checked;
 	uint64_t left;	  /* keys that are not moved, or never will be: an estimate */
 	uint32_t unknown; /* servers whose keys are missing from `left`             */
-	bool lacks_room;  /* it has stopped for good: see mover_room.h */
+	bool lacks_room;  /* it has stopped for good: see chores/room.h */
 };
 
 void mover_progress(const struct mover *m, struct mover_progress *out);

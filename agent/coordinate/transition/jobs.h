@@ -32,7 +32,7 @@ struct jobs_plan {
 	const json_t *abandoned; /* as keys: lost servers to which no key is to move any more */
 	const struct restart_watch *watch;     /* must last as long as jobs are run by this plan */
 	const struct primary_watch *primaries; /* the same; may be NULL */
-	bool has_checkpoints; /* a store, and no proxy is too old: mover_checkpoint.h */
+	bool has_checkpoints; /* a store, and no proxy is too old: agent/move/chores/checkpoint.h */
 	bool may_pack_tags;   /* no proxy is known to be too old: redis_tags.h */
 };
 
@@ -50,7 +50,7 @@ struct jobs *jobs_new(struct io_loop *l, const struct jobs_events *events);
 /* Set the plan, in each pass. Jobs whose result would be another one now are idle again,
  * and so are unfinished jobs when a primary has changed. */
 void jobs_set(struct jobs *j, const struct jobs_plan *plan);
-/* Keep the lists of keys by hash tag (agent/move/tag_list.h), in each pass after jobs_set().
+/* Keep the lists of keys by hash tag (agent/move/marks/tag_list.h), in each pass after jobs_set().
  * `check`: the state of JOB_CHECK. True: keys should not change hands yet. */
 bool jobs_list_tags(struct jobs *j, enum job_state check);
 /* The transition is over: stop listing tags, and keeping the mark. */

@@ -13,7 +13,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_TRANSITION_LOST_FENCE_H
 #define TWINRING_AGENT_COORDINATE_TRANSITION_LOST_FENCE_H
 
-#include "agent/move/epoch_mark.h"
+#include "agent/move/marks/epoch_mark.h"
 #include "agent/server/primary_watch.h"
 #include "common/model/pool/pool_state.h"
 #include "common/net/io.h"

@@ -46,7 +46,7 @@ struct survey {
 	struct io_timer timer; /* the end of a stage */
 	enum stage stage;
 	bool store;
-	bool gives_events;    /* see mover_redis_events.h */
+	bool gives_events;    /* see agent/move/chores/events.h */
 	bool lacks[NEED_MAX]; /* some server does */
 	survey_fn done;
 	void *ctx;

@@ -3,8 +3,8 @@
  *
  * A script may make up the names of keys, under the tag of those that it declares. So it may run at
  * the new server only when all keys of its tags are there. The coordinator lists them
- * (agent/move/tag_list.h), in one sorted set at each target. It seals a slice of the list when no
- * more keys of that slice can appear at the sources. A seal holds for one mark.
+ * (agent/move/marks/tag_list.h), in one sorted set at each target. It seals a slice of the list
+ * when no more keys of that slice can appear at the sources. A seal holds for one mark.
  *
  * A proxy takes a batch of a tag's keys from the list, and then runs dump, restore and unlink
  * (redis_import.h) for the whole batch. The answer of each step is the argument of the next, and

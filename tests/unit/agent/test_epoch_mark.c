@@ -1,6 +1,6 @@
 #include <check.h>
 
-#include "agent/move/epoch_mark.h"
+#include "agent/move/marks/epoch_mark.h"
 #include "common/base/log.h"
 #include "tests/unit/agent/mover_rig.h"
 

@@ -5,8 +5,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "agent/move/pace.h"
-#include "agent/move/spool.h"
+#include "agent/move/servers/pace.h"
+#include "agent/move/keys/spool.h"
 
 /* --- spool --------------------------------------------------------------------------------- */
 

@@ -2,23 +2,23 @@
  * the job knows about one, and give it the time. */
 #include <check.h>
 
-#include "agent/move/mover_batch.h"
-#include "agent/move/mover_requests.h"
+#include "agent/move/servers/requests.h"
 #include "common/base/clock.h"
 
 static struct io_loop loop;
-static struct mover job;
+static struct mover_job job;
 static struct mover_node node;
+static struct mover_batch_pace restores;
 static uint64_t now_us;
 
 /* A server nearby. It counts as having clients, as it has not shown otherwise. */
 static void setup(void)
 {
 	ck_assert(io_loop_init(&loop));
-	job = (struct mover){ .protocol = PROTOCOL_REDIS, .limits.latency_max_ms = 50 };
+	job = (struct mover_job){ .protocol = PROTOCOL_REDIS, .limits.latency_max_ms = 50 };
 	node = (struct mover_node){ .m = &job, .latency.fastest_ping_us = 100 };
 	node.ping = (struct server_conn *)&loop; /* only compared with NULL */
-	mover_batches_init(&node);
+	restores = (struct mover_batch_pace){ .node = &node, .step = BATCH_RESTORE };
 	io_timer_init(&job.share_timer, &loop, NULL, NULL);
 	now_us = clock_now_us();
 }
@@ -37,8 +37,7 @@ static uint32_t batch_keys(void)
 START_TEST(a_server_with_clients_gets_one_request_at_a_time)
 {
 	ck_assert(mover_may_send(&node, now_us));
-	if (_i < BATCH_STEPS) node.batches[_i].sent = 1;
-	else node.scan_asked = true;
+	node.requests.under_way = 1;
 	ck_assert(!mover_may_send(&node, now_us));
 	ck_assert(!mover_may_list(&node, now_us));
 	ck_assert_uint_eq(batch_keys(), 48);
@@ -47,7 +46,7 @@ END_TEST
 
 START_TEST(other_servers_get_several_and_larger_ones)
 {
-	node.batches[BATCH_DUMP].sent = 1;
+	node.requests.under_way = 1;
 	node.latency.fastest_ping_us = 2000;
 	ck_assert(mover_may_send(&node, now_us));
 	ck_assert_uint_eq(batch_keys(), 64);
@@ -68,7 +67,7 @@ END_TEST
 /* Runs a batch whose keys take `key_us` each, and returns the size of the next one. */
 static uint32_t run_batch(uint64_t key_us, uint64_t delay_us)
 {
-	struct mover_batch *b = &node.batches[BATCH_RESTORE];
+	struct mover_batch_pace *b = &restores;
 	const uint32_t keys = mover_request_keys(b, now_us);
 	b->sent_us = now_us;
 	now_us += node.latency.last_ping_us[0] + keys * key_us + delay_us;
@@ -95,12 +94,11 @@ END_TEST
 
 START_TEST(scans_and_batches_alternate)
 {
-	struct mover_key key = { 0 };
-	node.has_listed_last = true;
+	node.requests.has_listed_last = true;
 	ck_assert(mover_may_list(&node, now_us));
-	STAILQ_INSERT_TAIL(&node.batches[BATCH_RESTORE].keys, &key, batch_link);
+	node.requests.keys_waiting = 1;
 	ck_assert(!mover_may_list(&node, now_us));
-	node.has_listed_last = false;
+	node.requests.has_listed_last = false;
 	ck_assert(mover_may_list(&node, now_us));
 }
 END_TEST
@@ -154,8 +152,7 @@ int main(void)
 	Suite *s = suite_create("mover_requests");
 	TCase *t = tcase_create("requests");
 	tcase_add_checked_fixture(t, setup, teardown);
-	tcase_add_loop_test(t, a_server_with_clients_gets_one_request_at_a_time, 0,
-			    BATCH_STEPS + 1);
+	tcase_add_test(t, a_server_with_clients_gets_one_request_at_a_time);
 	tcase_add_test(t, other_servers_get_several_and_larger_ones);
 	tcase_add_loop_test(t, a_batch_is_sized_by_its_time, 0, 2);
 	tcase_add_test(t, scans_and_batches_alternate);

@@ -1,0 +1,468 @@
+#include "agent/move/chores/checkpoint.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#include "agent/move/servers/import.h"
+#include "agent/move/servers/nodes.h"
+#include "agent/move/servers/outcome.h"
+#include "agent/move/servers/protection.h"
+#include "agent/move/servers/requests.h"
+#include "agent/move/servers/script.h"
+#include "agent/server/redis_memory.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/proto/redis/redis_checkpoint.h"
+#include "common/proto/redis/redis_tags.h"
+
+enum {
+	LOOK_US = 250000,
+	LOOK_WITHOUT_LIMIT_US = 5000000,
+	RETRY_US = 5000000,
+	REQUEST_KEYS = 200, /* a request counts against the memory of the full server, too */
+	NAMES_MAX_BYTES = 64 << 20, /* of one checkpoint; the next one takes the other records */
+	RECORD_BYTES = REDIS_RECORD_BYTES + 20, /* with a usual name */
+};
+
+/* The steps of a checkpoint, in order. */
+enum checkpoint_step {
+	STEP_NO_CHECKPOINT,
+	STEP_LIST,	/* the targets list their records */
+	STEP_COPY_KEYS, /* their replicas get the keys */
+	STEP_SAVE_TARGETS,
+	STEP_DROP,	 /* the sources delete the kept copies */
+	STEP_COPY_DROPS, /* ... and so do their replicas */
+	STEP_SAVE_SOURCES,
+	STEP_NOTE, /* the sources note that they have saved */
+	STEP_FREE, /* the targets delete the records */
+};
+
+struct name_queue {
+	struct scratch bytes; /* bulk strings */
+	size_t taken;
+};
+
+struct checkpoint_server {
+	struct mover_checkpoint *chore;
+	struct mover_job *m;
+	struct mover_node *node;
+	struct redis_memory memory;
+	int64_t record_count, lasting_count; /* its records; those that the last checkpoint left */
+	int64_t given_count, given_before; /* keys that it gave away; before the last checkpoint */
+	uint64_t looked_us;
+	double added_bytes, key_bytes; /* guesses: of the keys since that look; of the last key */
+	bool is_looking;
+	bool has_work, is_asked; /* in this step: requests are to be sent; one is under way */
+	char cursor[REDIS_CURSOR_MAX];
+	struct name_queue to_drop, to_free; /* as a source; as a target */
+};
+
+struct mover_checkpoint {
+	struct mover_job *m;
+	struct mover_saving *saving;
+	struct mover_copying *copying;
+	enum checkpoint_step step;
+	bool only_notes; /* it frees nothing: the sources save, and note that */
+	bool has_failed; /* a server may have restarted, or has not done its step */
+	size_t name_bytes;
+	uint64_t records_id; /* that the targets get */
+	uint64_t retry_us;
+	uint32_t count;			    /* that the job has begun */
+	struct checkpoint_server servers[]; /* by mover_node.index */
+};
+
+static bool is_source(const struct checkpoint_server *n)
+{
+	return n->node->conn && mover_node_is_listed(n->node) && mover_node_may_have_keys(n->node);
+}
+
+/* A key that a source evicts later is still on its disk, and its dump may be on the way. */
+static bool may_note(const struct checkpoint_server *n)
+{
+	const struct redis_memory *memory = &n->memory;
+	return is_source(n) && memory->is_known && !memory->evicts &&
+	       !mover_saving_progress(n->chore->saving, n->node).is_refused;
+}
+
+static bool is_target(const struct checkpoint_server *n)
+{
+	return n->node->conn && n->node->names[!n->m->back];
+}
+
+/* --- when a checkpoint is due -------------------------------------------------------------- */
+
+/* What the job may add to a server before it looks again. That is half of the room, as requests
+ * under way and growing tables take memory too. */
+static double allowed_bytes(const struct checkpoint_server *n)
+{
+	const double limit = (double)n->memory.limit_bytes;
+	const double room = limit * CHECKPOINT_FULL_PERCENT / 100 - (double)n->memory.used_bytes;
+	return fmax(room / 2, (double)redis_checkpoint_due_bytes(n->memory.limit_bytes));
+}
+
+static bool has_room(const struct checkpoint_server *n)
+{
+	return n->memory.limit_bytes == 0 || n->added_bytes < allowed_bytes(n);
+}
+
+bool mover_checkpoint_admits(struct mover_checkpoint *c, const struct mover_node *source,
+			     const struct mover_node *target, size_t name_bytes)
+{
+	const struct mover_job *m = c->m;
+	struct checkpoint_server *src = &c->servers[source->index],
+				 *dst = &c->servers[target->index];
+	if (mover_checkpoint_runs(c)) return false;
+	if (!m->limits.may_checkpoint) return true;
+	if (!has_room(src) || !has_room(dst)) return false;
+	/* A key takes about as much as its record, besides its value. */
+	dst->key_bytes = m->tally.byte_guess + 2.0 * (double)(REDIS_RECORD_BYTES + name_bytes);
+	dst->added_bytes += dst->key_bytes;
+	src->added_bytes += REDIS_KEPT_BYTES;
+	return true;
+}
+
+static void look_on_info(void *ctx, const struct server_answer *a)
+{
+	struct checkpoint_server *n = ctx;
+	if (a->why) return;
+	redis_memory_read(&n->memory, a->bytes);
+	/* Keys that wait for long, such as large ones, must not hold the others up. */
+	n->added_bytes = fmin(n->key_bytes * n->node->incoming, allowed_bytes(n) / 2);
+}
+
+static void look_on_records(void *ctx, const struct server_answer *a)
+{
+	struct checkpoint_server *n = ctx;
+	int64_t count;
+	if (!a->why && resp_integer(a->bytes, &count)) n->record_count = count;
+}
+
+static void look_on_given(void *ctx, const struct server_answer *a)
+{
+	struct checkpoint_server *n = ctx;
+	uint64_t count;
+	n->is_looking = false;
+	if (!a->why && slice_number(resp_text(a->bytes), &count)) n->given_count = (int64_t)count;
+}
+
+static void look_at_key(struct checkpoint_server *n, const char *command, const char *prefix,
+			bool back, server_answer_fn fn)
+{
+	struct scratch name = { 0 };
+	redis_import_put_name(&name, prefix,
+			      &(struct redis_import){ .mark = n->m->mark, .back = back });
+	server_conn_ask_words(n->node->conn, fn, n,
+			      RESP_WORDS(slice_of(command), scratch_slice(&name)));
+	scratch_fini(&name);
+}
+
+static void look(struct checkpoint_server *n, uint64_t now_us)
+{
+	const uint64_t every_us = n->memory.limit_bytes == 0		  ? LOOK_WITHOUT_LIMIT_US
+				  : n->added_bytes > allowed_bytes(n) / 2 ? 0
+									  : LOOK_US;
+	if (now_us < n->looked_us + every_us || n->is_looking || !n->node->run_known ||
+	    !server_conn_up(n->node->conn))
+		return;
+	n->is_looking = true;
+	n->looked_us = now_us;
+	server_conn_command(n->node->conn, look_on_info, n, "INFO", "memory");
+	look_at_key(n, "HLEN", REDIS_MOVED_PREFIX, n->m->back, look_on_records);
+	look_at_key(n, "GET", REDIS_ROOM_PREFIX, false, look_on_given);
+}
+
+/* An abort lists each moved key by its tag at the old server, and there is no checkpoint meanwhile.
+ * So a kept copy counts with its entry, which is smaller than a record. */
+static int64_t copy_bytes(const struct mover_job *m)
+{
+	const bool has_tags = redis_tags_cut(&m->pools->pools[0], &m->pools->pools[1]) != NULL;
+	return REDIS_KEPT_BYTES + (has_tags && !m->back ? RECORD_BYTES : 0);
+}
+
+static bool needs_checkpoint(const struct checkpoint_server *n)
+{
+	const uint64_t limit = n->memory.limit_bytes;
+	const int64_t records = n->record_count - n->lasting_count;
+	const int64_t copies = n->given_count - n->given_before;
+	const int64_t bytes = records * RECORD_BYTES + (copies > 0 ? copies * copy_bytes(n->m) : 0);
+	const uint64_t used = n->memory.used_bytes;
+	if (limit == 0 || bytes <= (int64_t)redis_checkpoint_due_bytes(limit)) return false;
+	/* Clients add records during a checkpoint, and a large one takes long. So it begins while
+	 * the server still has as much room as it is going to free. */
+	return used + (uint64_t)bytes > limit || used > limit / 100 * CHECKPOINT_FULL_PERCENT;
+}
+
+/* --- requests ------------------------------------------------------------------------------ */
+
+/* False: the checkpoint has failed. */
+static bool has_answer(struct checkpoint_server *n, const struct server_answer *a)
+{
+	n->is_asked = false;
+	n->node->requests.under_way--;
+	mover_send_soon(n->m);
+	if (!a->why && !resp_is_error(a->bytes)) return true;
+	n->chore->has_failed = true;
+	if (a->why) return false;
+	const struct slice text = mover_text(a->bytes);
+	if (slice_begins(text, SLICE("-EPOCH "))) mover_mark_gone(n->node);
+	else mover_refused(n->node, "checkpoint", text);
+	return false;
+}
+
+static void on_listed(void *ctx, const struct server_answer *a)
+{
+	struct checkpoint_server *n = ctx;
+	struct mover_node *src, *dst;
+	struct mover_job *m = n->m;
+	struct redis_scan scan;
+	if (!has_answer(n, a)) return;
+	if (!redis_tags_read_scan(a->bytes, &scan)) {
+		n->chore->has_failed = true;
+		return;
+	}
+	while (scan.names.bytes.n > 0) {
+		const struct slice name = resp_next_value(&scan.names.bytes), key = resp_text(name);
+		resp_next_value(&scan.names.bytes); /* its value */
+		n->lasting_count++;
+		m->tally.checked++;
+		if (redis_import_is_ours(key) || !mover_key_moves(m, key, &src, &dst) ||
+		    dst != n->node || !is_source(&n->chore->servers[src->index]))
+			continue;
+		scratch_puts(&n->chore->servers[src->index].to_drop.bytes, name);
+		n->chore->name_bytes += name.n;
+	}
+	memcpy(n->cursor, scan.cursor, sizeof(scan.cursor));
+	if (strcmp(scan.cursor, "0") == 0 || n->chore->name_bytes > NAMES_MAX_BYTES)
+		n->has_work = false;
+}
+
+static void list_records(struct checkpoint_server *n)
+{
+	const struct redis_import im = mover_import(n->m);
+	struct scratch request = { 0 };
+	scratch_puts(&request, SLICE("HSCAN "));
+	redis_import_put_name(&request, REDIS_MOVED_PREFIX, &im);
+	scratch_printf(&request, " %s COUNT %d\r\n", n->cursor, REQUEST_KEYS);
+	server_conn_ask(n->node->conn, SERVER_RESP, scratch_slice(&request), on_listed, n);
+	scratch_fini(&request);
+}
+
+static void on_dropped(void *ctx, const struct server_answer *a)
+{
+	struct checkpoint_server *n = ctx;
+	struct mover_node *src, *dst;
+	struct redis_texts gone;
+	if (!has_answer(n, a) || !redis_import_read_texts(a->bytes, &gone)) return;
+	n->m->tally.checked += gone.count;
+	while (gone.bytes.n > 0) {
+		const struct slice name = resp_next_value(&gone.bytes);
+		if (mover_key_moves(n->m, resp_text(name), &src, &dst))
+			scratch_puts(&n->chore->servers[dst->index].to_free.bytes, name);
+	}
+}
+
+static void on_freed(void *ctx, const struct server_answer *a)
+{
+	struct checkpoint_server *n = ctx;
+	int64_t count;
+	if (!has_answer(n, a) || !resp_integer(a->bytes, &count)) return;
+	n->lasting_count -= count;
+	n->m->tally.checked += (uint64_t)count;
+}
+
+static void on_noted(void *ctx, const struct server_answer *a)
+{
+	has_answer(ctx, a);
+}
+
+static struct redis_texts take_names(struct checkpoint_server *n, struct name_queue *q)
+{
+	struct slice rest = { q->bytes.p + q->taken, q->bytes.n - q->taken };
+	struct redis_texts names = { rest, 0 };
+	for (; rest.n > 0 && names.count < REQUEST_KEYS; names.count++) resp_next_value(&rest);
+	names.bytes.n -= rest.n;
+	q->taken += names.bytes.n;
+	n->has_work = rest.n > 0;
+	return names;
+}
+
+static void run_script(struct checkpoint_server *n, enum redis_checkpoint_script script,
+		       struct redis_texts keys, server_answer_fn fn)
+{
+	struct redis_import im = mover_import(n->m);
+	struct scratch request = { 0 };
+	im.records_id = n->chore->records_id;
+	redis_checkpoint_put(&request, script, &im, &keys);
+	mover_script_ask(n->node, n->node->conn, &request, fn, n);
+}
+
+static void send_more(struct checkpoint_server *n)
+{
+	const struct mover_job *m = n->m;
+	if (!n->has_work || n->is_asked || n->chore->has_failed || m->over) return;
+	const uint64_t now_us = clock_now_us();
+	if (!server_conn_up(n->node->conn) || !mover_may_send(n->node, now_us)) return;
+	n->is_asked = true;
+	n->node->requests.under_way++;
+	if (n->chore->step == STEP_LIST) {
+		list_records(n);
+	} else if (n->chore->step == STEP_DROP) {
+		run_script(n, CHECKPOINT_DROP, take_names(n, &n->to_drop), on_dropped);
+	} else if (n->chore->step == STEP_NOTE) {
+		n->has_work = false;
+		run_script(n, CHECKPOINT_NOTE, (struct redis_texts){ 0 }, on_noted);
+	} else {
+		const struct redis_texts keys = take_names(n, &n->to_free);
+		mover_unlist_keys(n->node, keys);
+		run_script(n, CHECKPOINT_FREE, keys, on_freed);
+	}
+}
+
+/* --- one step after the other -------------------------------------------------------------- */
+
+static void forget_names(struct checkpoint_server *n)
+{
+	scratch_fini(&n->to_drop.bytes);
+	scratch_fini(&n->to_free.bytes);
+	n->to_drop = n->to_free = (struct name_queue){ 0 };
+	n->has_work = false;
+}
+
+static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step step)
+{
+	struct mover_saving *saving = n->chore->saving;
+	switch (step) {
+	case STEP_LIST:
+		n->has_work = is_target(n);
+		n->lasting_count = 0;
+		n->given_before = n->given_count;
+		strcpy(n->cursor, "0");
+		break;
+	case STEP_SAVE_TARGETS:
+		mover_saving_begin(saving, n->node,
+				   n->lasting_count > 0 ? SAVING_IMPORTS : SAVING_NOTHING);
+		break;
+	case STEP_DROP: n->has_work = n->to_drop.bytes.n > 0; break;
+	case STEP_SAVE_SOURCES: {
+		const bool saves = n->chore->only_notes ? may_note(n) : is_source(n);
+		mover_saving_begin(saving, n->node, saves ? SAVING_ANEW : SAVING_NOTHING);
+		break;
+	}
+	case STEP_NOTE: n->has_work = may_note(n); break;
+	case STEP_FREE: n->has_work = n->to_free.bytes.n > 0; break;
+	case STEP_COPY_KEYS:
+	case STEP_COPY_DROPS: break;
+	case STEP_NO_CHECKPOINT:
+		forget_names(n);
+		mover_saving_begin(saving, n->node, SAVING_IMPORTS);
+		n->record_count = n->given_count = 0; /* until the next look */
+		n->looked_us = 0;
+		if (n->chore->has_failed) n->lasting_count = n->given_before = 0;
+		break;
+	}
+}
+
+static void begin_step(struct mover_checkpoint *c, enum checkpoint_step step)
+{
+	c->step = step;
+	if (step == STEP_COPY_KEYS || step == STEP_COPY_DROPS) mover_copying_begin(c->copying);
+	if (step == STEP_FREE) c->records_id = clock_wall_us();
+	for (uint32_t i = 0; i < c->m->node_count; i++) node_begin_step(&c->servers[i], step);
+}
+
+static bool has_requests_under_way(const struct mover_checkpoint *c)
+{
+	for (const struct checkpoint_server *n = c->servers; n < c->servers + c->m->node_count; n++)
+		if (n->is_asked || n->is_looking ||
+		    mover_saving_progress(c->saving, n->node).is_asked ||
+		    mover_copying_progress(c->copying, n->node).is_asked)
+			return true;
+	return false;
+}
+
+/* True: the step is done. */
+static bool step_turn(struct mover_checkpoint *c, uint64_t now_us)
+{
+	bool has_work = false;
+	if (c->step == STEP_COPY_KEYS || c->step == STEP_COPY_DROPS)
+		return mover_copying_turn(c->copying, now_us) == CHORE_DONE;
+	if (c->step == STEP_SAVE_TARGETS || c->step == STEP_SAVE_SOURCES)
+		return mover_saving_turn(c->saving, SAVING_EVERYWHERE, now_us) == CHORE_DONE &&
+		       mover_protection_prove(c->m);
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		has_work |= c->servers[i].has_work;
+		send_more(&c->servers[i]);
+	}
+	return !has_work;
+}
+
+/* Clients that write many short-lived keys could add records faster than checkpoints free them. So
+ * a job with a limited target begins with a checkpoint that only notes. */
+static void begin_if_due(struct mover_checkpoint *c, uint64_t now_us)
+{
+	const struct mover_node *full = NULL;
+	bool all_up = true, has_limit = false, all_known = true;
+	for (struct checkpoint_server *n = c->servers; n < c->servers + c->m->node_count; n++) {
+		if (!n->node->conn) continue;
+		if (!n->is_looking && needs_checkpoint(n)) full = n->node;
+		else look(n, now_us);
+		all_up &= server_conn_up(n->node->conn);
+		all_known &= n->memory.is_known || !n->is_looking;
+		has_limit |= is_target(n) && n->memory.limit_bytes > 0;
+	}
+	const bool only_notes = c->count == 0 && has_limit;
+	if (!all_up || !all_known || now_us < c->retry_us || (!full && !only_notes)) return;
+	if (!only_notes) log_info("%s is nearly full: a checkpoint frees memory", full->name);
+	c->only_notes = only_notes;
+	c->has_failed = false;
+	c->name_bytes = c->records_id = 0;
+	c->count++;
+	begin_step(c, only_notes ? STEP_COPY_DROPS : STEP_LIST);
+}
+
+void mover_checkpoint_turn(struct mover_checkpoint *c, uint64_t now_us)
+{
+	const struct mover_job *m = c->m;
+	if (!mover_checkpoint_runs(c)) {
+		if (m->limits.may_checkpoint) begin_if_due(c, now_us);
+		return;
+	}
+	c->has_failed |= !m->limits.may_checkpoint || mover_saving_has_trouble(c->saving);
+	while (!c->has_failed && !m->over && step_turn(c, now_us) && !has_requests_under_way(c)) {
+		begin_step(c, c->step == STEP_FREE ? STEP_NO_CHECKPOINT : c->step + 1);
+		if (!mover_checkpoint_runs(c)) return;
+	}
+	if (!c->has_failed || has_requests_under_way(c)) return;
+	c->retry_us = now_us + RETRY_US;
+	begin_step(c, STEP_NO_CHECKPOINT);
+}
+
+void mover_checkpoint_more(struct mover_checkpoint *c)
+{
+	for (uint32_t i = 0; i < c->m->node_count; i++) send_more(&c->servers[i]);
+}
+
+void mover_checkpoint_on_down(struct mover_checkpoint *c)
+{
+	c->has_failed = true;
+}
+
+bool mover_checkpoint_runs(const struct mover_checkpoint *c)
+{
+	return c->step != STEP_NO_CHECKPOINT;
+}
+
+struct mover_checkpoint *mover_checkpoint_new(struct mover_job *m, struct mover_saving *saving,
+					      struct mover_copying *copying)
+{
+	struct mover_checkpoint *c = CHORE_NEW(struct mover_checkpoint, m);
+	c->saving = saving;
+	c->copying = copying;
+	return c;
+}
+
+void mover_checkpoint_free(struct mover_checkpoint *c)
+{
+	for (uint32_t i = 0; i < c->m->node_count; i++) forget_names(&c->servers[i]);
+	free(c);
+}

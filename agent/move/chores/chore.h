@@ -1,0 +1,37 @@
+/* chore.h - what all chores have in common. ../README.md says how to add a chore.
+ *
+ * Threads:   the loop's.
+ * Ownership: none.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_MOVE_CHORES_CHORE_H
+#define TWINRING_AGENT_MOVE_CHORES_CHORE_H
+
+#include "agent/move/servers/job.h"
+#include "common/base/memory.h"
+
+enum chore_result {
+	CHORE_RUNS, /* call it again in the next turn */
+	CHORE_DONE,
+	CHORE_FAILED, /* it has ended the job, whose outcome has the failure */
+};
+
+/* Makes a chore's state. Its struct has `m` and ends with `servers[]`, one for each node. Each of
+ * these has `chore`, `m` and `node`. All other members are zero. */
+#define CHORE_NEW(type, job)                                                                       \
+	({                                                                                         \
+		type *new = xcalloc(1, sizeof(*new) + (job)->node_count * sizeof(*new->servers));  \
+		new->m = (job);                                                                    \
+		for (uint32_t i = 0; i < (job)->node_count; i++)                                   \
+			new->servers[i] = (__typeof__(*new->servers)){ .chore = new,               \
+								       .m = (job),                 \
+								       .node = &(job)->nodes[i] }; \
+		new;                                                                               \
+	})
+
+static inline enum chore_result chore_result_of(const struct mover_job *m, bool is_done)
+{
+	return m->over ? CHORE_FAILED : is_done ? CHORE_DONE : CHORE_RUNS;
+}
+
+#endif

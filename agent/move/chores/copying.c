@@ -1,0 +1,68 @@
+#include "agent/move/chores/copying.h"
+
+#include "agent/move/servers/outcome.h"
+#include "common/base/clock.h"
+
+enum { RETRY_US = 200000 };
+
+struct copying_server {
+	struct mover_copying *chore;
+	struct mover_job *m;
+	struct mover_node *node;
+	struct replica_wait wait;
+	bool is_due;	   /* `wait` has not succeeded yet */
+	uint64_t retry_us; /* 0: `wait` has not failed */
+};
+
+struct mover_copying {
+	struct mover_job *m;
+	struct copying_server servers[]; /* by mover_node.index */
+};
+
+bool mover_copying_begin(struct mover_copying *c)
+{
+	bool any = false;
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		struct copying_server *n = &c->servers[i];
+		/* A cache goes on without a lost server; only a mover writes to unlisted ones. */
+		const bool takes_part = n->node->conn && (!n->node->lost || c->m->storage) &&
+					(n->node->is_scanned || c->m->kind == MOVER_MOVE);
+		n->is_due = takes_part && n->node->rule != REPLICA_RULE_NEVER;
+		any |= n->is_due;
+	}
+	return any;
+}
+
+static void all_on_waited(void *ctx, const char *why)
+{
+	struct copying_server *n = ctx;
+	n->is_due = why != NULL;
+	n->retry_us = why ? clock_now_us() + RETRY_US : 0;
+	if (why) mover_error_by(n->node, n->wait.code, why);
+}
+
+enum chore_result mover_copying_turn(struct mover_copying *c, uint64_t now_us)
+{
+	bool all = true;
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		struct copying_server *n = &c->servers[i];
+		if (!n->is_due) continue;
+		all = false;
+		if (!n->wait.runs && now_us >= n->retry_us && server_conn_up(n->node->conn))
+			replica_wait_start(&n->wait, n->node->conn, n->node->rule, all_on_waited,
+					   n);
+	}
+	return chore_result_of(c->m, all);
+}
+
+struct copying_progress mover_copying_progress(const struct mover_copying *c,
+					       const struct mover_node *node)
+{
+	const struct copying_server *n = &c->servers[node->index];
+	return (struct copying_progress){ n->is_due, n->wait.runs, n->retry_us != 0 };
+}
+
+struct mover_copying *mover_copying_new(struct mover_job *m)
+{
+	return CHORE_NEW(struct mover_copying, m);
+}

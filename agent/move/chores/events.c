@@ -1,0 +1,250 @@
+#include "agent/move/chores/events.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/move/chores/script_notes.h"
+#include "agent/server/redis_settings.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
+
+enum { MOVER_EVENT_FLAGS_SIZE = 56 };
+
+/* The keyspace notifications of one Redis process. */
+struct node_events {
+	enum { EVENTS_UNKNOWN, EVENTS_ASKED, EVENTS_KNOWN, EVENTS_GIVEN } step;
+	char flags[MOVER_EVENT_FLAGS_SIZE];
+	char name[160];		  /* for the log */
+	bool has_told;		  /* `flags` is its answer: it allows CONFIG GET */
+	struct mover_notes notes; /* which of its flags the mover has set */
+};
+
+struct events_copy {
+	struct node_events events;
+	struct server_conn *conn;
+	bool is_over; /* it has the flags, has refused them, or does not answer */
+};
+
+struct events_server {
+	struct mover_redis_events *chore;
+	struct mover_job *m;
+	struct mover_node *node;
+	struct node_events events;
+	struct events_copy *events_copies; /* one for each listed copy of a new server, or NULL */
+};
+
+struct mover_redis_events {
+	struct mover_job *m;
+	const struct mover_roles *roles;
+	struct events_server servers[]; /* by mover_node.index */
+};
+
+static struct server_role role_of(const struct events_server *n)
+{
+	return mover_role_of(n->chore->roles, n->node);
+}
+
+/* What one server and its replicas are to have. */
+struct wanted_flags {
+	const char *pool;
+	const char *flags;
+	bool takes_back; /* other flags go if the mover has set them */
+};
+
+/* Each flag is a letter or '$', and stands in `flags` once. */
+static void add_flags(char flags[MOVER_EVENT_FLAGS_SIZE], struct slice more)
+{
+	size_t n = strlen(flags);
+	for (size_t i = 0; i < more.n && n + 1 < MOVER_EVENT_FLAGS_SIZE; i++) {
+		const char flag = more.p[i];
+		if ((!isalpha((unsigned char)flag) && flag != '$') || strchr(flags, flag)) continue;
+		flags[n++] = flag;
+		flags[n] = '\0';
+	}
+}
+
+static void on_flags(void *ctx, const struct server_answer *a)
+{
+	struct node_events *e = ctx;
+	struct resp_cursor rest;
+	e->step = a->why != NULL || redis_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_KNOWN;
+	if (a->why != NULL || !resp_enter(a->bytes, &rest) || rest.left != 2) return;
+	e->has_told = true;
+	resp_next(&rest);
+	add_flags(e->flags, resp_text(resp_next(&rest)));
+}
+
+/* Asks if necessary. */
+static bool is_known(struct node_events *e, struct server_conn *conn)
+{
+	if (e->step == EVENTS_UNKNOWN && server_conn_up(conn)) {
+		e->step = EVENTS_ASKED;
+		e->flags[0] = '\0';
+		server_conn_ask(conn, SERVER_RESP, SLICE("CONFIG GET " REDIS_EVENTS_SETTING "\r\n"),
+				on_flags, e);
+	}
+	return e->step >= EVENTS_KNOWN;
+}
+
+static void on_given(void *ctx, const struct server_answer *a)
+{
+	struct node_events *e = ctx;
+	e->step = a->why != NULL || redis_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_GIVEN;
+	if (e->step == EVENTS_UNKNOWN) return;
+	const struct slice text = slice_trim_newline(a->bytes);
+	if (resp_is_error(text))
+		log_warn("%s does not take the pool's " REDIS_EVENTS_SETTING ": %.*s", e->name,
+			 (int)text.n, text.p);
+	else log_notice("%s has got " REDIS_EVENTS_SETTING " \"%s\"", e->name, e->flags);
+}
+
+static void flag_note(const struct wanted_flags *wanted, char flag, char out[MOVER_NOTE_SIZE])
+{
+	snprintf(out, MOVER_NOTE_SIZE, "--twinring: pool %.256s gave event flag %c", wanted->pool,
+		 flag);
+}
+
+/* Asks which flags the mover has set at the process, of those that the pool lacks. */
+static bool are_notes_known(struct node_events *e, struct server_conn *conn,
+			    const struct wanted_flags *wanted)
+{
+	char text[MOVER_NOTE_SIZE];
+	const bool must_choose = wanted->takes_back && e->notes.digests.n == 0;
+	for (const char *flag = e->flags; must_choose && *flag; flag++) {
+		flag_note(wanted, *flag, text);
+		if (!strchr(wanted->flags, *flag)) mover_notes_want(&e->notes, text);
+	}
+	return mover_notes_turn(&e->notes, conn);
+}
+
+/* True: the process has the wanted flags, or has refused them. */
+static bool give(struct node_events *e, struct server_conn *conn, const struct wanted_flags *wanted)
+{
+	char flags[MOVER_EVENT_FLAGS_SIZE] = "", text[MOVER_NOTE_SIZE];
+	if (!is_known(e, conn)) return false;
+	if (e->step == EVENTS_GIVEN) return true;
+	if (!server_conn_up(conn) || !are_notes_known(e, conn, wanted)) return false;
+	for (const char *flag = e->flags; *flag; flag++) {
+		flag_note(wanted, *flag, text);
+		if (!mover_notes_have(&e->notes, text)) add_flags(flags, (struct slice){ flag, 1 });
+	}
+	add_flags(flags, slice_of(wanted->flags));
+	if (strcmp(flags, e->flags) == 0) return true;
+	for (const char *flag = flags; *flag; flag++) {
+		flag_note(wanted, *flag, text);
+		if (!strchr(e->flags, *flag)) mover_note_write(conn, text);
+	}
+	memcpy(e->flags, flags, sizeof(flags));
+	char request[MOVER_EVENT_FLAGS_SIZE + 48];
+	snprintf(request, sizeof(request), "CONFIG SET " REDIS_EVENTS_SETTING " \"%s\"\r\n", flags);
+	e->step = EVENTS_ASKED;
+	server_conn_ask(conn, SERVER_RESP, slice_of(request), on_given, e);
+	return false;
+}
+
+/* --- replicas ------------------------------------------------------------------------------ */
+
+static void copy_on_down(void *ctx, const char *why)
+{
+	struct events_copy *c = ctx;
+	if (!c->is_over)
+		log_warn("%s may lack the pool's " REDIS_EVENTS_SETTING ": %s", c->events.name,
+			 why);
+	c->is_over = true;
+}
+
+/* The primary is among the copies: which one it is may change at any time. */
+static void connect_copies(struct events_server *n)
+{
+	static const struct server_conn_events conn_events = { NULL, copy_on_down };
+	n->events_copies = xcalloc(server_copy_count(n->node->spec), sizeof(*n->events_copies));
+	for (uint32_t i = 0; i < server_copy_count(n->node->spec); i++) {
+		struct events_copy *c = &n->events_copies[i];
+		const struct server_peer peer = { .endpoint =
+						      server_copy_at(n->node->spec, i).endpoint,
+						  .protocol = PROTOCOL_REDIS,
+						  .login = n->node->login,
+						  .timeout_ms = MOVER_TIMEOUT_MS,
+						  .answer_max = MOVER_ANSWER_MAX };
+		snprintf(c->events.name, sizeof(c->events.name), "%.60s (%.80s, port %u)",
+			 n->node->name, peer.endpoint.host, peer.endpoint.port);
+		c->conn = server_conn_new(n->m->loop, &peer, &conn_events, c);
+	}
+}
+
+static bool copies_turn(struct events_server *n, const struct wanted_flags *wanted)
+{
+	bool is_done = true;
+	if (server_copy_count(n->node->spec) == 1) return true;
+	if (n->events_copies == NULL) connect_copies(n);
+	for (uint32_t i = 0; i < server_copy_count(n->node->spec); i++) {
+		struct events_copy *c = &n->events_copies[i];
+		if (!c->is_over) c->is_over = give(&c->events, c->conn, wanted);
+		if (c->is_over) server_conn_free(&c->conn);
+		is_done &= c->is_over;
+	}
+	return is_done;
+}
+
+static void close_copies(struct events_server *n)
+{
+	for (uint32_t i = 0; n->events_copies != NULL && i < server_copy_count(n->node->spec);
+	     i++) {
+		server_conn_free(&n->events_copies[i].conn);
+		mover_notes_fini(&n->events_copies[i].events.notes);
+	}
+	mover_notes_fini(&n->events.notes);
+	free(n->events_copies);
+}
+
+/* --- the job ------------------------------------------------------------------------------- */
+
+static bool target_turn(struct events_server *n, const char *flags, bool is_told)
+{
+	const struct wanted_flags wanted = {
+		.pool = n->m->pools->pools[0].name,
+		.flags = flags,
+		.takes_back =
+		    is_told && role_of(n).role == ROLE_GETS_EXACTLY && role_of(n).use == USE_ALONE,
+	};
+	snprintf(n->events.name, sizeof(n->events.name), "%s", n->node->name);
+	if (!give(&n->events, n->node->conn, &wanted)) return false;
+	return (!flags[0] && n->events.step != EVENTS_GIVEN) || copies_turn(n, &wanted);
+}
+
+enum chore_result mover_redis_events_turn(struct mover_redis_events *c)
+{
+	char flags[MOVER_EVENT_FLAGS_SIZE] = "";
+	bool is_done = true, is_told = false;
+	if (!c->m->pools->pools[!c->m->back].allow_config) return CHORE_DONE;
+	/* A server that has restarted has lost the setting, so all servers count. */
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		struct events_server *n = &c->servers[i];
+		if (role_of(n).role != ROLE_GIVES) continue;
+		is_done &= is_known(&n->events, n->node->conn);
+		is_told |= n->events.has_told;
+		add_flags(flags, slice_of(n->events.flags));
+	}
+	if (!is_done) return CHORE_RUNS;
+	for (uint32_t i = 0; i < c->m->node_count; i++)
+		if (role_of(&c->servers[i]).gets)
+			is_done &= target_turn(&c->servers[i], flags, is_told);
+	return chore_result_of(c->m, is_done);
+}
+
+struct mover_redis_events *mover_redis_events_new(struct mover_job *m,
+						  const struct mover_roles *roles)
+{
+	struct mover_redis_events *c = CHORE_NEW(struct mover_redis_events, m);
+	c->roles = roles;
+	return c;
+}
+
+void mover_redis_events_free(struct mover_redis_events *c)
+{
+	for (uint32_t i = 0; i < c->m->node_count; i++) close_copies(&c->servers[i]);
+	free(c);
+}

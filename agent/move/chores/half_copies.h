@@ -1,0 +1,23 @@
+/* half_copies.h - deletes half copies of Redis keys that nobody will finish.
+ *
+ * A half copy takes room that other keys may need. Its key may have gone without a word to the
+ * target: the source has evicted it, or somebody has deleted it there. So the mover lists the half
+ * copies of each server now and then, and asks the sources whether they still have the keys.
+ *
+ * Threads:   the loop's.
+ * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Errors:    none; after a failure the next look tries again.
+ */
+#ifndef TWINRING_AGENT_MOVE_CHORES_HALF_COPIES_H
+#define TWINRING_AGENT_MOVE_CHORES_HALF_COPIES_H
+
+#include "agent/move/chores/chore.h"
+
+struct mover_half_copies;
+
+struct mover_half_copies *mover_half_copies_new(struct mover_job *m);
+void mover_half_copies_free(struct mover_half_copies *c);
+/* In each turn beside the pipeline. It has no end. */
+void mover_half_copies_turn(struct mover_half_copies *c, uint64_t now_us);
+
+#endif

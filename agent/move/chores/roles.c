@@ -1,0 +1,201 @@
+#include "agent/move/chores/roles.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/move/chores/script_notes.h"
+#include "agent/move/servers/nodes.h"
+#include "common/proto/redis/redis_replies.h"
+
+struct roles_server {
+	struct mover_roles *chore;
+	struct mover_job *m;
+	struct mover_node *node;
+	enum set_up_role role;
+	enum server_use use; /* only with ROLE_GETS_EXACTLY */
+	bool is_asked, knows_use;
+	struct mover_notes note;
+};
+
+struct mover_roles {
+	struct mover_job *m;
+	server_use_fn use_of;
+	void *ctx;
+	bool are_chosen;
+	struct roles_server servers[]; /* by mover_node.index */
+};
+
+/* A mark is "EPOCH.STEP", and the epoch stays for the whole transition. */
+static void note_text(const struct mover_job *m, char out[MOVER_NOTE_SIZE])
+{
+	snprintf(out, MOVER_NOTE_SIZE, "--twinring: set up for pool %.256s in epoch %.*s",
+		 m->pools->pools[0].name, (int)strcspn(m->mark, "."), m->mark);
+}
+
+static bool has_note(const struct roles_server *n)
+{
+	char text[MOVER_NOTE_SIZE];
+	note_text(n->m, text);
+	return mover_notes_have(&n->note, text);
+}
+
+/* --- other users of a new server ----------------------------------------------------------- */
+
+/* INFO keyspace has a line "db3:keys=1,..." for each database with keys. */
+static bool has_other_database(struct slice info, uint32_t own_db)
+{
+	for (struct info_database db; redis_info_next_database(&info, &db);)
+		if (db.number != own_db) return true;
+	return false;
+}
+
+static void on_keyspace(void *ctx, const struct server_answer *a)
+{
+	struct roles_server *n = ctx;
+	const struct mover_roles *c = n->chore;
+	n->is_asked = false;
+	if (a->why != NULL || redis_must_ask_again(a->bytes)) return;
+	n->knows_use = true;
+	n->use = c->use_of ? c->use_of(c->ctx, n->node->spec) : USE_ALONE;
+	const struct slice info = resp_text(a->bytes);
+	if (info.n > 0 && has_other_database(info, n->node->login.db)) n->use = USE_SHARED;
+	else if (resp_is_error(a->bytes) && n->use == USE_ALONE) n->use = USE_UNKNOWN;
+}
+
+/* Asks if necessary. */
+static bool is_use_known(struct roles_server *n)
+{
+	if (!n->knows_use && !n->is_asked && server_conn_up(n->node->conn)) {
+		n->is_asked = true;
+		server_conn_ask(n->node->conn, SERVER_RESP, SLICE("INFO keyspace\r\n"), on_keyspace,
+				n);
+	}
+	return n->knows_use;
+}
+
+/* --- roles --------------------------------------------------------------------------------- */
+
+static bool are_notes_known(struct mover_roles *c)
+{
+	char text[MOVER_NOTE_SIZE];
+	bool all_known = true;
+	note_text(c->m, text);
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		struct roles_server *n = &c->servers[i];
+		if (n->node->conn == NULL || n->node->lost) continue;
+		if (n->note.digests.n == 0) mover_notes_want(&n->note, text);
+		all_known &= mover_notes_turn(&n->note, n->node->conn);
+	}
+	return all_known;
+}
+
+/* An ejected server of a cache comes back. It may have restarted meanwhile. */
+static bool is_returning(const struct roles_server *n)
+{
+	return n->node->conn != NULL && !n->m->back && n->node->names[0] != NULL &&
+	       !n->node->in[0] && n->node->in[1];
+}
+
+static enum set_up_role role_in_prepare(const struct roles_server *n)
+{
+	if (is_returning(n)) return ROLE_GETS_MISSING;
+	if (mover_node_is_old(n->node)) return ROLE_GIVES;
+	return mover_node_is_new(n->node) ? ROLE_GETS_EXACTLY : ROLE_NONE;
+}
+
+/* `old_notes`, `new_notes`: how many servers of the first ring, and how many others, have a note.
+ */
+static enum set_up_role role_in_move(const struct roles_server *n, uint32_t old_notes,
+				     uint32_t new_notes)
+{
+	const bool is_old = n->node->names[0] != NULL,
+		   is_target = n->node->names[!n->m->back] != NULL;
+	if (n->node->conn == NULL) return ROLE_NONE;
+	if (n->node->lost) return is_target && n->node->identity[0] ? ROLE_GETS_MISSING : ROLE_NONE;
+	if (old_notes + new_notes == 0) {
+		if (is_old && !is_returning(n)) return ROLE_GIVES;
+		return is_target ? ROLE_GETS_MISSING : ROLE_NONE;
+	}
+	if (has_note(n)) return is_old || old_notes == 0 ? ROLE_GIVES : ROLE_NONE;
+	if (!is_target) return ROLE_NONE;
+	return is_old ? ROLE_GETS_MISSING : ROLE_GETS_EXACTLY;
+}
+
+static void choose_roles(struct mover_roles *c)
+{
+	uint32_t old_notes = 0, new_notes = 0;
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		if (!has_note(&c->servers[i])) continue;
+		if (c->m->nodes[i].names[0] != NULL) old_notes++;
+		else new_notes++;
+	}
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		struct roles_server *n = &c->servers[i];
+		n->role = c->m->kind == MOVER_MOVE ? role_in_move(n, old_notes, new_notes)
+						   : role_in_prepare(n);
+	}
+	c->are_chosen = true;
+}
+
+/* --- the job ------------------------------------------------------------------------------- */
+
+enum chore_result mover_roles_turn(struct mover_roles *c)
+{
+	if (!c->are_chosen) {
+		if (c->m->kind == MOVER_MOVE && !are_notes_known(c)) return CHORE_RUNS;
+		choose_roles(c);
+	}
+	bool all_known = true;
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		struct roles_server *n = &c->servers[i];
+		/* The job does not wait for a lost server. */
+		if (n->node->lost && n->node->has_broken) n->role = ROLE_NONE;
+		if (n->role == ROLE_GETS_EXACTLY) all_known &= is_use_known(n);
+	}
+	return chore_result_of(c->m, all_known);
+}
+
+struct server_role mover_role_of(const struct mover_roles *c, const struct mover_node *node)
+{
+	const struct roles_server *n = &c->servers[node->index];
+	return (struct server_role){ n->role, n->use,
+				     n->role == ROLE_GETS_MISSING || n->role == ROLE_GETS_EXACTLY };
+}
+
+bool mover_roles_any_gets(const struct mover_roles *c)
+{
+	for (uint32_t i = 0; i < c->m->node_count; i++)
+		if (mover_role_of(c, &c->m->nodes[i]).gets) return true;
+	return false;
+}
+
+void mover_roles_leave_out(struct mover_roles *c, const struct mover_node *node)
+{
+	c->servers[node->index].role = ROLE_NONE;
+}
+
+/* After a broken connection another process may answer, which has got nothing. */
+void mover_roles_write_notes(struct mover_roles *c)
+{
+	char text[MOVER_NOTE_SIZE];
+	note_text(c->m, text);
+	for (uint32_t i = 0; i < c->m->node_count; i++) {
+		const struct roles_server *n = &c->servers[i];
+		if (n->role == ROLE_NONE || n->node->has_broken || has_note(n)) continue;
+		if (server_conn_up(n->node->conn)) mover_note_write(n->node->conn, text);
+	}
+}
+
+struct mover_roles *mover_roles_new(struct mover_job *m, server_use_fn use_of, void *ctx)
+{
+	struct mover_roles *c = CHORE_NEW(struct mover_roles, m);
+	c->use_of = use_of;
+	c->ctx = ctx;
+	return c;
+}
+
+void mover_roles_free(struct mover_roles *c)
+{
+	for (uint32_t i = 0; i < c->m->node_count; i++) mover_notes_fini(&c->servers[i].note);
+	free(c);
+}

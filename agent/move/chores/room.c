@@ -1,0 +1,72 @@
+#include "agent/move/chores/room.h"
+
+#include "agent/server/redis_memory.h"
+#include "common/base/clock.h"
+#include "common/proto/redis/redis_checkpoint.h"
+
+enum {
+	LOOK_US = 1000000,
+	/* A server may need a moment to free our records, or its old table of keys. */
+	FULL_LOOKS_MAX = 4,
+};
+
+struct room_server {
+	struct mover_room *chore;
+	struct mover_job *m;
+	struct mover_node *node;
+	struct redis_memory memory;
+	uint64_t looked_us;
+	double added_bytes;  /* a guess: of the keys since that look */
+	uint32_t full_looks; /* in a row */
+	bool is_looking;
+};
+
+struct mover_room {
+	struct mover_job *m;
+	bool is_lacking;
+	struct room_server servers[]; /* by mover_node.index */
+};
+
+static void on_info(void *ctx, const struct server_answer *a)
+{
+	struct room_server *n = ctx;
+	n->is_looking = false;
+	n->looked_us = clock_now_us();
+	n->added_bytes = n->m->tally.byte_guess * n->node->incoming;
+	if (!a->why) redis_memory_read(&n->memory, a->bytes);
+	const uint64_t most = redis_memory_fill_limit(&n->memory);
+	const bool is_full = !a->why && most > 0 && n->memory.used_bytes >= most;
+	n->full_looks = is_full ? n->full_looks + 1 : 0;
+	if (n->full_looks >= FULL_LOOKS_MAX) n->chore->is_lacking = true;
+}
+
+bool mover_room_admits(struct mover_room *c, const struct mover_node *target, size_t name_bytes)
+{
+	const struct mover_job *m = c->m;
+	struct room_server *dst = &c->servers[target->index];
+	if (m->protocol != PROTOCOL_REDIS || m->kind != MOVER_MOVE || m->storage) return true;
+	if (c->is_lacking) return false;
+	if (!dst->node->conn || !server_conn_up(dst->node->conn)) return true;
+	/* Half of the room, as the sizes of the keys are only a guess. */
+	const double most = (double)redis_memory_fill_limit(&dst->memory);
+	const double room = most - (double)dst->memory.used_bytes;
+	const bool must_look = most > 0 && dst->added_bytes > room / 2;
+	const bool is_urgent = must_look && dst->full_looks == 0;
+	if (!dst->is_looking && (is_urgent || clock_now_us() >= dst->looked_us + LOOK_US)) {
+		dst->is_looking = true;
+		server_conn_command(dst->node->conn, on_info, dst, "INFO");
+	}
+	if (must_look) return false;
+	dst->added_bytes += m->tally.byte_guess + 2.0 * (double)(REDIS_RECORD_BYTES + name_bytes);
+	return true;
+}
+
+bool mover_room_is_lacking(const struct mover_room *c)
+{
+	return c->is_lacking;
+}
+
+struct mover_room *mover_room_new(struct mover_job *m)
+{
+	return CHORE_NEW(struct mover_room, m);
+}

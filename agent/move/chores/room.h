@@ -1,0 +1,25 @@
+/* room.h - a cache's move does not fill a Redis that cannot evict.
+ *
+ * Such a server would refuse its clients' writes. So the job stops when one stays nearly full, and
+ * the coordinator gives up the keys that are left.
+ *
+ * Threads:   the loop's.
+ * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Errors:    a server that does not tell its memory counts as one with room.
+ */
+#ifndef TWINRING_AGENT_MOVE_CHORES_ROOM_H
+#define TWINRING_AGENT_MOVE_CHORES_ROOM_H
+
+#include "agent/move/chores/chore.h"
+
+struct mover_room;
+
+/* For free(). */
+struct mover_room *mover_room_new(struct mover_job *m);
+/* May a key begin to move to `target`? If so, it counts against that server's memory until the next
+ * look. */
+bool mover_room_admits(struct mover_room *c, const struct mover_node *target, size_t name_bytes);
+/* True: the job has stopped for good. */
+bool mover_room_is_lacking(const struct mover_room *c);
+
+#endif

@@ -1,0 +1,132 @@
+#include "agent/move/servers/pace.h"
+
+enum {
+	SECOND_US = 1000000,
+	CLIENTS_SLACK_BYTES = 1500, /* a few probes at the same moment */
+	CLIENTS_WINDOW_US = 2000000,
+	CREDIT_MAX_US = 12000 * SHARE_PERCENT / 100, /* of a little more than one turn of the job */
+	DEBT_MAX_US = 20000, /* a server that had halted is not spared for long */
+};
+
+/* --- keys per second ----------------------------------------------------------------------- */
+
+/* With each decision, about four times a second. */
+static const double grow = 1.2, shrink = 0.5;
+/* Tokens may be saved up for so long: more than a turn of the loop takes. */
+static const double burst_s = 0.05;
+
+void rate_init(struct mover_rate *r, uint64_t now_us)
+{
+	*r = (struct mover_rate){ .pace = RATE_MAX, .at_us = now_us, .decided_us = now_us };
+}
+
+void rate_sample(struct mover_rate *r, uint64_t now_us, bool is_late)
+{
+	r->late += is_late;
+	if (++r->count < RATE_SAMPLES) return;
+	const double reached = (double)r->taken * SECOND_US / (double)(now_us - r->decided_us + 1);
+	if (r->late > RATE_SAMPLES / 2) r->pace = (reached < r->pace ? reached : r->pace) * shrink;
+	else r->pace *= grow;
+	if (r->pace < RATE_MIN) r->pace = RATE_MIN;
+	if (r->pace > RATE_MAX) r->pace = RATE_MAX;
+	r->count = r->late = r->taken = 0;
+	r->decided_us = now_us;
+}
+
+bool rate_allows(struct mover_rate *r, uint64_t now_us, uint32_t keys_per_s)
+{
+	double per_s = r->pace;
+	if (keys_per_s && keys_per_s < per_s) per_s = keys_per_s;
+	const double most = 1 + per_s * burst_s;
+	r->tokens += per_s * (double)(now_us - r->at_us) / SECOND_US;
+	if (r->tokens > most) r->tokens = most;
+	r->at_us = now_us;
+	return r->tokens >= 1;
+}
+
+void rate_take(struct mover_rate *r)
+{
+	r->tokens -= 1;
+	r->taken++;
+}
+
+/* --- does the server have clients? --------------------------------------------------------- */
+
+/* The job's bytes under way blur a sample, but they do not add up. So a few clients show as well,
+ * only later: the first sample is kept for a while. */
+void clients_sample(struct client_traffic *w, uint64_t now_us, const struct client_sample *s)
+{
+	const uint64_t age_us = now_us - w->first_us;
+	const bool is_first = w->sample_count++ == 0;
+	const int64_t others = (int64_t)(s->read_bytes - s->ours_most) - w->first_bytes;
+	const bool seen =
+	    !is_first &&
+	    others > CLIENTS_SLACK_BYTES + (int64_t)age_us * CLIENTS_BYTES_PER_S / SECOND_US;
+	if (seen) w->until_us = now_us + CLIENTS_STAY_US;
+	if (!is_first && !seen && age_us < CLIENTS_WINDOW_US) return;
+	w->is_known |= !is_first;
+	w->first_us = now_us;
+	w->first_bytes = (int64_t)(s->read_bytes - s->ours_least);
+}
+
+bool clients_present(const struct client_traffic *w, uint64_t now_us)
+{
+	return !w->is_known || now_us < w->until_us;
+}
+
+/* --- a share of the server's time ---------------------------------------------------------- */
+
+bool cpu_sample_is_idle(struct server_cpu *c, uint64_t now_us, uint64_t used_us)
+{
+	/* A count that has fallen is that of a restarted server. */
+	const bool is_idle = c->at_us > 0 && used_us >= c->used_us &&
+			     used_us - c->used_us <= (now_us - c->at_us) / 2;
+	*c = (struct server_cpu){ .at_us = now_us, .used_us = used_us };
+	return is_idle;
+}
+
+uint32_t share_percent(const struct time_share *s)
+{
+	return s->is_idle ? SHARE_IDLE_PERCENT : SHARE_PERCENT;
+}
+
+bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us)
+{
+	const uint64_t earned_us = (now_us - s->at_us) * share_percent(s) / 100;
+	s->credit_us += (int64_t)earned_us - (int64_t)(used_us - s->used_us);
+	if (s->credit_us > CREDIT_MAX_US) s->credit_us = CREDIT_MAX_US;
+	if (s->credit_us < -DEBT_MAX_US) s->credit_us = -DEBT_MAX_US;
+	s->at_us += earned_us * 100 / share_percent(s);
+	s->used_us = used_us;
+	return s->credit_us > 0;
+}
+
+uint64_t share_wait_us(const struct time_share *s)
+{
+	return s->credit_us > 0 ? 0 : (uint64_t)(1 - s->credit_us) * 100 / share_percent(s) + 1;
+}
+
+/* --- keys of one batch --------------------------------------------------------------------- */
+
+/* Other work of the server or of this host delays some batches, but speeds none up. So the fastest
+ * of the last three counts. */
+void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most)
+{
+	const uint32_t now = batch_size_get(s, most);
+	/* A batch that is not full spends much of its time on the script itself. */
+	if (keys < now && took_us <= BATCH_US) return;
+	const uint32_t fits = (uint32_t)((uint64_t)keys * BATCH_US / (took_us + 1));
+	uint32_t best = fits;
+	for (int i = 0; i < 2; i++)
+		if (s->fits[i] > best) best = s->fits[i];
+	s->fits[1] = s->fits[0];
+	s->fits[0] = fits;
+	if (best > 2 * now) best = 2 * now;
+	s->keys = best < BATCH_MIN_KEYS ? BATCH_MIN_KEYS : best;
+}
+
+uint32_t batch_size_get(const struct batch_size *s, uint32_t most)
+{
+	const uint32_t keys = s->keys > 0 ? s->keys : BATCH_FIRST_KEYS;
+	return keys < most ? keys : most;
+}
