@@ -273,10 +273,11 @@ static void write_latest(struct managed_pool *mp, struct pool_state *next,
 	options_doubt_has_data(mp, next, true);
 	struct chain *chain = managed_pool_chain(mp);
 	ejector_chain_verdict(mp, chain, next, verdict);
-	snprintf(why, sizeof(why),
-		 "the tree was older than what agents have in force: epoch %llu.%u",
-		 (unsigned long long)next->epoch, next->step);
+	const char *summary = "the tree was older than what agents have in force";
+	snprintf(why, sizeof(why), "%s: epoch %llu.%u", summary, (unsigned long long)next->epoch,
+		 next->step);
 	managed_pool_decide(mp, agent_event_name(AGENT_EVENT_PUT_BACK), NULL, why);
+	managed_pool_add_parts(mp, json_pack("{s:s}", "summary", summary));
 	managed_pool_commit(mp, chain, next, state->state == MIRROR_OK ? state->stat.version : -1);
 }
 

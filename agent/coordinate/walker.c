@@ -538,6 +538,9 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 		snprintf(why, sizeof(why), "%s > %s: %s", from,
 			 phase_name(transition_lead(c->phases)), c->why);
 		managed_pool_decide(mp, "step", NULL, why);
+		managed_pool_add_parts(mp, json_pack("{s:s, s:s, s:s*}", "from", from, "to",
+						     phase_name(transition_lead(c->phases)),
+						     "remark", c->is_usual ? NULL : c->why));
 		break;
 	case MOVE_FINISH:
 		snprintf(next.ring, sizeof(next.ring), "%s", t->next);

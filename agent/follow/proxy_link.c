@@ -30,6 +30,7 @@ struct link_call {
 struct proxy_link {
 	struct io_loop *loop;
 	char *path;
+	bool is_denied;
 	uint64_t answer_us;
 	struct proxy_link_events events;
 	enum link_state state;
@@ -293,11 +294,13 @@ static int link_dial(struct proxy_link *l, char *why, size_t size)
 	struct stat before, after;
 	int fd;
 	l->dev = 0, l->ino = 0;
+	l->is_denied = false;
 	if (!net_addr_unix(l->path, &to)) {
 		snprintf(why, size, "the path is too long for a unix socket");
 		return -1;
 	}
 	if (!link_stat(l, &before) || net_connect_nonblocking(&to, &fd) != ERR_NONE) {
+		l->is_denied = errno == EACCES;
 		snprintf(why, size, "connect: %s", control_path_error(l->path, errno));
 		return -1;
 	}
@@ -364,6 +367,11 @@ struct proxy_link *proxy_link_new(struct io_loop *loop, const char *path, uint32
 	io_timer_init(&l->watchdog, loop, link_on_watchdog, l);
 	io_timer_set(&l->retry, 0);
 	return l;
+}
+
+bool proxy_link_is_denied(const struct proxy_link *l)
+{
+	return l->is_denied;
 }
 
 int proxy_link_pid(const struct proxy_link *l)

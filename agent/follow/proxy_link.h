@@ -56,6 +56,8 @@ bool proxy_link_call(struct proxy_link *l, const char *method, struct slice para
 /* How many bytes of params a call of this method can carry. */
 size_t proxy_link_params_max(const char *method);
 
+/* We lacked the right to dial. No new attempt helps against this: an operator has to act. */
+bool proxy_link_is_denied(const struct proxy_link *l);
 /* The process that listened at the path when it was dialled last, as we see it; 0: not known. */
 int proxy_link_pid(const struct proxy_link *l);
 

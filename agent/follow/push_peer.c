@@ -453,17 +453,11 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	peer_changed(p);
 }
 
-/* No new attempt helps against this: an operator has to act. */
-static bool is_denied(const char *why)
-{
-	return strstr(why, strerror(EACCES)) != NULL;
-}
-
 static void peer_on_down(void *ctx, const char *why)
 {
 	struct push_peer *p = ctx;
 	const bool is_news = strcmp(p->error, why) != 0;
-	if (is_news && is_denied(why)) log_error("%s: %s", p->name, why);
+	if (is_news && proxy_link_is_denied(p->link)) log_error("%s: %s", p->name, why);
 	else if (is_news) log_info("%s: %s", p->name, why);
 	snprintf(p->error, sizeof(p->error), "%s", why);
 	p->foreign = p->unspoken = false;
@@ -542,7 +536,8 @@ bool push_peer_replaced(struct push_peer *p)
 void push_peer_alive(struct push_peer *p, int pid, const char *why)
 {
 	if (pid) p->pid = pid;
-	if (why[0] && !is_denied(p->error)) snprintf(p->error, sizeof(p->error), "%s", why);
+	if (why[0] && !proxy_link_is_denied(p->link))
+		snprintf(p->error, sizeof(p->error), "%s", why);
 	peer_tell(p);
 	proxy_link_kick(p->link);
 }

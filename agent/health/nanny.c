@@ -28,11 +28,11 @@ struct probed_server {
 	struct probe *probe; /* under way */
 	struct probe_line line;
 	bool bad;
-	bool refuses, is_presumed, is_brief; /* see struct nanny_vote */
-	uint32_t silences;		     /* while is_brief: bad probes, less the good ones */
-	uint32_t refusals;		     /* in a row */
-	uint32_t run;			     /* results against `bad`: server_count_probe()  */
-	uint64_t turned_us;		     /* when our own probes found it bad; 0: they did not */
+	bool refuses, is_presumed, is_untested, is_brief; /* see struct nanny_vote */
+	uint32_t silences;  /* while is_brief: bad probes, less the good ones */
+	uint32_t refusals;  /* in a row */
+	uint32_t run;	    /* results against `bad`: server_count_probe()  */
+	uint64_t turned_us; /* when our own probes found it bad; 0: they did not */
 	uint64_t since_ms;
 	char why[PROBE_WHY_MAX];
 	char incarnation[PROBE_INCARNATION_MAX];
@@ -304,6 +304,7 @@ static void server_vote(const struct probed_server *ps, bool changed, bool resta
 		.bad = ps->bad,
 		.refuses = ps->refuses,
 		.is_presumed = ps->is_presumed,
+		.is_untested = ps->is_untested,
 		.is_brief = ps->is_brief,
 		.changed = changed,
 		.restarted = restarted,
@@ -329,7 +330,7 @@ static void server_set_bad(struct probed_server *ps, bool bad, const char *why)
 	const char *pool = ps->owner->pool.name;
 	ps->bad = bad;
 	ps->run = 0;
-	ps->is_brief = false;
+	ps->is_brief = ps->is_untested = false;
 	ps->turned_us = bad ? clock_now_us() : 0;
 	ps->since_ms = clock_wall_us() / 1000;
 	snprintf(ps->why, sizeof(ps->why), "%s", why);
@@ -409,6 +410,7 @@ static bool server_note_cause(struct probed_server *ps, const struct probe_resul
 			 was_brief == ps->is_brief))
 		return false;
 	const char *loss = server_loss(ps);
+	if (loss || !answers) ps->is_untested = false;
 	if (loss || !answers) snprintf(ps->why, sizeof(ps->why), "%s", loss ? loss : r->why);
 	return true;
 }
@@ -622,7 +624,7 @@ static struct probed_server *server_new(struct probed_pool *pp, const struct nan
 	HASH_ADD_KEYPTR(hh, pp->by_name, ps->name, strlen(ps->name), ps);
 	pp->nanny->server_count++;
 	if (!s->ejected) return ps;
-	ps->bad = ps->is_presumed = true;
+	ps->bad = ps->is_presumed = ps->is_untested = true;
 	server_set_troubled(ps, true);
 	snprintf(ps->why, sizeof(ps->why), "ejected, and not probed good yet");
 	server_vote(ps, true, false);

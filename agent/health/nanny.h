@@ -62,10 +62,11 @@ struct nanny_vote {
 	/* It answers, so this vote must not eject it. It is still bad because it was ejected, or
 	 * after a brief silence. */
 	bool is_presumed;
-	bool is_brief;	/* it is bad only for a silence that is shorter than gutter_ms */
-	bool refuses;	/* it is bad, and has refused connections since it was good */
-	bool changed;	/* `bad` differs from that of the last vote */
-	bool restarted; /* it is another process than before, and may be empty */
+	bool is_untested; /* it is ejected, and no probe has failed yet */
+	bool is_brief;	  /* it is bad only for a silence that is shorter than gutter_ms */
+	bool refuses;	  /* it is bad, and has refused connections since it was good */
+	bool changed;	  /* `bad` differs from that of the last vote */
+	bool restarted;	  /* it is another process than before, and may be empty */
 	/* The same for all nannies: the incarnation of probe.h, or "unknown". */
 	const char *process;
 	const char *why;   /* printable */

@@ -4,16 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/store/old_words.h"
 #include "common/base/memory.h"
-
-#define PINNED_BY_HAND "an operator pinned it out"
 
 /* A server that is out, or was not long ago. */
 struct verdict_record {
 	char *server;
 	char *address; /* "": not known */
 	bool out;
-	bool pinned; /* out by an operator's pin; the fields below are from before */
+	bool pinned;  /* out by an operator's pin; the fields below are from before */
+	bool by_hand; /* with `pinned`: it is no pin of the coordinator's */
 	bool quarantined;
 	bool refused;	   /* since it went out */
 	bool lost_notes;   /* it is out for that, and not by vote */
@@ -23,7 +23,8 @@ struct verdict_record {
 	uint32_t count;	   /* ejections by vote in the last hour ... */
 	uint64_t times[VERDICT_TIMES_MAX]; /* ... oldest first */
 	char why[VERDICT_WHY_MAX];
-	bool listed; /* in the input of this call */
+	char reason[VERDICT_WHY_MAX]; /* `why` without the count of the votes */
+	bool listed;		      /* in the input of this call */
 };
 struct verdict {
 	struct verdict_record **records;
@@ -129,9 +130,11 @@ static json_t *record_save(const struct verdict_record *r)
 	if (r->address[0]) json_object_set_new(o, "address", json_string(r->address));
 	if (r->out) {
 		json_object_set_new(o, "why", json_string(r->why));
+		json_object_set_new(o, "reason", json_string(r->reason));
 		json_object_set_new(o, "until", json_integer((json_int_t)r->until_ms));
 	}
 	if (r->pinned) json_object_set_new(o, "pinned", json_true());
+	if (r->pinned) json_object_set_new(o, "by_hand", json_boolean(r->by_hand));
 	if (r->quarantined) json_object_set_new(o, "quarantined", json_true());
 	if (r->refused) json_object_set_new(o, "refused", json_true());
 	if (r->lost_notes) json_object_set_new(o, "lost_notes", json_true());
@@ -210,6 +213,11 @@ static void records_load(struct verdict *v, const json_t *list, bool out)
 		r->refused = out && json_is_true(json_object_get(o, "refused"));
 		r->lost_notes = out && json_is_true(json_object_get(o, "lost_notes"));
 		snprintf(r->why, sizeof(r->why), "%s", why ? why : "");
+		const json_t *by_hand = json_object_get(o, "by_hand");
+		const char *reason = json_string_value(json_object_get(o, "reason"));
+		r->by_hand = by_hand ? json_is_true(by_hand) : old_words_pin_is_by_hand(r->why);
+		strlcpy(r->reason, reason ? reason : old_words_ejection_reason(r->why),
+			sizeof(r->reason));
 		times_load(r, o);
 	}
 }
@@ -450,8 +458,10 @@ static void eject_by_vote(struct verdict_call *c, uint32_t i)
 	char suspects[48] = "";
 	if (t->votes * 2 <= c->voters)
 		snprintf(suspects, sizeof(suspects), " and %u agents", s->suspects);
+	const char *reason = t->why ? t->why : "no reason given";
 	snprintf(r->why, sizeof(r->why), "%u of %u nannies%s: %s", t->votes, c->voters, suspects,
-		 t->why ? t->why : "no reason given");
+		 reason);
+	strlcpy(r->reason, reason, sizeof(r->reason));
 	tell(c->v, VERDICT_EJECTED, s->name, "%s", r->why);
 	uint32_t most = c->in->returns_at_once || !counts ? 0 : set->quarantine_after;
 	if (most > VERDICT_TIMES_MAX - 1) most = VERDICT_TIMES_MAX - 1;
@@ -484,7 +494,10 @@ static void pin_out(struct verdict_call *c, const struct verdict_server *s)
 		r->since_ms = c->now;
 	}
 	r->out = r->pinned = true;
-	snprintf(r->why, sizeof(r->why), "%s", s->pin_why ? s->pin_why : PINNED_BY_HAND);
+	snprintf(r->why, sizeof(r->why), "%s",
+		 s->pin_why ? s->pin_why : "an operator pinned it out");
+	strlcpy(r->reason, r->why, sizeof(r->reason));
+	r->by_hand = !s->pin_why;
 	if (!was_out) tell(c->v, VERDICT_EJECTED, s->name, "%s", r->why);
 }
 
@@ -507,9 +520,8 @@ static bool apply_pin(struct verdict_call *c, uint32_t i)
 		eject_by_vote(c, i);
 		return false;
 	}
-	const bool is_by_hand = strcmp(r->why, PINNED_BY_HAND) == 0;
 	return !bring_back(c, s, r,
-			   is_by_hand ? "an operator removed its pin" : "nothing keeps it out now");
+			   r->by_hand ? "an operator removed its pin" : "nothing keeps it out now");
 }
 
 /* True: as apply_pin(). */
@@ -686,6 +698,7 @@ static void eject_for_lost_notes(struct verdict_call *c, uint32_t i)
 	r->since_ms = r->until_ms = c->now;
 	c->ejections++;
 	snprintf(r->why, sizeof(r->why), "%s", s->lost_notes);
+	strlcpy(r->reason, r->why, sizeof(r->reason));
 	tell(c->v, VERDICT_EJECTED, s->name, "%s", r->why);
 }
 

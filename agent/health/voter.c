@@ -42,10 +42,10 @@ static void voter_on_vote(void *ctx, const struct nanny_vote *v)
 		keeper_unset(voter->keeper, path);
 		return;
 	}
-	json_t *doc =
-	    json_pack("{s:s, s:o, s:I, s:b, s:b}", "why", v->why, "address",
-		      json_sprintf("%.280s:%u", v->host, v->port), "since", (json_int_t)v->since_ms,
-		      "refuses", v->refuses, "presumed", v->is_presumed);
+	json_t *doc = json_pack("{s:s, s:o, s:I, s:b, s:b, s:b}", "why", v->why, "address",
+				json_sprintf("%.280s:%u", v->host, v->port), "since",
+				(json_int_t)v->since_ms, "refuses", v->refuses, "presumed",
+				v->is_presumed, "untested", v->is_untested);
 	if (v->is_brief) json_object_set_new(doc, "brief", json_true());
 	char *text = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
 	if (text) keeper_set(voter->keeper, path, slice_of(text), true);

@@ -165,13 +165,13 @@ struct probe *probe_begin(struct io_loop *l, const struct probe_ops *ops,
 
 /* --- kinds that connect to the server itself ----------------------------------------------- */
 
-static void note_cause(struct probe *p, int e, const char *why)
+static void note_cause(struct probe *p, int e)
 {
 	struct probe_result *r = &p->result;
 	/* The connection has the probe's timeout, and its timer may come a little sooner. */
 	const bool is_late = clock_now_us() - p->start_us >= p->target.timeout_ms * 900ull;
 	r->is_refused = e == ECONNREFUSED || e == ENOENT;
-	r->is_hung_up = (e == EPIPE || e == ECONNRESET || strstr(why, SERVER_CLOSED) != NULL) &&
+	r->is_hung_up = (e == EPIPE || e == ECONNRESET || server_conn_was_closed(p->conn)) &&
 			!p->is_kept && !server_conn_answers(p->conn);
 	r->is_silent = !r->is_refused && !r->is_hung_up &&
 		       (is_late || e == EHOSTUNREACH || e == ENETUNREACH || e == EHOSTDOWN);
@@ -187,7 +187,7 @@ void probe_on_down(void *ctx, const char *why)
 		io_timer_set(&p->timer, 0);
 		return;
 	}
-	if (!p->over && !p->fit) note_cause(p, e, why);
+	if (!p->over && !p->fit) note_cause(p, e);
 	probe_finish(p, errno_is_ours(e) ? PROBE_UNKNOWN : PROBE_ILL, "%s", why);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/store/chain.h"
+#include "agent/store/old_words.h"
 #include "agent/view/fault_list.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
@@ -415,15 +416,20 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 
 /* --- servers that are about to return ------------------------------------------------------ */
 
+/* The nanny has not probed this ejected server yet. */
+static bool is_untested(const json_t *vote)
+{
+	const json_t *untested = json_object_get(vote, "untested");
+	return untested != NULL ? json_is_true(untested)
+				: old_words_vote_is_untested(out_string(vote, "why"));
+}
+
 static bool is_found_bad(const json_t *pool, const char *address)
 {
-	/* The reason of nanny.c for an ejected server that it does not know yet. */
-	static const char untested[] = "ejected, and not probed good yet";
 	const json_t *vote = NULL;
 	size_t i = 0;
 	json_array_foreach (json_object_get(pool, "votes"), i, vote)
-		if (strcmp(out_string(vote, "address"), address) == 0 &&
-		    strcmp(out_string(vote, "why"), untested) != 0)
+		if (strcmp(out_string(vote, "address"), address) == 0 && !is_untested(vote))
 			return true;
 	return false;
 }

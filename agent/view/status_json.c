@@ -1,5 +1,6 @@
 
 #include "agent/view/cluster_view.h"
+#include "agent/store/old_words.h"
 #include "agent/view/status_json.h"
 
 #include <stdio.h>
@@ -214,12 +215,18 @@ static json_t *ejection_json(const struct pool_view *v, const struct ejection *e
 			       : "its keys are held, and fail until they can change their server";
 	bool by_hand = v->spec != NULL && spec_pin(v->spec, e->server) == PIN_OUT;
 	const struct server_spec *s = p != NULL ? pool_spec_server(p, e->server) : NULL;
+	const char *reason = json_string_value(json_object_get(record, "reason"));
+	/* The verdict is written before the state, and so may be of a later ejection. */
+	if (e->why == NULL) reason = NULL;
+	else if (reason == NULL || strcmp(out_string(record, "why"), e->why) != 0)
+		reason = old_words_ejection_reason(e->why);
 	return json_pack(
-	    "{s:s, s:o, s:I, s:s?, s:o, s:b, s:b, s:b, s:s, s:b}", "server", e->server, "address",
-	    s != NULL ? address_json(s) : json_null(), "since", (json_int_t)e->since_ms, "why",
-	    e->why, "until", until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand,
-	    "quarantined", json_is_true(json_object_get(record, "quarantined")), "returning",
-	    e->returning, "meanwhile",
+	    "{s:s?, s:s, s:o, s:I, s:s?, s:o, s:b, s:b, s:b, s:s, s:b}", "reason", reason, "server",
+	    e->server, "address", s != NULL ? address_json(s) : json_null(), "since",
+	    (json_int_t)e->since_ms, "why", e->why, "until",
+	    until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand, "quarantined",
+	    json_is_true(json_object_get(record, "quarantined")), "returning", e->returning,
+	    "meanwhile",
 	    e->held	? held
 	    : p != NULL ? tell_keys_meanwhile(p)
 			: "",

@@ -209,14 +209,6 @@ static void say_refused(const json_t *pool, struct pool_story *s)
 		    ADVISE(WRITE_SPEC_AGAIN, .pool = name));
 }
 
-/* "2 of 3 nannies: timeout": how they voted is for --verbose. */
-static const char *without_votes(const char *why)
-{
-	const char *voters = strstr(why, " nannies"),
-		   *reason = voters ? strstr(voters, ": ") : NULL;
-	return reason != NULL ? reason + 2 : why;
-}
-
 const char *tell_keys_meanwhile(const struct pool_spec *pool)
 {
 	switch (pool->failover) {
@@ -234,7 +226,7 @@ static void say_ejected(const json_t *of_pool, const json_t *e, struct pool_stor
 	const char *pool = out_string(of_pool, "pool");
 	const size_t before = json_array_size(s->lines);
 	char since[32], until[32];
-	const char *server = out_string(e, "server"), *why = without_votes(out_string(e, "why"));
+	const char *server = out_string(e, "server"), *why = out_string(e, "reason");
 	const char *meanwhile = out_string(e, "meanwhile");
 	json_int_t since_ms = out_integer(e, "since"), until_ms = out_integer(e, "until");
 	struct scratch text = { 0 };

@@ -37,6 +37,8 @@ struct question {
 	size_t bytes;
 };
 
+static const char closed_by_server[] = SERVER_CLOSED;
+
 struct server_conn {
 	struct io_loop *loop;
 	enum server_state state;
@@ -64,6 +66,7 @@ struct server_conn {
 	struct greeting_trial trial;
 	bool learns_quirks, speaks_resp3, has_keepalive;
 	char *client_name;
+	bool was_closed;
 	int error; /* see server_conn_errno()         */
 	uint32_t timeout_ms, busy_ms;
 	size_t answer_max;
@@ -168,6 +171,7 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	snprintf(text, sizeof(text), "%s: %s", doing, why ? why : strerror(e));
 	text_make_printable(text); /* a server may have written it */
 	c->error = e;
+	c->was_closed = why == closed_by_server;
 	/* Bytes that are not passed on are a refusal. Without its password the server was not
 	 * asked. */
 	if (c->in.n > c->parsed || e == ENOKEY || lacks_login)
@@ -688,7 +692,7 @@ static void conn_read(struct server_conn *c)
 		if (n < 0) open_name_doubt(c->open_name);
 		errno = e;
 		if ((n == 0 || errno == ECONNRESET) && conn_greet_again(c)) return;
-		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, SERVER_CLOSED);
+		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, closed_by_server);
 		return;
 	}
 	const struct slice got = { c->in.p + c->in.n, (size_t)n };
@@ -847,6 +851,11 @@ const struct net_addr *server_conn_addr(const struct server_conn *c)
 bool server_conn_shares_address(const struct server_conn *a, const struct server_conn *b)
 {
 	return address_lists_overlap(&a->addresses, &b->addresses);
+}
+
+bool server_conn_was_closed(const struct server_conn *c)
+{
+	return c->was_closed;
 }
 
 int server_conn_errno(const struct server_conn *c)

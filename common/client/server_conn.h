@@ -168,6 +168,8 @@ bool server_conn_shares_address(const struct server_conn *a, const struct server
 #define SERVER_INVALID "invalid or too long"
 /* Why the last connection broke: an errno, or 0 when the server sent something wrong or nothing. */
 int server_conn_errno(const struct server_conn *c);
+/* True if the server has ended the last connection, in order or not. */
+bool server_conn_was_closed(const struct server_conn *c);
 /* End all open requests with this reason, before server_conn_free(). Does nothing for NULL. */
 void server_conn_end_requests(struct server_conn *c, const char *why);
 /* Close and free; no callback follows. Sets *c to NULL; does nothing for NULL. */

@@ -151,7 +151,8 @@ enum { DECISION_WHY_SIZE = 1600 }; /* it may end in commands, which must not be 
 struct decision {
 	struct decision *next;
 	char what[32], server[256], why[DECISION_WHY_SIZE];
-	char *change; /* what it changes, for people; or NULL */
+	char *change;  /* what it changes, for people; or NULL */
+	json_t *parts; /* or NULL */
 };
 
 void managed_pool_decide(struct managed_pool *mp, const char *what, const char *server,
@@ -167,13 +168,23 @@ void managed_pool_decide(struct managed_pool *mp, const char *what, const char *
 	*at = d;
 }
 
+static struct decision *last_decision(const struct managed_pool *mp)
+{
+	struct decision *last = mp->decisions;
+	while (last->next) last = last->next;
+	return last;
+}
+
 void managed_pool_decide_change(struct managed_pool *mp, const char *what, const char *why,
 				char *change)
 {
 	managed_pool_decide(mp, what, NULL, why);
-	struct decision *last = mp->decisions;
-	while (last->next) last = last->next;
-	last->change = change;
+	last_decision(mp)->change = change;
+}
+
+void managed_pool_add_parts(struct managed_pool *mp, json_t *parts)
+{
+	last_decision(mp)->parts = parts;
 }
 
 static void log_on_pruned(void *ctx, enum store_rc rc, const struct store_stat *stat,
@@ -214,6 +225,7 @@ static void decision_tell(struct coordination *c, const char *pool, const struct
 				(json_int_t)(clock_wall_us() / 1000), "agent", c->agent_id, "pool",
 				pool, "what", d->what, "server", server, "why", d->why);
 	if (d->change) json_object_set_new(doc, "change", json_string(d->change));
+	if (d->parts) json_object_set(doc, "parts", d->parts);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
 	log_notice("%s%s%s%s%s%s: %s", pool[0] ? "pool " : "", pool, pool[0] ? ": " : "", d->what,
 		   server ? " " : "", d->server, d->why);
@@ -295,6 +307,7 @@ static void decisions_end(struct managed_pool *mp, bool tell)
 		mp->decisions = d->next;
 		if (tell) decision_tell(mp->c, mp->name, d);
 		free(d->change);
+		json_decref(d->parts);
 		free(d);
 	}
 }

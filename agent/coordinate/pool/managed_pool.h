@@ -247,6 +247,9 @@ void coordination_announce(struct coordination *c, const char *what, const char 
  */
 void managed_pool_decide_change(struct managed_pool *mp, const char *what, const char *why,
 				char *change);
+/* What the screens show of the last decision's `why`: see the manual's zookeeper-tree.md. Takes
+ * `parts`. */
+void managed_pool_add_parts(struct managed_pool *mp, json_t *parts);
 /* Tell at once of a change that belongs to no pool. `change` is borrowed. */
 void coordination_announce_change(struct coordination *c, const char *what, const char *why,
 				  char *change);

@@ -261,7 +261,7 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 	};
 	struct scratch body = { 0 };
 	struct pool_state next;
-	char hex[RING_HEX_CHARS + 1], why[500];
+	char hex[RING_HEX_CHARS + 1], why[500], remark[400];
 	if (ring_body_print(pool, &body, hex) != ERR_NONE) {
 		refuse_ring(mp);
 		scratch_fini(&body);
@@ -278,12 +278,17 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 	if (part == PART_ALL) next.undone[0] = 0;
 	if (part == PART_OPTIONS && undoes_other_copies(mp))
 		snprintf(next.undone, sizeof(next.undone), "%s", options_wanted_ring(mp));
-	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s%.350s", pool->server_count,
-		 hex, (unsigned long long)next.epoch, suffixes[part],
+	snprintf(remark, sizeof(remark), "%s%.350s", suffixes[part],
 		 part == PART_OPTIONS ? ADVISE(BEGIN_AGAIN, .pool = mp->name) : "");
+	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s", pool->server_count, hex,
+		 (unsigned long long)next.epoch, remark);
 	if (part == PART_FIRST) mp->failpoint_after = "options written";
 	bool keep = part == PART_FIRST && mp->has_state;
 	managed_pool_decide_change(mp, "applied", why, options_news(mp, pool, keep));
+	managed_pool_add_parts(mp, json_pack("{s:o, s:s}", "summary",
+					     json_sprintf("%u server%s", pool->server_count,
+							  pool->server_count == 1 ? "" : "s"),
+					     "remark", remark));
 	write_next(mp, pool, &body, hex, keep ? NULL : options_wanted(mp), &next, state);
 	pool_state_fini(&next);
 	scratch_fini(&body);
@@ -406,9 +411,12 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 		snprintf(why, sizeof(why), "%.*sring %.12s to %.12s, epoch %llu",
 			 change.n < 80 ? (int)change.n : 80, change.n ? change.p : "",
 			 mp->state.ring, hex, (unsigned long long)next.epoch);
-		scratch_fini(&change);
 		managed_pool_decide_change(mp, "transition begun", why,
 					   options_news(mp, to, false));
+		/* Each item of `change` ends with "; ". */
+		const size_t summary_bytes = change.n > 2 && change.n <= 80 ? change.n - 2 : 0;
+		managed_pool_add_parts(mp, json_pack("{s:s%}", "summary", why, summary_bytes));
+		scratch_fini(&change);
 		failpoint("start before");
 		mp->failpoint_after = "start after";
 		write_next(mp, to, &body, hex, spec, &next, state);

@@ -191,6 +191,7 @@ void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
 		 (unsigned long long)next.epoch);
 	managed_pool_decide_change(
 	    mp, "applied", why, spec_news(ring_in_force(mp, shown), &e->rings[shown], NULL, NULL));
+	managed_pool_add_parts(mp, json_object());
 	managed_pool_commit(mp, chain, &next, state->stat.version);
 	pool_state_fini(&next);
 }

@@ -373,6 +373,7 @@ void options_write_spec(struct managed_pool *mp)
 	chain_create(chain, path, slice_of(text), STORE_PARENTS);
 	managed_pool_decide(mp, agent_event_name(AGENT_EVENT_PUT_BACK), NULL,
 			    "the tree had lost the pool: its spec is what agents have in force");
+	managed_pool_add_parts(mp, json_object());
 	mp->writing = true;
 	chain_run(chain);
 	free(text);

@@ -83,7 +83,14 @@ static void choose_step(struct transition_choice *c, const char *why)
 	c->move = MOVE_STEP;
 	c->wait = WAIT_NOTHING;
 	c->why = why;
+	c->is_usual = false;
 	c->jobs = 0;
+}
+
+static void choose_usual_step(struct transition_choice *c, const char *why)
+{
+	choose_step(c, why);
+	c->is_usual = true;
 }
 
 static void choose_end(struct transition_choice *c, enum transition_move move, const char *why)
@@ -304,6 +311,13 @@ static const char *why_moved(const struct transition_facts *f, const char *done)
 	return "the mover has made no progress for dual_max_ms";
 }
 
+static void choose_moved(const struct transition_facts *f, struct transition_choice *c,
+			 const char *done)
+{
+	choose_step(c, why_moved(f, done));
+	c->is_usual = c->why == done;
+}
+
 /* The sources of a cache must not keep old copies: after an ejection keys may go back to them. If
  * the cache gives up, the state remembers which sources are not swept. */
 static bool drained(const struct transition_facts *f, struct transition_choice *c)
@@ -353,7 +367,7 @@ static void forward_prepare(const struct transition_facts *f, struct transition_
 {
 	if (!may_hold(f, c)) return;
 	move_some(c->phases, PHASE_PREPARE, PHASE_HOLD, !f->roll);
-	choose_step(c, "targets are usable and clean");
+	choose_usual_step(c, "targets are usable and clean");
 }
 
 static void forward_hold(const struct transition_facts *f, struct transition_choice *c)
@@ -362,7 +376,7 @@ static void forward_hold(const struct transition_facts *f, struct transition_cho
 	bool more = any_in(f->phases, PHASE_PREPARE) && f->roll && !f->paused && !f->retry_ms;
 	enter_dual(c, PHASE_HOLD, PHASE_DUAL);
 	if (more) move_some(c->phases, PHASE_PREPARE, PHASE_HOLD, false);
-	choose_step(c, "no proxy writes by the old ring any more");
+	choose_usual_step(c, "no proxy writes by the old ring any more");
 }
 
 static void forward_dual(const struct transition_facts *f, struct transition_choice *c)
@@ -373,7 +387,7 @@ static void forward_dual(const struct transition_facts *f, struct transition_cho
 		return;
 	}
 	move_all(c->phases, PHASE_DUAL, PHASE_DRAIN);
-	choose_step(c, why_moved(f, "all keys are moved"));
+	choose_moved(f, c, "all keys are moved");
 }
 
 static void decide_forward(const struct transition_facts *f, struct transition_choice *c)
@@ -400,7 +414,8 @@ static bool back_wave(const struct transition_facts *f, struct transition_choice
 	move_all(c->phases, PHASE_HOLD, PHASE_HOLD_R);
 	if (!f->paused && !f->retry_ms && !f->lists_tags)
 		move_some(c->phases, PHASE_DUAL, PHASE_HOLD, !f->roll);
-	if (memcmp(c->phases, f->phases, sizeof(c->phases)) != 0) choose_step(c, "on the way back");
+	if (memcmp(c->phases, f->phases, sizeof(c->phases)) != 0)
+		choose_usual_step(c, "on the way back");
 	else if (f->lists_tags) choose_wait(c, WAIT_TAGS);
 	else if (f->retry_ms) {
 		ask_again(c, f->retry_ms);
@@ -414,14 +429,14 @@ static void decide_back(const struct transition_facts *f, struct transition_choi
 	if (any_in(f->phases, PHASE_DRAIN)) {
 		if (f->paused || !sources_are_clean(f, c)) return;
 		move_all(c->phases, PHASE_DRAIN, PHASE_DUAL);
-		choose_step(c, "on the way back");
+		choose_usual_step(c, "on the way back");
 		return;
 	}
 	if (back_wave(f, c)) return;
 	if (any_in(f->phases, PHASE_DUAL_R)) {
 		if (!moved(f, c) || f->paused) return;
 		move_all(c->phases, PHASE_DUAL_R, PHASE_DRAIN_R);
-		choose_step(c, why_moved(f, "the sources have their keys back"));
+		choose_moved(f, c, "the sources have their keys back");
 		return;
 	}
 	if (any_in(f->phases, PHASE_DRAIN_R) && !drained(f, c)) return;

@@ -204,6 +204,7 @@ struct transition_choice {
 	enum transition_move move;
 	enum transition_wait wait; /* with MOVE_NONE */
 	const char *why;	   /* with a move: static, for the log */
+	bool is_usual;		   /* `why` only says that all goes as planned */
 	enum phase phases[TRANSITION_SLICES];
 	bool dirty, back, paused;
 	bool new_mark;	    /* the mark that JOB_MARK writes comes into force    */

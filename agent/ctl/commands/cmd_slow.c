@@ -64,7 +64,7 @@ static bool print_pool(const json_t *findings, size_t *place)
 		out_line("  %-8s %s", out_string(finding, "kind"), out_string(finding, "text"));
 		if (*out_string(finding, "help") != '\0')
 			out_line("  %-8s %s", "", out_string(finding, "help"));
-		has_hidden |= strstr(out_string(finding, "text"), "(hidden)") != NULL;
+		has_hidden |= json_is_true(json_object_get(finding, "is_hidden"));
 	}
 	return has_hidden;
 }

@@ -28,6 +28,7 @@ struct writer {
 	const json_t *figures; /* of the pool */
 	json_t *findings;
 	struct scratch text;
+	bool hides_key; /* `text` has a key that usage_hide_keys() has replaced */
 };
 
 /* The next entry of this pool in a list of the report, from *place on; NULL: there is none. */
@@ -54,6 +55,10 @@ static void end_line(struct writer *w, const char *kind, const json_t *entry)
 	scratch_printf(&w->text, "%s", json_string_value(hosts));
 	json_array_append_new(w->findings, json_pack("{s:s, s:s, s:s%}", "pool", w->pool, "kind",
 						     kind, "text", w->text.p, w->text.n));
+	if (w->hides_key)
+		json_object_set_new(json_array_get(w->findings, json_array_size(w->findings) - 1),
+				    "is_hidden", json_true());
+	w->hides_key = false;
 	json_decref(hosts);
 	scratch_clear(&w->text);
 }
@@ -61,6 +66,7 @@ static void end_line(struct writer *w, const char *kind, const json_t *entry)
 static void put_key(struct writer *w, const json_t *entry)
 {
 	put_named(w, ", key ", entry, "key");
+	w->hides_key |= json_is_true(json_object_get(entry, "is_hidden"));
 	if (figure_of(entry, "keys") > 1)
 		scratch_printf(&w->text, " and %.0f more", figure_of(entry, "keys") - 1);
 }
@@ -186,6 +192,7 @@ static void find_keys(struct writer *w)
 		scratch_printf(&w->text, "%s is hot: %.0f %% of all keys, %s requests/s",
 			       figure_text_of(key, "key"), figure_of(key, "percent"),
 			       figure_rate(figure_of(key, "per_s")).text);
+		w->hides_key = json_is_true(json_object_get(key, "is_hidden"));
 		put_named(w, ", server ", key, "server");
 		if (strcmp(figure_text_of(key, "local_cache"), "on") == 0)
 			scratch_printf(&w->text, ", with local cache");
@@ -248,11 +255,10 @@ static void tell_latency(struct writer *w)
 
 static void find_in_pool(const json_t *usage, const char *pool, json_t *out)
 {
-	struct writer w = { usage,
-			    pool,
-			    json_object_get(json_object_get(usage, "pools"), pool),
-			    json_array(),
-			    { 0 } };
+	struct writer w = {
+		usage,	      pool,  json_object_get(json_object_get(usage, "pools"), pool),
+		json_array(), { 0 }, false
+	};
 	tell_latency(&w);
 	const size_t before = json_array_size(w.findings);
 	find_servers(&w);

@@ -1,0 +1,73 @@
+#include "agent/store/old_words.h"
+
+#include <string.h>
+
+static bool is_usual(const char *reason)
+{
+	static const char *const usual[] = {
+		"targets are usable and clean",
+		"no proxy writes by the old ring any more",
+		"all keys are moved",
+		"on the way back",
+		"the sources have their keys back",
+	};
+	for (size_t i = 0; i < sizeof(usual) / sizeof(usual[0]); i++)
+		if (strcmp(reason, usual[i]) == 0) return true;
+	return false;
+}
+
+/* "PHASE > PHASE: REASON" */
+static json_t *step_parts(const char *why)
+{
+	const char *arrow = strstr(why, " > "), *colon = arrow != NULL ? strstr(arrow, ": ") : NULL;
+	if (colon == NULL) return json_object();
+	return json_pack("{s:s%, s:s%, s:s*}", "from", why, (size_t)(arrow - why), "to", arrow + 3,
+			 (size_t)(colon - arrow) - 3, "remark",
+			 is_usual(colon + 2) ? NULL : colon + 2);
+}
+
+/* The words in front of `end` are the summary. */
+static json_t *parts_before(const char *why, const char *end)
+{
+	const char *at = strstr(why, end);
+	return at != NULL ? json_pack("{s:s%}", "summary", why, (size_t)(at - why)) : json_object();
+}
+
+/* "3 servers, ring HEX, epoch 2", and perhaps a remark behind it. */
+static json_t *applied_parts(const char *why)
+{
+	const char *epoch = strstr(why, ", epoch ");
+	const char *remark = epoch != NULL ? epoch + strlen(", epoch ") : "";
+	json_t *parts = parts_before(why, ", ring ");
+	if (strncmp(why, "1 servers,", strlen("1 servers,")) == 0)
+		json_object_set_new(parts, "summary", json_string("1 server"));
+	json_object_set_new(parts, "remark", json_string(remark + strspn(remark, "0123456789")));
+	return parts;
+}
+
+json_t *old_words_decision_parts(const char *what, const char *why)
+{
+	if (strcmp(what, "step") == 0) return step_parts(why);
+	if (strcmp(what, "applied") == 0) return applied_parts(why);
+	if (strcmp(what, "transition begun") == 0) return parts_before(why, "; ring ");
+	if (strcmp(what, "put back") == 0) return parts_before(why, ": epoch ");
+	return json_object();
+}
+
+/* "2 of 3 nannies: timeout" */
+const char *old_words_ejection_reason(const char *why)
+{
+	const char *voters = strstr(why, " nannies");
+	const char *reason = voters != NULL ? strstr(voters, ": ") : NULL;
+	return reason != NULL ? reason + 2 : why;
+}
+
+bool old_words_pin_is_by_hand(const char *why)
+{
+	return strcmp(why, "an operator pinned it out") == 0;
+}
+
+bool old_words_vote_is_untested(const char *why)
+{
+	return strcmp(why, "ejected, and not probed good yet") == 0;
+}

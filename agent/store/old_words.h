@@ -1,0 +1,25 @@
+/* old_words.h - reads what releases before 0.5.0 wrote into the tree only as a sentence.
+ *
+ * No other file may look at the words of our messages. The sentences here are those of the old
+ * releases, and stay as they are.
+ *
+ * Threads:   any.
+ * Ownership: arguments are borrowed.
+ * Errors:    a sentence of another form says nothing.
+ */
+#ifndef TWINRING_AGENT_STORE_OLD_WORDS_H
+#define TWINRING_AGENT_STORE_OLD_WORDS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+/* The "parts" of an entry of the decision log; a new reference. */
+json_t *old_words_decision_parts(const char *what, const char *why);
+/* The "reason" of an ejection. It points into `why`. */
+const char *old_words_ejection_reason(const char *why);
+/* The "by_hand" of a pinned ejection. */
+bool old_words_pin_is_by_hand(const char *why);
+/* The "untested" of a vote. */
+bool old_words_vote_is_untested(const char *why);
+
+#endif
