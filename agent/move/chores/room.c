@@ -44,7 +44,7 @@ bool mover_room_admits(struct mover_room *c, const struct mover_node *target, si
 {
 	const struct mover_job *m = c->m;
 	struct room_server *dst = &c->servers[target->index];
-	if (m->protocol != PROTOCOL_REDIS || m->kind != MOVER_MOVE || m->storage) return true;
+	if (m->protocol != PROTOCOL_REDIS || m->storage) return true;
 	if (c->is_lacking) return false;
 	if (!dst->node->conn || !server_conn_up(dst->node->conn)) return true;
 	/* Half of the room, as the sizes of the keys are only a guess. */

@@ -248,24 +248,21 @@ static void save_on_answer(void *ctx, const struct server_answer *a)
 	if (!a->why && mover_awake(n->m)) on_answer[n->save](n, a->bytes);
 }
 
-static void save_ask(struct saving_server *n, const char *command)
+static void save_ask(struct saving_server *n, const char *line)
 {
-	struct scratch request = { 0 };
-	scratch_printf(&request, "%s\r\n", command);
 	n->save_asked = true;
-	server_conn_ask(n->node->conn, SERVER_RESP, scratch_slice(&request), save_on_answer, n);
-	scratch_fini(&request);
+	server_conn_ask(n->node->conn, SERVER_RESP, slice_of(line), save_on_answer, n);
 }
 
 static void save_ask_got(struct saving_server *n)
 {
 	struct redis_import im = mover_import(n->m);
-	struct scratch command = { 0 };
-	scratch_puts(&command, SLICE("HLEN "));
-	redis_import_put_name(&command, REDIS_MOVED_PREFIX, &im);
-	scratch_put(&command, "", 1);
-	save_ask(n, command.p);
-	scratch_fini(&command);
+	struct scratch name = { 0 };
+	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
+	n->save_asked = true;
+	server_conn_ask_words(n->node->conn, save_on_answer, n,
+			      RESP_WORDS(SLICE("HLEN"), scratch_slice(&name)));
+	scratch_fini(&name);
 }
 
 static void save_go_on(struct saving_server *n)
@@ -277,12 +274,12 @@ static void save_go_on(struct saving_server *n)
 		break;
 	case SAVE_GOT: save_ask_got(n); break;
 	case SAVE_HOW:
-	case SAVE_WAIT: save_ask(n, "INFO persistence"); break;
+	case SAVE_WAIT: save_ask(n, "INFO persistence\r\n"); break;
 	case SAVE_SYNC: n->save = SAVE_DONE; break;
-	case SAVE_CONFIG: save_ask(n, "CONFIG GET save"); break;
+	case SAVE_CONFIG: save_ask(n, "CONFIG GET save\r\n"); break;
 	case SAVE_BLIND:
 	case SAVE_BLIND_WAIT:
-	case SAVE_SNAPSHOT: save_ask(n, "BGSAVE"); break;
+	case SAVE_SNAPSHOT: save_ask(n, "BGSAVE\r\n"); break;
 	case SAVE_DONE: break;
 	}
 }

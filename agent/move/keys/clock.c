@@ -1,20 +1,14 @@
 #include "agent/move/keys/clock.h"
 
 #include "agent/move/keys/pass.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 
 static void on_time(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (a->why) {
-		mover_key_failed(k, k->dst, "TIME", slice_of(a->why));
-	} else if (!mover_awake(k->src->m)) {
-		mover_key_done(k);
-	} else {
-		redis_clock_learn(&k->dst->node->clock, a->bytes, k->time_asked_us, clock_now_us());
-		k->read_again(k);
-	}
+	if (!mover_key_goes_on(k, k->dst, a, "TIME")) return;
+	redis_clock_learn(&k->dst->node->clock, a->bytes, k->time_asked_us, clock_now_us());
+	k->read_again(k);
 }
 
 bool mover_clock_stamp(struct mover_key *k, void (*read_again)(struct mover_key *k),

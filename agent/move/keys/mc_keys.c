@@ -86,32 +86,12 @@ static struct slice flags_of(const struct server_answer *a)
 	return (struct slice){ p, (size_t)(end - p) };
 }
 
-/* True: the next step may follow. Else `k` is gone. */
-static bool mc_key_goes_on(struct mover_key *k, struct key_server *asked,
-			   const struct server_answer *a, const char *doing)
-{
-	if (a->why) {
-		mover_key_failed(k, asked, doing, slice_of(a->why));
-		return false;
-	}
-	if (mover_awake(k->src->m)) return true;
-	mover_key_done(k);
-	return false;
-}
-
-static void key_end(struct mover_key *k)
-{
-	struct key_server *n = k->src;
-	mover_key_done(k);
-	mover_node_refill(n);
-}
-
 /* The target would answer the same again, and a cache may lose a key: do not try again. */
 static void key_give_up(struct mover_key *k, const char *doing, const struct server_answer *a)
 {
 	mover_key_error(k, k->dst, doing, a->bytes);
 	k->src->m->tally.refused++;
-	key_end(k);
+	mover_key_end(k);
 }
 
 static bool mc_flag(struct slice flags, char flag, struct slice *value_out)
@@ -134,13 +114,13 @@ static bool mc_flag(struct slice flags, char flag, struct slice *value_out)
 static void on_gone(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, k->src, a, "deleting")) return;
+	if (!mover_key_goes_on(k, k->src, a, "deleting")) return;
 	if (says(a, "HD")) k->src->m->tally.deleted++;
 	else if (!says(a, "NF") && !says(a, "EX")) {
 		mover_key_failed(k, k->src, "deleting", a->bytes);
 		return;
 	}
-	key_end(k);
+	mover_key_end(k);
 }
 
 static void on_deleted(void *ctx, const struct server_answer *a)
@@ -155,7 +135,7 @@ static void on_deleted(void *ctx, const struct server_answer *a)
 static void on_returned(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (mc_key_goes_on(k, k->dst, a, "deleting a lease")) key_end(k);
+	if (mover_key_goes_on(k, k->dst, a, "deleting a lease")) mover_key_end(k);
 }
 
 static void on_lease_deleted(void *ctx, const struct server_answer *a)
@@ -169,13 +149,13 @@ static void on_lease_deleted(void *ctx, const struct server_answer *a)
 static void lease_return(struct mover_key *k)
 {
 	if (server_conn_up(k->dst->node->sink)) key_delete(k, k->dst->node->sink, on_lease_deleted);
-	else key_end(k);
+	else mover_key_end(k);
 }
 
 static void on_stored(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, k->dst, a, "ms")) return;
+	if (!mover_key_goes_on(k, k->dst, a, "ms")) return;
 	/* EX, NF: a client has written or deleted the key meanwhile */
 	if (says(a, "HD")) k->src->m->tally.moved++;
 	else if (!says(a, "EX") && !says(a, "NF") && !says(a, "NS")) {
@@ -184,7 +164,7 @@ static void on_stored(void *ctx, const struct server_answer *a)
 		lease_return(k);
 		return;
 	}
-	key_end(k);
+	mover_key_end(k);
 }
 
 /* " T100", " T1795258384", or nothing for what never expires. False: it has expired. */
@@ -223,7 +203,7 @@ static void store(struct mover_key *k, const struct server_answer *a)
 static void on_read(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, k->src, a, "mg")) return;
+	if (!mover_key_goes_on(k, k->src, a, "mg")) return;
 	if (says(a, "VA")) store(k, a);
 	else lease_return(k);
 }
@@ -244,7 +224,7 @@ static void on_lease(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct slice token, ignored;
-	if (!mc_key_goes_on(k, k->dst, a, "mg")) return;
+	if (!mover_key_goes_on(k, k->dst, a, "mg")) return;
 	if (!says(a, "HD")) {
 		key_give_up(k, "mg", a);
 		return;
@@ -259,7 +239,7 @@ static void on_lease(void *ctx, const struct server_answer *a)
 	}
 	/* A proxy is promoting it. If that fails, the lease ends by itself. */
 	if (mc_flag(flags, 'Z', &ignored) && k->tries < MC_TRIES) mover_key_again(k);
-	else key_end(k);
+	else mover_key_end(k);
 }
 
 /* --- begin --------------------------------------------------------------------------------- */

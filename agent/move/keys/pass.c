@@ -6,6 +6,7 @@
 #include "agent/move/keys/key_errors.h"
 #include "agent/move/keys/left.h"
 #include "agent/move/servers/latency.h"
+#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
 #include "common/base/memory.h"
@@ -206,6 +207,22 @@ void mover_key_done(struct mover_key *k)
 	key_free(k);
 }
 
+void mover_key_end(struct mover_key *k)
+{
+	struct key_server *n = k->src;
+	mover_key_done(k);
+	mover_node_refill(n);
+}
+
+bool mover_key_goes_on(struct mover_key *k, struct key_server *asked, const struct server_answer *a,
+		       const char *what)
+{
+	if (a->why) mover_key_failed(k, asked, what, slice_of(a->why));
+	else if (!mover_awake(k->src->m)) mover_key_done(k);
+	else return true;
+	return false;
+}
+
 void mover_key_again(struct mover_key *k)
 {
 	struct key_server *n = k->src;
@@ -272,7 +289,8 @@ static void node_work(struct key_server *n, uint64_t now)
 		if (m->kind == MOVER_MOVE && dst->node->incoming >= MOVER_INCOMING_MAX) return;
 		if (m->kind == MOVER_MOVE && needs_time && !mover_node_has_time(dst->node, now))
 			return;
-		if (!gates->admits(gates->ctx, n->node, dst->node, key.n)) return;
+		if (m->kind == MOVER_MOVE && !gates->admits(gates->ctx, n->node, dst->node, key.n))
+			return;
 		rate_take(&n->node->rate);
 		key_begin(n, owner, dst);
 	}

@@ -24,6 +24,11 @@ void mover_key_release(struct mover_key *k);
 void mover_key_failed(struct mover_key *k, struct key_server *at, const char *what,
 		      struct slice answer);
 void mover_key_done(struct mover_key *k);
+/* As mover_key_done(), and then mover_node_refill(). */
+void mover_key_end(struct mover_key *k);
+/* First in each callback of a key. True: the next step may follow. Else `k` is gone. */
+bool mover_key_goes_on(struct mover_key *k, struct key_server *asked, const struct server_answer *a,
+		       const char *what);
 /* Try the key again after a while. `k` is gone. */
 void mover_key_again(struct mover_key *k);
 /* List more keys, if the spool is low and that is allowed. */

@@ -12,15 +12,6 @@
 
 enum { LARGE_AT_ONCE = 2 };
 
-/* False: `k` is gone. */
-static bool has_answer(struct mover_key *k, struct key_server *asked, const struct server_answer *a)
-{
-	if (a->why) mover_key_failed(k, asked, "copy", slice_of(a->why));
-	else if (!mover_awake(k->src->m)) mover_key_done(k);
-	else return true;
-	return false;
-}
-
 static void ask(struct mover_key *k, struct key_server *at, struct server_conn *c,
 		struct scratch *request, server_answer_fn fn)
 {
@@ -63,7 +54,7 @@ static void on_read(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct redis_texts piece;
-	if (!has_answer(k, k->src, a)) return;
+	if (!mover_key_goes_on(k, k->src, a, "copy")) return;
 	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
 	if (result == PIECE_MORE) {
 		uint64_t read_ms = 0;
@@ -127,7 +118,7 @@ static void on_written(void *ctx, const struct server_answer *a)
 	struct key_server *n = k->src;
 	struct slice cursor;
 	mover_key_release(k);
-	if (!has_answer(k, k->dst, a)) return;
+	if (!mover_key_goes_on(k, k->dst, a, "copy")) return;
 	if (redis_import_read_records_id(a->bytes, &k->dst->records_id)) {
 		k->records_id = k->dst->records_id;
 		ask_cursor(k); /* and then read the piece again */

@@ -10,12 +10,8 @@
 #include "agent/move/keys/strays.h"
 #include "agent/move/servers/import.h"
 #include "agent/move/servers/outcome.h"
-#include "common/base/clock.h"
-#include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/proto/redis/redis_pieces.h"
-#include "common/proto/redis/redis_replies.h"
-#include "common/proto/redis/redis_tags.h"
 
 /* A key is imported as a proxy does it, or deleted. common/proto/redis/redis_import.h says what
  * each script does, and why nothing can come twice or too late. */
@@ -30,27 +26,16 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 			      struct redis_dump *dump_out)
 {
 	static const char *const doing[] = { "dump", "restore", "unlink" };
-	struct mover_job *m = k->src->m;
-	if (a->why) {
-		mover_key_failed(k, asked, doing[step], slice_of(a->why));
-		return false;
-	}
-	if (!mover_awake(m)) {
-		mover_key_done(k);
-		return false;
-	}
+	if (!mover_key_goes_on(k, asked, a, doing[step])) return false;
 	const enum redis_import_result result = step == IMPORT_DUMP
 						    ? redis_batch_read_dump(a->bytes, dump_out)
 						    : redis_import_read(step, a->bytes, NULL);
 	switch (result) {
 	case IMPORT_OK: return true;
-	case IMPORT_ABSENT: {
+	case IMPORT_ABSENT:
 		if (dump_out->given) return true; /* it was deleted: delete it at the target, too */
-		struct key_server *n = k->src;
-		mover_key_done(k);
-		mover_node_refill(n);
+		mover_key_end(k);
 		return false;
-	}
 	case IMPORT_BIG:
 	case IMPORT_UNREADABLE: mover_pieces_begin(k, result, on_copied); return false;
 	case IMPORT_REFUSED:
@@ -72,18 +57,11 @@ static bool key_can_ask(struct mover_key *k, struct key_server *n, const struct 
 
 /* --- moving, deleting ---------------------------------------------------------------------- */
 
-static void key_end(struct mover_key *k)
-{
-	struct key_server *n = k->src;
-	mover_key_done(k);
-	mover_node_refill(n);
-}
-
 /* A key that is not released only costs a proxy one more step, so a failure does not matter. */
 static void on_released(void *ctx, const struct server_answer *a)
 {
 	(void)a;
-	key_end(ctx);
+	mover_key_end(ctx);
 }
 
 static void on_gone(struct mover_key *k)
@@ -103,7 +81,7 @@ static void on_unlinked(void *ctx, const struct server_answer *a)
 		mover_replicas_await(k, k->src, on_gone);
 	} else {
 		m->tally.deleted += did;
-		key_end(k);
+		mover_key_end(k);
 	}
 }
 
@@ -182,19 +160,14 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 		/* No server will need this key here, so it may stay: perhaps another application's.
 		 */
 		n->round.others++;
-		mover_key_done(k);
-		mover_node_refill(n);
-		return;
-	}
-	if (n->round.leftover++ == 0) {
+	} else if (n->round.leftover++ == 0) {
 		struct scratch name = { 0 };
 		scratch_put_printable(&name, mover_key_slice(k), 80);
 		scratch_put(&name, "", 1);
 		free(n->leftover);
 		n->leftover = name.p;
 	}
-	mover_key_done(k);
-	mover_node_refill(n);
+	mover_key_end(k);
 }
 
 static void ask_owner(struct mover_key *k)
