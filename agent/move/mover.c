@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/move/chores/mark_check.h"
-#include "agent/move/mover_eta.h"
+#include "agent/move/mover_report.h"
 #include "agent/move/mover_state.h"
 #include "agent/move/servers/latency.h"
 #include "agent/move/servers/nodes.h"

@@ -11,10 +11,9 @@
 
 /* {kind, state, passes, scanned, found, moved, deleted, bytes, held, left, rate, eta_s, pace,
  * errors, last_error, big_key_count, big_keys: [{server, key, bytes, why}], change_eta_s,
- * servers_spared}, with failure_add_to(): a new reference. `left` and both times are estimates
- * (mover_eta.h), null as long as none can be made. `servers_spared` have clients, and the job takes
- * only a share of their time.
- */
+ * servers_spared}, with failure_add_to(): a new reference. `left` and both times are estimates,
+ * null as long as none can be made. `servers_spared` have clients, and the job takes only a share
+ * of their time. */
 json_t *mover_describe(const struct mover *m);
 
 /* How far a job is. */
@@ -35,5 +34,10 @@ uint64_t mover_keys_only_at(const struct mover *m, const struct server_spec *ser
 /* SCRUB_SOURCES: set the ring names of the sources that have no old copies any more in the object
  * `swept`. A server that cannot list its keys is not among them. */
 void mover_note_swept(const struct mover *m, json_t *swept);
+
+/* For mover.c, about once a second: `seconds` have passed since the last call. */
+void mover_eta_note(struct mover *m, double seconds);
+/* The pace has changed: the past says nothing any more. */
+void mover_eta_forget(struct mover *m);
 
 #endif

@@ -3,9 +3,6 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "agent/move/servers/import.h"
-#include "agent/move/servers/nodes.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/protection.h"
 #include "agent/move/servers/requests.h"
 #include "agent/move/servers/script.h"
@@ -145,17 +142,6 @@ static void look_on_given(void *ctx, const struct server_answer *a)
 	if (!a->why && slice_number(resp_text(a->bytes), &count)) n->given_count = (int64_t)count;
 }
 
-static void look_at_key(struct checkpoint_server *n, const char *command, const char *prefix,
-			bool back, server_answer_fn fn)
-{
-	struct scratch name = { 0 };
-	redis_import_put_name(&name, prefix,
-			      &(struct redis_import){ .mark = n->m->mark, .back = back });
-	server_conn_ask_words(n->node->conn, fn, n,
-			      RESP_WORDS(slice_of(command), scratch_slice(&name)));
-	scratch_fini(&name);
-}
-
 static void look(struct checkpoint_server *n, uint64_t now_us)
 {
 	const uint64_t every_us = n->memory.limit_bytes == 0		  ? LOOK_WITHOUT_LIMIT_US
@@ -167,8 +153,8 @@ static void look(struct checkpoint_server *n, uint64_t now_us)
 	n->is_looking = true;
 	n->looked_us = now_us;
 	server_conn_command(n->node->conn, look_on_info, n, "INFO", "memory");
-	look_at_key(n, "HLEN", REDIS_MOVED_PREFIX, n->m->back, look_on_records);
-	look_at_key(n, "GET", REDIS_ROOM_PREFIX, false, look_on_given);
+	mover_ask_about(n->node, "HLEN", REDIS_MOVED_PREFIX, n->m->back, look_on_records, n);
+	mover_ask_about(n->node, "GET", REDIS_ROOM_PREFIX, false, look_on_given, n);
 }
 
 /* An abort lists each moved key by its tag at the old server, and there is no checkpoint meanwhile.

@@ -4,8 +4,7 @@
  * The job begins no key during a checkpoint. Proxies go on: their records wait for the next one.
  * They also add records while the job is paused, so checkpoints go on then.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a checkpoint ends early if a connection breaks or a server cannot save. The keys then
  *            go on, and the next checkpoint comes some seconds later.
  */

@@ -1,13 +1,15 @@
 /* chore.h - what all chores have in common. ../README.md says how to add a chore.
  *
  * Threads:   the loop's.
- * Ownership: none.
- * Errors:    none.
+ * Ownership: a chore borrows the job. Free it after mover_nodes_close().
+ * Errors:    enum chore_result.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_CHORE_H
 #define TWINRING_AGENT_MOVE_CHORES_CHORE_H
 
-#include "agent/move/servers/job.h"
+#include "agent/move/servers/import.h"
+#include "agent/move/servers/nodes.h"
+#include "agent/move/servers/outcome.h"
 #include "common/base/memory.h"
 
 enum chore_result {

@@ -1,6 +1,5 @@
 #include "agent/move/chores/copying.h"
 
-#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 
 enum { RETRY_US = 200000 };

@@ -2,8 +2,7 @@
  *
  * Otherwise a promotion could bring back keys that the job, or a proxy, had taken from a source.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a wait is repeated until it succeeds.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_COPYING_H

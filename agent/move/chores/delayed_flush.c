@@ -2,8 +2,6 @@
 
 #include <stdio.h>
 
-#include "agent/move/servers/nodes.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/proto/memcached/codec_mc_edit.h"
@@ -39,18 +37,10 @@ struct mover_flush {
 
 /* --- asking -------------------------------------------------------------------------------- */
 
-static void read_stat(struct slice line, const char *start, uint64_t *out)
-{
-	const size_t n = strlen(start);
-	line = slice_trim_newline(line);
-	if (slice_begins(line, slice_of(start)))
-		slice_number((struct slice){ line.p + n, line.n - n }, out);
-}
-
 static void on_settings(void *ctx, const struct server_answer *a)
 {
 	struct flush_facts *f = ctx;
-	if (a->why == NULL && a->more) read_stat(a->bytes, "STAT oldest ", &f->oldest_s);
+	if (a->why == NULL && a->more) slice_number_after(a->bytes, "STAT oldest ", &f->oldest_s);
 }
 
 static void on_stats(void *ctx, const struct server_answer *a)
@@ -59,8 +49,8 @@ static void on_stats(void *ctx, const struct server_answer *a)
 	if (a->why != NULL) {
 		f->step = FLUSH_UNKNOWN;
 	} else if (a->more) {
-		read_stat(a->bytes, "STAT uptime ", &f->uptime_s);
-		read_stat(a->bytes, "STAT time ", &f->date_s);
+		slice_number_after(a->bytes, "STAT uptime ", &f->uptime_s);
+		slice_number_after(a->bytes, "STAT time ", &f->date_s);
 	} else {
 		const uint64_t clock_s = f->uptime_s + CLOCK_START_S;
 		if (f->oldest_s > clock_s && f->oldest_s <= UINT32_MAX)

@@ -11,8 +11,7 @@
  * A server that joins may have a flush that the pool lacks, as from a change that was aborted. That
  * flush is cancelled. A target that restarts while keys move gets the pool's flush again.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    reported through servers/outcome.h.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_DELAYED_FLUSH_H

@@ -4,10 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/move/servers/import.h"
 #include "agent/move/servers/latency.h"
-#include "agent/move/servers/nodes.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/requests.h"
 #include "agent/move/servers/script.h"
 #include "common/base/clock.h"

@@ -8,8 +8,7 @@
  * After an abort there may be copies of keys that have not come back, because the target has lost
  * them. These copies take the place of the keys.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a scan that fails begins anew.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_DROPPING_H

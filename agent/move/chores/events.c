@@ -7,7 +7,6 @@
 #include "agent/move/chores/script_notes.h"
 #include "agent/server/redis_settings.h"
 #include "common/base/log.h"
-#include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/redis_replies.h"
 

@@ -5,8 +5,7 @@
  * mover has set in an earlier change if the pool lacks them now, and nobody else uses the server.
  * Redis does not replicate settings, so each listed replica gets the flags, too.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a refusal and a replica that does not answer are logged, and the job goes on.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_EVENTS_H

@@ -5,7 +5,6 @@
 #include <xxhash.h>
 
 #include "agent/move/chores/script_notes.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/log.h"
 #include "common/proto/redis/redis_replies.h"
 

@@ -7,8 +7,7 @@
  * very code there, and if nobody else uses the server. Any other library that the pool lacks may be
  * an operator's, or one that clients have deleted. The job then fails, and says what to do.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    reported through servers/outcome.h.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_FUNCTIONS_H

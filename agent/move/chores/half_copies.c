@@ -3,9 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/move/servers/import.h"
-#include "agent/move/servers/nodes.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/script.h"
 #include "common/proto/redis/redis_pieces.h"
 #include "common/proto/redis/redis_tags.h"

@@ -4,8 +4,7 @@
  * target: the source has evicted it, or somebody has deleted it there. So the mover lists the half
  * copies of each server now and then, and asks the sources whether they still have the keys.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    none; after a failure the next look tries again.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_HALF_COPIES_H

@@ -1,7 +1,5 @@
 #include "agent/move/chores/late_dumps.h"
 
-#include "agent/move/servers/import.h"
-
 struct late_dumps_server {
 	struct mover_late_dumps *chore;
 	struct mover_job *m;

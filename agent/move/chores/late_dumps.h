@@ -3,8 +3,7 @@
  * A source may have evicted a key whose dump is still on its way, and a delete in DRAIN leaves no
  * record. Without their id, the records refuse that dump.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a request that fails is repeated.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_LATE_DUMPS_H

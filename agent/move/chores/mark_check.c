@@ -1,7 +1,5 @@
 #include "agent/move/chores/mark_check.h"
 
-#include "agent/move/servers/import.h"
-#include "agent/move/servers/nodes.h"
 #include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/redis_tags.h"
 
@@ -46,15 +44,10 @@ static void mark_on_answer(void *ctx, const struct server_answer *a)
 	if (!slice_eq(resp_text(a->bytes), slice_of(n->m->mark))) mover_mark_gone(n);
 }
 
-/* A source of a store that came back without its data has no keys to move: that must not look as if
- * all were moved. */
-static void check_mark(struct mover_node *n)
-{
-	server_conn_command(n->conn, mark_on_answer, n, "GET", REDIS_EPOCH_KEY);
-}
-
 void mover_mark_check(struct mover_node *n)
 {
 	if (n->m->kind == MOVER_SCRUB_TARGETS && n->m->mark[0]) forget_moved(n);
-	if (n->m->kind == MOVER_MOVE && n->m->storage && mover_node_is_listed(n)) check_mark(n);
+	/* A source that came back without its data must not look as if all its keys had moved. */
+	if (n->m->kind == MOVER_MOVE && n->m->storage && mover_node_is_listed(n))
+		server_conn_command(n->conn, mark_on_answer, n, "GET", REDIS_EPOCH_KEY);
 }

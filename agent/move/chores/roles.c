@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "agent/move/chores/script_notes.h"
-#include "agent/move/servers/nodes.h"
 #include "common/proto/redis/redis_replies.h"
 
 struct roles_server {

@@ -9,8 +9,7 @@
  * If no server has a note, nobody knows which one was restarted. The new servers then get what they
  * lack, and nothing is taken away.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    reported through servers/outcome.h.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_ROLES_H

@@ -3,8 +3,7 @@
  * Such a server would refuse its clients' writes. So the job stops when one stays nearly full, and
  * the coordinator gives up the keys that are left.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a server that does not tell its memory counts as one with room.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_ROOM_H

@@ -1,7 +1,5 @@
 #include "agent/move/chores/saving.h"
 
-#include "agent/move/servers/import.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -254,17 +252,6 @@ static void save_ask(struct saving_server *n, const char *line)
 	server_conn_ask(n->node->conn, SERVER_RESP, slice_of(line), save_on_answer, n);
 }
 
-static void save_ask_got(struct saving_server *n)
-{
-	struct redis_import im = mover_import(n->m);
-	struct scratch name = { 0 };
-	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
-	n->save_asked = true;
-	server_conn_ask_words(n->node->conn, save_on_answer, n,
-			      RESP_WORDS(SLICE("HLEN"), scratch_slice(&name)));
-	scratch_fini(&name);
-}
-
 static void save_go_on(struct saving_server *n)
 {
 	switch (n->save) {
@@ -272,7 +259,10 @@ static void save_go_on(struct saving_server *n)
 		if (n->m->kind == MOVER_MOVE) check_run(n);
 		else n->save = SAVE_HOW;
 		break;
-	case SAVE_GOT: save_ask_got(n); break;
+	case SAVE_GOT:
+		n->save_asked = true;
+		mover_ask_about(n->node, "HLEN", REDIS_MOVED_PREFIX, n->m->back, save_on_answer, n);
+		break;
 	case SAVE_HOW:
 	case SAVE_WAIT: save_ask(n, "INFO persistence\r\n"); break;
 	case SAVE_SYNC: n->save = SAVE_DONE; break;

@@ -1,7 +1,6 @@
 /* saving.h - Redis servers write to disk what the job has done there.
  *
- * Threads:   the loop's.
- * Ownership: the chore borrows the job. Free it after mover_nodes_close().
+ * Threads, ownership: as chore.h.
  * Errors:    a snapshot that fails is tried again. A restart of a target ends the job.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_SAVING_H

@@ -1,7 +1,6 @@
 #include "agent/move/keys/batch.h"
 
 #include "agent/move/servers/import.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/script.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"

@@ -22,8 +22,7 @@ bool mover_clock_stamp(struct mover_key *k, void (*read_again)(struct mover_key 
 	}
 	k->read_again = read_again;
 	k->time_asked_us = now_us;
-	if (n->node->sink && server_conn_up(n->node->sink))
+	if (mover_key_can_ask(k, n, n->node->sink))
 		server_conn_command(n->node->sink, on_time, k, "TIME");
-	else mover_key_failed(k, n, "connection", SLICE("not connected"));
 	return false;
 }

@@ -1,8 +1,6 @@
 /* clock.h - tell the target of a key when its lifetime was read: see redis_clock.h.
  *
- * Threads:   the loop's.
- * Ownership: the pipeline owns all state (pipeline_state.h).
- * Errors:    reported through servers/outcome.h.
+ * Threads, ownership, errors: as pipeline_state.h.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_CLOCK_H
 #define TWINRING_AGENT_MOVE_KEYS_CLOCK_H

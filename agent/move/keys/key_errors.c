@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/move/servers/outcome.h"
-
 /* Two servers have the same name while one replaces the other, so errors have the address too. */
 static void put_address(struct scratch *out, const struct mover_node *n)
 {

@@ -1,7 +1,6 @@
 #include "agent/move/keys/key_replicas.h"
 
 #include "agent/move/keys/pass.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/protection.h"
 #include "common/base/list.h"
 

@@ -1,8 +1,6 @@
 /* left.h - how many keys a job has left.
  *
- * Threads:   the loop's.
- * Ownership: the pipeline owns all state (pipeline_state.h).
- * Errors:    reported through servers/outcome.h.
+ * Threads, ownership, errors: as pipeline_state.h.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_LEFT_H
 #define TWINRING_AGENT_MOVE_KEYS_LEFT_H

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent/move/keys/pass.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/log.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/memcached/codec_mc_edit.h"

@@ -7,7 +7,6 @@
 #include "agent/move/keys/mc_binary.h"
 #include "agent/move/keys/mc_list.h"
 #include "agent/move/keys/pass.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
@@ -246,10 +245,7 @@ static void on_lease(void *ctx, const struct server_answer *a)
 
 static void promote(struct mover_key *k)
 {
-	if (!k->dst->node->sink || !server_conn_up(k->dst->node->sink)) {
-		mover_key_failed(k, k->dst, "connection", SLICE("not connected"));
-		return;
-	}
+	if (!mover_key_can_ask(k, k->dst, k->dst->node->sink)) return;
 	key_ask(k, (struct mc_key_request){ k->dst->node->sink, "mg", .fn = on_lease }, " t c N%d",
 		MOVER_LEASE_S);
 }

@@ -1,8 +1,7 @@
 /* mc_list.h - lists the keys of a memcached server.
  *
- * Threads:   the loop's.
- * Ownership: the pipeline owns all state (pipeline_state.h).
- * Errors:    a list that fails is made again.
+ * Threads, ownership: as pipeline_state.h.
+ * Errors: a list that fails is made again.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_MC_LIST_H
 #define TWINRING_AGENT_MOVE_KEYS_MC_LIST_H

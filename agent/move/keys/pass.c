@@ -6,7 +6,6 @@
 #include "agent/move/keys/key_errors.h"
 #include "agent/move/keys/left.h"
 #include "agent/move/servers/latency.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
 #include "common/base/memory.h"
@@ -220,6 +219,13 @@ bool mover_key_goes_on(struct mover_key *k, struct key_server *asked, const stru
 	if (a->why) mover_key_failed(k, asked, what, slice_of(a->why));
 	else if (!mover_awake(k->src->m)) mover_key_done(k);
 	else return true;
+	return false;
+}
+
+bool mover_key_can_ask(struct mover_key *k, struct key_server *n, const struct server_conn *c)
+{
+	if (c && server_conn_up(c)) return true;
+	mover_key_failed(k, n, "connection", SLICE("not connected"));
 	return false;
 }
 

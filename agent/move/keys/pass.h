@@ -1,9 +1,7 @@
 /* pass.h - a pass over one server: its keys wait in the spool, and are worked on at the
  * allowed pace.
  *
- * Threads:   the loop's.
- * Ownership: the pipeline owns all state (pipeline_state.h).
- * Errors:    reported through servers/outcome.h.
+ * Threads, ownership, errors: as pipeline_state.h.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_PASS_H
 #define TWINRING_AGENT_MOVE_KEYS_PASS_H
@@ -29,6 +27,8 @@ void mover_key_end(struct mover_key *k);
 /* First in each callback of a key. True: the next step may follow. Else `k` is gone. */
 bool mover_key_goes_on(struct mover_key *k, struct key_server *asked, const struct server_answer *a,
 		       const char *what);
+/* `c` is a connection of `n`, or NULL. False: it is not up, and `k` is gone. */
+bool mover_key_can_ask(struct mover_key *k, struct key_server *n, const struct server_conn *c);
 /* Try the key again after a while. `k` is gone. */
 void mover_key_again(struct mover_key *k);
 /* List more keys, if the spool is low and that is allowed. */

@@ -5,7 +5,6 @@
 #include "agent/move/keys/pass.h"
 #include "agent/move/servers/import.h"
 #include "agent/move/servers/latency.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/script.h"
 #include "common/base/clock.h"
 #include "common/proto/redis/redis_pieces.h"

@@ -8,7 +8,6 @@
 #include "agent/move/keys/left.h"
 #include "agent/move/keys/pass.h"
 #include "agent/move/keys/spool.h"
-#include "agent/move/servers/outcome.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"

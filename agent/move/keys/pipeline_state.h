@@ -5,14 +5,15 @@
  * the next pass.
  *
  * Threads:   the loop's.
- * Ownership: pipeline.c makes and frees it.
- * Errors:    none.
+ * Ownership: pipeline.c makes and frees all state.
+ * Errors:    reported through servers/outcome.h.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_PIPELINE_STATE_H
 #define TWINRING_AGENT_MOVE_KEYS_PIPELINE_STATE_H
 
 #include "agent/move/keys/spool.h"
 #include "agent/move/servers/nodes.h"
+#include "agent/move/servers/outcome.h"
 #include "agent/move/servers/requests.h"
 
 enum {

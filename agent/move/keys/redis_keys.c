@@ -1,4 +1,5 @@
-/* redis_keys.c - the steps that move or delete one Redis key. */
+/* redis_keys.c - the steps that move or delete one Redis key, as a proxy does it.
+ * common/proto/redis/redis_import.h says why nothing can come twice or too late. */
 #include <stdlib.h>
 
 #include "agent/move/keys/batch.h"
@@ -7,14 +8,11 @@
 #include "agent/move/keys/pass.h"
 #include "agent/move/keys/pieces.h"
 #include "agent/move/keys/redis_list.h"
-#include "agent/move/keys/strays.h"
 #include "agent/move/servers/import.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/mutation.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_pieces.h"
-
-/* A key is imported as a proxy does it, or deleted. common/proto/redis/redis_import.h says what
- * each script does, and why nothing can come twice or too late. */
+#include "common/proto/redis/redis_replies.h"
 
 /* --- answers about one key ----------------------------------------------------------------- */
 
@@ -45,13 +43,6 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 	case IMPORT_FAILED: break;
 	}
 	mover_key_failed(k, asked, doing[step], a->bytes);
-	return false;
-}
-
-static bool key_can_ask(struct mover_key *k, struct key_server *n, const struct server_conn *c)
-{
-	if (c && server_conn_up(c)) return true;
-	mover_key_failed(k, n, "connection", SLICE("not connected"));
 	return false;
 }
 
@@ -92,7 +83,7 @@ static void unlink_key(struct mover_key *k)
 
 static void on_safe(struct mover_key *k)
 {
-	if (key_can_ask(k, k->src, k->src->node->conn)) unlink_key(k);
+	if (mover_key_can_ask(k, k->src, k->src->node->conn)) unlink_key(k);
 }
 
 static void on_copied(struct mover_key *k)
@@ -130,7 +121,7 @@ static void on_dumped(void *ctx, const struct server_answer *a)
 	uint64_t read_ms = 0;
 	if (!redis_key_goes_on(k, a, IMPORT_DUMP, k->src, &dump)) return;
 	keep_first_usage(k, &dump);
-	if (!key_can_ask(k, k->dst, k->dst->node->sink)) return;
+	if (!mover_key_can_ask(k, k->dst, k->dst->node->sink)) return;
 	if (dump.left_ms >= 0 && !mover_clock_stamp(k, redis_work, &read_ms)) return;
 	mover_key_hold(k, dump.value.n);
 	redis_batch_put_value(&k->value, &dump, read_ms);
@@ -153,7 +144,7 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 		return;
 	}
 	if (there || n->discard_leftovers) {
-		if (key_can_ask(k, n, n->node->conn)) unlink_key(k);
+		if (mover_key_can_ask(k, n, n->node->conn)) unlink_key(k);
 		return;
 	}
 	if (k->dst != n) {
@@ -172,16 +163,52 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 
 static void ask_owner(struct mover_key *k)
 {
-	if (!key_can_ask(k, k->owner, k->owner->node->conn)) return;
+	if (!mover_key_can_ask(k, k->owner, k->owner->node->conn)) return;
 	server_conn_ask_words(k->owner->node->conn, owner_on_answer, k,
 			      RESP_WORDS(SLICE("EXISTS"), mover_key_slice(k)));
+}
+
+/* The transition is over, and its marks are gone: an old copy at a cache is deleted without one.
+ * Should the request arrive after the server has become the key's owner again, that costs a miss.
+ */
+static void stray_on_unlinked(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	struct key_server *n = k->src;
+	int64_t deleted;
+	if (a->why || !resp_integer(a->bytes, &deleted)) {
+		mover_key_failed(k, n, "UNLINK", a->why ? slice_of(a->why) : a->bytes);
+		return;
+	}
+	n->m->tally.deleted += deleted > 0;
+	mover_key_done(k);
+	if (mover_awake(n->m)) mover_node_refill(n);
+}
+
+/* The script only hides the deletion from subscribers, so a server without scripts can do without.
+ */
+static void stray_on_script(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (a->why || !redis_refuses_command(a->bytes) || !mover_awake(k->src->m))
+		stray_on_unlinked(k, a);
+	else
+		server_conn_ask_words(k->src->node->conn, stray_on_unlinked, k,
+				      RESP_WORDS(SLICE("UNLINK"), mover_key_slice(k)));
+}
+
+static void stray_unlink(struct mover_key *k)
+{
+	server_conn_ask_words(
+	    k->src->node->conn, stray_on_script, k,
+	    RESP_WORDS(SLICE("EVAL"), slice_of(lua_stray_unlink), SLICE("1"), mover_key_slice(k)));
 }
 
 static void redis_work(struct mover_key *k)
 {
 	struct mover_job *m = k->src->m;
 	if (m->strays) {
-		mover_stray_unlink(k);
+		stray_unlink(k);
 		return;
 	}
 	if (m->kind == MOVER_SCRUB_TARGETS && m->storage && !MUTATED(SCRUBBLIND)) {
@@ -193,7 +220,7 @@ static void redis_work(struct mover_key *k)
 		return;
 	}
 	k->records_id = redis_import_records_id(m->storage, k->dst->records_id);
-	if (!mover_replicas_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->node->sink))
+	if (!mover_replicas_park(k, redis_work) && mover_key_can_ask(k, k->dst, k->dst->node->sink))
 		mover_batch_add(k, BATCH_DUMP, on_dumped);
 }
 

@@ -5,7 +5,6 @@
 #include "agent/move/keys/pass.h"
 #include "agent/move/servers/import.h"
 #include "agent/move/servers/latency.h"
-#include "agent/move/servers/outcome.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/redis_tags.h"
@@ -115,22 +114,14 @@ static void kept_on_answer(void *ctx, const struct server_answer *a)
 	scratch_fini(&marks);
 }
 
-/* Ask under which marks it keeps copies. The answer comes before that to the first SCAN. */
-static void ask_kept(struct key_server *n)
-{
-	struct redis_import im = mover_import(n->m);
-	struct scratch name = { 0 };
-	redis_import_put_name(&name, REDIS_KEPT_PREFIX, &im);
-	server_conn_ask_words(n->node->conn, kept_on_answer, n,
-			      RESP_WORDS(SLICE("SMEMBERS"), scratch_slice(&name)));
-	scratch_fini(&name);
-}
-
+/* The marks under which it keeps copies are known before the first SCAN is answered. */
 void redis_list(struct key_server *n)
 {
 	n->redis.cursor = n->redis.at_us = 0;
 	server_conn_command(n->node->conn, size_on_answer, n, "DBSIZE");
-	if (mover_import(n->m).keep) ask_kept(n);
+	if (mover_import(n->m).keep)
+		mover_ask_about(n->node, "SMEMBERS", REDIS_KEPT_PREFIX, n->m->back, kept_on_answer,
+				n);
 	redis_more(n);
 }
 

@@ -5,9 +5,8 @@
  * moved. A server that was restarted may have other cursors: with a new connection the scan begins
  * again.
  *
- * Threads:   the loop's.
- * Ownership: the pipeline owns all state (pipeline_state.h).
- * Errors:    a list that fails is made again.
+ * Threads, ownership: as pipeline_state.h.
+ * Errors: a list that fails is made again.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_REDIS_LIST_H
 #define TWINRING_AGENT_MOVE_KEYS_REDIS_LIST_H

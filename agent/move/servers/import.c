@@ -21,6 +21,17 @@ void mover_mark_gone(struct mover_node *n)
 				 n->m->mark));
 }
 
+void mover_ask_about(struct mover_node *n, const char *command, const char *prefix, bool back,
+		     server_answer_fn fn, void *ctx)
+{
+	struct scratch name = { 0 };
+	redis_import_put_name(&name, prefix,
+			      &(struct redis_import){ .mark = n->m->mark, .back = back });
+	server_conn_ask_words(n->conn, fn, ctx,
+			      RESP_WORDS(slice_of(command), scratch_slice(&name)));
+	scratch_fini(&name);
+}
+
 static void on_unlisted(void *ctx, const struct server_answer *a)
 {
 	(void)ctx, (void)a;

@@ -5,8 +5,7 @@
  * it also slows down while PINGs take longer than limits.latency_max_ms. With a limit of 0 the job
  * does neither. A server that does not say how much it reads counts as having clients.
  *
- * Threads:   the loop's.
- * Ownership: the job owns all state (job.h).
+ * Threads, ownership: as job.h.
  * Errors:    none; the job's other connections report a server that fails.
  */
 #ifndef TWINRING_AGENT_MOVE_SERVERS_LATENCY_H

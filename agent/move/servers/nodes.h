@@ -1,8 +1,6 @@
 /* nodes.h - the servers of both rings: owners of keys, and connections.
  *
- * Threads:   the loop's.
- * Ownership: the job owns all state (job.h).
- * Errors:    reported through outcome.h.
+ * Threads, ownership, errors: as job.h.
  */
 #ifndef TWINRING_AGENT_MOVE_SERVERS_NODES_H
 #define TWINRING_AGENT_MOVE_SERVERS_NODES_H

@@ -1,7 +1,6 @@
 /* outcome.h - records how a job goes: its end and its errors.
  *
- * Threads:   the loop's.
- * Ownership: the job owns all state (job.h).
+ * Threads, ownership: as job.h.
  * Errors:    none of its own.
  */
 #ifndef TWINRING_AGENT_MOVE_SERVERS_OUTCOME_H

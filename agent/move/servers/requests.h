@@ -5,8 +5,7 @@
  * a pause after each. A distant server gets several at once: the network would take most of the
  * job's time. A server without clients gets long requests, which cost less CPU time for each key.
  *
- * Threads:   the loop's.
- * Ownership: the job owns all state (job.h).
+ * Threads, ownership: as job.h.
  * Errors:    none.
  */
 #ifndef TWINRING_AGENT_MOVE_SERVERS_REQUESTS_H
