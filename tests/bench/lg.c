@@ -23,6 +23,7 @@ struct options {
 	enum lg_mode mode;
 	const char *workload, *key_list;
 	uint32_t connections;
+	uint64_t seed;
 	double zipf_exponent;
 	struct lg_addr addrs[ADDRS_MAX];
 	uint32_t addr_count;
@@ -47,6 +48,7 @@ static const char usage[] =
     "  --keys N --value-size BYTES  default 10000 and 32 (16 at least)\n"
     "  --key-list FILE              only these of the numbers below --keys, one per line\n"
     "  --zipf EXPONENT              choose keys by Zipf's distribution, not evenly\n"
+    "  --seed N                     another number gives other keys\n"
     "  --once                       ask for the keys in order; end at the last key at the latest\n"
     "  --keys-per N                 keys in one mget or mset, default 10\n"
     "  --rate R                     requests/s over all connections, open loop\n"
@@ -167,6 +169,7 @@ enum {
 	OPT_ZIPF,
 	OPT_ONCE,
 	OPT_WRITES,
+	OPT_SEED,
 	OPT_PAUSE,
 	OPT_RATE,
 	OPT_PRELOAD,
@@ -195,6 +198,7 @@ static const struct option long_options[] = {
 	{ "zipf", required_argument, NULL, OPT_ZIPF },
 	{ "once", no_argument, NULL, OPT_ONCE },
 	{ "writes", required_argument, NULL, OPT_WRITES },
+	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "pause", no_argument, NULL, OPT_PAUSE },
 	{ "rate", required_argument, NULL, OPT_RATE },
 	{ "preload", no_argument, NULL, OPT_PRELOAD },
@@ -243,6 +247,7 @@ static void parse_option(struct options *o, int option, char *arg)
 		o->zipf_exponent = number("--zipf", arg, 0, 10);
 		break;
 	case OPT_ONCE: p->keys = LG_KEYS_IN_ORDER; break;
+	case OPT_SEED: o->seed = (uint64_t)number("--seed", arg, 0, 1e9); break;
 	case OPT_WRITES: p->write_share = number("--writes", arg, 0, 1); break;
 	case OPT_PAUSE: p->before_window = pause_before_window; break;
 	case OPT_RATE: p->rate = number("--rate", arg, 1, 1e7); break;
@@ -339,6 +344,7 @@ static void open_loop(struct lg_loop *l, const struct options *o, const struct l
 {
 	if (lg_loop_open(l, &o->work, addrs, addr_count, count, o->phase.depth) < 0)
 		die("connect", strerror(errno));
+	l->rng += o->seed;
 }
 
 static int run_load(const struct options *o, struct lg_loop *l, struct lg_result *r)

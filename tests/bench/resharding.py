@@ -23,7 +23,11 @@ LOADS = [(workload, depth) for depth in (1, 16) for workload in ("get", "set")]
 # Name, options of the load generator, and keys of a request. Writes move keys, so they are last.
 SERVER_LOADS = [("GET", ("--workload", "get"), 1),
                 ("MGET of 20", ("--workload", "mget", "--keys-per", "20"), 20),
-                ("10 % writes", ("--workload", "mix"), 1)]
+                ("MGET of 100", ("--workload", "mget", "--keys-per", "100"), 100),
+                ("10 % writes", ("--workload", "mix"), 1),
+                ("50 % writes", ("--workload", "get", "--writes", "0.5"), 1)]
+# The most that a source of `expand` may need, as a multiple of its CPU at rest.
+SOURCE_BOUNDS = {"GET": 1.5, "MGET of 20": 1.5, "10 % writes": 1.3, "50 % writes": 1.6}
 Row = dict[str, Any]
 
 
@@ -152,21 +156,22 @@ def busy(build: Path, keys: int, seconds: float) -> Row:
 
 
 def cpu_of_loads(pool: Twinring) -> list[tuple[list[float], int]]:
-    """For each load: every server's CPU time for a request, and the keys that the new server has
-    afterwards. All loads together name less than a tenth of the keys."""
+    """For each load: the CPU time for a request of every server and of the proxy, and the keys that
+    the new server has afterwards. All loads together write less than a fiftieth of the keys."""
     found = []
-    for _, options, keys_per_request in SERVER_LOADS:
-        requests = max(1, pool.key_count // 32 // keys_per_request)
-        before = [cpu_seconds(s.pid) for s in pool.servers]
-        pool.load(*options, "--warmup", "0", "--requests", str(requests))
-        found.append(([(cpu_seconds(s.pid) - was) * 1e6 / requests
-                       for s, was in zip(pool.servers, before)], pool.servers[-1].keys()))
+    pids = [*(s.pid for s in pool.servers), pool.proxy]
+    for seed, (_, options, keys_per_request) in enumerate(SERVER_LOADS):
+        requests = max(1, pool.key_count // 32 // min(keys_per_request, 20))
+        before = [cpu_seconds(pid) for pid in pids]
+        pool.load(*options, "--warmup", "0", "--requests", str(requests), "--seed", str(seed))
+        found.append(([(cpu_seconds(pid) - was) * 1e6 / requests
+                       for pid, was in zip(pids, before)], pool.servers[-1].keys()))
     return found
 
 
-def servers(build: Path, keys: int, change: str) -> list[Row]:
-    """The CPU time of a store's servers for the same requests: at rest, and at the start of dual
-    with the mover paused."""
+def servers_once(build: Path, keys: int, change: str) -> list[dict[str, float]]:
+    """The CPU time of a store's servers and proxy for the same requests: at rest, and at the start
+    of dual with the mover paused."""
     with processes() as procs:
         pool = Twinring(procs, build, "redis", keys)
         sources = OLD_SERVERS if change == "expand" else 1
@@ -177,12 +182,20 @@ def servers(build: Path, keys: int, change: str) -> list[Row]:
         wait_until(lambda: pool.transition().get("phase") == "dual", PATIENCE_S, "keys to move")
         pool.pause()
         rows = []
-        for i, (used_us, moved) in enumerate(cpu_of_loads(pool)):
+        for i, ((*used_us, target_us, proxy_us), moved) in enumerate(cpu_of_loads(pool)):
             rest_us = statistics.median(statistics.mean(r[i][0][:sources]) for r in rounds)
-            rows.append({"change": change, "load": SERVER_LOADS[i][0], "rest_us": rest_us,
-                         "source": statistics.mean(used_us[:sources]) / rest_us,
-                         "target": used_us[-1] / rest_us, "moved_part": moved / moving})
+            rows.append({"rest_us": rest_us, "source": statistics.mean(used_us[:sources]) / rest_us,
+                         "target": target_us / rest_us, "moved_part": moved / moving,
+                         "proxy": proxy_us / statistics.median(r[i][0][-1] for r in rounds)})
         return rows
+
+
+def servers(build: Path, keys: int, change: str) -> list[Row]:
+    """Medians of three runs."""
+    runs = [servers_once(build, keys, change) for _ in range(3)]
+    return [{"change": change, "load": load[0],
+             **{name: statistics.median(row[name] for row in rows) for name in rows[0]}}
+            for load, rows in zip(SERVER_LOADS, zip(*runs))]
 
 
 def print_table(columns: dict[str, str], rows: list[Row]) -> None:
@@ -221,8 +234,12 @@ def targets(result: dict[str, list[Row]], small: int, large: int) -> list[Row]:
                 found.append((f"{part}, large / small: {name}", ratio, "at most", most))
     found += [(f"{row['load']}: nine tenths moved / at rest", row["ratio"], "at least", 0.8)
               for row in result["clients"]]
-    found += [(f"{row['load']}: a source's CPU as dual begins / at rest", row["source"],
-               "at most", 1.5) for row in result["servers"] if row["change"] == "expand"]
+    expand = {row["load"]: row for row in result["servers"] if row["change"] == "expand"}
+    found += [(f"{load}: a source's CPU as dual begins / at rest", expand[load]["source"],
+               "at most", most) for load, most in SOURCE_BOUNDS.items() if expand]
+    if expand:
+        found.append(("MGET of 100: the proxy's CPU as dual begins / at rest",
+                      expand["MGET of 100"]["proxy"], "at most", 2.0))
     return [{"what": what, "value": value, "target": f"{side} {bound}",
              "met": "yes" if (value <= bound if side == "at most" else value >= bound) else "NO"}
             for what, value, side, bound in found]
@@ -244,7 +261,7 @@ def report(result: dict[str, list[Row]], sizes: list[int]) -> None:
     print_table({"change": "as dual begins", "load": "requests",
                  "rest_us": "a source at rest, µs of CPU for each request to the pool",
                  "source": "a source / that", "target": "the new server / that",
-                 "moved_part": "part moved"}, result["servers"])
+                 "proxy": "the proxy / at rest", "moved_part": "part moved"}, result["servers"])
     print_table({"what": "target", "value": "measured", "target": "wanted", "met": "met"},
                 targets(result, sizes[0], sizes[-1]))
 
