@@ -1,0 +1,73 @@
+/* The screens read the parts of a decision. They read its words only if an older release wrote it.
+ */
+#include <check.h>
+
+#include "agent/store/old_words.h"
+#include "agent/view/decision_text.h"
+
+/* `why` is the sentence of 0.4.0. */
+static const struct {
+	const char *what, *why, *parts, *text;
+} decisions[] = {
+	{ "applied", "3 servers, ring 0a1b, epoch 2", "{\"summary\": \"3 servers\"}",
+	  "spec applied: 3 servers" },
+	{ "applied", "1 servers, ring 0a1b, epoch 12; one is out",
+	  "{\"summary\": \"1 server\", \"remark\": \"; one is out\"}",
+	  "spec applied: 1 server; one is out" },
+	{ "transition begun", "+ s4; ring 0a1b to 2c3d, epoch 2", "{\"summary\": \"+ s4\"}",
+	  "transition begun: + s4" },
+	{ "put back", "the spec was deleted: epoch 4", "{\"summary\": \"the spec was deleted\"}",
+	  "put back: the spec was deleted" },
+	{ "step", "dual > dual: a new mark",
+	  "{\"from\": \"dual\", \"to\": \"dual\", \"remark\": \"a new mark\"}",
+	  "transition: a new mark" },
+	{ "step", "drain-r > stable: on the way back",
+	  "{\"from\": \"drain-r\", \"to\": \"stable\"}",
+	  "transition: the old servers have all keys" },
+};
+
+static void text_is(json_t *entry, const char *text)
+{
+	decision_add_text(entry);
+	ck_assert_str_eq(json_string_value(json_object_get(entry, "text")), text);
+	json_decref(entry);
+}
+
+START_TEST(other_words_change_no_screen)
+{
+	text_is(json_pack("{s:s, s:s, s:o}", "what", decisions[_i].what, "why", "any other words",
+			  "parts", json_loads(decisions[_i].parts, 0, NULL)),
+		decisions[_i].text);
+}
+END_TEST
+
+START_TEST(an_entry_of_an_older_release_reads_the_same)
+{
+	text_is(json_pack("{s:s, s:s}", "what", decisions[_i].what, "why", decisions[_i].why),
+		decisions[_i].text);
+}
+END_TEST
+
+START_TEST(a_sentence_of_another_form_stays_as_it_is)
+{
+	text_is(json_pack("{s:s, s:s}", "what", "step", "why", "a: b > c"), "step: a: b > c");
+	ck_assert_str_eq(old_words_ejection_reason("2 of 3 nannies and 4 agents: a: b"), "a: b");
+	ck_assert_str_eq(old_words_ejection_reason("no replica: timeout"), "no replica: timeout");
+}
+END_TEST
+
+int main(void)
+{
+	const int count = (int)(sizeof(decisions) / sizeof(decisions[0]));
+	Suite *s = suite_create("decision_text");
+	TCase *t = tcase_create("decision_text");
+	tcase_add_loop_test(t, other_words_change_no_screen, 0, count);
+	tcase_add_loop_test(t, an_entry_of_an_older_release_reads_the_same, 0, count);
+	tcase_add_test(t, a_sentence_of_another_form_stays_as_it_is);
+	suite_add_tcase(s, t);
+	SRunner *r = srunner_create(s);
+	srunner_run_all(r, CK_ENV);
+	const int failed = srunner_ntests_failed(r);
+	srunner_free(r);
+	return failed != 0;
+}
