@@ -184,6 +184,7 @@ struct request {
 	bool met_silence : 1;	    /* it has failed after its server had fallen silent */
 	bool skips_gutter : 1;	    /* it is for copies, or does a kept delete */
 	bool stands_for_client : 1; /* a flow has sent it, and it is the client's command */
+	bool is_group : 1; /* an MGET that is, or was, a group of moving keys: read_run.h */
 
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */

@@ -8,25 +8,31 @@
 #include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/dual_mc.h"
 #include "proxy/routes/moving/dual_redis.h"
+#include "proxy/routes/moving/read_run.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/moving/flow.h"
 #include "proxy/routes/pool.h"
 
-/* Stands for the keys that stay at one server, of a request that is split in its client's order. */
-struct staying_route {
+enum { GROUPS_MAX = 32 };
+
+/* Stands for one part of a request that is split in its client's order. */
+struct part_route {
 	struct route base;
 	const struct route *dual;
 };
 
 struct dual_route {
 	struct route base;
-	struct route *plain;	       /* by the ring as it is; owned */
-	struct route *next;	       /* by the ring to come; owned  */
-	struct route moving;	       /* stands for keys that move; asks the one above */
-	struct route in_order;	       /* splits a request so that no part goes past the flows */
-	struct staying_route *staying; /* [servers of both rings]; owned */
-	bool changes_tags;	       /* redis_tags_change() */
-	bool one_point;		       /* both rings hash a key alike                   */
+	struct route *plain;	    /* by the ring as it is; owned */
+	struct route *next;	    /* by the ring to come; owned  */
+	struct route moving;	    /* stands for keys that move; asks the one above */
+	struct route in_order;	    /* splits a request so that no part goes past the flows */
+	struct part_route *staying; /* for keys that stay; [servers of both rings]; owned */
+	struct route in_groups;	    /* as `in_order`, for an MGET with groups: read_run.h */
+	struct part_route groups[GROUPS_MAX];
+	bool takes_groups;     /* all keys are in DUAL, and no server is out */
+	bool changes_tags;     /* redis_tags_change() */
+	bool one_point;	       /* both rings hash a key alike                   */
 	struct ring *whole[2]; /* both rings without their ejections; owned. NULL: it has none */
 	uint64_t *next_boxes;  /* [servers of pool->next] */
 	uint64_t boxes[];      /* [servers]: equal numbers are the same box: see box_number() */
@@ -259,12 +265,15 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 	const struct dual_route *d = (const struct dual_route *)r;
 	struct core *core = req->view->core;
 	if (r->pool->codec->protocol == PROTOCOL_REDIS) {
-		if (dual_redis_send_keys(r, req, cmd)) return true;
+		const bool has_groups = d->takes_groups && cmd->key_count > 1 &&
+					read_run_takes_groups(r->pool, req) &&
+					!core_is_fenced(core, r->pool->spec->transition);
+		if (!has_groups && dual_redis_send_keys(r, req, cmd)) return true;
 		if (cmd->info->route != OP_SPLIT) return false;
 		/* Key by key, they wait for the keys of their tags. */
 		if (dual_redis_is_retagged(r->pool, req)) multi_send(core, &d->moving, req, cmd);
 		else if (flow_is_ahead(core, req) || dual_has_moving_key(r, core, cmd))
-			multi_send(core, &d->in_order, req, cmd);
+			multi_send(core, has_groups ? &d->in_groups : &d->in_order, req, cmd);
 		else return false;
 		return true;
 	}
@@ -387,7 +396,7 @@ static const struct route_ops moving_route = {
 
 static void staying_send(const struct route *r, struct request *req)
 {
-	const struct route *dual = ((const struct staying_route *)r)->dual;
+	const struct route *dual = ((const struct part_route *)r)->dual;
 	const bool has_commands =
 	    req->info == &resp_command_at(RESP_TRANSACTION_PARTS)->op && req->key_count > 1;
 	if (!has_commands || !dual_redis_send_together(dual, req)) dual_send(dual, req);
@@ -440,6 +449,63 @@ static void in_order_locate_keys(const struct route *r, const struct command *cm
 static const struct route_ops in_order_ops = { .name = "InOrderRoute",
 					       .locate_keys = in_order_locate_keys };
 
+/* --- an MGET whose moving keys form groups ------------------------------------------------- */
+
+static void group_send(const struct route *r, struct request *req)
+{
+	const struct route *dual = ((const struct part_route *)r)->dual;
+	struct dual_way way;
+	if (req->key_count > 1 && dual_way_of(dual, req->view, req->key, &way))
+		dual_redis_send_group(&way, req);
+	else dual_send(dual, req);
+}
+
+static const struct route_ops group_ops = { .name = "GroupRoute", .send = group_send };
+
+/* The keys of a source that is down stay apart: those that have moved need not fail. */
+static void in_groups_locate_keys(const struct route *r, const struct command *cmd,
+				  const struct snapshot_view *view, const struct route **out)
+{
+	const struct dual_route *d =
+	    (const struct dual_route *)((const char *)r - offsetof(struct dual_route, in_groups));
+	struct owners groups[GROUPS_MAX];
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		const struct owners o =
+		    dual_owners(&d->base, command_key(cmd, i), &view->core->rng);
+		if (!o.moves) {
+			out[i] = o.old == RING_NONE ? d->plain : &d->staying[o.old].base;
+			continue;
+		}
+		uint32_t at = 0;
+		while (at < count && (groups[at].old != o.old || groups[at].new != o.new)) at++;
+		if (at == count && count < GROUPS_MAX &&
+		    view->dests[r->pool->dest_base + o.old]->state == DEST_READY)
+			groups[count++] = o;
+		out[i] = at < count ? &d->groups[at].base : &d->moving;
+	}
+}
+
+static const struct route_ops in_groups_ops = { .name = "InGroupsRoute",
+						.locate_keys = in_groups_locate_keys };
+
+static bool has_ejected_server(const struct pool_spec *spec)
+{
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (spec->servers[i].ejected) return true;
+	return false;
+}
+
+/* With `distribution: random` a key has other servers each time it is looked up. */
+static bool may_take_groups(const struct server_pool *pool)
+{
+	const struct transition_rules *rules = &pool->spec->transition->rules;
+	return rules->phases[0] == PHASE_DUAL && transition_is_whole(rules) &&
+	       rules->mark != NULL && rules->lost_count == 0 && !has_ejected_server(pool->spec) &&
+	       !has_ejected_server(pool->next->spec) && pool->spec->distribution != RING_RANDOM &&
+	       pool->next->spec->distribution != RING_RANDOM;
+}
+
 /* --- what others ask ----------------------------------------------------------------------- */
 
 bool dual_way_at(const struct route *at, struct snapshot_view *view, struct slice key,
@@ -490,7 +556,7 @@ struct route *route_dual_new(struct route *plain)
 	struct dual_route *d = calloc(1, sizeof(*d) + (servers + others) * sizeof(d->boxes[0]));
 	struct scratch text = { 0 };
 	struct route *next = route_hash_new(plain->pool->next);
-	struct staying_route *staying = calloc(servers + others + 1, sizeof(*staying));
+	struct part_route *staying = calloc(servers + others + 1, sizeof(*staying));
 	if (!d || !next || !staying) {
 		free(staying);
 		route_free(plain);
@@ -501,10 +567,15 @@ struct route *route_dual_new(struct route *plain)
 	d->base = (struct route){ .type = &dual_route, .pool = plain->pool };
 	d->moving = (struct route){ .type = &moving_route, .pool = plain->pool, .per_key = true };
 	d->in_order = (struct route){ .type = &in_order_ops, .pool = pool };
+	d->in_groups = (struct route){ .type = &in_groups_ops, .pool = pool };
+	for (uint32_t i = 0; i < GROUPS_MAX; i++)
+		d->groups[i] =
+		    (struct part_route){ { .type = &group_ops, .pool = pool }, &d->base };
+	d->takes_groups = may_take_groups(pool);
 	d->staying = staying;
 	for (uint32_t i = 0; i < servers + others; i++)
 		staying[i] =
-		    (struct staying_route){ { .type = &staying_ops, .pool = pool }, &d->base };
+		    (struct part_route){ { .type = &staying_ops, .pool = pool }, &d->base };
 	d->plain = plain;
 	d->next = next;
 	d->whole[0] = whole_ring(pool->spec);

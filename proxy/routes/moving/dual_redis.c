@@ -582,6 +582,25 @@ void dual_redis_send(const struct dual_way *way, struct request *req)
 	}
 }
 
+void dual_redis_send_group(const struct dual_way *way, struct request *req)
+{
+	struct core *core = req->view->core;
+	struct buf *memory = buf_get(&core->bufs, req->key_count * sizeof(struct redis_key));
+	struct redis_key *keys = (struct redis_key *)memory->data;
+	struct slice words = resp_elements(req->head);
+	enum redis_rule rule = REDIS_AT_A;
+	req->is_group = true;
+	resp_next_value(&words);
+	for (struct redis_key *key = keys; key < keys + req->key_count; key++) {
+		*key = key_on(way, resp_text(resp_next_value(&words)));
+		key->has_arrived = imports_is_done(core, way->transition, key, way->owner, OP_READ);
+		if (!key->has_arrived) rule = REDIS_IMPORT;
+	}
+	dual_redis_start(way->transition, way->pool, rule, way->owner, keys, req->key_count, true,
+			 req);
+	buf_unref(memory);
+}
+
 /* Redis requests with several keys, of which some move; and those for all
  * servers.
  *

@@ -17,6 +17,9 @@
  * answer comes, later. */
 void dual_redis_send(const struct dual_way *way, struct request *req);
 
+/* An MGET in DUAL whose keys all go this way, and for which read_run_takes_groups() holds. */
+void dual_redis_send_group(const struct dual_way *way, struct request *req);
+
 /* Must `req` be a flow, also if its key needs none? Yes behind a flow of its client, and as a part
  * of a split request, whose other parts may need one. */
 bool dual_redis_must_wait(struct core *core, const struct request *req);

@@ -97,20 +97,26 @@ struct flow *flow_head(const struct flow *f)
 			 f->hash);
 }
 
-static bool chain_exists(struct core *core, uint32_t lane, struct slice name)
+static struct flow *chain_head(struct core *core, uint32_t lane, struct slice name)
 {
 	struct flows *all = core->flows.all;
-	return all && all->live > 0 && flow_find(all, lane, name, flow_hash(lane, name)) != NULL;
+	return all && all->live > 0 ? flow_find(all, lane, name, flow_hash(lane, name)) : NULL;
 }
 
 bool flow_is_ahead(struct core *core, const struct request *req)
 {
-	return chain_exists(core, req->lane, chain_name(req, req->key));
+	return chain_head(core, req->lane, chain_name(req, req->key)) != NULL;
+}
+
+struct flow *flow_last_ahead(struct core *core, const struct request *req)
+{
+	const struct flow *head = chain_head(core, req->lane, chain_name(req, req->key));
+	return head ? head->last : NULL;
 }
 
 bool flow_holds_client(struct core *core, uint32_t lane)
 {
-	return chain_exists(core, lane, SLICE(""));
+	return chain_head(core, lane, SLICE("")) != NULL;
 }
 
 static bool is_older(const struct flow *f)
@@ -199,10 +205,18 @@ static void flow_end_early(struct flow *head, struct flow *f)
 	head->awaits_early = false;
 }
 
+/* The keys of a group that was split again remain parts of the client's request. */
+static const struct request *whole_of(const struct flow *f)
+{
+	const struct request *whole = multi_parent(f->parent);
+	return whole != NULL && whole->is_group && multi_parent(whole) ? multi_parent(whole)
+								       : whole;
+}
+
 bool flow_is_sibling(const struct flow *a, const struct flow *b)
 {
-	const struct request *whole = multi_parent(a->parent);
-	return whole != NULL && whole == multi_parent(b->parent);
+	const struct request *whole = whole_of(a);
+	return whole != NULL && whole == whole_of(b);
 }
 
 bool flow_is_sibling_of_head(const struct flow *f)
@@ -657,7 +671,7 @@ void flows_run(struct core *core)
 		if (!core->flows.ready) all->ready_tail = &core->flows.ready;
 		if (all->closing) {
 			flow_fail(f, ERR_SHUTDOWN, NULL);
-		} else if (core->view && core->view != f->parent->view) {
+		} else if (core->view && (core->view != f->parent->view || f->routes_again)) {
 			flows_reroute(f);
 		} else if (!f->is_early && flow_is_abandoned(f)) {
 			flow_fail(f, ERR_MOVING, NULL);

@@ -56,8 +56,10 @@ struct flow {
 
 	/* Of the parent, good as long as the flow. A large body is kept by reference. */
 	struct slice key, head, body;
-	struct buf *in; /* `body` lies in it, or NULL */
-	bool is_early;	/* it is at work before its turn, and may not park or sleep */
+	struct buf *in;	   /* `body` lies in it, or NULL */
+	bool is_early;	   /* it is at work before its turn, and may not park or sleep */
+	bool routes_again; /* when it has its turn, its chain is routed again, as by a new snapshot
+			    */
 
 	/* flow.c's own */
 	struct buf *memory;
@@ -88,7 +90,9 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 		      struct dest *owner, struct dest *source, struct request *req);
 /* The chain that `req` belongs to has a flow, which `req` must not overtake. */
 bool flow_is_ahead(struct core *core, const struct request *req);
-/* The same for any request of a Redis client. */
+/* The last flow of that chain, or NULL. */
+struct flow *flow_last_ahead(struct core *core, const struct request *req);
+/* As flow_is_ahead(), for any request of a Redis client. */
 bool flow_holds_client(struct core *core, uint32_t lane);
 
 /* Right after flow_new(): start it in this turn, also if it is not the head of its chain. */

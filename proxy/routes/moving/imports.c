@@ -99,10 +99,10 @@ static void remember(const struct redis_flow *f, const struct redis_key *key, bo
 	imports->moved[m.key_hash % MOVED_SLOTS] = m;
 }
 
-void imports_remember(const struct redis_flow *f, bool is_recorded, uint32_t owner_breaks)
+void imports_remember(const struct redis_flow *f, const struct redis_key *key, bool is_recorded)
 {
-	if (!imports_is_done(f->base.core, f->transition, f->keys, f->base.owner, OP_WRITE))
-		remember(f, f->keys, is_recorded, owner_breaks);
+	if (!imports_is_done(f->base.core, f->transition, key, f->base.owner, OP_WRITE))
+		remember(f, key, is_recorded, f->run.owner_breaks);
 }
 
 /* --- under way ----------------------------------------------------------------------------- */

@@ -15,9 +15,9 @@
 bool imports_is_done(struct core *core, const struct transition *t, const struct redis_key *key,
 		     const struct dest *owner, enum op_access access);
 
-/* A read has found that the flow's only key needs no import. `is_recorded`: nor does it for a
- * write. `owner_breaks`: dest.breaks before that read. */
-void imports_remember(const struct redis_flow *f, bool is_recorded, uint32_t owner_breaks);
+/* A run of reads has found that a key of `f` needs no import. `is_recorded`: nor does it for a
+ * write. */
+void imports_remember(const struct redis_flow *f, const struct redis_key *key, bool is_recorded);
 
 /* `f` needs `key` at its owner; `done` is called later, once. True: `turn` leads this import, and
  * ends it with imports_end(). False: it follows another flow. */

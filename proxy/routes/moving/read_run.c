@@ -26,6 +26,10 @@ enum member_state {
 
 #define MEMBERS_FOREACH(f, first) for (struct redis_flow *f = (first); f != NULL; f = f->run.next)
 
+#define OPEN_KEYS_FOREACH(key, f)                                                        \
+	for (struct redis_key *key = (f)->keys; key < (f)->keys + (f)->key_count; key++) \
+		if (key->is_open)
+
 static void go_on(struct redis_flow *leader);
 
 /* --- who takes part -------------------------------------------------------------------------- */
@@ -41,13 +45,30 @@ static bool reads_strings(const struct redis_flow *f)
 	return is_mget(f) || f->info->id == RESP_GET;
 }
 
-/* Tracked reads and those behind WATCH have a connection of their own. The parts of another split
- * command must run as one. */
+static bool is_group(const struct redis_flow *f)
+{
+	return f->moves_no_key && f->key_count > 1;
+}
+
+static uint32_t open_count(const struct redis_flow *f)
+{
+	uint32_t count = 0;
+	OPEN_KEYS_FOREACH(key, f) count++;
+	return count;
+}
+
+/* Tracked reads and those behind WATCH have a connection of their own. */
+static bool may_share_request(const struct server_pool *pool, const struct request *req)
+{
+	return req->via.kind == LANE_SHARED && pool->spec->reads != READS_CONFIRMED;
+}
+
+/* The parts of another split command must run as one. */
 static bool is_plain_read(const struct redis_flow *f)
 {
 	const struct request *req = f->base.parent;
 	return f->info->access == OP_READ && !f->info->has_cursor && !f->info->scripts &&
-	       req->via.kind == LANE_SHARED && f->base.pool->spec->reads != READS_CONFIRMED &&
+	       may_share_request(f->base.pool, req) &&
 	       (is_mget(f) ? f->base.body.n == 0 : multi_parent(req) == NULL);
 }
 
@@ -58,10 +79,28 @@ static bool is_on_way_back(const struct redis_flow *f)
 
 static bool may_leave_key(const struct redis_flow *f)
 {
-	if (f->key_count > 1 || !f->whole || f->base.parent->key_count > 1 || f->keys->lost)
+	const uint32_t named = f->base.parent->key_count;
+	const bool is_one = f->key_count == 1 && named <= 1;
+	if (!f->whole || f->keys->lost || !(is_one || (is_mget(f) && f->key_count == named)))
 		return false;
 	if (f->rule == REDIS_HELD) return multi_parent(f->base.parent) == NULL;
 	return f->rule == REDIS_IMPORT && f->transition->rules.mark != NULL;
+}
+
+static uint32_t next_read_count(const struct core_flows *flows)
+{
+	return (flows->read_count + 1) %
+	       (flows->reads_per_import ? flows->reads_per_import : READS_PER_IMPORT);
+}
+
+bool read_run_takes_groups(const struct server_pool *pool, const struct request *req)
+{
+	struct core *core = req->view->core;
+	if (req->info->id != RESP_MGET || req->body.n > 0 || req->is_group ||
+	    !may_share_request(pool, req) || next_read_count(&core->flows) == 0)
+		return false;
+	const struct redis_flow *last = (const struct redis_flow *)flow_last_ahead(core, req);
+	return last == NULL || last->run.is_open;
 }
 
 /* The parts of an MGET all do the same. */
@@ -72,9 +111,7 @@ static bool is_spared_import(struct redis_flow *f, uint32_t runs_ahead)
 	     o = o->before)
 		if (((struct redis_flow *)o)->rule == REDIS_IMPORT)
 			return ((struct redis_flow *)o)->moves_no_key;
-	const uint32_t period =
-	    flows->reads_per_import ? flows->reads_per_import : READS_PER_IMPORT;
-	flows->read_count = (flows->read_count + 1) % period;
+	flows->read_count = next_read_count(flows);
 	return flows->read_count != 0 && runs_ahead < RUNS_AHEAD_MAX;
 }
 
@@ -136,6 +173,9 @@ bool read_run_begin(struct redis_flow *head)
 		f->run.owner_breaks = f->base.owner->breaks;
 		f->run.source_breaks = f->moves_no_key ? f->keys->source->breaks : 0;
 		f->run.is_from_source = false;
+		f->run.source_hits = 0;
+		for (uint32_t i = 0; i < f->key_count; i++)
+			f->keys[i].is_open = f->moves_no_key && !f->keys[i].has_arrived;
 		if (f != head) flow_enlist(&f->base);
 		if (!goes_on) break;
 	}
@@ -203,6 +243,13 @@ static void keep_values(struct redis_flow *f, const struct answer *a, struct sli
 	keep(f, &(struct answer){ .server = a->server }, scratch_slice(out));
 }
 
+static void swap_held(struct redis_flow *f, struct answer *other)
+{
+	const struct answer held = f->held;
+	f->held = *other;
+	*other = held;
+}
+
 static bool has_failed(struct run_call call, const struct answer *a)
 {
 	if (a->err == ERR_NONE) return false;
@@ -259,14 +306,14 @@ static void put_for_owner(struct scratch *out, struct run_call call)
 	CALL_FOREACH(f, call)
 	{
 		if (f->moves_no_key) reader = f;
-		count += f->moves_no_key;
+		count += open_count(f);
 	}
 	if (reader != NULL) {
 		const struct redis_import im = redis_flow_import(reader, reader->keys);
 		redis_import_put_records(out, &im, count);
 	}
 	CALL_FOREACH(f, call)
-	if (f->moves_no_key) resp_put_bulk(out, f->keys->name);
+	OPEN_KEYS_FOREACH(key, f) resp_put_bulk(out, key->name);
 	CALL_FOREACH(f, call)
 	{
 		if (f->moves_no_key && !reads_strings(f)) put_exists(out, f);
@@ -276,13 +323,12 @@ static void put_for_owner(struct scratch *out, struct run_call call)
 }
 
 /* `found`: the owner has the key; -1: that is not known. */
-static enum member_state judge_at_owner(struct redis_flow *f, enum redis_record record,
-					int64_t found)
+static enum member_state judge_at_owner(struct redis_flow *f, const struct redis_key *key,
+					enum redis_record record, int64_t found)
 {
 	const bool is_first = f->run.leader->run.trip == TRIP_OWNERS;
 	if (record == RECORD_RELEASED || found > 0) {
-		if (record != RECORD_NONE)
-			imports_remember(f, record == RECORD_RELEASED, f->run.owner_breaks);
+		if (record != RECORD_NONE) imports_remember(f, key, record == RECORD_RELEASED);
 		return is_first ? MEMBER_ANSWERED : MEMBER_REPEATS;
 	}
 	if (found < 0 || record != RECORD_NONE) return MEMBER_IMPORTS;
@@ -295,24 +341,23 @@ static enum member_state judge_on_way_back(struct redis_flow *f, int64_t found,
 					   struct answer *sources)
 {
 	if (f->run.is_from_source && (found == 0 || sources->err)) {
-		const struct answer owners = f->held;
-		f->held = *sources;
-		*sources = owners;
+		swap_held(f, sources);
 		return MEMBER_ANSWERED;
 	}
 	if (found <= 0 || f->run.is_from_source || f->run.is_given) return MEMBER_IMPORTS;
-	imports_remember(f, false, f->run.owner_breaks);
+	imports_remember(f, f->keys, false);
 	return MEMBER_ANSWERED;
 }
 
 /* What is left of an owner's replies. */
 struct owner_replies {
 	struct slice rest;
+	bool is_one_mget;	   /* `rest` is one reply, so nobody has to look for its end */
 	struct slice mget;	   /* the reply to the MGET that is being read, or empty */
 	struct resp_cursor values; /* what is left of it */
 };
 
-/* Keeps the member's reply. Returns `found` of judge_at_owner(). */
+/* Keeps the member's reply. For a member with one key it returns `found` of judge_at_owner(). */
 static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 				 struct owner_replies *r)
 {
@@ -324,12 +369,18 @@ static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 		keep(f, a, value);
 		return has_exists ? count : !resp_is_nil(value);
 	}
-	if (r->mget.n == 0) {
-		r->mget = resp_next_value(&r->rest);
+	const bool is_first = r->mget.n == 0;
+	if (is_first) {
+		r->mget = r->is_one_mget ? r->rest : resp_next_value(&r->rest);
 		if (!resp_enter(r->mget, &r->values)) r->values.left = 0;
 	}
 	if (r->values.left < f->base.parent->key_count) {
 		keep(f, a, resp_is_error(r->mget) ? r->mget : SLICE(""));
+		return 1;
+	}
+	if (r->values.left == f->base.parent->key_count && r->values.left > 1 && is_first) {
+		keep(f, a, r->mget);
+		r->values.left = 0;
 		return 1;
 	}
 	struct slice values = r->values.bytes;
@@ -339,36 +390,66 @@ static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 	return !resp_is_nil(values);
 }
 
+/* Without an answer about its record, a key that is not found is not known to be absent. */
+static enum redis_record next_record(const struct redis_flow *f, struct resp_cursor *records,
+				     int64_t *found)
+{
+	const struct redis_import im = redis_flow_import(f, f->keys);
+	if (records->left > 0) return redis_import_read_record(resp_next(records), &im);
+	if (*found == 0) *found = -1;
+	return RECORD_NONE;
+}
+
+/* The group needs what the worst of its keys needs. */
+static void judge_group_at_owner(struct redis_flow *f, struct resp_cursor *records)
+{
+	struct resp_cursor values;
+	if (!resp_enter(f->held.bytes, &values)) values.left = 0;
+	if (f->run.state != MEMBER_IMPORTS) f->run.state = MEMBER_ANSWERED;
+	for (struct redis_key *key = f->keys; key < f->keys + f->key_count; key++) {
+		int64_t found = values.left == 0 || !resp_is_nil(resp_next(&values));
+		if (!key->is_open) continue;
+		const enum redis_record record = next_record(f, records, &found);
+		const enum member_state state = judge_at_owner(f, key, record, found);
+		if (state == MEMBER_ANSWERED) key->is_open = false;
+		else if (f->run.state == MEMBER_ANSWERED || state > f->run.state)
+			f->run.state = state;
+	}
+}
+
+static void judge_key_at_owner(struct redis_flow *f, int64_t found, struct resp_cursor *records,
+			       struct answer *before)
+{
+	const enum redis_record record = next_record(f, records, &found);
+	if (is_on_way_back(f) && record == RECORD_NONE) {
+		f->run.state = judge_on_way_back(f, found, before);
+	} else if (f->run.state != MEMBER_IMPORTS) { /* the source may have answered first */
+		f->run.is_from_source = false;
+		f->run.state = judge_at_owner(f, f->keys, record, found);
+	}
+}
+
 static void take_member(struct redis_flow *f, const struct answer *a, struct owner_replies *r,
 			struct resp_cursor *records)
 {
 	struct answer before = f->held;
 	f->held.buf = NULL;
-	int64_t found = take_owners_reply(f, a, r);
-	enum redis_record record = RECORD_NONE;
-	if (f->moves_no_key && records->left > 0) {
-		const struct redis_import im = redis_flow_import(f, f->keys);
-		record = redis_import_read_record(resp_next(records), &im);
-	} else if (found == 0) {
-		found = -1;
-	}
-	if (!f->moves_no_key) {
-		f->run.state = MEMBER_ANSWERED;
-	} else if (is_on_way_back(f) && record == RECORD_NONE) {
-		f->run.state = judge_on_way_back(f, found, &before);
-	} else if (f->run.state != MEMBER_IMPORTS) { /* the source may have answered first */
-		f->run.is_from_source = false;
-		f->run.state = judge_at_owner(f, record, found);
-	}
+	const int64_t found = take_owners_reply(f, a, r);
+	if (is_group(f)) judge_group_at_owner(f, records);
+	else if (f->moves_no_key) judge_key_at_owner(f, found, records, &before);
+	else f->run.state = MEMBER_ANSWERED;
+	/* The last trip only confirms what a group has from the first two. */
+	if (is_group(f) && f->run.leader->run.trip == TRIP_ABSENT) swap_held(f, &before);
 	if (before.buf) buf_unref(before.buf);
 }
 
 static void take_from_owner(struct run_call call, const struct answer *a)
 {
-	struct owner_replies r = { .rest = a->bytes };
+	struct owner_replies r = { .rest = a->bytes, .is_one_mget = true };
 	struct resp_cursor records = { 0 };
 	bool needs_records = false;
 	CALL_FOREACH(f, call) needs_records |= f->moves_no_key;
+	CALL_FOREACH(f, call) r.is_one_mget &= is_mget(f);
 	if (needs_records && !resp_enter(resp_next_value(&r.rest), &records)) records.left = 0;
 	CALL_FOREACH(f, call) take_member(f, a, &r, &records);
 }
@@ -395,7 +476,7 @@ static void put_for_source(struct scratch *out, struct run_call call)
 	CALL_FOREACH(f, call)
 	{
 		needs_mark |= f->rule == REDIS_IMPORT;
-		count += goes_with_mark(f);
+		count += goes_with_mark(f) ? open_count(f) : 0;
 		if (goes_with_mark(f)) continue;
 		put_command(out, f);
 		put_exists(out, f);
@@ -405,7 +486,7 @@ static void put_for_source(struct scratch *out, struct run_call call)
 	resp_put_bulk(out, SLICE("MGET"));
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
 	CALL_FOREACH(f, call)
-	if (goes_with_mark(f)) resp_put_bulk(out, f->keys->name);
+	OPEN_KEYS_FOREACH(key, f) if (goes_with_mark(f)) resp_put_bulk(out, key->name);
 }
 
 static void judge_at_source(struct redis_flow *f, int64_t found)
@@ -422,6 +503,27 @@ static void judge_at_source(struct redis_flow *f, int64_t found)
 		f->moves_no_key = false;
 		f->run.state = MEMBER_REPEATS;
 	}
+}
+
+/* The source's values take the places of the open keys in the owner's reply. */
+static void fill_group(struct redis_flow *f, const struct answer *a, struct resp_cursor *values)
+{
+	struct scratch *out = &f->base.core->text;
+	struct slice owners = resp_elements(f->held.bytes);
+	scratch_clear(out);
+	resp_put_head(out, '*', f->key_count);
+	f->run.state = MEMBER_ANSWERED;
+	for (struct redis_key *key = f->keys; key < f->keys + f->key_count; key++) {
+		struct slice value = resp_next_value(&owners);
+		if (key->is_open) {
+			value = resp_next(values);
+			key->is_open = resp_is_nil(value);
+			f->run.source_hits += !key->is_open;
+		}
+		if (key->is_open) f->run.state = MEMBER_ABSENT;
+		scratch_puts(out, value);
+	}
+	keep(f, &(struct answer){ .server = a->server }, scratch_slice(out));
 }
 
 static void take_from_source(struct run_call call, const struct answer *a, struct slice rest)
@@ -441,8 +543,11 @@ static void take_from_source(struct run_call call, const struct answer *a, struc
 		/* A source that has restarted may have loaded an old value. */
 		const bool is_ours = slice_eq(mark, slice_of(f->transition->rules.mark)) &&
 				     f->run.source_breaks == f->keys->source->breaks;
-		if (!is_ours || (goes_with_mark(f) && values.left == 0)) {
+		if (!is_ours || (goes_with_mark(f) && values.left < open_count(f))) {
 			f->run.state = MEMBER_IMPORTS;
+			values.left = 0;
+		} else if (is_group(f)) {
+			fill_group(f, a, &values);
 		} else if (goes_with_mark(f)) {
 			const struct slice value = resp_next(&values);
 			if (is_mget(f)) keep_values(f, a, value);
@@ -493,16 +598,17 @@ static void put_for_absent(struct scratch *out, struct run_call call)
 	const struct redis_import im = redis_flow_import(call.first, call.first->keys);
 	struct scratch name = { 0 };
 	uint64_t count = 0;
-	CALL_FOREACH(f, call) count += im.keep ? 2 : 1;
+	CALL_FOREACH(f, call) count += (im.keep ? 2ULL : 1ULL) * open_count(f);
 	resp_put_head(out, '*', 1 + count);
 	resp_put_bulk(out, SLICE("EXISTS"));
 	CALL_FOREACH(f, call)
+	OPEN_KEYS_FOREACH(key, f)
 	{
-		resp_put_bulk(out, f->keys->name);
+		resp_put_bulk(out, key->name);
 		if (!im.keep) continue;
 		scratch_clear(&name);
 		scratch_printf(&name, REDIS_KEPT_PREFIX "%s:", im.mark);
-		scratch_puts(&name, f->keys->name);
+		scratch_puts(&name, key->name);
 		resp_put_bulk(out, scratch_slice(&name));
 	}
 	if (im.keep) {
@@ -559,20 +665,32 @@ static void ask_servers(struct redis_flow *leader, bool is_source, put_fn *put, 
 	}
 }
 
+/* Which server each key needed: that says how warm the new one is. */
+static void count_hits(const struct redis_flow *f, uint32_t hits)
+{
+	if (!is_group(f)) {
+		const bool is_miss = f->run.is_from_source || f->brought;
+		redis_flow_count(f, is_miss ? POOL_moving_misses : POOL_moving_hits);
+		return;
+	}
+	for (uint32_t i = 0; i < hits; i++)
+		redis_flow_count(f, i < f->run.source_hits ? POOL_moving_misses : POOL_moving_hits);
+}
+
 static void answer(struct redis_flow *f)
 {
 	struct answer a = f->held;
-	struct reply_resume resume = { 0 };
+	struct reply_resume resume = { .ends = f->base.parent->ends };
 	struct reply reply = { .kind = REPLY_ERROR };
+	if (resume.ends) resume.ends->told = 0;
 	if (a.err == ERR_NONE && codec_resp.parse_reply(f->info, (struct slice){ 0 }, a.bytes.p,
 							a.bytes.n, &resume, &reply) != PARSE_OK)
 		a = (struct answer){ .err = ERR_DESYNC, .server = a.server };
 	a.kind = reply.kind;
 	a.hits = reply.hits;
-	if (f->run.state == MEMBER_ABSENT) imports_remember(f, false, f->run.owner_breaks);
-	if (f->rule == REDIS_IMPORT && a.kind == REPLY_HIT)
-		redis_flow_count(f, f->run.is_from_source || f->brought ? POOL_moving_misses
-									: POOL_moving_hits);
+	OPEN_KEYS_FOREACH(key, f)
+	if (f->run.state == MEMBER_ABSENT) imports_remember(f, key, false);
+	if (f->rule == REDIS_IMPORT && a.kind == REPLY_HIT) count_hits(f, a.hits);
 	flow_answer(&f->base, &a);
 }
 
@@ -593,7 +711,8 @@ static void finish(struct redis_flow *leader)
 	struct redis_flow *const rest = first_to_repeat(leader), *next = NULL;
 	MEMBERS_FOREACH(f, rest)
 	{
-		const bool imports = f->run.state == MEMBER_IMPORTS;
+		const bool imports = f->run.state == MEMBER_IMPORTS && !is_group(f);
+		if (f->run.state == MEMBER_IMPORTS && is_group(f)) rest->base.routes_again = true;
 		f->moves_no_key &= !imports;
 		if (f == leader) flow_sleep(&f->base, 0);
 		else flow_await_turn(&f->base);

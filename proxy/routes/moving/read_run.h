@@ -19,6 +19,9 @@
  * are all parts of its MGET. In HOLD the sources are asked without the owners' word, and without a
  * mark.
  *
+ * An MGET has a flow for each moving key. In DUAL its keys with the same source and owner form a
+ * *group* instead, which is one flow. A group never imports: it is routed again, key by key.
+ *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flows.
  * Errors:    a read gets the error of the request that it was in.
@@ -27,6 +30,9 @@
 #define TWINRING_PROXY_ROUTES_MOVING_READ_RUN_H
 
 #include "proxy/routes/moving/redis_flow.h"
+
+/* May the moving keys of `req` form groups, as far as the request and its client go? */
+bool read_run_takes_groups(const struct server_pool *pool, const struct request *req);
 
 /* For each new flow. Sets `moves_no_key`: such a flow does not begin early. */
 void read_run_enter(struct redis_flow *f);

@@ -19,7 +19,9 @@ struct redis_key {
 	bool lost;	     /* the source is lost for good, and is not asked */
 	bool back;	     /* on the way back, after an abort */
 	bool is_tag;
-	uint8_t slice; /* of a tag: transition_slice() */
+	uint8_t slice;	  /* of a tag: transition_slice() */
+	bool has_arrived; /* in a group of read_run.h: the owner's answer counts */
+	bool is_open;	  /* in a run: it has no answer yet */
 };
 
 /* How an import ended. Good only during the call. */
@@ -130,6 +132,7 @@ struct run_member {
 	uint32_t open_calls;		      /* ... and its requests that are not answered */
 	uint32_t owner_breaks, source_breaks; /* dest.breaks when the run began */
 	uint32_t number;		      /* of the runs in its chain, up to itself */
+	uint32_t source_hits;		      /* a group's keys that the source has answered */
 	uint8_t state;			      /* enum member_state */
 	uint8_t trip;			      /* the leader's: enum run_trip */
 	bool is_asked, is_sent;		      /* this trip is for it; a request has it */
