@@ -114,6 +114,7 @@ struct dest {
 	uint64_t records_id;	  /* of a cache that keys move to: see redis_import.h */
 	struct redis_clock clock; /* of a server that keys move to */
 	uint32_t clock_breaks;	  /* `breaks` when it was asked */
+	bool gives_texts; /* as a source: the last key that it was asked for was a short string */
 	struct dest_progress progress;
 	struct dest_cache *cache; /* or NULL */
 	struct net_addr addr;	  /* of a name: the one that all of this was learnt from */

@@ -8,6 +8,7 @@
 #include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_pieces.h"
 #include "common/proto/redis/redis_tags.h"
+#include "common/proto/redis/redis_text_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -37,6 +38,17 @@ static void check_request(struct scratch *request, struct slice end, struct slic
 	scratch_fini(request);
 }
 
+/* The elements of an array stand for the replies to several commands. */
+static void read_texts(struct slice reply)
+{
+	struct slice replies = resp_elements(reply);
+	struct redis_dump dump;
+	redis_text_read_has_mark(replies, import.mark);
+	if (!redis_text_read_next(&replies, 0, &dump)) return;
+	check_inside(dump.value, reply);
+	assert(dump.value.n > 2 && dump.left_ms >= -1);
+}
+
 static void read_reply(struct slice reply)
 {
 	struct scratch request = { 0 };
@@ -49,6 +61,7 @@ static void read_reply(struct slice reply)
 		check_request(&request, dump.value, reply);
 	}
 	if (redis_batch_read_dump(reply, &dump) == IMPORT_OK) {
+		redis_text_read_would_do(&dump, 0);
 		check_inside(dump.value, reply);
 		redis_batch_put_head(&request, BATCH_RESTORE, &import, 0, 1);
 		resp_put_bulk(&request, SLICE("k"));
@@ -82,6 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char *exact = malloc(n); /* so that a sanitizer sees every read behind the reply */
 	memcpy(exact, data, n);
 	read_reply((struct slice){ exact, n });
+	read_texts((struct slice){ exact, n });
 	free(exact);
 	return 0;
 }

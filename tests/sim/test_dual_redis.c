@@ -1745,6 +1745,11 @@ START_TEST(an_mget_is_one_command_at_each_server_also_when_a_part_imports)
 	asked(OLD, "MGET %s", stays);
 	sim_send(OLD, "*1\r\n" NIL);
 	sim_send(NEW, "*2\r\n" NIL "$1\r\n1\r\n*2\r\n" NIL NIL);
+	/* The group is in doubt, so its keys are read again one by one. */
+	asked_all(NEW, RECORDS " %s %s;MGET %s %s", k, k2, k, k2);
+	asked(OLD, "MGET %s", stays);
+	sim_send(OLD, "*1\r\n" NIL);
+	sim_send(NEW, "*2\r\n" NIL "$1\r\n1\r\n*2\r\n" NIL NIL);
 	asked(OLD, "MGET twinring:epoch %s", k);
 	sim_send(OLD, "*2\r\n" MARK TEXT);
 	import(k2);
@@ -1753,6 +1758,61 @@ START_TEST(an_mget_is_one_command_at_each_server_also_when_a_part_imports)
 	sim_send(OLD, "*1\r\n$1\r\ns\r\n");
 	sim_send(NEW, "*1\r\n" MARK "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
 	sim_expect(c, "*3\r\n$1\r\ns\r\n$1\r\na\r\n$1\r\nb\r\n");
+	nothing_left();
+}
+END_TEST
+
+#define A "$1\r\na\r\n"
+#define B "$1\r\nb\r\n"
+
+/* Four keys: at the owner, at the source, deleted, and absent. _i: the last one arrives meanwhile.
+ */
+START_TEST(each_key_of_a_group_is_answered_by_the_server_that_has_it)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	const char *deleted = sim_moving(0, 1, 2), *absent = sim_moving(0, 1, 3);
+	ask(c, "MGET %s %s %s %s", k, k2, deleted, absent);
+	asked_all(NEW, RECORDS " %s %s %s %s;MGET %s %s %s %s", k, k2, deleted, absent, k, k2,
+		  deleted, absent);
+	sim_send(NEW, "*4\r\n" MARK NIL MARK NIL "*4\r\n" A NIL NIL NIL);
+	asked(OLD, "MGET twinring:epoch %s %s", k2, absent);
+	sim_send(OLD, "*3\r\n" MARK B NIL);
+	asked_all(NEW, RECORDS " %s;MGET %s %s %s %s", absent, k, k2, deleted, absent);
+	asked_all(OLD, "EXISTS %s twinring:kept:7.3:%s;SMEMBERS twinring:kept:7", absent, absent);
+	sim_send(OLD, ":0\r\n*1\r\n" MARK);
+	sim_send(NEW, "*1\r\n%s*4\r\n" TEXT TEXT TEXT "%s", _i ? MARK : NIL, _i ? TEXT : NIL);
+	if (_i) {
+		silent(c);
+		sock_take(NEW, NEW->out_n);
+		sim_send(NEW, "*4\r\n" MARK MARK MARK MARK "*4\r\n" TEXT TEXT TEXT TEXT);
+	}
+	sim_expect(c, "*4\r\n%s", _i ? TEXT TEXT TEXT TEXT : A B NIL NIL);
+
+	ask(c, "MGET %s %s %s %s", k, k2, deleted, absent);
+	if (_i) asked(NEW, "MGET %s %s %s %s", k, k2, deleted, absent);
+	else asked_all(NEW, RECORDS " %s;MGET %s %s %s %s", k2, k, k2, deleted, absent);
+	sim_send(NEW, "%s*4\r\n" A B NIL NIL, _i ? "" : "*1\r\n" MARK);
+	sim_expect(c, "*4\r\n" A B NIL NIL);
+	nothing_left();
+}
+END_TEST
+
+/* _i 0: the source has another mark. 1: its reply is too short. */
+START_TEST(a_group_in_doubt_goes_key_by_key_and_keeps_its_place)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	const char *stays = sim_moving(0, 0, 0);
+	ask_all(c, "MGET %s %s;INCR %s", k, k2, stays);
+	sock_take(NEW, NEW->out_n);
+	sim_send(NEW, "*2\r\n" NIL NIL "*2\r\n" NIL NIL);
+	asked(OLD, "MGET twinring:epoch %s %s", k, k2);
+	sim_send(OLD, "%s", _i ? "*2\r\n" MARK TEXT : "*3\r\n$3\r\n7.4\r\n" TEXT TEXT);
+	silent(OLD);
+	asked_all(NEW, RECORDS " %s %s;MGET %s %s", k, k2, k, k2);
+	sim_send(NEW, "*2\r\n" MARK MARK "*2\r\n" A B);
+	asked(OLD, "INCR %s", stays);
+	sim_send(OLD, ":1\r\n");
+	sim_expect(c, "*2\r\n" A B ":1\r\n");
 	nothing_left();
 }
 END_TEST
@@ -1898,6 +1958,90 @@ START_TEST(the_keys_of_one_turn_share_their_scripts)
 }
 END_TEST
 
+/* The source has answered with a short string, and the key has moved. */
+static struct sock *start_after_a_string(void)
+{
+	struct sock *c = start_runs(RULES("dual"));
+	const char *first = sim_moving(0, 1, 2);
+	ask(c, "INCR %s", first);
+	asked_dump(first);
+	sim_send_bytes(OLD, "*3\r\n$2\r\n\0x\r\n:-1\r\n:0\r\n", 21);
+	sock_take(NEW, NEW->out_n);
+	sim_send(NEW, ":1\r\n");
+	asked_unlink(OLD, first);
+	sim_send(OLD, ":1\r\n");
+	asked(NEW, "INCR %s", first);
+	sim_send(NEW, ":1\r\n");
+	sim_expect(c, ":1\r\n");
+	return c;
+}
+
+static void asked_text(const char *key)
+{
+	answer_record(key, NIL);
+	asked_all(OLD, "GETRANGE %s 0 1000;PTTL %s;GET twinring:epoch", key, key);
+}
+
+START_TEST(after_a_short_string_the_source_is_read_without_a_script)
+{
+	struct sock *c = start_after_a_string();
+	const struct redis_dump text = { SLICE("41\r\n"), .left_ms = -1, .is_plain = true };
+	struct scratch want = { 0 };
+	ask(c, "INCR %s", k);
+	asked_text(k);
+	sim_send(OLD, "$2\r\n41\r\n:-1\r\n" MARK);
+	redis_batch_put_head(&want, BATCH_RESTORE, &im, 1000, 1);
+	resp_put_bulk(&want, slice_of(k));
+	redis_batch_put_value(&want, &text, 0);
+	asked_script(NEW, &want);
+	scratch_fini(&want);
+	sim_send(NEW, "*1\r\n:1\r\n");
+	asked_batch(OLD, BATCH_UNLINK, k, NULL);
+	silent(NEW);
+	sim_send(OLD, "*1\r\n:1\r\n");
+	asked(NEW, "INCR %s", k);
+	sim_send(NEW, ":42\r\n");
+	sim_expect(c, ":42\r\n");
+	nothing_left();
+}
+END_TEST
+
+static const char *const no_texts[] = {
+	"$0\r\n\r\n:-2\r\n" MARK,	 /* the key is absent */
+	"$0\r\n\r\n:-1\r\n" MARK,	 /* it is an empty string */
+	TEXT ":-2\r\n" MARK,		 /* it has gone between the two commands */
+	"-WRONGTYPE no\r\n:-1\r\n" MARK, /* it is a hash */
+	TEXT "-NOPERM no\r\n" MARK,	 /* its lifetime is not known */
+	TEXT ":-1\r\n$3\r\n7.4\r\n",	 /* another mark */
+	TEXT ":-1\r\n" NIL,		 /* none */
+	NULL,				 /* it is longer than move_max_bytes */
+};
+
+START_TEST(any_other_key_needs_the_script_and_so_does_the_next)
+{
+	struct sock *c = start_after_a_string();
+	for (int i = 0; i < 2; i++) {
+		const char *key = i ? k2 : k;
+		ask(c, "INCR %s", key);
+		if (i == 0) asked_text(key);
+		else answer_record(key, NIL);
+		if (i == 0 && no_texts[_i]) sim_send(OLD, "%s", no_texts[_i]);
+		else if (i == 0) sim_send(OLD, "$1001\r\n%01001d\r\n:-1\r\n" MARK, 0);
+		silent(NEW);
+		asked_dump_alone(key);
+		sim_send(OLD, DUMP);
+		asked_restore(NEW, key);
+		sim_send(NEW, ":1\r\n");
+		asked_unlink(OLD, key);
+		sim_send(OLD, ":1\r\n");
+		asked(NEW, "INCR %s", key);
+		sim_send(NEW, ":1\r\n");
+		sim_expect(c, ":1\r\n");
+	}
+	nothing_left();
+}
+END_TEST
+
 /* --- anything, in any order ---------------------------------------------------------------- */
 
 static struct {
@@ -1979,11 +2123,12 @@ static void chaos_serve(struct sock *s)
 static void chaos_ask(struct sock *c, uint32_t n)
 {
 	static const char *const one[] = { "GET", "INCR", "DEL", "MGET" };
+	static const char *const two[] = { "SUNION", "RENAME", "MGET" };
 	char line[200];
 	const char *x = sim_moving(0, 1, roll(3)), *y = sim_moving(0, 1, roll(3));
 	for (uint32_t i = 0; i < n; i++) {
 		if (roll(4)) snprintf(line, sizeof(line), "%s %s", one[roll(4)], x);
-		else snprintf(line, sizeof(line), "%s %s %s", roll(2) ? "SUNION" : "RENAME", x, y);
+		else snprintf(line, sizeof(line), "%s %s %s", two[roll(3)], x, y);
 		struct scratch out = { 0 };
 		uint32_t words = 1;
 		for (const char *p = line; *p; p++) words += *p == ' ';
@@ -2141,6 +2286,8 @@ int main(void)
 	tcase_add_loop_test(t, a_read_in_doubt_imports_its_key, 0, 5);
 	tcase_add_loop_test(t, an_absent_key_takes_three_trips, 0, 2);
 	tcase_add_test(t, an_mget_is_one_command_at_each_server_also_when_a_part_imports);
+	tcase_add_loop_test(t, each_key_of_a_group_is_answered_by_the_server_that_has_it, 0, 2);
+	tcase_add_loop_test(t, a_group_in_doubt_goes_key_by_key_and_keeps_its_place, 0, 2);
 	tcase_add_test(t, a_write_waits_for_the_reads_before_it);
 	tcase_add_loop_test(t, a_read_on_the_way_back_asks_the_source_first, 0,
 			    sizeof(reads_back) / sizeof(reads_back[0]));
@@ -2148,6 +2295,9 @@ int main(void)
 	tcase_add_test(t, one_read_in_256_imports_its_key);
 	tcase_add_test(t, reads_in_hold_go_together);
 	tcase_add_loop_test(t, the_keys_of_one_turn_share_their_scripts, 0, 2);
+	tcase_add_test(t, after_a_short_string_the_source_is_read_without_a_script);
+	tcase_add_loop_test(t, any_other_key_needs_the_script_and_so_does_the_next, 0,
+			    sizeof(no_texts) / sizeof(no_texts[0]));
 	tcase_add_test(t, the_rules_are_the_models);
 	tcase_add_loop_test(t, every_request_is_answered_once, 0, 20);
 	return sim_run("dual_redis", t);

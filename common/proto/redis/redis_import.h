@@ -41,6 +41,8 @@
  * A key may be at the target without a record of its move, for instance if somebody wrote it past
  * the proxies. It stays. If the source has another value, a store keeps that under a name of ours.
  *
+ * A proxy reads short strings without the dump script: redis_text_read.h.
+ *
  * Small values go as DUMP gives them. Large ones, and those whose dump the target cannot read, go
  * by their contents in place of dump and restore: redis_pieces.h. Expiry goes as the time that is
  * left, so the clocks of two servers may differ; it counts from when the value was read
@@ -101,7 +103,7 @@ struct redis_dump {
 	bool dropped;	    /* the source has a value, but it is given up */
 	bool absent;	    /* the source has said that it has no value: restore also releases */
 	bool unknown;	    /* ... and it needs no record: no snapshot has it, or it is read */
-	bool is_plain;	    /* only in a batch: `value` is the text of a string, and no dump */
+	bool is_plain;	    /* only for a batch: `value` is the text of a string, and no dump */
 	enum redis_usage usage; /* only in a batch, too */
 	uint32_t usage_value;	/* seconds, or the logarithmic counter of Redis */
 };

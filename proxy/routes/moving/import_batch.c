@@ -1,6 +1,7 @@
 #include "proxy/routes/moving/import_batch.h"
 
 #include "common/proto/redis/redis_batch.h"
+#include "common/proto/redis/redis_text_read.h"
 #include "proxy/routes/moving/import_clock.h"
 #include "proxy/routes/moving/import_script.h"
 #include "proxy/routes/moving/imports.h"
@@ -35,6 +36,11 @@ static struct redis_flow *list_take(struct redis_flow **list)
 static const struct redis_key *key_of(const struct redis_flow *f)
 {
 	return f->key.turn.key;
+}
+
+static uint64_t max_bytes_of(const struct redis_flow *f)
+{
+	return f->transition->rules.move_max_bytes;
 }
 
 static void go_alone(struct redis_flow *flows)
@@ -78,8 +84,7 @@ static void put_head(const struct redis_flow *first, enum redis_batch_step step,
 {
 	const struct redis_import im = redis_flow_import(first, key_of(first));
 	scratch_clear(&first->base.core->text);
-	redis_batch_put_head(&first->base.core->text, step, &im,
-			     first->transition->rules.move_max_bytes, count);
+	redis_batch_put_head(&first->base.core->text, step, &im, max_bytes_of(first), count);
 }
 
 static void ask_source(struct redis_flow *first, enum redis_batch_step step, flow_answer_fn fn)
@@ -141,6 +146,24 @@ static void on_time(struct flow *flow, const struct answer *a)
 	dump(flows);
 }
 
+/* `values`: the name and the value of each key. */
+static void restore(const struct flow_list *keys, struct scratch *values)
+{
+	if (keys->count > 0) {
+		put_head(keys->first, BATCH_RESTORE, keys->count);
+		import_script_run(keys->first, keys->first->base.owner, IMPORT_RESTORE,
+				  scratch_slice(values), NULL, on_restore);
+	}
+	scratch_fini(values);
+}
+
+static void put_value(struct scratch *values, const struct redis_flow *f,
+		      const struct redis_dump *value, uint64_t read_ms)
+{
+	resp_put_bulk(values, key_of(f)->name);
+	redis_batch_put_value(values, value, value->left_ms >= 0 ? read_ms : 0);
+}
+
 static bool has_lifetimes(struct resp_cursor results)
 {
 	struct redis_dump value;
@@ -167,6 +190,8 @@ static void on_dump(struct flow *flow, const struct answer *a)
 		const enum redis_import_result result =
 		    redis_batch_read_dump(resp_next(&results), &value);
 		f->key.absent = result == IMPORT_ABSENT;
+		key_of(f)->source->gives_texts =
+		    result == IMPORT_OK && redis_text_read_would_do(&value, max_bytes_of(f));
 		if (result != IMPORT_OK && !f->key.absent) {
 			list_add(&parts.alone, f);
 		} else if (f->key.absent && value.unknown) {
@@ -175,29 +200,79 @@ static void on_dump(struct flow *flow, const struct answer *a)
 			list_add(&parts.ended, f);
 		} else {
 			list_add(&parts.next_step, f);
-			resp_put_bulk(&values, key_of(f)->name);
-			redis_batch_put_value(&values, &value, value.left_ms >= 0 ? read_ms : 0);
+			put_value(&values, f, &value, read_ms);
 		}
 	}
-	if (parts.next_step.count > 0) {
-		put_head(parts.next_step.first, BATCH_RESTORE, parts.next_step.count);
-		import_script_run(parts.next_step.first, flow->owner, IMPORT_RESTORE,
-				  scratch_slice(&values), NULL, on_restore);
-	}
-	scratch_fini(&values);
+	restore(&parts.next_step, &values);
 	if (flows != NULL) dump(flows); /* the script has left them out */
 	go_alone(parts.alone.first);
 	end_all(parts.ended.first, (struct import_end){ .how = IMPORT_MOVED, .unrecorded = true });
 	end_all(parts.unknown.first, (struct import_end){ .how = IMPORT_MOVED });
 }
 
+static void dump_by_script(struct redis_flow *flows)
+{
+	if (flows->batch_next == NULL) go_alone(flows);
+	else ask_source(flows, BATCH_DUMP, on_dump);
+}
+
+static bool texts_have_lifetimes(const struct redis_flow *flows, struct slice replies)
+{
+	struct redis_dump value;
+	for (const struct redis_flow *f = flows; f != NULL; f = f->batch_next)
+		if (redis_text_read_next(&replies, max_bytes_of(f), &value) && value.left_ms >= 0)
+			return true;
+	return false;
+}
+
+static void on_texts(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *flows = (struct redis_flow *)flow;
+	struct flow_list texts = { 0 }, others = { 0 };
+	struct scratch values = { 0 };
+	struct slice replies = a->bytes;
+	if (a->err) {
+		fail_all(flows, a);
+		return;
+	}
+	const bool has_mark =
+	    redis_text_read_has_mark(replies, redis_flow_import(flows, key_of(flows)).mark);
+	if (has_mark && texts_have_lifetimes(flows, replies) && !import_clock_read(flows, on_time))
+		return;
+	const uint64_t read_ms = flows->read_ms;
+	flows->read_ms = 0;
+	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) {
+		struct redis_dump value;
+		const bool is_text =
+		    has_mark && redis_text_read_next(&replies, max_bytes_of(f), &value);
+		key_of(f)->source->gives_texts = is_text;
+		f->key.absent = false;
+		list_add(is_text ? &texts : &others, f);
+		if (is_text) put_value(&values, f, &value, read_ms);
+	}
+	restore(&texts, &values);
+	if (others.count > 0) dump_by_script(others.first);
+}
+
+static void read_texts(struct redis_flow *flows)
+{
+	struct scratch *out = &flows->base.core->text;
+	scratch_clear(out);
+	for (const struct redis_flow *f = flows; f != NULL; f = f->batch_next)
+		redis_text_read_put_key(out, key_of(f)->name, max_bytes_of(f));
+	redis_text_read_put_end(out);
+	flow_call(&flows->base, key_of(flows)->source, &resp_command_at(RESP_IMPORT_TEXTS)->op,
+		  scratch_slice(out), (struct slice){ 0 }, NULL, on_texts);
+}
+
+/* After a short string, a source's next key is most likely one, too. */
 static void dump(struct redis_flow *flows)
 {
 	for (struct redis_flow *f = flows; f != NULL; f = f->batch_next)
 		f->records_id = redis_import_records_id(f->transition->rules.storage,
 							f->base.owner->records_id);
-	if (flows->batch_next == NULL) go_alone(flows);
-	else ask_source(flows, BATCH_DUMP, on_dump);
+	if (key_of(flows)->source->gives_texts) read_texts(flows);
+	else dump_by_script(flows);
 }
 
 void import_batch(struct redis_flow *flows)

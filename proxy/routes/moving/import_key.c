@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/redis_batch.h"
 #include "common/proto/redis/redis_pieces.h"
+#include "common/proto/redis/redis_text_read.h"
 #include "proxy/routes/moving/import_clock.h"
 #include "proxy/routes/moving/import_record.h"
 #include "proxy/routes/moving/import_script.h"
@@ -251,6 +252,10 @@ static void on_dump(struct flow *flow, const struct answer *a)
 	}
 	const enum redis_import_result result = redis_import_read(IMPORT_DUMP, a->bytes, &value);
 	const bool is_timed = result == IMPORT_OK && value.left_ms >= 0;
+	if (!f->key.is_recorded)
+		key_of(f)->source->gives_texts =
+		    result == IMPORT_OK &&
+		    redis_text_read_would_do(&value, f->transition->rules.move_max_bytes);
 	if (is_timed && !import_clock_stamp(&f->key.turn, dump)) return;
 	f->key.absent = result == IMPORT_ABSENT;
 	f->key.only_recalls = f->key.absent && !value.given && !value.unknown &&
