@@ -153,6 +153,7 @@ void mover_progress(const struct mover *m, struct mover_progress *out)
 
 static const char *state_name(const struct mover *m)
 {
+	const bool has_checkpoint = mover_checkpoint_runs(m->checkpoint);
 	if (m->job.over) return m->job.outcome.failure.code == FAILURE_NONE ? "done" : "failed";
 	if (m->job.paused) return "paused";
 	for (uint32_t i = 0; i < m->job.node_count; i++) {
@@ -163,11 +164,11 @@ static const char *state_name(const struct mover *m)
 		    pipeline_progress(m->pipeline, n).is_resting)
 			return "waiting";
 		if (m->stage == STAGE_SET_UP && mover_flush_holds_up(m->flush, n)) return "waiting";
-		if (mover_copying_progress(m->copying, n).has_failed || n->protection.is_missing)
+		if (n->protection.is_missing || (mover_copying_progress(m->copying, n).has_failed &&
+						 (m->stage > STAGE_KEYS || has_checkpoint)))
 			return "waiting";
 	}
-	return m->stage >= STAGE_SAVE || mover_checkpoint_runs(m->checkpoint) ? "saving"
-									      : "running";
+	return m->stage >= STAGE_SAVE || has_checkpoint ? "saving" : "running";
 }
 
 static bool is_silent(const struct mover_node *n)

@@ -44,8 +44,8 @@ struct checkpoint_server {
 	struct mover_job *m;
 	struct mover_node *node;
 	struct redis_memory memory;
-	int64_t record_count, lasting_count; /* its records; those that the last checkpoint left */
-	int64_t given_count, given_before; /* keys that it gave away; before the last checkpoint */
+	int64_t record_count, lasting_count; /* its records; those last listed, and not freed */
+	int64_t given_count, given_before;   /* REDIS_ROOM_PREFIX; at the last checkpoint */
 	uint64_t looked_us;
 	double added_bytes, key_bytes; /* guesses: of the keys since that look; of the last key */
 	bool is_looking;
@@ -340,8 +340,8 @@ static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step st
 	case STEP_COPY_DROPS: break;
 	case STEP_NO_CHECKPOINT:
 		forget_names(n);
-		mover_saving_begin(saving, n->node, SAVING_IMPORTS);
-		n->record_count = n->given_count = 0; /* until the next look */
+		mover_saving_begin(saving, n->node, SAVING_IMPORTS); /* for STAGE_SAVE, not now */
+		n->record_count = n->given_count = 0;		     /* until the next look */
 		n->looked_us = 0;
 		if (n->chore->has_failed) n->lasting_count = n->given_before = 0;
 		break;
@@ -382,8 +382,8 @@ static bool step_turn(struct mover_checkpoint *c, uint64_t now_us)
 	return !has_work;
 }
 
-/* Clients that write many short-lived keys could add records faster than checkpoints free them. So
- * a job with a limited target begins with a checkpoint that only notes. */
+/* Clients that write many new keys could add records faster than checkpoints free them. Once their
+ * sources have noted a save, such keys get no record. So the first checkpoint only does that. */
 static void begin_if_due(struct mover_checkpoint *c, uint64_t now_us)
 {
 	const struct mover_node *full = NULL;

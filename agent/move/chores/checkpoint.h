@@ -1,12 +1,11 @@
 /* checkpoint.h - a store's servers that run out of memory free kept copies and records before
- * the move is over. common/proto/redis/redis_checkpoint.h says why that is safe.
- *
- * The job begins no key during a checkpoint. Proxies go on: their records wait for the next one.
- * They also add records while the job is paused, so checkpoints go on then.
+ * the move is over. common/proto/redis/redis_checkpoint.h has the steps, and why each is safe. If a
+ * target has a limit, the job begins with steps 4 and 5 alone, once: new keys then need no record.
+ * No key begins meanwhile. Proxies go on, also in a pause of the job, and so do checkpoints.
  *
  * Threads, ownership: as chore.h.
- * Errors:    a checkpoint ends early if a connection breaks or a server cannot save. The keys then
- *            go on, and the next checkpoint comes some seconds later.
+ * Errors:    it ends early when a connection breaks, a request or a snapshot fails, or
+ *            `may_checkpoint` ends. The keys then go on. It waits for replicas however long.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_CHECKPOINT_H
 #define TWINRING_AGENT_MOVE_CHORES_CHECKPOINT_H

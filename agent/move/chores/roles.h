@@ -2,7 +2,7 @@
  * which servers.
  *
  * Before the first key moves, the old servers give and the new ones get. Each process then has a
- * note (script_notes.h) for this transition. Each job that moves keys looks for the notes first. A
+ * note (script_notes.h) for this transition. Each job that moves keys looks for the notes, once. A
  * server without one was restarted or promoted: it gets again, from the servers that have a note.
  * That also holds for an old server, and on the way back.
  *

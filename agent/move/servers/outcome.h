@@ -10,8 +10,8 @@
 
 /* Returns the time. */
 uint64_t mover_begin_turn(struct mover_job *m);
-/* May the job go on? Ask in every callback before anything else: the process may have been stopped
- * since the last turn, and another agent may lead the transition by now. */
+/* May the job go on? A callback asks before it sends a request; the timers have asked already. The
+ * process may have been stopped since the last turn, and another agent may lead by now. */
 bool mover_awake(struct mover_job *m);
 /* The job is over; on_done is called in the next turn. */
 void mover_fail(struct mover_job *m, const struct mover_node *n, const char *format, ...)

@@ -2,12 +2,19 @@
  * move.
  *
  * A record (redis_import.h) is needed only while the source has the key or a kept copy, in memory
- * or on disk, or while a dump of the key is on its way. So a checkpoint lists the records, and
- * then:
+ * or on disk, or while a dump of the key is on its way. A kept copy is needed until the target has
+ * the key on disk, and at a replica. agent/move/chores/checkpoint.c takes these steps:
  *
- *   drop  at the source, after the target has saved: delete the kept copies of the listed keys
- *   note  at the source, after it has saved, too: from now on a key that it lacks needs no record
- *   free  at the target, after that save: delete the records, and refuse the dumps on their way
+ *   1. The targets list their records. Only these keys take part.
+ *   2. Their replicas get the keys, and they save: now no crash loses one of these keys.
+ *   3. `drop`: the sources delete the kept copies of the listed keys that they no longer have.
+ *   4. Their replicas get that, and they save: now no crash brings one of these keys back.
+ *   5. `note`: a source that never evicts writes down that it has saved. From now on a key that it
+ *      lacks needs no record, so clients that write new keys add none.
+ *   6. `free`: the targets delete the records. These get a new id, which refuses the dumps that
+ *      are still on their way.
+ *
+ * A server that refuses BGSAVE counts as saved: deploy/doc/reference/servers.md has that limit.
  *
  * Proxies up to 0.3.0 name no id of a store's records, so their dumps cannot be refused. There must
  * be no checkpoint while such a proxy runs.
