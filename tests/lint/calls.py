@@ -2,7 +2,8 @@
 """calls.py - no circle of calls between folders, as the symbols of the built objects show them.
 
 It looks at each depth: proxy/routes with its subfolders against proxy/server, and proxy/routes
-against proxy/routes/moving. BUILD names the folder of the objects.
+against proxy/routes/moving. In agent/move it also looks at single files.
+BUILD names the folder of the objects.
 """
 
 import os
@@ -41,6 +42,12 @@ def complaints(edges: dict[tuple[Path, Path], list[str]], depth: int) -> set[str
     return found
 
 
+def file_complaints(edges: dict[tuple[Path, Path], list[str]], folder: str) -> set[str]:
+    inside = {p for pair in edges for p in pair if p.is_relative_to(folder)}
+    graph = {str(p): {str(b) for a, b in edges if a == p and b in inside} for p in inside}
+    return {"these files call each other: " + ", ".join(circle) for circle in circles(graph)}
+
+
 def main() -> int:
     os.chdir(Path(__file__).resolve().parents[2])
     build = Path(os.environ.get("BUILD", "build/release"))
@@ -48,6 +55,7 @@ def main() -> int:
     for program in ("proxy", "agent"):
         edges = calls(build, program)
         found |= {c for depth in range(1, 5) for c in complaints(edges, depth)}
+        found |= file_complaints(edges, "agent/move")
     print("\n".join(sorted(found)), end="\n" if found else "")
     return 1 if found else 0
 

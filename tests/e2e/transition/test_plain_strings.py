@@ -1,4 +1,4 @@
-"""The mover takes a short string as its text, and every other key as a dump.
+"""The mover and a proxy take a short string as its text, and every other key as a dump.
 With SERVERS, the tests run on each Redis program that it names."""
 
 import re
@@ -129,3 +129,49 @@ def test_a_string_that_was_deleted_at_the_target_does_not_return(world: Any, ser
     pool.ctl("transition", "resume", "p")
     pool.wait_at_rest()
     assert held_by(new, values) == values | dict.fromkeys(deleted) | dict.fromkeys(written, b"new")
+
+
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+@pytest.mark.parametrize("refused", [None, "getrange"])
+def test_a_write_brings_the_whole_string_and_its_lifetime(world: Any, servers: Any, mode: str,
+                                                          refused: str | None) -> None:
+    """A proxy reads up to 4096 bytes without a script. Each other key stands behind such a one."""
+    old, new = servers
+    values = {f"k{i}": SHORT[i % len(SHORT)] for i in range(200)}
+    values |= {"k20": b"", "k40": b"x" * 4096, "k60": b"y" * 4097, "k80": b"z" * 100_000}
+    lifetimes = {key: 5000 + 1000 * i if i % 3 else -1 for i, key in enumerate(values)}
+    pool = filled_pool(world, old, values, mode, keys_per_s=1)
+    for key in (key for key in values if lifetimes[key] > 0):
+        assert old.call("EXPIRE", key, lifetimes[key]) == b":1\r\n"
+    assert old.call("DEL", "k100") == b":1\r\n"
+    values["k100"], lifetimes["k100"] = b"", -1
+    pause_in_dual(pool, new)
+    if refused:
+        assert old.call("ACL", "SETUSER", "default", f"-{refused}") == OK
+    with pool.proxies[0].raw() as c:
+        for key, value in values.items():
+            assert decode(c.resp("APPEND", key, "!")) == len(value) + 1
+    assert held_by(new, values) == {key: value + b"!" for key, value in values.items()}
+    for key, seconds in lifetimes.items():
+        assert max(-1, seconds - 900) <= decode(new.call("TTL", key)) <= seconds
+    assert decode(old.call("KEYS", "k*")) == []
+    assert (calls(old, "dump") < 20) == (refused is None)
+
+
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+def test_an_mget_finds_each_key_where_it_is(world: Any, servers: Any, mode: str) -> None:
+    old, new = servers
+    values: dict[str, Any] = {f"k{i}": b"%d" % i for i in range(100)}
+    pool = filled_pool(world, old, values, mode, keys_per_s=1)
+    pause_in_dual(pool, new)
+    names = [*values, "absent", "k1", "hash"]
+    with pool.proxies[0].raw() as c:
+        for change in (("SET", "k1", "new"), ("DEL", "k2"), ("MSET", "k3", "a", "k4", "b"),
+                       ("HSET", "hash", "f", "v")):
+            assert not c.resp(*change).startswith(b"-")
+            values |= {"SET": {"k1": b"new"}, "DEL": {"k2": None},
+                       "MSET": {"k3": b"a", "k4": b"b"}}.get(change[0], {})
+            for proxy in pool.proxies:
+                with proxy.raw() as reader:
+                    assert decode(reader.resp("MGET", *names)) == list(map(values.get, names))
+    assert len(decode(old.call("KEYS", "k*"))) > 50
