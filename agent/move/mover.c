@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "agent/move/chores/mark_check.h"
-#include "agent/move/mover_report.h"
 #include "agent/move/mover_state.h"
 #include "agent/move/servers/latency.h"
 #include "agent/move/servers/nodes.h"
@@ -150,6 +149,18 @@ static bool may_empty(void *ctx, struct mover_node *n)
 
 /* --- the turn ------------------------------------------------------------------------------ */
 
+/* For the estimate. Each second counts less than the one after it. */
+static void note_speed(struct mover *m, double seconds)
+{
+	const double memory = 0.85;
+	struct mover_speed *s = &m->speed;
+	const uint64_t ended = m->job.tally.ended - s->ended_before;
+	s->ended_before = m->job.tally.ended;
+	if (m->job.paused || m->stage != STAGE_KEYS) return;
+	s->keys = s->keys * memory + (double)ended;
+	s->seconds = s->seconds * memory + seconds;
+}
+
 static void turn_second(struct mover *m, uint64_t now)
 {
 	if (now - m->second_us < SECOND_US) return;
@@ -157,7 +168,7 @@ static void turn_second(struct mover *m, uint64_t now)
 	double per_s =
 	    (double)(worked - m->worked_before) * SECOND_US / (double)(now - m->second_us);
 	m->per_s = m->per_s > 0 ? m->per_s * 0.7 + per_s * 0.3 : per_s;
-	mover_eta_note(m, (double)(now - m->second_us) / SECOND_US);
+	note_speed(m, (double)(now - m->second_us) / SECOND_US);
 	m->worked_before = worked;
 	m->second_us = now;
 	if (m->events->on_progress) m->events->on_progress(m->ctx); /* `m` may be gone */
@@ -307,7 +318,7 @@ void mover_pause(struct mover *m, bool paused)
 void mover_throttle(struct mover *m, const struct mover_limits *limits)
 {
 	m->job.limits = *limits;
-	mover_eta_forget(m);
+	m->speed = (struct mover_speed){ .ended_before = m->job.tally.ended };
 	pipeline_on_new_limits(m->pipeline);
 	mover_dropping_on_new_limits(m->dropping);
 }

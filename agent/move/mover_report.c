@@ -7,27 +7,10 @@
 #include "agent/move/servers/protection.h"
 #include "common/base/clock.h"
 
-/* Each second counts this much less than the one after it. */
-static const double memory = 0.85;
 /* A SCAN takes this much longer than the fastest one did, on average. */
 static const double scan_spread = 2;
 /* memcached lists and deletes an old copy in about this time, or in half the time of its move. */
 static const double sweep_key_s = 15e-6;
-
-void mover_eta_note(struct mover *m, double seconds)
-{
-	struct mover_speed *s = &m->speed;
-	const uint64_t ended = m->job.tally.ended - s->ended_before;
-	s->ended_before = m->job.tally.ended;
-	if (m->job.paused || m->stage != STAGE_KEYS) return;
-	s->keys = s->keys * memory + (double)ended;
-	s->seconds = s->seconds * memory + seconds;
-}
-
-void mover_eta_forget(struct mover *m)
-{
-	m->speed = (struct mover_speed){ .ended_before = m->job.tally.ended };
-}
 
 /* How many times longer the job takes at this server than at full speed. */
 static double slowdown(const struct mover_node *n)

@@ -35,9 +35,4 @@ uint64_t mover_keys_only_at(const struct mover *m, const struct server_spec *ser
  * `swept`. A server that cannot list its keys is not among them. */
 void mover_note_swept(const struct mover *m, json_t *swept);
 
-/* For mover.c, about once a second: `seconds` have passed since the last call. */
-void mover_eta_note(struct mover *m, double seconds);
-/* The pace has changed: the past says nothing any more. */
-void mover_eta_forget(struct mover *m);
-
 #endif

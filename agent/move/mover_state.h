@@ -29,7 +29,7 @@ enum mover_stage {
 	STAGE_END,
 };
 
-/* The keys that have ended lately, and the time that they took: mover_report.c. */
+/* The keys that have ended lately, and the time that they took. */
 struct mover_speed {
 	double keys, seconds;
 	uint64_t ended_before;

@@ -165,7 +165,8 @@ static void job_end(struct job *b, const struct failure *failure)
 	struct jobs *j = b->jobs;
 	const bool ok = failure == NULL;
 	b->state = ok ? JOB_DONE : JOB_FAILED;
-	b->failure = ok ? (struct failure){ 0 } : *failure;
+	b->failure = (struct failure){ 0 };
+	if (!ok) b->failure = *failure;
 	text_make_valid(b->failure.text);
 	job_note_mover(b);
 	mover_free(&b->mover);
