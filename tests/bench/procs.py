@@ -113,10 +113,10 @@ def can_limit():
 class Procs:
     """Every process that a benchmark starts goes through here, so that close() ends them all."""
 
-    def __init__(self, workdir, pin=True, realtime=False, own_sessions=True):
+    def __init__(self, workdir, pin=True, policy=os.SCHED_OTHER, own_sessions=True):
         self.workdir = workdir
         self.pin = pin and (os.cpu_count() or 1) >= 2
-        self.realtime = realtime
+        self.policy = policy
         self.own_sessions = own_sessions  # the kernel may share the CPUs out by session
         self.live = []
 
@@ -130,8 +130,9 @@ class Procs:
                 os._exit(1)
             if self.pin and cpu is not ANY_CPU:
                 os.sched_setaffinity(0, {cpu})
-            if self.realtime:
-                os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
+            if self.policy == os.SCHED_RR or cpu == OTHER_CPU:
+                priority = os.sched_get_priority_min(self.policy)
+                os.sched_setscheduler(0, self.policy, os.sched_param(priority))
 
         # A session of their own: the terminal's Ctrl-C reaches only us, and we stop them in order.
         proc = subprocess.Popen(argv, preexec_fn=child, start_new_session=self.own_sessions,

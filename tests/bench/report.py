@@ -1,5 +1,6 @@
 """Medians, paired ratios and Markdown tables from the raw runs."""
 
+from math import comb
 from statistics import median
 
 import report_exact
@@ -16,12 +17,24 @@ def good(runs):
     return [r for r in runs if not r["error"]]
 
 
-def paired(runs, base_runs, figure):
-    """Median over repetitions of this figure / the base's in the same repetition."""
+def ratios_of(runs, base_runs, figure):
+    """This figure / the base's in the same repetition, in order of size."""
     base = {r["rep"]: r for r in good(base_runs)}
-    ratios = [r[figure] / base[r["rep"]][figure] for r in good(runs)
-              if r["rep"] in base and r[figure] is not None and base[r["rep"]][figure]]
+    return sorted(r[figure] / base[r["rep"]][figure] for r in good(runs)
+                  if r["rep"] in base and r[figure] is not None and base[r["rep"]][figure])
+
+
+def paired(runs, base_runs, figure):
+    ratios = ratios_of(runs, base_runs, figure)
     return median(ratios) if ratios else None
+
+
+def interval(values):
+    """Of sorted values, the two that enclose the true median with a chance of at least 95 %,
+    whatever their distribution. None: fewer than six cannot do that."""
+    n = len(values)
+    ranks = [k for k in range(n // 2) if sum(comb(n, i) for i in range(k + 1)) <= 0.025 * 2 ** n]
+    return (values[ranks[-1]], values[-1 - ranks[-1]]) if ranks else None
 
 
 def summarise(result):
@@ -50,6 +63,8 @@ def summarise_cell(runs, by_proxy, bases):
             cell["cpu_half_spread"] = (max(values) - min(values)) / 2 / median(values)
     cell["ratio"] = {base: {f: paired(runs, by_proxy[base], f) for f in RATIO_FIGURES}
                      for base in bases if base in by_proxy}
+    cell["interval"] = {base: {f: interval(ratios_of(runs, by_proxy[base], f))
+                               for f in RATIO_FIGURES} for base in cell["ratio"]}
     return cell
 
 
@@ -59,12 +74,19 @@ def number(v):
     return f"{v:.0f}" if v >= 1000 else f"{v:.1f}" if v >= 100 else f"{v:.2f}"
 
 
+def ratio_text(cell, base, figure):
+    ratio = cell["ratio"].get(base, {}).get(figure)
+    low, high = cell["interval"].get(base, {}).get(figure) or (0, 0)
+    if ratio is None:
+        return "-"
+    return f"{ratio:.2f}" + (f" [{low:.2f}, {high:.2f}]" if low != high else "")
+
+
 def with_ratios(figure, bases, scale=1):
     def text(cell):
         if cell[figure] is None:
             return "-"
-        ratios = [cell["ratio"].get(b, {}).get(figure) for b in bases]
-        inside = " / ".join("-" if r is None else f"{r:.2f}" for r in ratios)
+        inside = " / ".join(ratio_text(cell, base, figure) for base in bases)
         return number(cell[figure] / scale) + (f" ({inside})" if inside else "")
     return text
 
@@ -88,7 +110,7 @@ def tables(summary, bases):
     """One group's {workload: {proxy: cell}} -> Markdown."""
     proxies = list(dict.fromkeys(p for by_proxy in summary.values() for p in by_proxy))
     bases = [b for b in bases if b in proxies][:BASES_SHOWN]
-    note = f" (ratio to {' / to '.join(bases)})" if bases else ""
+    note = f" (ratio to {' / to '.join(bases)} [its 95 % interval])" if bases else ""
     views = [
         ("proxy CPU, us/request" + note, with_ratios("cpu_us", bases), False),
         ("of which user/system, us/request (±10 %)", joined("user_us", "sys_us", digits=2), False),
@@ -127,7 +149,8 @@ def heading(result):
             f"{m['cpu']}, {m['cpus']} CPUs, Linux {m['kernel']}, commit {result['commit']}; "
             f"{result['reps']} x {result['seconds']} s per cell; "
             f"{'pinned' if result['pinned'] else 'not pinned'}, "
-            f"{'SCHED_RR' if result['realtime'] else 'ordinary scheduling'}; "
+            f"SCHED_{result['sched'].upper()}; "
+            f"{', '.join(' '.join(pair) for pair in result['versions'].items())}; "
             f"load average {m['load']:.1f} at the start.", ""]
 
 

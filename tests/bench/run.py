@@ -45,6 +45,7 @@ PARTS = {  # name: what it measures
     "neighbours": "latency beside clients that misbehave",
     "confirmed": "WAITs and latency of writes that a replica confirms",
 }
+POLICIES = {"batch": os.SCHED_BATCH, "rr": os.SCHED_RR, "other": os.SCHED_OTHER}
 MEMORY_OF = ["nutcracker", "twinring"]
 LOAD_AT_START = os.getloadavg()[0]
 
@@ -153,6 +154,19 @@ def machine():
             "kernel": platform.release(), "load": LOAD_AT_START}
 
 
+def versions(args):
+    found = {}
+    for name, program, flag in (("memcached", args.memcached, "-V"),
+                                ("Redis", args.redis_server, "--version"),
+                                ("nutcracker", args.nutcracker, "-V")):
+        path = procs.find_program(program)
+        done = path and subprocess.run([path, flag], capture_output=True, text=True, check=False)
+        number = done and re.search(r"\d+\.\d+\.\d+", done.stdout + done.stderr)
+        if number:
+            found[name] = number[0]
+    return found
+
+
 def commit():
     git = subprocess.run(["git", "describe", "--always", "--dirty"], capture_output=True,
                          text=True, check=False)
@@ -185,8 +199,10 @@ def parse_args():
     p.add_argument("--reps", type=int)
     p.add_argument("--seconds", type=float, help="length of one timed run")
     p.add_argument("--no-pin", action="store_true", help="leave CPU placement to the kernel")
-    p.add_argument("--rt", action="store_true",
-                   help="run all under SCHED_RR 1, ahead of every neighbour (needs root)")
+    p.add_argument("--sched", choices=POLICIES, default="batch",
+                   help="the kernel's policy for servers and generator; rr is also for the "
+                        "proxy, and needs root")
+    p.add_argument("--rt", action="store_const", dest="sched", const="rr", help="--sched rr")
     p.add_argument("--nutcracker", default="nutcracker")
     p.add_argument("--memcached", default="memcached")
     p.add_argument("--redis-server", default="redis-server")
@@ -221,7 +237,7 @@ def save(args, result):
 
 
 def bench(args, workdir):
-    processes = Procs(workdir, pin=not args.no_pin, realtime=args.rt)
+    processes = Procs(workdir, pin=not args.no_pin, policy=POLICIES[args.sched])
     b = Bench(args, processes)
     for name in ("nutcracker", "twinring", "floor"):
         if name not in b.contenders:
@@ -241,7 +257,8 @@ def bench(args, workdir):
         processes.close()
     result = {"when": time.strftime("%Y-%m-%d %H:%M:%S"), "commit": commit(),
               "machine": machine(), "reps": args.reps, "seconds": args.seconds,
-              "pinned": processes.pin, "realtime": args.rt, "protos": args.proto.split(","),
+              "pinned": processes.pin, "realtime": args.sched == "rr", "sched": args.sched,
+              "versions": versions(args), "protos": args.proto.split(","),
               **b.result}
     result["summary"] = report.summarise(result)
     save(args, result)
