@@ -416,7 +416,7 @@ deb: ## build Debian packages into build/deb
 	@rm -rf $(DEB)/source && ls $(DEB)/*.deb
 check-deb: deb ## install, start, upgrade and purge the packages in a clean Debian; needs root
 	@tests/deb/check.sh $(DEB)
-check-readme: ## what the README and the guide to a fleet say, in a clean Debian; needs root and the network
+check-readme: ## what the README and the handbook say, in a clean Debian; needs root and the network
 	@/usr/bin/python3 -B tests/deb/readme.py
 
 DOC_TESTS := $(addprefix $(B)/tests/unit/,common/test_config proxy/test_stats \

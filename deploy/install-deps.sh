@@ -69,7 +69,7 @@ esac
 if ! command -v apt-get >/dev/null 2>&1; then
 	{
 		echo "This system has no apt. Twinring needs glibc, gcc, make, pkg-config, and the headers of:"
-		sed -n '/^## Other systems/,/^### /{/^|/p;}' "$(dirname "$0")/doc/start/install.md"
+		sed -n '/^## Other systems/,/^### /{/^|/p;}' "$(dirname "$0")/doc/reference/install.md"
 		# shellcheck disable=SC2086 # it joins the lines
 		[ "$want" = "$build" ] || echo "This step also needs what Debian calls:" ${want#"$build"}
 	} >&2

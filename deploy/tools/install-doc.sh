@@ -31,11 +31,13 @@ layout() {
 
 moved() { grep -v '^#' deploy/tools/moved-pages.txt; }
 
-# Prints the page that stands at an old path. The arguments are the pages that replace it.
+# Prints the page that stands at an old path. The arguments are that path, and the pages that replace it.
 page_of_links() {
+	up=$(echo "$1" | sed 's,[^/]*$,,; s,[^/]*/,../,g')
+	shift
 	printf '# This page has moved\n\n'
-	for page; do printf -- '- [%s](%s)\n' "$(sed -n '1s/^# //p' "$folder/$page")" "$page"; done
-	printf '\nAll pages: [contents](doc/README.md).\n'
+	for page; do printf -- '- [%s](%s)\n' "$(sed -n '1s/^# //p' "$folder/$page")" "$up$page"; done
+	printf '\nAll pages: [contents](%sdoc/README.md).\n' "$up"
 }
 
 if [ "$mode" = list ]; then
@@ -54,9 +56,10 @@ echo "$files" | while read -r source target installer; do
 	esac
 done
 moved | while read -r old new; do
+	mkdir -p "$(dirname "$folder/$old")"
 	# shellcheck disable=SC2086 # several pages may replace one
 	case $old in
-	*.md) page_of_links $new >"$folder/$old" ;;
+	*.md) page_of_links "$old" $new >"$folder/$old" ;;
 	*) ln -sf "$new" "$folder/$old" ;;
 	esac
 done

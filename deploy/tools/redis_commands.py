@@ -15,7 +15,7 @@ HEAD = """# Redis commands
 
 What the proxy does with each command that it knows. `make docs` writes this page from the proxy's \
 table. Commands of modules and of newer Redis versions go to the server of their keys. \
-The [Redis guide](../guides/redis.md) explains the differences to one Redis.
+[Redis in detail](redis-details.md) explains the differences to one Redis.
 """
 
 # Refusals that depend on a command's arguments, and so are not in the table.
@@ -53,7 +53,7 @@ ROUTES = {
                 "answer is `-CROSSSLOT`. In a Redis Cluster they must be in one slot. `RENAME`, "
                 "`RENAMENX` and `COPY` [can cross servers](redis-details.md#rename-and-copy)."),
     "OP_ALL": ("Sent to all servers", "See [commands for all servers]"
-               "(../guides/redis.md#commands-for-all-servers)."),
+               "(redis-details.md#commands-for-all-servers)."),
     "OP_LOCAL": ("Carried out by the proxy", "The proxy answers itself, or asks the servers in "
                  "several steps. The group *cluster* gets the errors of a Redis without cluster "
                  "mode, also in a pool that is a Redis Cluster."),
@@ -95,7 +95,7 @@ def main() -> None:
     reasons = dict(re.findall(r'\[WHY_(\w+)\] = "(.*)"', TABLE.with_suffix(".c").read_text()))
     print(HEAD)
     print("## Refused\n\nThese get an error with the reason. The connection stays open. "
-          "Behind a route, [some more](../guides/routes.md#which-type) are refused: blocking "
+          "Behind a route, [some more](routes.md#which-type) are refused: blocking "
           "commands, `WATCH`, `WAIT` and those for all keys.\n")
     refused = [c for c in commands if c.route == "OP_REFUSED"]
     print(table("reason", refused, lambda c: reasons[c.why]))

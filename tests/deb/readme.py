@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """readme.py - the README in a clean Debian 12, as it stands: install, then each of its commands; and the
-demo and the guide to a fleet, each in another clean Debian.
+demo and the handbook, each in another clean Debian.
 
     tests/deb/readme.py [install] [demo] [fleet]        default: all
 
@@ -19,7 +19,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from harness import env, fleet_guide, netns, page  # noqa: E402
+from harness import env, handbook, netns, page  # noqa: E402
 from harness.process import Process  # noqa: E402
 
 README = ROOT / "README.md"
@@ -92,7 +92,7 @@ def try_demo(workdir):
 
 
 # What a rented host has: systemd, and root's key for ssh.
-RENTED = """deploy/install-packages.sh systemd-sysv openssh-server curl
+RENTED = """deploy/install-packages.sh systemd-sysv openssh-server curl iproute2
 ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519 && cp ~/.ssh/id_ed25519.pub ~/.ssh/authorized_keys
 echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >~/.ssh/known_hosts
 systemctl mask systemd-{sysctl,binfmt,modules-load,timesyncd,pstore}.service  # they change the machine
@@ -128,19 +128,24 @@ def boot(stack, workdir, image, name, network):
 
 
 def try_fleet(workdir):
-    """The guide's first block runs once, because all hosts would get the same files from it."""
+    """The blocks that build and install run once, because all hosts would get the same files."""
+    build, install = (next(b.text for b in page.blocks(handbook.INSTALL) if b.first_line == line)
+                      for line in (handbook.BUILD_PACKAGES, handbook.INSTALL_PACKAGES))
     with clean_debian("fleet") as image, contextlib.ExitStack() as stack:
         with shell(workdir, image) as reader:
             reader.paste(RENTED, PATIENCE_S)
-            measured("install", image, fleet_guide.INSTALL, reader)
+            measured("build", image, build, reader)
+            # apt would swallow the commands that are pasted behind it.
+            measured("install", image, "(cd build/deb; export DEBIAN_FRONTEND=noninteractive\n"
+                                       f"{install}) </dev/null", reader)
         switch, shells = stack.enter_context(contextlib.closing(netns.Switch())), {}
-        for name, address in fleet_guide.HOSTS.items():
+        for name, address in handbook.HOSTS.items():
             network = stack.enter_context(contextlib.closing(netns.Namespace()))
             switch.plug(network, f"{address}/24")
             shells[name] = boot(stack, workdir, image, name, network)
         began = time.monotonic()
-        fleet_guide.follow(shells, 300)
-        print(f"the guide to a fleet: {time.monotonic() - began:.0f} s")
+        handbook.follow(shells, 300)
+        print(f"the handbook: {time.monotonic() - began:.0f} s")
 
 
 def main():

@@ -17,7 +17,7 @@ import pytest
 
 # pytest explains a failed `assert` only in test files and in these modules.
 pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
-    "advice", "client_programs", "ctl_tree", "deployment", "dns_pool", "fleet_guide", "growth",
+    "advice", "client_programs", "ctl_tree", "deployment", "dns_pool", "growth", "handbook",
     "labelled_store", "led_proxy", "mcrouter", "redis_walk", "routed", "web_page")))
 
 from harness import env, gate, netns, schedule, timeouts  # noqa: E402

@@ -1,4 +1,4 @@
-"""The manual's page on Kubernetes, block by block, and then the manifests that it has applied."""
+"""The manual's pages on Kubernetes, block by block, and then the manifests that they applied."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from harness.env import ROOT
 from release import Fleet
 
 pytestmark = pytest.mark.lab(dns_ttl=5)
-GUIDE = ROOT / "deploy/doc/guides/kubernetes.md"
+PAGES = [ROOT / "deploy/doc/handbook/05-kubernetes.md", ROOT / "deploy/doc/reference/kubernetes.md"]
 
 
 def test_the_guide_works_as_it_is_printed(module_lab, tmp_path):
@@ -23,7 +23,8 @@ def test_the_guide_works_as_it_is_printed(module_lab, tmp_path):
                 redis-cli -h twinring -p 6379 SET k v | grep -q OK ;; esac
         }}""")
     try:
-        page.follow(shell, GUIDE, {}, 900)
+        for path in PAGES:
+            page.follow(shell, path, {}, 900)
     finally:
         shell.stop()
 

@@ -65,7 +65,7 @@ done)
 
 # Every alert has its section in the manual.
 missing=$(sed -n 's/.*- alert: //p' deploy/monitoring/prometheus/alerts.yml | while read -r name; do
-	grep -qx "## $name" deploy/doc/operate/alerts.md || echo "deploy/doc/operate/alerts.md: no $name"
+	grep -qx "## $name" deploy/doc/reference/alerts.md || echo "deploy/doc/reference/alerts.md: no $name"
 done)
 [ -z "$missing" ] || complain "$missing"
 

@@ -3,7 +3,9 @@
 
 - Every link leads to a file that exists, and every anchor to a heading.
 - Every page of the manual is linked from the contents.
-- An installed folder has every path that earlier releases installed.
+- The handbook has ten chapters that lead to each other, and at most 12,000 words.
+- An installed folder has every path that earlier releases installed, and every address that
+  their programs print.
 - Pages and programs cite no document outside the repository.
 
 `pages.py FOLDER...` checks only the links in these folders, such as those of an unpacked package.
@@ -19,6 +21,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 MANUAL = ROOT / "deploy/doc"
+HANDBOOK_CHAPTERS = 10
+HANDBOOK_WORDS_MAX = 12_000
 INSTALLER = ROOT / "deploy/tools/install-doc.sh"
 
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.M | re.S)
@@ -34,6 +38,10 @@ RELEASED = """README.md LICENSE INSTALL.md control-plane.md agent-metrics.md age
     grafana/proxy.json doc/expand.svg doc/page-dead-server-dark.webp doc/page-dead-server-light.webp
     doc/page-growing-dark.webp doc/page-growing-light.webp doc/page-quiet-dark.webp
     doc/page-quiet-light.webp""".split()
+# What the manual pages and the tables of options of any release name.
+PRINTED = """doc/operate/upgrade.md doc/operate/data-safety.md#racks doc/concepts/racks-and-sites.md
+    doc/reference/agent-metrics.md doc/reference/agent-options.md doc/reference/control-socket.md
+    doc/reference/proxy-options.md#listener""".split()
 
 
 def prose(page: Path) -> str:
@@ -86,6 +94,20 @@ def pages_not_in_contents() -> Iterator[str]:
         yield f"{page.relative_to(ROOT)}: not in {contents.relative_to(ROOT)}"
 
 
+def handbook_problems() -> Iterator[str]:
+    chapters = sorted((MANUAL / "handbook").iterdir())
+    if len(chapters) != HANDBOOK_CHAPTERS:
+        yield f"the handbook has {len(chapters)} files, not {HANDBOOK_CHAPTERS}"
+    texts = [chapter.read_text(encoding="utf-8") for chapter in chapters]
+    words = sum(len(text.split()) for text in texts)
+    if words > HANDBOOK_WORDS_MAX:
+        yield (f"the handbook has {words} words, and may have {HANDBOOK_WORDS_MAX}: "
+               "move rare cases to the reference")
+    for chapter, text, following in zip(chapters, texts, chapters[1:]):
+        if not text.endswith(f"]({following.name})\n"):
+            yield f"{chapter.relative_to(ROOT)}: does not end with a link to {following.name}"
+
+
 def installed_problems() -> Iterator[str]:
     with tempfile.TemporaryDirectory() as stage:
         installed, package = Path(stage, "installed"), Path(stage, "package")
@@ -98,6 +120,11 @@ def installed_problems() -> Iterator[str]:
         for path in RELEASED:
             if not (installed / path).exists():
                 yield f"{path} is no longer installed: add it to deploy/tools/moved-pages.txt"
+        for address in PRINTED:
+            path, _, anchor = address.partition("#")
+            page = installed / path
+            if not page.exists() or (anchor and anchor not in anchors(page)):
+                yield f"{address} is no longer installed, but programs print that address"
 
 
 def outside_citations(files: list[Path]) -> Iterator[str]:
@@ -117,7 +144,8 @@ def source_problems() -> list[str]:
         cwd=ROOT, text=True)
     files = [ROOT / name for name in listed.split("\0") if (ROOT / name).is_file()]
     return [*broken_links([path for path in files if path.suffix == ".md"], ROOT),
-            *pages_not_in_contents(), *installed_problems(), *outside_citations(files)]
+            *pages_not_in_contents(), *handbook_problems(), *installed_problems(),
+            *outside_citations(files)]
 
 
 def main() -> int:

@@ -22,7 +22,7 @@
 
 /* --- Keys of storage pools and replicas ---------------------------------------------------- */
 
-/* Content:  the server's [label](../concepts/caches-and-storage.md#labels)
+/* Content:  the server's [label](pools.md#labels)
  * Writer:   coordinator
  * Size:     a few hundred bytes
  * Lifetime: until you delete it */
@@ -127,23 +127,23 @@
 /* --- Keys of racks ------------------------------------------------------------------------- */
 
 /* Name:     POOL
- * Content:  the [notes](racks.md#notes) of writes that this rack has missed
+ * Content:  the [hints](healing.md#missed-writes) of writes that this rack has missed
  * Writer:   proxies
  * Size:     with the reports, at most 2 % of the memory
  * Lifetime: until the keys are mended or reported */
 #define REDIS_NOTES_PREFIX RESP_OWN_PREFIX "lacks/"
 
 /* Name:     POOL
- * Content:  the reports: notes that healing could not settle
+ * Content:  the reports: hints that healing could not settle
  * Writer:   proxies
- * Size:     see the notes
+ * Size:     see the hints
  * Lifetime: until the copies are equal or repaired */
 #define REDIS_REPORTS_PREFIX RESP_OWN_PREFIX "differs/"
 
 /* Content:  flags, the mark of a restart, and which proxy does the work
  * Writer:   proxies
  * Size:     a few fields for each rack
- * Lifetime: it stays in a store that has restarted or evicted keys */
+ * Lifetime: it stays in a server that has restarted or evicted keys */
 #define REDIS_HEAL_KEY RESP_OWN_PREFIX "heal"
 
 /* Content:  the threads whose writes still wait for another rack
@@ -181,14 +181,14 @@
 #define REDIS_RENAME_SPARE_KEY RESP_OWN_PREFIX "renamed"
 
 /* Name:     POOL:EPOCH:KEY
- * Content:  the gutter's copy of a silent server's key, also at memcached; a long name is hashed
+ * Content:  the gutter's value of a silent server's key, also at memcached; a long name is hashed
  * Writer:   proxies
  * Size:     that of the key
  * Lifetime: at most `gutter_ms` */
 #define OWN_GUTTER_PREFIX "twinring:gutter:"
 
 /* Name:     POOL
- * Content:  says that the server may have such copies; only with `broadcast_scripts`
+ * Content:  says that the server may have such values; only with `broadcast_scripts`
  * Writer:   proxies
  * Size:     one number
  * Lifetime: at most `gutter_ms` */

@@ -1,7 +1,7 @@
 /* rack_route.h - the route above racks that each hold a copy of all keys.
  *
  * Each rack is a pool, and racks are grouped into sites. The route depends on the level of
- * consistency and on the rack of the proxy: deploy/doc/concepts/racks-and-sites.md.
+ * consistency and on the rack of the proxy: deploy/doc/reference/racks.md.
  *
  * Threads:   any.
  * Ownership: the caller owns the route.

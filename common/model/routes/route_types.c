@@ -194,7 +194,7 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 #define CHILDREN \
 	{ "children", PARAM_ROUTES, .help = "The routes below this one.", .required = true }
 #define COPIES(field) \
-	FLAG("copies", field, "The children are [copies](../concepts/racks-and-sites.md) of the " \
+	FLAG("copies", field, "The children are [copies](racks.md) of the " \
 	     "same keys: an error says how many have a write, missed writes are counted, and " \
 	     "commands that would make them differ are refused.")
 /* In the order of enum consistency: rack_route.h. */

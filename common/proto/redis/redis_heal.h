@@ -2,7 +2,7 @@
  *
  * A note names a key and a rack. It lies in a store that has the write: in the hash
  * REDIS_NOTES_PREFIX + the rack's pool while healing works on it, and in REDIS_REPORTS_PREFIX +
- * that pool when healing could not settle it. The whole design: deploy/doc/concepts/healing.md.
+ * that pool when healing could not settle it. The whole design: deploy/doc/reference/healing.md.
  *
  * In format 5 a note is "STAMP:KINDS-RUN-UNIQUE". KINDS has a letter of NOTE_LETTERS for each
  * enum note_kind. RUN is the start of the run id of the store that took the note. Only proxies of

@@ -306,8 +306,8 @@ class ByTunnel(Ensemble):
 
 
 def test_zookeeper_by_stunnel(world, ours, server_pair):
-    """As deploy/doc/guides/tls.md has it, but for addresses and paths."""
-    text = (env.ROOT / "deploy/doc/guides/tls.md").read_text()
+    """As deploy/doc/reference/tls.md has it, but for addresses and paths."""
+    text = (env.ROOT / "deploy/doc/reference/tls.md").read_text()
     certificate, key = server_pair
     both = ours.folder / "both.pem"
     both.write_text(subprocess.run(["openssl", "pkcs8", "-topk8", "-nocrypt", "-in", key], check=True,

@@ -15,7 +15,7 @@ from harness.process import LaunchFailed
 from harness.proxy import pool
 from harness.wire import Raw
 
-PAGE = (ROOT / "deploy/doc/guides/one-proxy.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "deploy/doc/reference/process.md").read_text(encoding="utf-8")
 MANUAL = (ROOT / "deploy/man/twinring-proxy.8").read_text(encoding="utf-8").replace("\\-", "-")
 LINES = dict(re.findall(r"^\| (\w+, [\w-]+) \| `(.*)` \|$", PAGE, re.M))
 

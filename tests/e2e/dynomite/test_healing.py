@@ -1,4 +1,4 @@
-"""Missed writes reach their copies by themselves: deploy/doc/concepts/healing.md."""
+"""Missed writes reach their copies by themselves: deploy/doc/reference/healing.md."""
 
 import re
 import threading

@@ -1,4 +1,4 @@
-"""The switch without an outage, as start/from-dynomite.md has it. Nodes that do not heal stand
+"""The switch without an outage, as reference/dynomite.md has it. Nodes that do not heal stand
 for Dynomite's."""
 
 import pytest

@@ -6,7 +6,7 @@ A fenced block is marked with what it is:
     text    what the commands before it print
     yaml    a file, whose first line is a comment with its name
 
-On a page with several hosts, commands begin with a comment such as `# on web1`.
+On a page with several hosts, commands and files begin with a comment such as `# on web1`.
 
 Printed text must be that of the page, with two exceptions. `...` stands for any text, and alone on its
 line for any lines. A number after "about" or before "%" may be another one: it depends on timing.
@@ -26,7 +26,7 @@ ANY_TEXT = re.compile(r"\.\.\.")
 ANY_NUMBER = re.compile(r"(?<=about )[\d,.]*\d|\d[\d,.]*(?= %)")
 END = "end-of-block"
 # Readers are slower than a test: what these show has come by then, and what this stops has ended.
-LOOKS = ("twinringctl status\n", "twinringctl log\n")
+LOOKS = ("twinringctl status\n", "twinringctl log\n", "twinringctl servers shop\n")
 STOP = "kill $(cat proxy.pid)\n"
 
 
@@ -48,7 +48,11 @@ class Block:
 
 
 def blocks(path):
-    return [Block(*found) for found in BLOCK.findall(Path(path).read_text(encoding="utf-8"))]
+    return blocks_of(Path(path).read_text(encoding="utf-8"))
+
+
+def blocks_of(text):
+    return [Block(*found) for found in BLOCK.findall(text)]
 
 
 def matches(expected, printed):
@@ -108,29 +112,31 @@ def run(shell, text, seconds):
 
 def follow(shell, page, skip, seconds=60):
     """Do what the page says, but for blocks that begin with a line in `skip`."""
-    follow_on({None: [shell]}, page, skip, seconds)
+    follow_on({None: [shell]}, blocks(page), skip, seconds)
 
 
-def follow_on(places, page, skip, seconds=60):
-    """The same on several hosts. places: {Block.place: shells}. Files go to those of None, and
-    printed text is that of the last shell."""
-    shell, printed, before, look = None, "", "", ""
-    for block in blocks(page):
-        if block.first_line in skip:
-            printed, look = "", ""
-        elif block.kind == "sh":
+def follow_on(places, page_blocks, skip, seconds=60):
+    """The same on several hosts. places: {Block.place: shells}. Printed text is that of the last
+    shell. The text behind a block that is skipped is skipped, too."""
+    shell, printed, before, look, is_skipped = None, "", "", "", False
+    for block in page_blocks:
+        is_skipped = block.first_line in skip or (is_skipped and block.kind == "text")
+        if is_skipped:
+            continue
+        if block.kind == "sh":
             for shell in places[block.place]:
                 printed, before, look = run(shell, block.text, seconds)
         elif block.kind == "text":
-            until = time.monotonic() + scaled(10)
+            until = time.monotonic() + scaled(30)  # a dead host keeps its session for 10 s
             while look and not matches(block.text, printed) and time.monotonic() < until:
+                time.sleep(0.1)
                 printed = before + shell.paste(look, seconds)
             assert matches(block.text, printed), f"the page says:\n{block.text}\nprinted:\n{printed}"
         elif block.kind == "yaml" and block.file_name:
-            for each in places[None]:
+            for each in places[block.place]:
                 each.paste(f"cat >{block.file_name} <<'END'\n{block.text}END")
         else:
-            raise AssertionError(f"{page}: nothing runs this block, and nothing says why:\n{block.text}")
+            raise AssertionError(f"nothing runs this block, and nothing says why:\n{block.text}")
 
 
 def nutcracker_yml(path, port):

@@ -36,7 +36,7 @@ def wait_log(process, text):
 
 
 def start_fleet(world, proxy_yml, agent_options=None, **start):
-    """The guide to a fleet, with a directory of files. root is the operator."""
+    """The handbook's fleet, with a directory of files. root is the operator."""
     host = Host(world)
     agent_yml = {"source": SOURCE, "metrics": "127.0.0.1:9151", "nanny": False,
                  **(agent_options or {})}
@@ -49,8 +49,8 @@ def start_fleet(world, proxy_yml, agent_options=None, **start):
 
 
 def without_group():
-    text = example("guides/fleet.md", PROXY_YML)
-    broken = re.sub(r"control_group.*", "metrics: 127.0.0.1:9150", text)
+    text = example("handbook/04-fleet.md", PROXY_YML)
+    broken = re.sub(r" *control_group.*\n", "", text)
     assert broken != text
     return broken
 
@@ -78,7 +78,7 @@ def test_the_fleet_works_and_a_missing_group_names_its_cure(world):
     wait_log(agent, "add ReadWritePaths=/etc/twinring to the service")
 
     proxy.stop()
-    host.write(PROXY_YML, example("guides/fleet.md", PROXY_YML))
+    host.write(PROXY_YML, example("handbook/04-fleet.md", PROXY_YML))
     wait_log(host.start("twinring-proxy"), "ready {")
     wait_for(lambda: "all up to date\npassed" in check(), 20, "the fleet to work")
 
@@ -177,7 +177,7 @@ def test_the_manual_names_what_root_installs_outside_the_prefix():
         paths = subprocess.check_output(["make", "-s", "install-list", "DESTDIR=/x", *variables],
                                         cwd=env.ROOT, env={"PATH": os.environ["PATH"]}, text=True)
         return {path for path in paths.split() if not path.startswith("/usr/local/")}
-    manual = (DOC / "start/install.md").read_text()
+    manual = (DOC / "reference/install.md").read_text()
     assert outside() and outside() <= set(re.findall(r"`(/[^`]+)`", manual))
     assert not outside(re.search(r"`(SYSCONFDIR=\S+)`", manual)[1])
 

@@ -1,37 +1,29 @@
-"""README.md and its next pages, block by block: what they say works, and prints what they say.
+"""README.md and pages of the reference, block by block: what they say works, and prints what they say.
 
 Each page has a network, processes and files of its own, so that its ports and paths can be used as they
 are. Packages are installed by `make check-readme`, in a clean Debian.
 """
 
 import os
-import re
-import shutil
 
 import pytest
 
-from harness import env, fleet_guide, netns, page
+from harness import env, netns, page
 
 SKIPPED = {
     "make demo     # on Debian 12 or 13: says what it installs, builds, shows everything at work, cleans up":
         "it takes minutes, and `make check` is what runs this test: make check-readme",
     "deploy/install.sh memcached netcat-openbsd": "make check-readme",
-    "deploy/install-deps.sh build        # compiler and libraries": "it is the build that is tested",
-    "listeners:": "a part of a file: test_unix.py has such listeners",
 }
 
 MEMCACHED = 'memcached -d -u "$(id -un)" -l 127.0.0.1 -p %d'
-REDIS = "redis-server --daemonize yes --save '' --port %d --logfile /dev/null"
 
 READERS_HAVE = {  # before they begin to read
     "README.md": ["mount -t tmpfs none /etc/nutcracker",  # Debian's package has made the folder
                   page.nutcracker_yml("/etc/nutcracker/nutcracker.yml", 22122)],
-    "deploy/doc/guides/one-proxy.md": [page.nutcracker_yml("nutcracker.yml", 22121),
-                                       MEMCACHED % 11211, MEMCACHED % 11212,
-                                       REDIS % 6379, REDIS % 6380],
-    "deploy/doc/guides/replicas.md": [],
-    "deploy/doc/guides/routes.md": [],
-    "deploy/doc/start/quick-start.md": [],
+    "deploy/doc/reference/routes.md": [],
+    "deploy/doc/reference/twemproxy.md": [page.nutcracker_yml("nutcracker.yml", 22121),
+                                          MEMCACHED % 11211],
 }
 
 
@@ -45,17 +37,6 @@ def test_page(world, path):
     for commands in READERS_HAVE[path]:
         shell.paste(commands)
     page.follow(shell, env.ROOT / path, SKIPPED, env.scaled(60))
-
-
-@pytest.mark.skipif(not netns.available() or not shutil.which("systemd-sysusers"),
-                    reason="needs root and systemd-sysusers")
-def test_the_guide_to_a_fleet_on_three_hosts(world):
-    fleet_guide.follow(fleet_guide.quick_hosts(world), env.patience(60))
-
-
-def test_the_guide_to_a_fleet_has_no_command_outside_its_blocks():
-    prose = page.BLOCK.sub("", fleet_guide.GUIDE.read_text(encoding="utf-8"))
-    assert not re.findall(r"`(?:twinring[\w-]*|sudo|systemctl|chown) [^`]*`", prose)
 
 
 def test_nothing_is_skipped_that_is_not_there():
@@ -75,16 +56,3 @@ def test_nothing_is_skipped_that_is_not_there():
 ])
 def test_what_counts_as_the_same(says, printed, same):
     assert page.matches(says, printed) == same
-
-
-@pytest.mark.skipif(not netns.available(), reason="only root can make namespaces")
-def test_the_guide_to_replicas_can_be_pasted_at_once(world):
-    network = world.add(netns.Namespace())
-    own_processes = ["unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc"]
-    shell = world.add(page.Shell(world.dir, "reader", [*network.run, *own_processes], {
-        "PATH": f"{env.PROXY.parent}:{os.environ['PATH']}", "TMPDIR": str(world.dir)})).begin()
-    text = "".join(block.text if block.kind == "sh" else f"cat >{block.file_name} <<'END'\n{block.text}END\n"
-                   for block in page.blocks(env.ROOT / "deploy/doc/guides/replicas.md")
-                   if block.kind != "text")
-    printed = shell.paste(text, env.scaled(120))
-    assert "1 protected by replicas" in printed and "\npaid\n" in printed, printed

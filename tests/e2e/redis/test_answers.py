@@ -330,14 +330,14 @@ def test_config_reaches_all_servers_by_option(world):
         assert b"xE" in s.call("CONFIG", "GET", "notify-keyspace-events")
 
 
-# What the "Refused commands" of deploy/doc/guides/redis.md need behind them to be well-formed.
+# What the "Refused commands" of reference/redis-details.md need behind them to be well-formed.
 ARGUMENTS = {"MOVE": ["k", "1"], "SWAPDB": ["0", "1"],
              "EVAL": ["return 1", "0"], "SORT": ["l", "BY", "w_*"]}
 
 
 def test_what_is_refused_is_documented(world):
     """Whoever makes the proxy serve one of them removes it from the list."""
-    text = (env.ROOT / "deploy/doc/guides/redis.md").read_text()
+    text = (env.ROOT / "deploy/doc/reference/redis-details.md").read_text()
     section = text.partition("## Refused commands\n")[2].partition("\n## ")[0]
     names = re.findall(r"`([A-Z]+(?: [A-Z]+)?)`", section)
     assert {"MOVE", "EVAL", "SORT", "MONITOR"} <= set(names)

@@ -1,4 +1,4 @@
-"""guides/second-cluster.md: a Redis cache in each data centre, which the application fills from a
+"""reference/second-cache.md: a Redis cache in each data centre, which the application fills from a
 storage pool. The page's own spec, route and code are used."""
 
 import contextlib
@@ -11,7 +11,7 @@ from harness.env import patience, wait_for
 from harness.proxy import servers_of
 from harness.replicated_store import HEALTH, Store
 
-BLOCKS = page.blocks(env.ROOT / "deploy/doc/guides/second-cluster.md")
+BLOCKS = page.blocks(env.ROOT / "deploy/doc/reference/second-cache.md")
 FILES = {b.file_name: yaml.safe_load(b.text) for b in BLOCKS if b.kind == "yaml"}
 KEYS = [f"k{i}" for i in range(60)]
 
