@@ -79,7 +79,7 @@ systemctl() {{
         start | "enable --now") [[ -e /run/$unit.pid ]] || start_unit $unit ;;
         stop | "disable --now") stop_unit $unit ;;
         restart) stop_unit $unit && start_unit $unit ;;
-        reload) $unit -t -c /etc/twinring/proxy.yml &>/dev/null && kill -HUP "$(</run/$unit.pid)" ;;
+        reload) $unit -t -c /etc/twinring/proxy.yml &>/dev/null && kill -HUP $(</run/$unit.pid) ;;
         *) false ;;
         esac || return
     done
@@ -137,7 +137,8 @@ def follow(shells, seconds):
     check_web_pages(shells["single"], seconds)
 
     web1 = shells["web1"]
-    assert web1.paste("seq -f 'GET order:%.0f' 1000 | redis-cli -p 22122 | grep -c paid") == "1000\n"
+    orders = web1.paste("seq -f 'GET order:%.0f' 1000 | redis-cli -p 22122")
+    assert orders == "paid\n" * 1000
     stranger = "twinringctl --agent-config '' --source zk:10.0.0.1:2181/twinring/main"
     assert "digest" in web1.paste(f"! {stranger} pool show cache")
     for name in ("web1", "web2", "web3", "web4"):

@@ -27,10 +27,10 @@ def test_the_chapters_up_to_one_proxy(world):
         handbook.enter(shells, page.blocks(chapter), env.patience(60))
 
 
-@pytest.mark.parametrize("chapter", handbook.CHAPTERS, ids=lambda path: path.stem)
-def test_each_block_runs_on_a_host_or_says_where_else(chapter):
-    text = chapter.read_text(encoding="utf-8")
-    assert not re.search(r"```|~~~|^ {4}", page.BLOCK.sub("", text), re.M), "a block that no test sees"
+def test_each_block_runs_on_a_host_or_says_where_else():
+    text = "".join(chapter.read_text(encoding="utf-8") for chapter in handbook.CHAPTERS)
+    prose = page.BLOCK.sub("", text)
+    assert not re.search(r"```|~~~|^ {4}", prose, re.M), "a block that no test sees"
     for block in page.blocks_of(text):
         can_run = block.place and (block.kind == "sh" or (block.kind == "yaml" and block.file_name))
         assert can_run or block.kind == "text" or block.first_line in handbook.NOT_RUN, block.text

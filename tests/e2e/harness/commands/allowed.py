@@ -34,7 +34,8 @@ PART_RUN = _redis_clients("If only some parts of a write have run, it gets `-UNC
 NO_FLUSH = _redis_clients("`FLUSHALL`, `FLUSHDB` | `-TRYAGAIN`")
 WATCHED_MOVES = Allowed("reference/redis-details.md", "WATCH", "another server")
 REFUSED = _one_redis("those under [Refused commands]")
-ONE_SERVER = Allowed("reference/redis-details.md", "Refused commands", "would answer for one server only")
+ONE_SERVER = Allowed("reference/redis-details.md", "Refused commands",
+                     "would answer for one server only")
 # The views of redis_views.py leave these out.
 ANY_TWO_SERVERS = _one_redis("order, choice, time or size")
 OTHER_CONTENTS = _one_redis("they describe the proxy, or all servers together")
