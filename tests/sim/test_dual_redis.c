@@ -1817,6 +1817,33 @@ START_TEST(a_group_in_doubt_goes_key_by_key_and_keeps_its_place)
 }
 END_TEST
 
+/* _i 1: with on_error: miss. A group is one request, so its key at the owner fails with it, once.
+ */
+START_TEST(a_source_that_stalls_fails_a_group_but_not_its_moved_keys_again)
+{
+	const char *options = _i ? OPTIONS "    on_error: miss\n" : OPTIONS;
+	sim_start("redis", 1, options, "");
+	sim_transition("redis", 1, 2, options, RULES("dual"));
+	k = sim_moving(0, 1, 0);
+	k2 = sim_moving(0, 1, 1);
+	struct sock *c = sim_client();
+	ask(c, "MGET %s %s", k, k2);
+	sock_take(NEW, NEW->out_n);
+	sim_send(NEW, "*2\r\n" MARK NIL "*2\r\n" A NIL);
+	asked(OLD, "MGET twinring:epoch %s", k2);
+	sim_pass_ms(99);
+	silent(c);
+	sim_pass_ms(2);
+	if (_i) sim_expect(c, "*2\r\n" NIL NIL);
+	else error_is(c, "-ERR ");
+
+	ask(c, "GET %s", k);
+	asked(NEW, "GET %s", k);
+	sim_send(NEW, A);
+	sim_expect(c, A);
+}
+END_TEST
+
 START_TEST(a_write_waits_for_the_reads_before_it)
 {
 	struct sock *c = start_runs(RULES("dual"));
@@ -2288,6 +2315,8 @@ int main(void)
 	tcase_add_test(t, an_mget_is_one_command_at_each_server_also_when_a_part_imports);
 	tcase_add_loop_test(t, each_key_of_a_group_is_answered_by_the_server_that_has_it, 0, 2);
 	tcase_add_loop_test(t, a_group_in_doubt_goes_key_by_key_and_keeps_its_place, 0, 2);
+	tcase_add_loop_test(t, a_source_that_stalls_fails_a_group_but_not_its_moved_keys_again, 0,
+			    2);
 	tcase_add_test(t, a_write_waits_for_the_reads_before_it);
 	tcase_add_loop_test(t, a_read_on_the_way_back_asks_the_source_first, 0,
 			    sizeof(reads_back) / sizeof(reads_back[0]));
