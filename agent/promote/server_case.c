@@ -51,7 +51,8 @@ static bool may_run_slow_command(const struct server_case *c, const struct copy 
 	return is_busy && c->settings.waits_for_busy && !c->has_wish && copy == case_primary(c);
 }
 
-/* The nannies speak of the primary, and the primary speaks of its replicas. */
+/* Has somebody else lost `copy`, too? For a primary: the nannies vote against it. For a replica:
+ * the primary has none that confirms writes. */
 static bool others_miss(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);

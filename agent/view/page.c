@@ -153,7 +153,7 @@ static json_t *without_store(const struct reader *r, const json_t *traffic)
 			       r->source->store)
 		: json_sprintf(
 		      "%s does not answer. Proxies go on with the last good topology; changes "
-		      "wait. Look after the store.",
+		      "wait. Bring it back.",
 		      r->source->store);
 	if (out_integer(words, "rank") >= RANK_CACHE_FAILS) {
 		json_array_append_new(json_object_get(words, "hosts"), text);

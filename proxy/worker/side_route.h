@@ -17,7 +17,8 @@
 bool side_route_take_level(struct client_conn *c, const struct command *cmd);
 /* The same for another node's question whether this one heals. */
 bool side_route_take_question(struct client_conn *c, const struct command *cmd);
-/* For a script. If another node looks at our store's keys with it, it takes the lane for that. */
+/* Call it for each script. Another node reads our store's keys with one, to heal them: that script
+ * gets the lane of lane_look(). */
 void side_route_mark_look(const struct client_conn *c, struct request *req);
 /* `input`: all that the client has sent and that is not parsed yet. True: it is the greeting of a
  * site link, and has its reply. */

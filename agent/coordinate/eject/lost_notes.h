@@ -2,7 +2,8 @@
  *
  * A node proves such a loss if it says "lost", or if it has notes and its agent has had no session
  * for some seconds. That time lets an agent restart, or come back after an outage of the store. It
- * begins anew with each election, and so after each such outage. A change of the ring ends it.
+ * begins anew with each election, and so after each such outage. While the ring changes, the
+ * coordinator does not wait that time.
  *
  * A node is deleted once its server is out of the ring, or was emptied in its place.
  *
