@@ -54,6 +54,18 @@ json_t *old_words_decision_parts(const char *what, const char *why)
 	return json_object();
 }
 
+json_t *old_words_note_list(const char *notes)
+{
+	json_t *list = json_array();
+	while (*notes != '\0') {
+		const char *end = strstr(notes, "; ");
+		const size_t n = end != NULL ? (size_t)(end - notes) : strlen(notes);
+		json_array_append_new(list, json_stringn(notes, n));
+		notes += end != NULL ? n + 2 : n;
+	}
+	return list;
+}
+
 /* "2 of 3 nannies: timeout" */
 const char *old_words_ejection_reason(const char *why)
 {

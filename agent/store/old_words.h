@@ -15,6 +15,8 @@
 
 /* The "parts" of an entry of the decision log; a new reference. */
 json_t *old_words_decision_parts(const char *what, const char *why);
+/* The "note_list" of a transition, from its "notes"; a new reference. */
+json_t *old_words_note_list(const char *notes);
 /* The "reason" of an ejection. It points into `why`. */
 const char *old_words_ejection_reason(const char *why);
 /* The "by_hand" of a pinned ejection. */

@@ -29,8 +29,8 @@ bool report_is_good(const json_t *report);
 
 /* The transition of a pool, from its state and the coordinator's status: {"pool", "epoch", "step",
  * "phase", "goal", "paused", "slices", "from", "to", "lost", "has_data", "hit_percent",
- * "blocked_on", "obstacles", "job", "notes", "change", "then"}, or {"pool", "phase": "stable"}.
- * "change" is what it makes of the servers, "then" what the spec wants afterwards: as
+ * "blocked_on", "obstacles", "job", "notes", "note_list", "change", "then"}, or {"pool", "phase":
+ * "stable"}. "change" is what it makes of the servers, "then" what the spec wants afterwards: as
  * compare_servers(), or null. */
 json_t *walk_json(const struct pool_view *v);
 

@@ -554,7 +554,7 @@ static json_t *line_with_command(const json_t *lines)
 	size_t i;
 	json_t *line;
 	json_array_foreach (lines, i, line)
-		if (strstr(json_string_value(line), "twinringctl ") != NULL) return line;
+		if (advice_has_ctl_command(json_string_value(line))) return line;
 	return NULL;
 }
 
@@ -918,12 +918,8 @@ static void print_one(const json_t *w)
 	json_array_foreach (json_object_get(w, "blocked_on"), i, e)
 		if (json_is_string(e)) out_line("%s: waits for %s", pool, json_string_value(e));
 	if (json_is_object(job)) print_job(pool, job);
-	for (const char *p = out_string(w, "notes"); *p;) {
-		const char *end = strstr(p, "; ");
-		const size_t n = end ? (size_t)(end - p) : strlen(p);
-		out_line("%s: note: %.*s", pool, (int)n, p);
-		p += end ? n + 2 : n;
-	}
+	json_array_foreach (json_object_get(w, "note_list"), i, e)
+		if (json_is_string(e)) out_line("%s: note: %s", pool, json_string_value(e));
 	json_array_foreach (json_object_get(w, "way_out"), i, e)
 		if (json_is_string(e)) out_line("%s: %s", pool, json_string_value(e));
 }

@@ -477,8 +477,12 @@ static void check_on_done(void *ctx, bool ok, bool promote, const char *why)
 static void jobs_set_notes(struct jobs *j, char notes[SURVEY_NOTES_MAX])
 {
 	text_make_valid(notes);
-	if (notes[0] && strcmp(j->notes, notes) != 0) log_warn("%s", notes);
+	const bool is_news = notes[0] && strcmp(j->notes, notes) != 0;
 	strlcpy(j->notes, notes, sizeof(j->notes));
+	if (!is_news) return;
+	json_t *text = survey_notes_text(notes);
+	log_warn("%s", json_string_value(text));
+	json_decref(text);
 }
 
 static void check_on_probed(void *ctx, bool ok, bool promote, const char *why)
@@ -902,7 +906,7 @@ const json_t *jobs_has_data(const struct jobs *j)
 
 const char *jobs_notes(const struct jobs *j)
 {
-	return j->notes[0] ? j->notes : NULL;
+	return j->notes;
 }
 
 uint64_t jobs_done_us(const struct jobs *j, enum transition_job job)

@@ -74,8 +74,8 @@ const char *jobs_mark_silent(const struct jobs *j);
 /* JOB_CHECK: names of servers whose data are at the new address already, so that the old ones count
  * as lost. NULL: not known. Borrowed until the job runs again. */
 const json_t *jobs_has_data(const struct jobs *j);
-/* What operators should know of the servers, though the transition does not wait for it; NULL:
- * nothing. */
+/* What operators should know of the servers, though the transition does not wait for it: one note
+ * in each line. */
 const char *jobs_notes(const struct jobs *j);
 /* When the job was done, by clock_now_us(). */
 uint64_t jobs_done_us(const struct jobs *j, enum transition_job job);

@@ -127,7 +127,7 @@ void memcached_check_notes(const struct memcached_check *c, char *out, size_t si
 			samples++;
 		}
 		if (json_object_size(worse) == 0) continue;
-		scratch_printf(&text, "%s%.60s ", text.n > 0 ? "; " : "", a->name);
+		scratch_printf(&text, "%s%.60s ", text.n > 0 ? "\n" : "", a->name);
 		size_settings_put_worse(worse, &text);
 	}
 	snprintf(out, size, "%.*s", (int)text.n, text.n > 0 ? text.p : "");

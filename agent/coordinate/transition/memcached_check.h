@@ -18,7 +18,7 @@ typedef void (*memcached_check_fn)(void *ctx, bool ok, bool promote, const char 
 struct memcached_check *memcached_check_new(struct io_loop *l, const struct pool_spec *ring,
 					    const struct pool_spec *next, memcached_check_fn done,
 					    void *ctx);
-/* When it is done: names the new servers whose settings are worse, with "; " between them. */
+/* When it is done: names the new servers whose settings are worse, one in each line. */
 void memcached_check_notes(const struct memcached_check *check, char *out, size_t size);
 /* Sets *check to NULL; NULL is a no-op. */
 void memcached_check_free(struct memcached_check **check);

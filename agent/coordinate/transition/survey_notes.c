@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/scratch.h"
+
 enum { CLOCK_NOTE_MS = 5000 };
 
 struct note_text {
@@ -15,7 +17,7 @@ struct note_text {
 __attribute__((format(printf, 2, 3))) static void note(const struct note_text *n,
 						       const char *format, ...)
 {
-	if (n->text[0]) strlcat(n->text, "; ", SURVEY_NOTES_MAX);
+	if (n->text[0]) strlcat(n->text, "\n", SURVEY_NOTES_MAX);
 	const size_t at = strlen(n->text);
 	va_list args;
 	va_start(args, format);
@@ -168,4 +170,28 @@ void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 	note_lack(&n, NEED_KILL, "stop proxies that run without their agent");
 	note_lack(&n, NEED_INFO, "check yourself that it evicts no keys and writes to disk");
 	note_snapshots(&n);
+}
+
+json_t *survey_notes_list(const char *lines)
+{
+	json_t *list = json_array();
+	while (*lines != '\0') {
+		const size_t n = strcspn(lines, "\n");
+		json_array_append_new(list, json_stringn(lines, n));
+		lines += n + (lines[n] != '\0');
+	}
+	return list;
+}
+
+json_t *survey_notes_text(const char *lines)
+{
+	if (*lines == '\0') return json_null();
+	struct scratch text = { 0 };
+	for (; *lines != '\0'; lines++) {
+		if (*lines == '\n') scratch_puts(&text, SLICE("; "));
+		else scratch_put(&text, lines, 1);
+	}
+	json_t *out = json_stringn(text.p, text.n);
+	scratch_fini(&text);
+	return out;
 }

@@ -127,3 +127,8 @@ struct advice_text advice_text_of(enum advice which, const struct advice_names *
 	scratch_fini(&text);
 	return out;
 }
+
+bool advice_has_ctl_command(const char *text)
+{
+	return strstr(text, "twinringctl ") != NULL;
+}

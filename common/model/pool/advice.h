@@ -38,6 +38,10 @@ struct advice_text advice_text_of(enum advice which, const struct advice_names *
  * of the statement. */
 #define ADVISE(id, ...) (advice_text_of(ADVICE_##id, &(struct advice_names){ __VA_ARGS__ }).text)
 
+/* Does `text` have a command of twinringctl? Only the program's name counts, not the words around
+ * it. */
+bool advice_has_ctl_command(const char *text);
+
 /* Append `word` so that a shell reads it as one word. */
 void advice_put_word(struct slice word, struct scratch *out);
 

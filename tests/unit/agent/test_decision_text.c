@@ -3,6 +3,7 @@
 #include <check.h>
 
 #include "agent/store/old_words.h"
+#include "agent/coordinate/transition/survey_notes.h"
 #include "agent/view/decision_text.h"
 
 /* `why` is the sentence of 0.4.0. */
@@ -56,6 +57,20 @@ START_TEST(a_sentence_of_another_form_stays_as_it_is)
 }
 END_TEST
 
+START_TEST(a_note_stays_whole_unless_an_older_release_wrote_it)
+{
+	json_t *list = survey_notes_list("a; b\nc"), *text = survey_notes_text("a; b\nc");
+	json_t *old = old_words_note_list(json_string_value(text));
+	json_t *two = json_pack("[s, s]", "a; b", "c"),
+	       *three = json_pack("[s, s, s]", "a", "b", "c");
+	ck_assert(json_equal(list, two));
+	ck_assert_str_eq(json_string_value(text), "a; b; c");
+	ck_assert(json_equal(old, three));
+	ck_assert(json_is_null(survey_notes_text("")));
+	json_decref(json_pack("[o, o, o, o, o]", list, text, old, two, three));
+}
+END_TEST
+
 int main(void)
 {
 	const int count = (int)(sizeof(decisions) / sizeof(decisions[0]));
@@ -64,6 +79,7 @@ int main(void)
 	tcase_add_loop_test(t, other_words_change_no_screen, 0, count);
 	tcase_add_loop_test(t, an_entry_of_an_older_release_reads_the_same, 0, count);
 	tcase_add_test(t, a_sentence_of_another_form_stays_as_it_is);
+	tcase_add_test(t, a_note_stays_whole_unless_an_older_release_wrote_it);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_ENV);
