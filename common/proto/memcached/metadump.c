@@ -27,6 +27,13 @@ static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
 	return n > 0;
 }
 
+static inline void read_field(struct slice field, struct slice name, uint64_t *number_out)
+{
+	if (!slice_begins(field, name)) return;
+	const struct slice value = { field.p + name.n, field.n - name.n };
+	slice_number(slice_trim_newline(value), number_out);
+}
+
 bool metadump_read(struct slice line, struct metadump_item *out)
 {
 	if (!metadump_is_item(line)) return false;
@@ -35,11 +42,17 @@ bool metadump_read(struct slice line, struct metadump_item *out)
 	if (blank == NULL ||
 	    !url_decode((struct slice){ key, (size_t)(blank - key) }, out->key, &out->key_bytes))
 		return false;
-	const struct slice rest = { blank, (size_t)(end - blank) };
 	out->expires_s = out->cas = out->size_bytes = 0;
-	slice_number_after(rest, " exp=", &out->expires_s); /* "exp=-1" is no number */
-	slice_number_after(rest, " cas=", &out->cas);
-	slice_number_after(rest, " size=", &out->size_bytes);
+	/* A move reads the line of every key, so one pass finds all three numbers. */
+	while (blank != NULL) {
+		const char *start = blank + 1;
+		blank = memchr(start, ' ', (size_t)(end - start));
+		const struct slice field = { start,
+					     (size_t)((blank != NULL ? blank : end) - start) };
+		read_field(field, SLICE("exp="), &out->expires_s); /* "exp=-1" is no number */
+		read_field(field, SLICE("cas="), &out->cas);
+		read_field(field, SLICE("size="), &out->size_bytes);
+	}
 	return true;
 }
 
