@@ -1,6 +1,6 @@
 """A fleet of an earlier release is upgraded host by host under load, while its ring changes, its
 primaries die, and servers of a cache are ejected. No acknowledged write is lost, none runs twice,
-no old value is read, and no client is closed."""
+no old value is read, and no client is closed. Then the cache gets a gutter."""
 
 import shutil
 
@@ -9,6 +9,7 @@ import pytest
 from harness import env
 from harness.agent import AGENT, spec
 from harness.env import wait_for
+from harness.gutter import Client
 from harness.last_release import COMMITS, programs_of
 from harness.load import Load
 from harness.promotions import OK, CountingWriter, Fleet
@@ -132,6 +133,31 @@ def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, pla
           sorted(set().union(*(w.errors for w in fleet.writers.values()))))
 
 
+def give_a_gutter(world, plane, protocol, servers, hosts):
+    """The option moves no key. Then a server's silence fails no request and leaves no old value."""
+    clients = [world.add(Client(host.proxy.raw(), protocol)) for host in hosts]
+    keys = [key.encode() for key in KEYS[:300]]
+    clients[0].set_all(keys, b"old")
+    plane.set_spec(spec(protocol, servers, transition="two_ring", timeout_ms=500, gutter_ms=60000,
+                        health={"probe": "none"}))  # an ejection would hide the gutter
+    wait_for(lambda: all(host.proxy.shown()["pools"]["p"].get("gutter_ms") for host in hosts),
+             60, "the gutter")
+    assert all(client.values(keys) == {b"old"} for client in clients)
+
+    direct = world.add(Client(servers[0].raw(), protocol))
+    its_keys = [key for key in keys if direct.get(key)]
+    assert its_keys
+    servers[0].pause()
+    for client in clients:
+        assert b"old" not in client.values(its_keys)
+        client.set_all(its_keys, b"new")
+        assert client.values(its_keys) == {b"new"}
+    assert hosts[0].proxy.metric("twinring_pool_gutter_requests_total") > 0
+    servers[0].resume()
+    wait_for(lambda: b"old" not in direct.values(its_keys), 120, "the missed deletes")
+    assert all(client.values(its_keys) <= {b"new", None} for client in clients)
+
+
 @in_each_order
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
 @pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
@@ -161,3 +187,4 @@ def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, version, pr
     load.verdict()
     assert sum(second["lost"] for second in load.seconds) == 0
     print(load.figures())
+    give_a_gutter(world, plane, protocol, servers, hosts)
