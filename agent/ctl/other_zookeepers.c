@@ -1,0 +1,55 @@
+#include "agent/ctl/other_zookeepers.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/view/out.h"
+#include "common/base/memory.h"
+
+enum { LOOK_MS = 2000 }; /* a dead server must not hold up the first `init` for long */
+
+/* Only `init` makes this node. An agent makes others wherever it connects. */
+static enum store_rc read_cluster(struct store_client *client)
+{
+	struct client_node node = client_get(client, "cluster", CLIENT_ONCE);
+	const enum store_rc rc = node.rc;
+	client_node_fini(&node);
+	return rc;
+}
+
+/* NULL: that server lacks the tree. */
+static struct store_client *open_tree_at(struct slice address, const char *root, const char *digest,
+					 uint32_t timeout_ms)
+{
+	char *source = xasprintf("zk:%.*s%s", (int)address.n, address.p, root);
+	struct store_client *client = NULL;
+	struct err_at at;
+	const bool has_tree =
+	    store_client_open(source, digest, LOOK_MS, &client, &at) == ERR_NONE &&
+	    read_cluster(client) == STORE_OK;
+	store_client_close(&client);
+	if (has_tree) store_client_open(source, digest, timeout_ms, &client, &at);
+	free(source);
+	return client;
+}
+
+void other_zookeepers_find_tree(const char *source, const char *digest, uint32_t timeout_ms,
+				struct store_client **client)
+{
+	const char *next = source + strlen("zk:"), *root = next + strcspn(next, "/");
+	const bool has_others = memchr(next, ',', (size_t)(root - next)) != NULL;
+	if (!has_others || read_cluster(*client) != STORE_NO_NODE) return;
+	while (next < root) {
+		const struct slice address = { next, strcspn(next, ",/") };
+		next += address.n + 1;
+		struct store_client *other = open_tree_at(address, root, digest, timeout_ms);
+		if (other == NULL) continue;
+		out_note(
+		    "warning: %.*s has the tree, but another ZooKeeper of the source does not. "
+		    "Stop that one until it is configured to join the ensemble",
+		    (int)address.n, address.p);
+		store_client_close(client);
+		*client = other;
+		return;
+	}
+}
