@@ -120,7 +120,8 @@ def quick_hosts(world, names=tuple(HOSTS)):
 def enter(shells, blocks, seconds):
     """Enter each block on the hosts that it names."""
     places = {"each host": ["web1", "web2", "web3"], "web1 and web2": ["web1", "web2"],
-              "a single host": ["single"], **{name: [name] for name in HOSTS}}
+              "web2 and web4": ["web2", "web4"], "a single host": ["single"],
+              **{name: [name] for name in HOSTS}}
     page.follow_on({place: [shells[name] for name in names] for place, names in places.items()
                     if shells.keys() >= set(names)}, blocks, NOT_RUN, seconds)
 
