@@ -1841,6 +1841,9 @@ START_TEST(a_source_that_stalls_fails_a_group_but_not_its_moved_keys_again)
 	asked(NEW, "GET %s", k);
 	sim_send(NEW, A);
 	sim_expect(c, A);
+	sim_send(OLD, "*2\r\n" MARK B); /* too late */
+	silent(c);
+	nothing_left();
 }
 END_TEST
 
