@@ -158,6 +158,7 @@ class Cluster:
 
     def restart_proxy(self, i):
         """It has another port afterwards, which the load is told."""
+        self.load.leaves(i)
         self.proxies[i].kill()
         self.proxies[i].launch()
         self.load.moved(i)
@@ -206,6 +207,7 @@ def _proxy(c, rng):
 
 def _both(c, rng):
     i = rng.randrange(len(c.proxies))
+    c.load.leaves(i)
     c.agents[i].kill()
     c.proxies[i].kill()
     time.sleep(rng.uniform(0, 1))

@@ -82,6 +82,10 @@ class Load(Process):
         self.popen.stdin.write(text.encode() + b"\n")
         self.popen.stdin.flush()
 
+    def leaves(self, i):
+        """Call it before the proxy ends. Any program may get its port then, and would answer."""
+        self.say(f"proxy {i} 127.0.0.1:1")
+
     def moved(self, i):
         """The proxy has another address now."""
         self.say("proxy %d %s:%d" % (i, *self.proxies[i].addr()))
