@@ -8,12 +8,19 @@
 
 enum { LOOK_MS = 2000 }; /* a dead server must not hold up the first `init` for long */
 
-/* Only `init` makes this node. An agent makes others wherever it connects. */
-static enum store_rc read_cluster(struct store_client *client)
+/* STORE_NO_NODE: there is no tree. An agent makes empty nodes wherever it connects, but only an
+ * operator makes `cluster`, by `init`, or a pool, by hand. */
+static enum store_rc look_for_tree(struct store_client *client)
 {
 	struct client_node node = client_get(client, "cluster", CLIENT_ONCE);
-	const enum store_rc rc = node.rc;
+	enum store_rc rc = node.rc;
 	client_node_fini(&node);
+	if (rc != STORE_NO_NODE) return rc;
+
+	struct client_names pools = { 0 };
+	rc = client_list(client, "pools", CLIENT_ONCE, &pools);
+	if (rc == STORE_OK && pools.count == 0) rc = STORE_NO_NODE;
+	client_names_fini(&pools);
 	return rc;
 }
 
@@ -26,7 +33,7 @@ static struct store_client *open_tree_at(struct slice address, const char *root,
 	struct err_at at;
 	const bool has_tree =
 	    store_client_open(source, digest, LOOK_MS, &client, &at) == ERR_NONE &&
-	    read_cluster(client) == STORE_OK;
+	    look_for_tree(client) == STORE_OK;
 	store_client_close(&client);
 	if (has_tree) store_client_open(source, digest, timeout_ms, &client, &at);
 	free(source);
@@ -38,7 +45,7 @@ void other_zookeepers_find_tree(const char *source, const char *digest, uint32_t
 {
 	const char *next = source + strlen("zk:"), *root = next + strcspn(next, "/");
 	const bool has_others = memchr(next, ',', (size_t)(root - next)) != NULL;
-	if (!has_others || read_cluster(*client) != STORE_NO_NODE) return;
+	if (!has_others || look_for_tree(*client) != STORE_NO_NODE) return;
 	while (next < root) {
 		const struct slice address = { next, strcspn(next, ",/") };
 		next += address.n + 1;

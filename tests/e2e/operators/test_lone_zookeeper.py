@@ -29,6 +29,17 @@ def test_commands_find_the_tree_and_make_no_second_one(world, plane, lone, has_a
         assert zk.get_children(plane.chroot) == ["agents"] * has_agent_nodes
 
 
+def test_a_tree_that_was_made_by_hand_is_found(world, plane, lone):
+    root = plane.chroot + "/by-hand"
+    with plane.ensemble.client() as zk:
+        zk.create(root + "/pools/p/spec", b'{"servers": ["127.0.0.1:1"]}', makepath=True)
+    with lone.client() as zk:
+        zk.ensure_path(root + "/pools")
+    tree = Tree(world, f"zk:{lone.hosts},{plane.ensemble.hosts}{root}")
+    for _ in range(TRIES):
+        assert "127.0.0.1:1" in tree.out("pool", "show", "p")
+
+
 def test_no_tree_anywhere_is_still_no_tree(world, plane, lone):
     tree = Tree(world, f"zk:{lone.hosts},{plane.ensemble.hosts}{plane.chroot}/other")
     assert "there is no tree" in tree.err("pool", "list", expect=REFUSED)
