@@ -26,7 +26,7 @@ struct slice resp_text(struct slice reply)
 struct slice resp_next_value(struct slice *rest)
 {
 	struct slice v = resp_value(rest->p, rest->n);
-	*rest = (struct slice){ rest->p + v.n, rest->n - v.n };
+	if (v.n > 0) *rest = (struct slice){ rest->p + v.n, rest->n - v.n };
 	return v;
 }
 
