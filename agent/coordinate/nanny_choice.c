@@ -136,7 +136,7 @@ void nanny_choice_run(struct nanny_choice *n, struct coordination *c)
 	const uint64_t now_ms = clock_now_us() / 1000;
 	if (n->is_writing || (n->is_settled && !mirror_has_news(&n->notes))) return;
 	if (now_ms < n->next_look_ms) {
-		coordination_run_in(c, n->next_look_ms - now_ms);
+		coordination_pass_in(c, n->next_look_ms - now_ms);
 		return;
 	}
 	n->c = c;

@@ -54,6 +54,11 @@ void coordination_run_in(struct coordination *c, uint64_t in_ms)
 	coordination_advance(c, c->passing ? &c->passing->due_us : &c->all_due_us, in_ms);
 }
 
+void coordination_pass_in(struct coordination *c, uint64_t in_ms)
+{
+	coordination_run_at(c, clock_now_us() + in_ms * 1000);
+}
+
 void coordination_begin_pass(struct coordination *c)
 {
 	const uint64_t now = clock_now_us();
