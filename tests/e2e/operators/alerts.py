@@ -181,7 +181,7 @@ def test_each_refusal_raises_an_alert(world, plane):
 def test_a_dead_proxy_and_a_silent_host_raise_alerts_and_a_dead_new_address_none(world, plane):
     old, new = world.redis(2)
     options = {"mode": "storage", "transition": "two_ring", "preconnect": True}
-    hosts = Hosts(world, plane, {"p": ("redis", [old], options)})
+    hosts = Hosts(world, plane, {"p": ("redis", [old], options)}, nanny=None)
     prometheus = watch(world, hosts)
 
     def active():
