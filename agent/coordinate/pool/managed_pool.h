@@ -103,7 +103,7 @@ void coordination_elect(struct coordination *c, bool elected);
 /* Run a pass in so many milliseconds, or sooner. During a pool's turn that is for this pool, else
  * for all: managed_pool_run_in() costs less. */
 void coordination_run_in(struct coordination *c, uint64_t in_ms);
-/* The same, but it wakes no pool. An earlier pass uses the wish up, so ask again in each pass. */
+/* Like coordination_run_in(), but pools at rest stay at rest. Any pass cancels the request. */
 void coordination_pass_in(struct coordination *c, uint64_t in_ms);
 /* At the start of a pass: hand the wishes for all pools that are due to each pool. */
 void coordination_begin_pass(struct coordination *c);
