@@ -32,7 +32,6 @@ struct journal_header {
 struct heal_journal {
 	struct journal_entry *slots;
 	uint32_t free, count, used;
-	uint32_t retired[2]; /* the newer list, and the older one */
 	int fd;
 	char *folder, *prefix, *path;
 };
@@ -140,23 +139,6 @@ void journal_remove(struct heal_journal *j, struct journal_entry *e)
 		j->slots[i].next = j->free;
 		j->free = i;
 	}
-}
-
-void journal_retire(struct heal_journal *j, struct journal_entry *e)
-{
-	e->next = j->retired[0];
-	j->retired[0] = (uint32_t)(e - j->slots);
-}
-
-void journal_sweep(struct heal_journal *j)
-{
-	while (j->retired[1] != 0) {
-		struct journal_entry *e = &j->slots[j->retired[1]];
-		j->retired[1] = e->next;
-		journal_remove(j, e);
-	}
-	j->retired[1] = j->retired[0];
-	j->retired[0] = 0;
 }
 
 /* --- the journals of others ------------------------------------------------------------------ */

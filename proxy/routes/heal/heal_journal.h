@@ -1,5 +1,7 @@
 /* heal_journal.h - the keys of the writes under way, in a file that outlives a crash of the proxy.
  *
+ * A write also stays in it as long as one of its notes is not stored: heal_notes.c.
+ *
  * The file is mapped, so a write costs no system call. Its worker locks it. Whoever finds a journal
  * of the same racks without a lock makes notes of its entries. A journal from before the host's
  * last start may be out of date, and is not used.
@@ -19,7 +21,7 @@ enum { JOURNAL_SLOT_BYTES = 128 };
 struct journal_entry {
 	uint64_t start_us;
 	uint32_t more;	    /* 0: none */
-	uint32_t next;	    /* in a list of free or retired entries */
+	uint32_t next;	    /* in the list of free entries */
 	uint32_t asked;	    /* racks; not 0 only in the first slot of a write under way */
 	uint32_t confirmed; /* racks */
 	uint8_t first_rack;
@@ -39,9 +41,6 @@ void journal_close(struct heal_journal *j);
 struct journal_entry *journal_add(struct heal_journal *j, struct slice key);
 void journal_add_key(struct heal_journal *j, struct journal_entry *e, struct slice key);
 void journal_remove(struct heal_journal *j, struct journal_entry *e);
-/* Its notes are on their way: remove it after two more calls of journal_sweep(). */
-void journal_retire(struct heal_journal *j, struct journal_entry *e);
-void journal_sweep(struct heal_journal *j);
 
 typedef void journal_key_fn(void *ctx, const struct journal_entry *e, struct slice key);
 

@@ -4,6 +4,7 @@
 
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
+#include "proxy/routes/heal/heal_journal.h"
 #include "proxy/routes/heal/heal_lacks.h"
 
 enum {
@@ -17,6 +18,7 @@ enum {
 /* In heal_server.notes. Its key follows it. */
 struct queued_note {
 	uint64_t start_us;
+	struct journal_entry *entry; /* or NULL */
 	uint32_t key_bytes;
 	uint8_t rack, kinds, place;
 };
@@ -29,15 +31,14 @@ struct note_call {
 	bool is_full; /* more notes wait */
 };
 
-void notes_drop(struct heal_server *s)
-{
-	s->healer->note_bytes -= s->notes.n - s->notes_sent;
-	s->notes_sent = 0;
-	scratch_fini(&s->notes);
-}
-
 static void take_from_queue(struct heal_server *s, size_t bytes)
 {
+	struct heal_journal *j = s->healer->journal;
+	struct queued_note q;
+	for (size_t at = 0; j != NULL && at < bytes; at += sizeof(q) + q.key_bytes) {
+		memcpy(&q, s->notes.p + s->notes_sent + at, sizeof(q));
+		if (q.entry != NULL) journal_remove(j, q.entry);
+	}
 	s->notes_sent += bytes;
 	s->healer->note_bytes -= bytes;
 	if (s->notes_sent > 0 && s->notes_sent >= s->notes.n / 2) {
@@ -46,6 +47,12 @@ static void take_from_queue(struct heal_server *s, size_t bytes)
 		s->notes_sent = 0;
 	}
 	if (s->notes.n == 0) scratch_trim(&s->notes, KEPT_BYTES);
+}
+
+void notes_drop(struct heal_server *s)
+{
+	take_from_queue(s, s->notes.n - s->notes_sent);
+	scratch_fini(&s->notes);
 }
 
 static void on_stored(void *ctx, const struct heal_reply *reply)
@@ -177,6 +184,23 @@ void notes_init(struct healer *h)
 	io_timer_init(&h->note_timer, &h->core->loop, on_timer, h);
 }
 
+/* The entry of a write that only this server has confirmed. NULL: it is no note of a write, or the
+ * journal has no room. A doubt of the server itself becomes a doubt of all other racks. */
+static struct journal_entry *journal_note(const struct heal_server *s, const struct queued_note *q,
+					  struct slice key)
+{
+	const struct healer *h = s->healer;
+	if (h->journal == NULL || q->place != PLACE_NOTE || q->start_us == 0) return NULL;
+	struct journal_entry *e = journal_add(h->journal, key);
+	if (e == NULL) return NULL;
+	e->start_us = q->start_us;
+	e->first_rack = (uint8_t)s->rack;
+	e->confirmed = rack_bit(s->rack);
+	e->is_acknowledged = (q->kinds & NOTE_MISSED) != 0;
+	e->asked = q->rack == s->rack ? h->all : e->confirmed | rack_bit(q->rack);
+	return e;
+}
+
 /* One server may take half of the room, as it may be dead. */
 static void queue_note(struct heal_server *s, struct queued_note q, struct slice key)
 {
@@ -186,6 +210,7 @@ static void queue_note(struct heal_server *s, struct queued_note q, struct slice
 		s->dropped |= rack_bit(q.rack);
 		return;
 	}
+	q.entry = journal_note(s, &q, key);
 	scratch_put(&s->notes, &q, sizeof(q));
 	scratch_puts(&s->notes, key);
 	h->note_bytes += sizeof(q) + key.n;
@@ -201,19 +226,11 @@ void notes_add(struct healer *h, struct slice key, struct heal_note note)
 		struct heal_server *s = heal_owner(h, holder, key);
 		RACKS_FOREACH (rack, s != NULL ? note.named : 0)
 			queue_note(s,
-				   (struct queued_note){ note.start_us, (uint32_t)key.n,
+				   (struct queued_note){ note.start_us, NULL, (uint32_t)key.n,
 							 (uint8_t)rack, (uint8_t)note.kinds,
 							 (uint8_t)note.place },
 				   key);
 	}
-}
-
-bool notes_are_refused(const struct healer *h)
-{
-	for (const struct heal_server *s = h->servers; h->note_bytes > 0 && s != NULL; s = s->next)
-		if ((s->refuses_notes || must_wait(s)) && s->notes.n > 0 && !s->facts.is_away)
-			return true;
-	return false;
 }
 
 bool notes_are_under_way(const struct healer *h)

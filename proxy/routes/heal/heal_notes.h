@@ -3,7 +3,8 @@
  * The same request says for which racks this worker has open writes: heal_open.h.
  *
  * Threads:   the worker's own.
- * Ownership: notes wait in their server until it has stored them.
+ * Ownership: notes wait in their server until it has stored them; those of writes also in the
+ *            journal.
  * Errors:    a failed request is repeated at each tick. Notes beyond a limit become a flag.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_NOTES_H
@@ -31,8 +32,6 @@ struct heal_note {
 void notes_init(struct healer *h);
 /* Give each holder a note of the key for each named rack. */
 void notes_add(struct healer *h, struct slice key, struct heal_note note);
-/* True while a server that answers does not take its notes. */
-bool notes_are_refused(const struct healer *h);
 /* Send what waits. */
 void notes_flush(struct healer *h);
 void notes_send(struct heal_server *s);

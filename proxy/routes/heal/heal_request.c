@@ -334,7 +334,6 @@ static __attribute__((noinline)) void note_rest(struct heal_write *w)
 void heal_write_end(struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
-	const size_t note_bytes = h->note_bytes;
 	if (w->on_time != w->copies->set || (w->fan->key_count > 1 && h->core->heal.is_wary))
 		note_rest(w);
 	if (h->core->heal.is_wary) {
@@ -344,7 +343,5 @@ void heal_write_end(struct heal_write *w)
 	if (w->on_silent_giver != NULL) h->given_writes--;
 	if (w->is_late) TAILQ_REMOVE(&h->late_writes, w, link);
 	else TAILQ_REMOVE(&h->young_writes, w, link);
-	if (w->entry == NULL) return;
-	if (w->missed != 0 || h->note_bytes != note_bytes) journal_retire(h->journal, w->entry);
-	else journal_remove(h->journal, w->entry);
+	if (w->entry != NULL) journal_remove(h->journal, w->entry);
 }

@@ -42,8 +42,6 @@ static void healer_on_tick(struct healer *h)
 	open_writes_on_tick(h);
 	notes_flush(h);
 	batches_on_tick(h);
-	if (h->journal != NULL && h->ticks % 2 == 0 && !notes_are_refused(h))
-		journal_sweep(h->journal);
 	if (h->core->index == 0) {
 		if (h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
 		walks_on_tick(h);
@@ -394,9 +392,6 @@ void heal_stop(struct core *core)
 	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
 		memory_save(h);
 		h->era++;
-		/* The next process need not repeat notes that are stored. */
-		for (int i = 0; i < 2 && h->journal != NULL && h->note_bytes == 0; i++)
-			journal_sweep(h->journal);
 	}
 	leave_view(core);
 }
@@ -406,6 +401,7 @@ static void healer_free(struct healer *h)
 	io_timer_stop(&h->note_timer);
 	batches_free(h);
 	journal_close(h->journal);
+	h->journal = NULL; /* the next process gets the notes that are not stored */
 	key_table_fini(&h->noted[0]);
 	key_table_fini(&h->noted[1]);
 	free(h->memory_path);

@@ -372,3 +372,25 @@ def test_healing_asks_a_slow_store_for_fewer_keys_at_a_time(world):
     wait_whole(cluster)
     sizes = {request.count(b"key:") for request in b"".join(carried).split(b"\r\nEVAL")}
     assert 400 in sizes and any(0 < size < 300 for size in sizes)
+
+
+@pytest.mark.parametrize("end", [signal.SIGTERM, signal.SIGKILL], ids=["stop", "crash"])
+def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end):
+    cluster = started(world, [1, 1], cuttable="all", timeout_ms=1000,
+                      argv=["--write-extra-ms", "4000"])
+    first, other = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("RPUSH", "l", "a")
+    wait_equal(cluster)
+    other.relay.up.stall()
+    assert c.resp("RPUSH", "l", "b") == b":2\r\n"
+    first.store.pause()
+    wait_for(lambda: "a copy has missed a write" in first.proxy.log(), 60, "the write to fail")
+    other.relay.drop_all("reset")
+    pass_time(other.store, 3000)
+    first.proxy.signal(end)
+    first.proxy.wait(90)
+    first.store.resume()
+    other.relay.up.flow()
+    first.start()
+    wait_healed(cluster, ("LRANGE", "l", 0, -1), [b"a", b"b"])
