@@ -135,6 +135,8 @@ class Compared:
         self.served, self.count, self.in_multi = set(), 0, 0
         self.cuts = random.Random(1)
         self.restored = set()  # keys whose value may have come from another server
+        self.may_linger = set()  # keys that SET may have written with a lifetime that is over
+        self.has_diverged = False  # a SORT has stored its result in only one of the servers
         self.servers = self.servers_of_tags(proxy)
         self.proxy = {2: proxy.raw(), 3: proxy.raw()}
         self.single = {2: single.raw(), 3: single.raw()}
@@ -187,9 +189,19 @@ class Compared:
                 if not self.is_right(name, form, reply, want)]
 
     def is_right(self, name, form, reply, want):
-        """Call it in the order of the commands: it tracks keys that changed servers."""
+        """Call it in the order of the commands: it tracks what they have done to the keys."""
         if name == "seed" and form[0] == "DEL":
             self.restored -= set(form[1:])
+            self.may_linger -= set(form[1:])
+            self.has_diverged = False
+        if name == "sort" and has(form, b"STORE") and [reply, want].count(STALE_ERRNO) == 1:
+            self.has_diverged = True
+        if self.has_diverged:
+            return True
+        if name == "set" and (has(form, b"EXAT") or has(form, b"PXAT")):
+            self.may_linger.add(form[1])
+        if name == "memory|usage" and form[2] in self.may_linger and b"-" not in (reply[:1], want[:1]):
+            return True  # it counts an expired key until Redis gets round to deleting it
         if name in COPIES and reply in (b"+OK\r\n", b":1\r\n"):
             if form[1] in self.restored or self.server_of(form[1]) != self.server_of(form[2]):
                 self.restored.add(form[2])
