@@ -184,8 +184,9 @@ void notes_init(struct healer *h)
 	io_timer_init(&h->note_timer, &h->core->loop, on_timer, h);
 }
 
-/* The entry of a write that only this server has confirmed. NULL: it is no note of a write, or the
- * journal has no room. A doubt of the server itself becomes a doubt of all other racks. */
+/* Put the note into the journal, so that the next proxy can make it again: heal_crash.c. There it
+ * looks like a write that this server has confirmed, and the named rack has not. A note that names
+ * the server's own rack names all others there. NULL: no write made it, or the journal is full. */
 static struct journal_entry *journal_note(const struct heal_server *s, const struct queued_note *q,
 					  struct slice key)
 {
@@ -196,7 +197,7 @@ static struct journal_entry *journal_note(const struct heal_server *s, const str
 	e->start_us = q->start_us;
 	e->first_rack = (uint8_t)s->rack;
 	e->confirmed = rack_bit(s->rack);
-	e->is_acknowledged = (q->kinds & NOTE_MISSED) != 0;
+	e->is_acknowledged = (q->kinds & (NOTE_MISSED | NOTE_CREATED)) != 0;
 	e->asked = q->rack == s->rack ? h->all : e->confirmed | rack_bit(q->rack);
 	return e;
 }

@@ -375,7 +375,11 @@ def test_healing_asks_a_slow_store_for_fewer_keys_at_a_time(world):
 
 
 @pytest.mark.parametrize("end", [signal.SIGTERM, signal.SIGKILL], ids=["stop", "crash"])
-def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end):
+@pytest.mark.parametrize("write, reply, read, value", [
+    (("RPUSH", "l", "b"), b":2\r\n", ("LRANGE", "l", 0, -1), [b"a", b"b"]),
+    (("SET", "lock", "mine", "NX"), b"+OK\r\n", ("GET", "lock"), b"mine"),
+], ids=["push", "lock"])
+def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end, write, reply, read, value):
     cluster = started(world, [1, 1], cuttable="all", timeout_ms=1000,
                       argv=["--write-extra-ms", "4000"])
     first, other = cluster.nodes
@@ -383,7 +387,7 @@ def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end):
     c.resp("RPUSH", "l", "a")
     wait_equal(cluster)
     other.relay.up.stall()
-    assert c.resp("RPUSH", "l", "b") == b":2\r\n"
+    assert c.resp(*write) == reply
     first.store.pause()
     wait_for(lambda: "a copy has missed a write" in first.proxy.log(), 60, "the write to fail")
     other.relay.drop_all("reset")
@@ -393,4 +397,4 @@ def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end):
     first.store.resume()
     other.relay.up.flow()
     first.start()
-    wait_healed(cluster, ("LRANGE", "l", 0, -1), [b"a", b"b"])
+    wait_healed(cluster, read, value)
