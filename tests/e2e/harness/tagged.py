@@ -63,11 +63,11 @@ class Queues:
 
 
 def fill_half(server, *replicas):
-    """Such a server packs the list. The ballast is in another database."""
+    """A server that is more than half full packs the list. The ballast is in another database."""
     for copy in server, *replicas:
         assert copy.call("CONFIG", "SET", "maxmemory", "30mb") == b"+OK\r\n"
-    script = "redis.call('SELECT', 1) return redis.call('SETRANGE', 'ballast', 14e6, 'x')"
-    assert server.call("EVAL", script, 0) == b":14000001\r\n"
+    script = "redis.call('SELECT', 1) return redis.call('SETRANGE', 'ballast', 16e6, 'x')"
+    assert server.call("EVAL", script, 0) == b":16000001\r\n"
 
 
 def members(server, letter):
