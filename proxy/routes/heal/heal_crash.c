@@ -32,8 +32,8 @@ static void adopt(struct healer *h)
 	struct crash_reading r = { .healer = h };
 	if (h->is_in_use) journal_read_orphans(h->journal, on_key, &r);
 	if (r.keys > 0)
-		log_notice("healing: a proxy ended with %" PRIu64
-			   " open writes and waiting notes; their keys are %s",
+		log_notice("healing: %" PRIu64
+			   " writes or notes were under way when a proxy ended; they are %s",
 			   r.keys,
 			   h->has_older_peer ? "only reported, because another node does not heal"
 					     : "compared");

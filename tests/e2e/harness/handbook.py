@@ -99,14 +99,18 @@ def quick_hosts(world, names=tuple(HOSTS)):
     """{name: a shell of root}, on hosts that have the packages."""
     switch, roots, shells = world.add(netns.Switch()), world.dir / "roots", {}
     roots.mkdir()
+    # LeakSanitizer needs a host's own /proc. scp finds the other hosts in that of the test.
+    outer = world.dir / "proc"
+    outer.mkdir()
+    mount_proc = f"mount --rbind /proc {outer} && mount -t proc proc /proc"
     for name in names:
         host = Host(world)
         switch.plug(host.network, f"{HOSTS[name]}/24")
-        (roots / HOSTS[name]).symlink_to(host.mounts.path("/"))
+        (roots / HOSTS[name]).symlink_to(outer / host.mounts.path("/").removeprefix("/proc/"))
         (world.dir / name).mkdir()
-        # /proc stays that of the test, so that scp finds the files of the other hosts there.
-        own = ["unshare", "--pid", "--uts", "--fork", "--kill-child", f"--wd={world.dir / name}",
-               "sh", "-c", f'hostname {name} && exec "$@"', "sh"]
+        own = ["unshare", "--pid", "--mount", "--uts", "--fork", "--kill-child",
+               f"--wd={world.dir / name}",
+               "sh", "-c", f'{mount_proc} && hostname {name} && exec "$@"', "sh"]
         shells[name] = world.add(page.Shell(world.dir, name, [*host.run, *own])).begin()
         shells[name].paste(STAND_INS.format(
             as_zookeeper=shlex.join(as_user("zookeeper", "zookeeper")),
