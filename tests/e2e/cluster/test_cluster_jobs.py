@@ -58,7 +58,7 @@ def test_every_job_runs_once_during_a_rebalance(world, node_clients, server):
         env.wait_for(has_ended, 900, "the rebalance", every=0.1)
         rebalance.result()
     seconds, during = time.monotonic() - began, {app.name: app.run_count() - first for app in apps}
-    assert queue_slots <= set(new.slots())
+    assert queue_slots <= set(new.slots()), new.ask("CLUSTER", "NODES")
     env.wait_for(lambda: have_run(JOBS), 150, "all jobs", every=0.1)
 
     print(f"{server.name}: rebalance of {seconds:.0f} s; jobs that ran during it: {during}; "
