@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from harness.dynomite import Cluster
+from harness.dynomite import Cluster, started
 from harness.env import wait_for
 from harness.wire import command, decode
 
@@ -16,7 +16,7 @@ def wait_for_keys(node, count):
 
 
 def test_the_clients_of_one_node_leave_equal_copies(world):
-    cluster = Cluster(world, [1, 1])
+    cluster = started(world, [1, 1])
     clients = [world.add(cluster.nodes[0].raw()) for _ in range(4)]
     for _ in range(100):
         for i, c in enumerate(clients):
@@ -29,7 +29,7 @@ def test_the_clients_of_one_node_leave_equal_copies(world):
 
 def test_a_slow_site_that_answers_misses_no_write(world):
     """More waits for it than would for a hung node: a write keeps a buffer of up to 2 MiB."""
-    cluster = Cluster(world, {"near": [1], "far": [1]}, cuttable=True)
+    cluster = started(world, {"near": [1], "far": [1]}, cuttable=True)
     near, far = cluster.nodes
     link, value = far.relay.up, b"v" * 1_000_000
 
@@ -54,7 +54,7 @@ def test_a_slow_site_that_answers_misses_no_write(world):
 
 @pytest.mark.slow
 def test_the_write_behind_a_very_large_one_is_not_dropped(world):
-    cluster = Cluster(world, [1, 1])
+    cluster = started(world, [1, 1])
     own, other = cluster.nodes
     with own.raw() as c:
         assert c.resp("SET", "first", "v") == OK
