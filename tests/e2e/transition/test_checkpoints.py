@@ -260,7 +260,7 @@ def slow_change(world, back=False, target=None):
 
 
 def fill_up(server):
-    setting(server, "maxmemory", 0)
+    setting(server, "maxmemory", "1gb")  # with 0, the agent could take its next look only in 5 s
     setting(server, "maxmemory", info(server, "used_memory") * 100 // 98)
 
 
