@@ -214,7 +214,7 @@ def test_keys_that_the_source_never_had_get_no_records(world, policy):
 
 def test_reads_in_an_abort_evict_no_key_of_a_full_store(world):
     pool, old, new = full_pool(world, keys_per_s=1)
-    setting(old, "maxmemory", 0)
+    setting(old, "maxmemory", "1gb")
     script = f"for i = 0, {KEYS - 1} do redis.call('EXPIRE', ARGV[1]:format(i), 86400) end"
     assert old.call("EVAL", script, 0, NAME) == b"$-1\r\n"
     limit = info(old, "used_memory") * 100 // 90
