@@ -1,11 +1,12 @@
 #include "common/proto/redis/resp_effects.h"
 
-#include <string.h>
-
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_commands.h"
 
-enum { BLANK_BITS = 64 };
+enum {
+	BLANK_BITS = 64,
+	SET_WORDS = 3, /* before its options */
+};
 
 enum write_kind {
 	KIND_CHANGES, /* all that the table does not name; also SADD of a member that was there */
@@ -59,17 +60,22 @@ static const uint8_t kinds[RESP_COUNT] = {
 };
 /* clang-format on */
 
-/* A key or a value can look like the option. That only makes healing more careful. */
-static bool has_word(struct slice sent, const char *word)
+enum set_option { SET_NX = 1, SET_XX = 2, SET_GET = 4 };
+
+/* Each SET to racks comes here, so this does not read the value. */
+static unsigned options_of_set(struct slice sent)
 {
-	const size_t n = strlen(word);
-	const char start[] = { '\n', '$', (char)('0' + n), '\r', '\n' };
-	for (const char *at; (at = memmem(sent.p, sent.n, start, sizeof(start))) != NULL;) {
-		at += sizeof(start);
-		sent = (struct slice){ at, sent.n - (size_t)(at - sent.p) };
-		if (sent.n >= n && resp_is((struct slice){ at, n }, word)) return true;
+	struct resp_cursor words;
+	unsigned options = 0;
+	if (!resp_enter(sent, &words) || words.left <= SET_WORDS) return 0;
+	for (int i = 0; i < SET_WORDS; i++) resp_next(&words);
+	while (words.left > 0) {
+		const struct slice word = resp_text(resp_next(&words));
+		if (resp_is(word, "nx")) options |= SET_NX;
+		else if (resp_is(word, "xx")) options |= SET_XX;
+		else if (resp_is(word, "get")) options |= SET_GET;
 	}
-	return false;
+	return options;
 }
 
 /* Commands that servers have taught the proxy have ids beyond the table. */
@@ -81,10 +87,10 @@ static enum write_kind kind_of(const struct op_info *info)
 /* A condition may be met in one copy only. With GET, the reply does not tell. */
 static enum resp_effect effect_of_set(struct slice sent, bool is_blank)
 {
-	const bool has_get = has_word(sent, "get");
-	if (is_blank && !has_get) return EFFECT_NONE;
-	if (has_word(sent, "nx")) return EFFECT_CREATES;
-	return has_get || has_word(sent, "xx") ? EFFECT_CHANGES : EFFECT_REPLACES;
+	const unsigned options = options_of_set(sent);
+	if (is_blank && !(options & SET_GET)) return EFFECT_NONE;
+	if (options & SET_NX) return EFFECT_CREATES;
+	return options != 0 ? EFFECT_CHANGES : EFFECT_REPLACES;
 }
 
 enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, uint32_t key,
@@ -141,7 +147,7 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 bool resp_needs_reply(const struct op_info *info, struct slice sent)
 {
 	const enum write_kind kind = kind_of(info);
-	if (kind == KIND_SET) return has_word(sent, "nx") || has_word(sent, "get");
+	if (kind == KIND_SET) return (options_of_set(sent) & (SET_NX | SET_GET)) != 0;
 	return info->access == OP_WRITE &&
 	       (kind == KIND_TAKES || kind == KIND_CREATES || kind == KIND_TELLS);
 }

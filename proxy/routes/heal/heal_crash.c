@@ -21,7 +21,9 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	/* If no copy had confirmed the write, any of them will do. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
 	/* A write without an acknowledgement may be a pop, which must not spread. */
-	const unsigned kinds = e->is_acknowledged && !h->has_older_peer ? NOTE_MISSED : NOTE_DOUBT;
+	unsigned kinds = NOTE_DOUBT;
+	if (e->proof != PROOF_NONE && !h->has_older_peer)
+		kinds = e->proof == PROOF_CREATED ? NOTE_CREATED : NOTE_MISSED;
 	notes_add(
 	    h, key,
 	    (struct heal_note){ holders, e->asked & ~holders, kinds, PLACE_NOTE, e->start_us });
@@ -33,7 +35,7 @@ static void adopt(struct healer *h)
 	if (h->is_in_use) journal_read_orphans(h->journal, on_key, &r);
 	if (r.keys > 0)
 		log_notice("healing: %" PRIu64
-			   " writes or notes were under way when a proxy ended; they are %s",
+			   " keys had a write or a hint under way when a proxy ended; they are %s",
 			   r.keys,
 			   h->has_older_peer ? "only reported, because another node does not heal"
 					     : "compared");

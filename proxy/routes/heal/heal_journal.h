@@ -17,6 +17,13 @@
 
 enum { JOURNAL_SLOT_BYTES = 128 };
 
+/* What the client was told. 0.4.0 takes each value but 0 for PROOF_WRITTEN. */
+enum journal_proof {
+	PROOF_NONE, /* nothing yet, or that nothing has happened */
+	PROOF_WRITTEN,
+	PROOF_CREATED, /* written, by a command that does nothing to a key that exists */
+};
+
 /* A slot of the file. A long key goes on in the slot `more`, and so does the next key. */
 struct journal_entry {
 	uint64_t start_us;
@@ -25,7 +32,7 @@ struct journal_entry {
 	uint32_t asked;	    /* racks; not 0 only in the first slot of a write under way */
 	uint32_t confirmed; /* racks */
 	uint8_t first_rack;
-	uint8_t is_acknowledged; /* no bool: the file may be damaged */
+	uint8_t proof; /* enum journal_proof, unless the file is damaged */
 	uint8_t ends_key;
 	uint8_t key_bytes;
 	char key[JOURNAL_SLOT_BYTES - 28];

@@ -197,7 +197,8 @@ static struct journal_entry *journal_note(const struct heal_server *s, const str
 	e->start_us = q->start_us;
 	e->first_rack = (uint8_t)s->rack;
 	e->confirmed = rack_bit(s->rack);
-	e->is_acknowledged = (q->kinds & (NOTE_MISSED | NOTE_CREATED)) != 0;
+	if (q->kinds & NOTE_MISSED) e->proof = PROOF_WRITTEN;
+	else e->proof = q->kinds & NOTE_CREATED ? PROOF_CREATED : PROOF_NONE;
 	e->asked = q->rack == s->rack ? h->all : e->confirmed | rack_bit(q->rack);
 	return e;
 }

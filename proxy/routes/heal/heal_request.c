@@ -128,7 +128,7 @@ void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, st
 	if (f->key_count > 1) journal_other_keys(w, f);
 	e->start_us = w->start_us;
 	e->confirmed = 0;
-	e->is_acknowledged = false;
+	e->proof = PROOF_NONE;
 	e->first_rack = copies->racks[0];
 	e->asked = copies->set;
 }
@@ -191,6 +191,43 @@ static bool mixes_keys(const struct op_info *info, struct slice sent, uint32_t k
 {
 	(void)sent;
 	return key_count > 1 && info->route == OP_SAME;
+}
+
+static bool creates(const struct op_info *info, struct slice sent, uint32_t key_count)
+{
+	return key_count > 0 && resp_effect_of(info, sent, 0, false) == EFFECT_CREATES;
+}
+
+/* An entry has one proof for all its keys. So after a crash, a transaction that has taken a lock
+ * replaces no key in another rack. */
+static enum journal_proof proof_of_transaction(const struct heal_write *w)
+{
+	bool has_created = false;
+	struct fan_keys keys;
+	if (!has_command(w->fan, creates)) return PROOF_WRITTEN;
+	fan_keys_init(&keys, w->fan);
+	for (uint32_t i = 0; i < keys.count && !has_created; i++)
+		has_created = effect_on(w, &keys, i) == EFFECT_CREATES;
+	fan_keys_fini(&keys);
+	return has_created ? PROOF_CREATED : PROOF_WRITTEN;
+}
+
+static enum journal_proof proof_of(const struct heal_write *w)
+{
+	const struct fan *f = w->fan;
+	if (f->info->id == RESP_TRANSACTION) return proof_of_transaction(w);
+	const enum resp_effect effect = resp_effect_of(f->info, f->head, 0, w->blanks != 0);
+	if (effect == EFFECT_CREATES) return PROOF_CREATED;
+	return effect == EFFECT_NONE && f->key_count == 1 ? PROOF_NONE : PROOF_WRITTEN;
+}
+
+void heal_write_acknowledge(struct heal_write *w, struct slice reply)
+{
+	const struct fan *f = w->fan;
+	w->blanks = f->info->id == RESP_TRANSACTION ? resp_blank_results(f->head, reply)
+						    : resp_reply_is_blank(reply);
+	w->is_acknowledged = true;
+	if (w->entry != NULL) w->entry->proof = (uint8_t)proof_of(w);
 }
 
 /* For each key that the write may have changed. `has_run`: the holders have run it for certain. */

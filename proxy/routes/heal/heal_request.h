@@ -79,16 +79,7 @@ enum heal_miss {
 void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how);
 
 /* Before the client gets a copy's reply. */
-static inline void heal_write_acknowledge(struct heal_write *w, struct slice reply)
-{
-	const struct fan *f = w->fan;
-	w->blanks = f->info->id == RESP_TRANSACTION ? resp_blank_results(f->head, reply)
-						    : resp_reply_is_blank(reply);
-	w->is_acknowledged = true;
-	if (w->entry == NULL) return;
-	w->entry->is_acknowledged = w->blanks == 0 || f->key_count > 1 ||
-				    resp_effect_of(f->info, f->head, 0, true) != EFFECT_NONE;
-}
+void heal_write_acknowledge(struct heal_write *w, struct slice reply);
 
 /* The client has its answer, and some copy has failed: make the notes that are known so far. */
 void heal_write_note(struct heal_write *w);

@@ -374,20 +374,17 @@ def test_healing_asks_a_slow_store_for_fewer_keys_at_a_time(world):
     assert 400 in sizes and any(0 < size < 300 for size in sizes)
 
 
-@pytest.mark.parametrize("end", [signal.SIGTERM, signal.SIGKILL], ids=["stop", "crash"])
-@pytest.mark.parametrize("write, reply, read, value", [
-    (("RPUSH", "l", "b"), b":2\r\n", ("LRANGE", "l", 0, -1), [b"a", b"b"]),
-    (("SET", "lock", "mine", "NX"), b"+OK\r\n", ("GET", "lock"), b"mine"),
-], ids=["push", "lock"])
-def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end, write, reply, read, value):
-    cluster = started(world, [1, 1], cuttable="all", timeout_ms=1000,
+def two_racks_with_a_list(world, timeout_ms=1000):
+    cluster = started(world, [1, 1], cuttable="all", timeout_ms=timeout_ms,
                       argv=["--write-extra-ms", "4000"])
-    first, other = cluster.nodes
-    c = world.add(first.raw())
+    c = world.add(cluster.nodes[0].raw())
     c.resp("RPUSH", "l", "a")
     wait_equal(cluster)
-    other.relay.up.stall()
-    assert c.resp(*write) == reply
+    return cluster, c
+
+
+def end_with_waiting_notes(cluster, end):
+    first, other = cluster.nodes
     first.store.pause()
     wait_for(lambda: "a copy has missed a write" in first.proxy.log(), 60, "the write to fail")
     other.relay.drop_all("reset")
@@ -395,6 +392,40 @@ def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end, write, 
     first.proxy.signal(end)
     first.proxy.wait(90)
     first.store.resume()
+
+
+@pytest.mark.parametrize("end", [signal.SIGTERM, signal.SIGKILL], ids=["stop", "crash"])
+def test_a_node_ends_while_its_note_waits_for_a_silent_store(world, end):
+    cluster, c = two_racks_with_a_list(world)
+    first, other = cluster.nodes
+    other.relay.up.stall()
+    assert c.resp_all([("RPUSH", "l", "b"), ("SET", "lock", "mine", "NX")]) == [b":2\r\n", OK]
+    end_with_waiting_notes(cluster, end)
     other.relay.up.flow()
     first.start()
-    wait_healed(cluster, read, value)
+    wait_healed(cluster, ("LRANGE", "l", 0, -1), [b"a", b"b"])
+    wait_healed(cluster, ("GET", "lock"), b"mine")
+
+
+@pytest.mark.parametrize("is_open", [True, False], ids=["open-write", "waiting-note"])
+def test_a_crash_takes_no_lock_from_its_holder_in_another_rack(world, is_open):
+    cluster, c = two_racks_with_a_list(world, 20000 if is_open else 1000)
+    first, other = cluster.nodes
+    wait_whole(cluster)
+    other.relay.up.stall()
+    assert other.store.call("MSET", "a", "theirs", "b", "theirs", "c", "theirs", "nx", "old") == OK
+    assert c.resp_all([("SET", "a", "mine", "nx", "EX", 900), ("SETNX", "b", "mine"),
+                       ("SET", "free", "mine", "NX"), ("SET", "nx", "nx", "EX", 900)]) == [
+        OK, b":1\r\n", OK, OK]
+    assert c.resp_all([("MULTI",), ("SET", "c", "mine", "NX"), ("EXEC",)])[-1] == b"*1\r\n" + OK
+    if is_open:
+        first.proxy.kill()
+        other.relay.drop_all("reset")
+    else:
+        end_with_waiting_notes(cluster, signal.SIGKILL)
+    other.relay.up.flow()
+    first.start()
+    wait_for(lambda: each(cluster, "GET", "free") == [b"mine"] * 2, 60, "the lock without a rival")
+    wait_reported(cluster, ["a", "b", "c"])
+    assert each(cluster, "MGET", "a", "b", "c") == [[b"mine"] * 3, [b"theirs"] * 3]
+    assert each(cluster, "GET", "nx") == [b"nx"] * 2
