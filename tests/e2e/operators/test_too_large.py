@@ -123,14 +123,14 @@ def test_twinringctl_refuses_such_routes(world):
         assert limit in tree.err("route", "set", path, expect=REFUSED)
 
 
-def test_a_proxy_that_gets_such_routes_from_its_agent_leaves_them_out(world):
+@pytest.mark.parametrize("name", ["twice", "shared"])
+def test_a_proxy_that_gets_such_routes_from_its_agent_leaves_them_out(world, name):
     pools = {"p": described("redis", world.redis(1))}
     led = Led(world, pools)
-    for name in ("twice", "shared"):
-        make, limit = BLOW_UPS[name]
-        led.apply(pools, routes=make()["routes"])
-        env.wait_for(lambda limit=limit: limit in led.proxy.log_path.read_text(), 30, "the warning")
-        assert led.resp("SET", "k", "v") == OK
+    make, limit = BLOW_UPS[name]
+    led.apply(pools, routes=make()["routes"])
+    env.wait_for(lambda: limit in led.proxy.log_path.read_text(), 30, "the warning")
+    assert led.resp("SET", "k", "v") == OK
 
 
 def test_prefixes_that_overlap_are_found_among_many(tmp_path):
