@@ -13,9 +13,9 @@ pytestmark = pytest.mark.slow
 each_version = pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
 
 
-def mixed(world, version, old):
+def mixed(world, version, old, **options):
     """Three racks. The nodes with the numbers `old` run that version."""
-    cluster = Cluster(world, [1, 1, 1], start=False)
+    cluster = Cluster(world, [1, 1, 1], start=False, **options)
     (world.dir / "old").mkdir()
     program = world.dir / "old" / "dynomite"
     program.symlink_to(programs_of(version) / "twinring-proxy")
@@ -87,3 +87,22 @@ def test_an_empty_store_is_filled(world, version, emptied):
     empty(cluster.nodes[emptied])
     wait_for(lambda: each(cluster, "MGET", "a", "b") == [[b"1", b"2"]] * 3, 60, "the keys")
     wait_whole(cluster)
+
+
+@pytest.mark.parametrize("old, successor", [((0,), "dynomite"), ((), "old/dynomite")],
+                         ids=["upgrade", "downgrade"])
+def test_the_other_release_mends_by_the_journal_of_a_crash(world, old, successor):
+    cluster = mixed(world, "0.4.0", old, cuttable="all", timeout_ms=20000)
+    first, _, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("SET", "k", "old")
+    wait_healed(cluster, ("GET", "k"), b"old")
+    away.relay.up.stall()
+    assert c.resp_all([("SET", "k", "new"), ("SET", "lock", "mine", "NX")]) == [OK, OK]
+    first.proxy.kill()
+    away.relay.drop_all("reset")
+    away.relay.up.flow()
+    assert away.store.call("GET", "k") == bulk(b"old")
+    first.proxy.argv[0] = str(world.dir / successor)
+    first.start()
+    wait_healed(cluster, ("MGET", "k", "lock"), [b"new", b"mine"])
