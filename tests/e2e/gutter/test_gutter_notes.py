@@ -112,8 +112,10 @@ def test_the_file_does_not_grow_with_notes_that_have_ended(world):
     assert sum(map(len, many)) > 1500000
     site.cut(1)
     site.client().delete_all(many)
+    bound = 2**20 + 30000  # FILE_SLACK_BYTES, and twice the notes of s0
+    assert sum(f.stat().st_size for f in folder.glob("*.notes")) > bound
     site.mend(1)
-    wait_for(lambda: [f.stat().st_size < 100000 for f in folder.glob("*.notes")] == [True], 30,
+    wait_for(lambda: [f.stat().st_size < bound for f in folder.glob("*.notes")] == [True], 30,
              "a short file")
     site.proxy.kill()
     site.proxy.launch()
