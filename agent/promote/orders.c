@@ -270,7 +270,11 @@ void orders_write(const struct server_case *c, const struct step *step,
 		write_lead(out);
 		if (step->kind == STEP_DETACH) write_farewell(&step->copy->view, details, out);
 		break;
-	case STEP_ADJUST: write_adjust(out); break;
+	case STEP_ADJUST:
+		write_adjust(out);
+		if (case_evicts_own_keys(c, &step->copy->view))
+			config_set(out, "maxmemory-policy", "allkeys-lru");
+		break;
 	case STEP_DISOWN: write_disown(c, &step->copy->view, out); break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;

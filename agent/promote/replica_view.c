@@ -129,10 +129,12 @@ static void read_module(struct replica_view *v, struct slice value)
 	text_make_printable(name);
 }
 
-static enum eviction eviction_of(struct slice policy)
+static void read_policy(struct replica_view *v, struct slice policy)
 {
-	if (is(policy, "noeviction")) return EVICTS_NOTHING;
-	return slice_begins(policy, SLICE("volatile")) ? EVICTS_EXPIRING_KEYS : EVICTS_ANY_KEY;
+	v->evicts_at_random = is(policy, "allkeys-random");
+	if (is(policy, "noeviction")) v->traits.eviction = EVICTS_NOTHING;
+	else if (slice_begins(policy, SLICE("volatile"))) v->traits.eviction = EVICTS_EXPIRING_KEYS;
+	else v->traits.eviction = EVICTS_ANY_KEY;
 }
 
 static void read_info_line(struct replica_view *v, const struct info_line *line)
@@ -144,7 +146,7 @@ static void read_info_line(struct replica_view *v, const struct info_line *line)
 	else if (is(name, "master_host")) keep(value, v->master_host, sizeof(v->master_host));
 	else if (is(name, "redis_version")) read_version(v, value, false);
 	else if (is(name, "valkey_version")) read_version(v, value, true);
-	else if (is(name, "maxmemory_policy")) v->traits.eviction = eviction_of(value);
+	else if (is(name, "maxmemory_policy")) read_policy(v, value);
 	else if (is(name, "module")) read_module(v, value);
 	else if (is(name, "cmdstat_config|rewrite")) read_saves(&v->config_rewrites, value);
 	else if (is(name, "cmdstat_acl|save")) read_saves(&v->acl_saves, value);

@@ -105,12 +105,13 @@ static bool cut_deposed(const struct server_case *c, struct step *out)
 }
 
 /* Users can change these settings at any time, and a promotion must read the replica's label. */
-static bool adjust_replicas(const struct server_case *c, struct step *out)
+static bool adjust_copies(const struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count && c->settings.mode == CASE_IN_FORCE; i++) {
 		struct copy *copy = c->copies[i];
+		const struct replica_view *v = &copy->view;
 		if (copy->is_listed && copy->is_answering && !copy->is_busy &&
-		    copy->view.role.is_replica && copy->view.is_set_wrongly)
+		    ((v->role.is_replica && v->is_set_wrongly) || case_evicts_own_keys(c, v)))
 			return step_order(out, STEP_ADJUST, copy);
 	}
 	return false;
@@ -256,7 +257,7 @@ bool rules_next(struct server_case *c, struct step *out)
 	/* Any copy may have a label of a later term. */
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
-	if (follow_labels(c, out) || cut_deposed(c, out) || adjust_replicas(c, out)) return true;
+	if (follow_labels(c, out) || cut_deposed(c, out) || adjust_copies(c, out)) return true;
 	struct copy *primary = case_primary(c);
 	const char *fault = fault_of(c, primary);
 	if (fault) return on_failure(c, fault, out);

@@ -111,6 +111,11 @@ bool case_is_labelled_primary(const struct server_case *c, const struct copy *co
 	       case_owns_label(c, &v->label) && strcmp(v->label.process, v->role.process) == 0;
 }
 
+bool case_evicts_own_keys(const struct server_case *c, const struct replica_view *v)
+{
+	return c->settings.uses_all_databases && v->evicts_at_random;
+}
+
 bool case_all_answer(const struct server_case *c)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++)

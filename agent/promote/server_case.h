@@ -221,7 +221,7 @@ enum step_kind {
 	STEP_NUDGE,   /* send something to the replicas, which proves the link of `follower` */
 	STEP_PAUSE,   /* take no writes for SWITCHOVER_PAUSE_MS */
 	STEP_UNPAUSE,
-	STEP_ADJUST,  /* get the settings that a replica needs */
+	STEP_ADJUST,  /* get the settings that a copy needs */
 	STEP_DISOWN,  /* a removed copy's label stops naming it as the primary */
 	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */
@@ -269,6 +269,9 @@ uint64_t case_stale_us(const struct server_case *c);
 bool case_owns_label(const struct server_case *c, const struct label *label);
 /* True if the copy is a master that its own label makes a primary of this server. */
 bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy);
+/* allkeys-random evicts from each database in turn. If the data is in another database than our
+ * keys, these go at once. */
+bool case_evicts_own_keys(const struct server_case *c, const struct replica_view *v);
 /* True if every listed copy answers. */
 bool case_all_answer(const struct server_case *c);
 /* The highest term in the labels of the copies that answer. */

@@ -9,7 +9,7 @@ import pytest
 
 from harness.clients.wire import bulk, command, decode
 from harness.env import patience, scaled, wait_for
-from harness.pools.promotions import OK, Fleet, label
+from harness.pools.promotions import OK, Fleet, info, label
 from harness.processes.last_release import LAST_VERSION, programs_of
 from harness.processes.proxy import pool
 
@@ -200,6 +200,27 @@ def test_questions_about_the_server_wait_for_the_next_primary(world, plane):
     config, info, _, unknown = (c.resp_raw() for c in clients)
     assert decode(config) == [b"databases", b"16"] and b"maxmemory_policy:" in info
     assert unknown.startswith(b"-ERR unknown command")
+
+
+@pytest.mark.parametrize("policy", ["allkeys-random", "allkeys-lru", "allkeys-lfu"])
+def test_a_full_server_evicts_the_data_of_database_1_and_not_our_keys(world, plane, policy):
+    fleet = start(world, plane, health=CALM, timeout_ms=int(scaled(20000)))
+    c, primary, [replica] = client(fleet, 1), fleet.primary(), fleet.replicas()
+    wanted = [b"maxmemory-policy", policy.replace("random", "lru").encode()]
+    for copy in replica, primary:
+        ask(copy, 0, "CONFIG", "SET", "maxmemory-policy", policy)
+        wait_for(lambda: ask(copy, 0, "CONFIG", "GET", wanted[0]) == wanted,  # noqa: B023
+                 patience(20), "the policy")
+    assert c.resp("SET", "k", "x" * 10000) == OK
+    dump, before = ask(primary, 1, "DUMP", "k"), label(primary)
+    unused = ("FREQ", 0) if policy == "allkeys-lfu" else ("IDLETIME", 3600)
+    for i in range(2000):
+        assert c.resp("RESTORE", f"old{i}", 0, dump, *unused) == OK
+    ask(primary, 0, "CONFIG", "SET", "maxmemory", info(primary, "memory")["used_memory"])
+    for i in range(200):
+        assert c.resp("SET", i, "x" * 10000) == OK
+    assert int(info(primary, "stats")["evicted_keys"]) > 100
+    assert label(primary) == before
 
 
 def test_a_subscriber_may_fall_as_far_behind_as_at_one_redis(world, plane):
