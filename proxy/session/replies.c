@@ -160,7 +160,8 @@ static bool has_later_element(const struct client_conn *c, const struct request 
 	while (req != c->last) {
 		req = req->client_next;
 		const bool has_reply = req->short_reply_n > 0 || req->out.bytes > 0;
-		if ((req->flags & REQ_DONE) && has_reply && outcome_is_pop(req->info)) return true;
+		const bool pops = outcome_is_pop(req->info) || req->info->local == LOCAL_WAIT;
+		if ((req->flags & REQ_DONE) && has_reply && pops) return true;
 	}
 	return false;
 }
