@@ -226,7 +226,7 @@ void conn_confirm_on_queue(struct conn *c, const struct request *req)
 		state->has_unchecked_queue = true;
 		if (state->has_uncounted_queue || !request_is_counted(c->dest, req)) return;
 		state->has_uncounted_queue = true;
-		conn_position_note(c, &state->position);
+		conn_position_mark(c, &state->position);
 	} else if (!state->has_uncounted_loose) {
 		state->has_uncounted_loose = request_is_counted(c->dest, req);
 	}
@@ -329,7 +329,7 @@ static bool queue_check_count(struct conn *c)
 	if (!state->has_uncounted_held && (!state->has_uncounted_queue || state->is_failing))
 		return false;
 	state->has_uncounted_queue = state->has_uncounted_loose = false;
-	conn_position_note(c, &state->position);
+	conn_position_mark(c, &state->position);
 	state->check_cannot_count = !queue_count(c, (struct frame){ .reply = on_check_answer });
 	state->check_replies += !state->check_cannot_count;
 	return !state->check_cannot_count;
@@ -627,7 +627,7 @@ void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
 	if (req->bottom.reply == on_check_answer) check_on_reply(c, req->info->id, bytes);
 	else if (req->bottom.reply == on_loose_count_answer)
 		loose_count_on_reply(c, req->info->id, bytes);
-	else if (conn_position_is_note(req)) conn_position_on_reply(&state->position, req, bytes);
+	else if (conn_position_is_marker(req)) conn_position_on_reply(&state->position, req, bytes);
 	else if (is_awaited(req)) judge(c, req, &h);
 	if (c->state == CONN_CLOSED) return;
 	if (h.needs_check) hold(c, req, &h);
