@@ -8,7 +8,7 @@ import pytest
 import command_facts
 import newer_servers as newer
 from harness.clients import forms
-from harness.clients.wire import Raw, command, decode
+from harness.clients.wire import Raw, bulk, command, decode
 from harness.env import free_port, scaled, wait_for
 from harness.pools.walk import Walk
 from harness.processes.modules import module_options
@@ -28,12 +28,19 @@ def connect(world, servers, **options):
 
 
 def claiming(world, version, **options):
-    """A server that names this version of six characters."""
+    """A Redis that names this version, in INFO and in HELLO."""
+    def in_info(found):
+        size = int(found[1]) + len(version) - len(found[3])
+        return b"%d%s%s" % (size, found[2], version)
+
+    def mutate(data):
+        data = re.sub(rb"(\d+)(\r\n(?:txt:)?# Server\r\nredis_version:)(\S+)", in_info, data)
+        return re.sub(rb"(server\r\n)\S+\r\n\S+(\r\n\$7\r\nversion\r\n)\S+\r\n\S+\r\n",
+                      lambda found: found[1] + b"$5\r\nredis" + found[2] + bulk(version), data)
+
     [server] = world.redis(1, **options)
-    with server.raw() as c:
-        real = info_version(c)
     relay = world.relay(server.addr)
-    relay.down.mutate = lambda data: data.replace(real, version.ljust(len(real)))
+    relay.down.mutate = mutate
     return relay
 
 

@@ -18,7 +18,6 @@ from harness.faults.dns import Dns
 from harness.processes.proxy import pool
 from harness.processes.sentinels import (OK, Sentinel, copies, entry, follow, info, masters, view,
                                          wait_primary)
-from harness.processes.servers import Redis
 from harness.processes.successor import reaper, take_over
 
 pytestmark = pytest.mark.short_timeouts
@@ -192,7 +191,8 @@ def test_passwords_and_tls_follow(world):
 def test_each_address_of_a_name_is_asked(world):
     dns = world.add(Dns(world))
     [a] = masters(world, 1)
-    b = world.add(Redis(world.dir, world.name("redis")))
+    [b] = masters(world, 1)
+    b.kill()
     b.host, b.port = "127.0.0.2", a.port
     b.argv = b.arguments()
     b.restart()

@@ -141,7 +141,7 @@ def test_a_copy_that_the_target_loses_is_begun_again(world):
 
 def test_a_key_that_the_target_cannot_hold_stays_readable_and_is_named(world, search_module):
     [old], [new] = world.redis(options=search_module), world.redis()
-    pool, client = store(world, old)
+    pool, client = store(world, old, accept_worse=True)  # this version cannot list its indexes
     assert old.call("FT.SUGADD", "words", "hello", 1) == b":1\r\n"
     assert client.resp("SET", "plain", "v") == b"+OK\r\n"
     pool.begin("replace", "p", "s0", new.text)
