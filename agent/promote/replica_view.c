@@ -132,6 +132,7 @@ static void read_module(struct replica_view *v, struct slice value)
 static void read_policy(struct replica_view *v, struct slice policy)
 {
 	v->evicts_at_random = is(policy, "allkeys-random");
+	v->evicts_unwritten = is(policy, "allkeys-lrm");
 	if (is(policy, "noeviction")) v->traits.eviction = EVICTS_NOTHING;
 	else if (slice_begins(policy, SLICE("volatile"))) v->traits.eviction = EVICTS_EXPIRING_KEYS;
 	else v->traits.eviction = EVICTS_ANY_KEY;

@@ -65,7 +65,7 @@ struct replica_view {
 	bool has_aof, has_failed_aof_write, has_failed_snapshot;
 	struct save_count config_rewrites, acl_saves;
 	bool has_loaded_acl;
-	bool evicts_at_random; /* allkeys-random */
+	bool evicts_at_random, evicts_unwritten; /* allkeys-random, allkeys-lrm */
 
 	/* Keys. They cannot be read while the copy loads its data. */
 	bool knows_keys;

@@ -113,7 +113,7 @@ bool case_is_labelled_primary(const struct server_case *c, const struct copy *co
 
 bool case_evicts_own_keys(const struct server_case *c, const struct replica_view *v)
 {
-	return c->settings.uses_all_databases && v->evicts_at_random;
+	return v->evicts_unwritten || (c->settings.uses_all_databases && v->evicts_at_random);
 }
 
 bool case_all_answer(const struct server_case *c)

@@ -270,7 +270,7 @@ bool case_owns_label(const struct server_case *c, const struct label *label);
 /* True if the copy is a master that its own label makes a primary of this server. */
 bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy);
 /* allkeys-random evicts from each database in turn. If the data is in another database than our
- * keys, these go at once. */
+ * keys, these go at once. allkeys-lrm takes the label, which is read often and written rarely. */
 bool case_evicts_own_keys(const struct server_case *c, const struct replica_view *v);
 /* True if every listed copy answers. */
 bool case_all_answer(const struct server_case *c);

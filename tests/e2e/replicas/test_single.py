@@ -202,13 +202,14 @@ def test_questions_about_the_server_wait_for_the_next_primary(world, plane):
     assert unknown.startswith(b"-ERR unknown command")
 
 
-@pytest.mark.parametrize("policy", ["allkeys-random", "allkeys-lru", "allkeys-lfu"])
+@pytest.mark.parametrize("policy", ["allkeys-random", "allkeys-lrm", "allkeys-lru", "allkeys-lfu"])
 def test_a_full_server_evicts_the_data_of_database_1_and_not_our_keys(world, plane, policy):
     fleet = start(world, plane, health=CALM, timeout_ms=int(scaled(20000)))
     c, primary, [replica] = client(fleet, 1), fleet.primary(), fleet.replicas()
-    wanted = [b"maxmemory-policy", policy.replace("random", "lru").encode()]
+    wanted = [b"maxmemory-policy", re.sub("random|lrm", "lru", policy).encode()]
     for copy in replica, primary:
-        ask(copy, 0, "CONFIG", "SET", "maxmemory-policy", policy)
+        if copy.call("CONFIG", "SET", "maxmemory-policy", policy) != OK and "lrm" in policy:
+            pytest.skip("needs Redis 8.6 as the first of SERVERS")
         wait_for(lambda: ask(copy, 0, "CONFIG", "GET", wanted[0]) == wanted,  # noqa: B023
                  patience(20), "the policy")
     assert c.resp("SET", "k", "x" * 10000) == OK
