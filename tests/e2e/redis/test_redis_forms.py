@@ -225,6 +225,8 @@ class Compared:
     def _ask(self, conn, forms):
         data = b"".join(command(*f) for f in forms) + command("ECHO", "the end")
         cuts = sorted(self.cuts.sample(range(len(data)), self.cuts.choice((0, 1, 8))))
+        if conn not in self.proxy.values():
+            cuts = []  # Valkey 9.1.0 hangs on a part of a command behind a blocking one
         for begin, end in zip([0, *cuts], [*cuts, None]):
             conn.send(data[begin:end])
         replies = []
