@@ -28,14 +28,21 @@ static enum effect effect_of_command(const struct op_info *info)
 									: EFFECT_OTHER;
 }
 
-/* A command that the table lacks counts as a write. */
-static enum effect effect_of_text(struct slice request)
+/* NULL: the table lacks the command. */
+static const struct resp_command *command_of_text(struct slice request)
 {
 	struct resp_cursor words;
-	if (!resp_enter(request, &words)) return EFFECT_WRITE;
+	if (!resp_enter(request, &words)) return NULL;
 	const struct resp_command *row = resp_command_find(resp_text(resp_next(&words)));
 	if (row && (row->flags & RESP_CONTAINER))
 		row = resp_subcommand_find(row, resp_text(resp_next(&words)));
+	return row;
+}
+
+/* A command that the table lacks counts as a write. */
+static enum effect effect_of_text(struct slice request)
+{
+	const struct resp_command *row = command_of_text(request);
 	return row ? effect_of_command(&row->op) : EFFECT_WRITE;
 }
 
@@ -50,6 +57,22 @@ enum effect outcome_effect(const struct request *req)
 		if (effect > strongest) strongest = effect;
 	}
 	return strongest;
+}
+
+static bool is_simple(const struct resp_command *row)
+{
+	if (row == NULL || row->op.id == RESP_LEARNT) return false;
+	const enum resp_id id = row->op.id;
+	return (row->flags & RESP_FAST) || row->group == GROUP_TRANSACTIONS || id == RESP_SET ||
+	       id == RESP_SETEX || id == RESP_PSETEX || id == RESP_MSET || id == RESP_DEL;
+}
+
+bool outcome_is_simple(const struct request *req)
+{
+	if (!is_transaction(req->info)) return is_simple(resp_command_of(req->info));
+	for (struct slice rest = req->sent.n > 0 ? req->sent : req->head; rest.n > 0;)
+		if (!is_simple(command_of_text(resp_next_value(&rest)))) return false;
+	return true;
 }
 
 bool outcome_is_pop(const struct op_info *info)

@@ -25,6 +25,10 @@ enum effect {
  * connection, or have been queued on one. */
 enum effect outcome_effect(const struct request *req);
 
+/* True if the request needs little more time and memory than its own size. Unlike a script, a
+ * module's command or SETBIT, it cannot be what has killed a server. */
+bool outcome_is_simple(const struct request *req);
+
 /* True for a command that takes elements from a key, and names them in its reply. */
 bool outcome_is_pop(const struct op_info *info);
 

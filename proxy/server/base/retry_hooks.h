@@ -16,7 +16,7 @@ struct conn;
 /* Where a write was in the stream of its connection: conn/conn_position.h. */
 struct write_position {
 	uint64_t connection; /* 0: not known */
-	uint64_t offset;     /* of the write, if it has a reply; else of the note in front of it */
+	uint64_t offset; /* of the write, if it has a reply; else of the marker in front of it */
 };
 
 /* A reply that is known, but cannot be delivered yet. */

@@ -212,13 +212,22 @@ static bool request_is_counted(const struct dest *d, const struct request *req)
 	       progress_is_kept(d);
 }
 
+/* The element of such a poll stays at the server, so its reply is delivered only with proof. The
+ * marker that gives the proof must follow at once: a primary that shuts down takes no later one. */
+static bool needs_marker(const struct dest *d, const struct request *poll)
+{
+	const enum resp_id id = poll->info->id;
+	return pool_is_single(d->pool->spec) &&
+	       (id == RESP_XREADGROUP || id == RESP_LMOVE || id == RESP_RPOPLPUSH);
+}
+
 void conn_confirm_on_queue(struct conn *c, const struct request *req)
 {
 	struct conn_confirm *state = c->confirm;
 	if (state->wait && req->view && !req->is_write_check && req->info->id != RESP_PING)
 		state->has_work_behind_wait = true;
 	/* Most polls find nothing, and then need no check. */
-	if (req->via.is_poll) return;
+	if (req->via.is_poll && !needs_marker(c->dest, req)) return;
 	if (state->has_unchecked_queue &&
 	    (state->has_uncounted_queue || !progress_is_kept(c->dest)))
 		return;

@@ -74,8 +74,9 @@ void conn_position_share(const struct conn *c, const struct conn_position *p,
 	if (p->id == 0 || p->is_refused) return;
 	for (const struct request *req = first; req != NULL; req = req->dest_next) {
 		if (conn_position_is_marker(req)) none.position.offset = req->queued_at;
-		else if (none.position.offset > 0 && req->is_retry && (req->flags & REQ_AWAITED) &&
-			 !req->via.is_poll && outcome_effect(req) == EFFECT_WRITE)
+		if (!req->view || req->via.is_poll || outcome_effect(req) != EFFECT_WRITE) continue;
+		if (!outcome_is_simple(req)) return; /* later writes must not overtake it */
+		if (none.position.offset > 0 && req->is_retry && (req->flags & REQ_AWAITED))
 			c->core->retry.hooks->on_held(req, &none);
 	}
 }

@@ -35,7 +35,7 @@ void conn_position_on_reply(struct conn_position *p, const struct request *marke
 /* For early_reply.position of a request that has a reply. */
 struct write_position conn_position_of(const struct conn_position *p, const struct request *req);
 /* The connection is lost. Tells retry_hooks.on_held the positions of the writes from `first` on,
- * which have no reply. */
+ * which have no reply. It stops at a write that could kill the next primary too. */
 void conn_position_share(const struct conn *c, const struct conn_position *p,
 			 const struct request *first);
 

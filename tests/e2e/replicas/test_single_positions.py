@@ -65,13 +65,45 @@ def stall_with(fleet, c, requests):
 def test_writes_that_the_next_primary_lacks_are_sent_again_in_their_order(world, plane, database):
     fleet, c = start(world, plane, database)
     requests = [("INCR", "n"), ("GET", "n"), ("MULTI",), ("INCRBY", "n", 10), ("EXEC",),
-                ("EVAL", "return redis.call('INCRBY', 'n', 100)", 0)]
+                ("SET", "n", 112, "GET")]
     stall_with(fleet, c, b"".join(command(*words) for words in requests)).kill()
-    assert [decode(c.resp_raw()) for _ in requests] == [2, b"2", b"OK", b"QUEUED", [12], 112]
+    assert [decode(c.resp_raw()) for _ in requests] == [2, b"2", b"OK", b"QUEUED", [12], b"12"]
     assert count(fleet.primary(), database) == 112
 
 
-def test_a_full_primary_notes_positions_too(world, plane, database):
+@pytest.mark.parametrize("requests", [
+    [("EVAL", "return redis.call('INCR', 'n')", 0)], [("SETBIT", "n", 100, 1)],
+    [("MULTI",), ("INCR", "n"), ("SETRANGE", "n", 100, "x"), ("EXEC",)]],
+    ids=["script", "SETBIT", "transaction"])
+def test_a_write_that_could_kill_a_server_is_not_sent_again(world, plane, database, requests):
+    fleet, c = start(world, plane, database)
+    stall_with(fleet, c, b"".join(command(*words) for words in requests) + INCREMENT).kill()
+    replies = [c.resp_raw() for _ in range(len(requests) + 1)]
+    assert [reply.split()[0] for reply in replies[-2:]] == [UNCONFIRMED] * 2
+    assert c.resp("GET", "n") == b"$1\r\n1\r\n"
+
+
+@pytest.mark.parametrize("wait, push", [
+    (("BLMOVE", "q", "doing", "LEFT", "LEFT", 0), ("RPUSH", "q", "job")),
+    (("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">"),
+     ("XADD", "s", "*", "name", "job"))], ids=["BLMOVE", "XREADGROUP"])
+def test_a_worker_gets_the_job_that_the_next_primary_has_given_it(world, plane, database, wait,
+                                                                  push):
+    """Nothing reaches the primary once it has answered the worker's poll."""
+    fleet, c = start(world, plane, database)
+    assert c.resp("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM") == OK
+    assert not c.resp(*push).startswith(b"-")
+    primary = stall_with(fleet, c, command(*wait))
+    fleet.proxy.pause()
+    assert primary.call("CLIENT", "UNPAUSE") == OK
+    with primary.raw() as direct:
+        direct.resp_all([("PUBLISH", "twinring:copies", ""), ("WAIT", 2, 0)])
+    primary.kill()
+    fleet.proxy.resume()
+    assert b"job" in c.resp_raw()
+
+
+def test_a_full_primary_records_positions_too(world, plane, database):
     fleet, c = start(world, plane, database)
     primary = fleet.primary()
     before = primary.call("HGETALL", "twinring:positions")

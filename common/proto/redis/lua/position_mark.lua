@@ -1,4 +1,4 @@
--- A proxy markers how far the primary has come in one of its connections.
+-- A proxy records how far the primary has come in one of its connections.
 local positions = KEYS[1]
 local connection = ARGV[1]
 local offset = ARGV[2]
