@@ -351,7 +351,8 @@ static const struct setting agent_items[] = {
 	  .max = UINT32_MAX, .def = "0", .unit = "ms",
 	  .help = "the coordinator deregisters an agent that has been silent for this time, so that "
 		  "changes no longer wait for its host, but not before the leases of its proxies have "
-		  "run out; 0: only an operator does that. Set it on all agents, and only where the "
+		  "run out. A change waits for silent hosts only that long in all. 0: only an operator "
+		  "deregisters. Set it on all agents, and only where the "
 		  "proxies of a silent host are gone, too: see operate/data-safety.md" },
 	{ .key = "leave_at_stop_ms", .type = SETTING_U32, FIELD(leave_at_stop_ms), .max = 86400000,
 	  .def = "0", .unit = "ms",

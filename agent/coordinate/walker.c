@@ -585,6 +585,7 @@ static void note_choice(struct managed_pool *mp, const struct transition_choice 
 {
 	struct walker *k = mp->walker;
 	k->acked_epoch = 0;
+	if (c->take_lost && mp->state.transition->rules.storage) barrier_wait_anew(mp);
 	if (c->hold_failed) {
 		jobs_mark_obstacle(k->jobs, k->hold_obstacle, sizeof(k->hold_obstacle));
 		snprintf(k->hold_silent, sizeof(k->hold_silent), "%s", jobs_mark_silent(k->jobs));
@@ -862,6 +863,7 @@ static void primaries_on_change(void *ctx)
 void walker_note_first_replica(struct managed_pool *mp)
 {
 	mp->walker->has_first_replica = true;
+	barrier_wait_anew(mp);
 }
 
 void walker_watch_primaries(struct managed_pool *mp)

@@ -20,6 +20,7 @@ enum {
 	OP_TIMEOUT_MS = 5000,	 /* for a pool without a timeout */
 	OP_ROUND_TRIPS = 4,	 /* one operation takes at most so many, each with its timeout */
 	RETURN_LEASE_MS = 60000, /* when a server returns to a cache with lease_ms 0 */
+	DEREGISTERING_MS = 2000, /* enough to deregister an agent that is due */
 };
 
 struct silent_agent {
@@ -31,8 +32,17 @@ struct silent_agent {
 	bool listed;	      /* in this pass */
 };
 
+/* How long silent agents have held up the transition of an epoch. */
+struct silent_wait {
+	uint64_t epoch;
+	uint64_t total_us;
+	uint64_t held_us; /* when the last pass found it held up; 0: it did not */
+	bool is_over;	  /* it waits for no silent agent any more */
+};
+
 struct barrier {
 	struct step_times times;
+	struct silent_wait wait;
 	/* Agents that do not follow while a server is out. */
 	struct silent_agent *late;
 	/* Older steps than this one are deleted. */
@@ -213,6 +223,10 @@ static void barrier_judge(struct managed_pool *mp, struct barrier_result *b, con
 			     ADVISE(DEREGISTER, .host = agent));
 		return;
 	}
+	if (!live && mp->barrier->wait.is_over) {
+		b->excluded++;
+		return;
+	}
 	if (live || !mp->state.transition) {
 		char why[160] = "silent";
 		if (live) agent_reason(mp, agent, why);
@@ -266,8 +280,38 @@ static void barrier_count(struct managed_pool *mp, struct barrier_result *b, con
 	if (!live && stopped_host_is_excused(mp, agent)) return;
 	const uint32_t missing = b->missing;
 	barrier_judge(mp, b, agent, live);
+	if (b->missing > missing && !live && mp->state.transition)
+		mp->barrier->wait.held_us = clock_boot_us();
 	if (b->missing == missing || (!live && agent_had_followed(mp, agent))) return;
 	if (b->behind++ < BLOCKED_MAX) json_array_append_new(b->agents_behind, json_string(agent));
+}
+
+static uint64_t deregister_ms(const struct coordination *c);
+
+/* One host is deregistered before this limit, so only hosts that go one after the other reach it.
+ */
+static void limit_silent_wait(struct managed_pool *mp)
+{
+	struct silent_wait *w = &mp->barrier->wait;
+	if (w->epoch != mp->state.epoch) *w = (struct silent_wait){ .epoch = mp->state.epoch };
+	if (w->held_us == 0) return;
+	w->total_us += clock_boot_us() - w->held_us;
+	w->held_us = 0;
+	const uint64_t after = deregister_ms(mp->c), waited = w->total_us / 1000;
+	if (after == 0) return;
+	if (waited < after + DEREGISTERING_MS) {
+		coordination_run_in(mp->c, after + DEREGISTERING_MS - waited);
+		return;
+	}
+	w->is_over = true;
+	log_notice("pool %s: silent hosts have held the change up for %llu s: it waits for them no "
+		   "more",
+		   mp->name, (unsigned long long)(waited / 1000));
+}
+
+void barrier_wait_anew(struct managed_pool *mp)
+{
+	mp->barrier->wait = (struct silent_wait){ 0 };
 }
 
 void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
@@ -284,6 +328,7 @@ void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
 	b->pending = agents->state == MIRROR_PENDING || live->state == MIRROR_PENDING ||
 		     passed->state == MIRROR_PENDING;
 	if (b->pending) return;
+	limit_silent_wait(mp);
 	b->registered = agents->count;
 	b->heard = true;
 	for (struct silent_agent *s = mp->barrier->late; s; s = s->next) s->listed = false;
@@ -429,6 +474,7 @@ void barrier_deregister_silent(struct coordination *c)
 void barrier_watch_anew(struct coordination *c)
 {
 	for (struct silent_agent *s = c->silent; s; s = s->next) s->watched_us = clock_boot_us();
+	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) barrier_wait_anew(mp);
 }
 
 json_t *barrier_deregistrations(const struct coordination *c)
@@ -523,4 +569,5 @@ void barrier_forget(struct managed_pool *mp)
 {
 	while (mp->barrier->late) silent_free(&mp->barrier->late);
 	mp->barrier->times = (struct step_times){ 0 };
+	barrier_wait_anew(mp);
 }

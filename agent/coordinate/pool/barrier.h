@@ -8,6 +8,11 @@
  * after the step was published. Once a lost state was put back (see newer.h), no agent is passed
  * over before all have been heard.
  *
+ * Where hosts keep going, the newest silent one would hold up each step. So with
+ * deregister_after_ms a transition waits for silent agents no longer in all than for one, and then
+ * passes over them. A storage pool's labels stop their proxies: FORGOTTEN in
+ * tests/model/transition_storage.pml.
+ *
  * Ejections by vote and returns wait only for agents that have a session.
  *
  * Threads:   the agent's loop.
@@ -48,6 +53,9 @@ void barrier_forget(struct managed_pool *mp);
 /* Look at the step in force. */
 void barrier_ask(struct managed_pool *mp, struct barrier_result *out);
 void barrier_result_fini(struct barrier_result *b);
+/* The transition waits for silent agents again, as if it had just begun. That gives JOB_FENCE its
+ * turn after a step that their proxies must not miss. */
+void barrier_wait_anew(struct managed_pool *mp);
 /* Note since when the step in force is known, and since when it is acknowledged. */
 const struct step_times *barrier_note_step(struct managed_pool *mp, bool acked);
 /* Is the step in force older than agents need to follow one? */
