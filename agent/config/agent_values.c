@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/config/agent_events.h"
+#include "common/base/disk.h"
 #include "common/base/memory.h"
 #include "common/base/path_error.h"
 
@@ -123,7 +124,8 @@ static const char *secret_file_fault(int fd)
 	if (fstat(fd, &st) != 0) return strerror(errno);
 	if (!S_ISREG(st.st_mode)) return "it is no file";
 	if (st.st_uid != geteuid() && st.st_uid != 0) return "it is another user's";
-	if ((st.st_mode & 077) != 0) return "others may use it: chmod 0400";
+	if (!disk_is_private(&st))
+		return "others may use it: chmod 0400, or give a Secret's volume defaultMode: 0400";
 	if (st.st_size > AGENT_SECRET_MAX) return "it is too large";
 	return NULL;
 }

@@ -15,6 +15,7 @@
 #include "agent/store/file_tree.h"
 #include "agent/view/out.h"
 #include "agent/view/status_json.h"
+#include "common/base/disk.h"
 #include "common/base/path_error.h"
 #include "common/model/pool/advice.h"
 
@@ -58,8 +59,10 @@ static bool digest_read(const struct ctl *c, const char *path, char text[DIGEST_
 		return false;
 	}
 	ssize_t n = -1;
-	if (!S_ISREG(st.st_mode) || (st.st_mode & 0177) != 0)
-		ctl_say("%s: must be a file of mode 0400 or 0600, for its owner alone", path);
+	if (!S_ISREG(st.st_mode) || (st.st_mode & S_IXUSR) != 0 || !disk_is_private(&st))
+		ctl_say("%s: must be a file of mode 0400 or 0600, for its owner alone; "
+			"one of root's may let your group read it",
+			path);
 	else if (st.st_uid != 0 && st.st_uid != geteuid() && !is_agents)
 		ctl_say("%s: belongs to neither you nor root", path);
 	else if ((n = read(fd, text, DIGEST_MAX - 1)) < 0) ctl_say("%s: %s", path, strerror(errno));

@@ -239,3 +239,9 @@ void saved_touch(const char *path)
 	disk_now(now);
 	utimensat(AT_FDCWD, path, now, 0);
 }
+
+bool disk_is_private(const struct stat *st)
+{
+	const bool is_lent_by_root = st->st_uid == 0 && geteuid() != 0;
+	return (st->st_mode & (is_lent_by_root ? 037 : 077)) == 0;
+}

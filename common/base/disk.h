@@ -75,4 +75,9 @@ size_t saved_header(unsigned format, struct slice body, char out[SAVED_HEADER_MA
 /* Take a header and its body from the start of *rest. False: they are damaged. */
 bool saved_unwrap(unsigned format, struct slice *rest, struct slice *body_out);
 
+struct stat;
+/* True if only its owner may use this file, which we have opened. A file of root's may also let our
+ * group read it, as Kubernetes mounts a Secret. */
+bool disk_is_private(const struct stat *st);
+
 #endif
