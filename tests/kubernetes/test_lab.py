@@ -1,5 +1,6 @@
 """The lab itself: its stand-ins act as a cluster does."""
 
+import errno
 import json
 import socket
 import subprocess
@@ -139,9 +140,10 @@ def test_a_local_service_leads_to_the_ready_pod_of_the_node(module_lab):
             connection.sendall(request.encode())
             return connection.recv(100).decode()
 
-    def is_refused():
+    def connect():
         with socket.socket() as client:
-            return client.connect_ex(service) == 111
+            client.settimeout(2)
+            return client.connect_ex(service)
 
     pods = lab.pods("app=near")
     assert len(pods) == 3
@@ -152,7 +154,15 @@ def test_a_local_service_leads_to_the_ready_pod_of_the_node(module_lab):
         assert pod.node in lab.exec(pod.name, "bash", "-c", "exec 3<>/dev/tcp/near/80; "
                                     r"printf 'get node\r\nquit\r\n' >&3; cat <&3")
     lab.exec(next(pod.name for pod in pods if pod.node == "node-1"), "touch", "/tmp/sick")
-    wait_for(is_refused, 30, "a refusal")
+    wait_for(lambda: connect() == errno.EAGAIN, 30, "silence")
+    lab.kubectl("patch", "service", "near", "-p", json.dumps({"spec": {
+        "internalTrafficPolicy": "Cluster", "trafficDistribution": "PreferSameNode"}}))
+    wait_for(lambda: connect() == 0, 30, "another node")
+    with lab.network("node-2"):
+        wait_for(lambda: all("node-2" in ask(service, "get node\r\n") for _ in range(20)), 30)
+    for pod in pods:
+        lab.exec(pod.name, "touch", "/tmp/sick")
+    wait_for(lambda: connect() == errno.ECONNREFUSED, 30, "a refusal")
 
 
 def test_a_container_starts_again_after_a_kill_and_after_a_failed_probe(module_lab):
