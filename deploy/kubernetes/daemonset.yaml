@@ -41,6 +41,13 @@ spec:
       # Applications reach only the proxy of their own node, so tainted nodes need one, too.
       tolerations:
         - operator: Exists
+      nodeSelector: {kubernetes.io/os: linux}
+      affinity:
+        nodeAffinity:               # Fargate runs no pod of a DaemonSet
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - {key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate]}
       securityContext:
         runAsNonRoot: true
         runAsUser: 800

@@ -30,7 +30,7 @@ package() { # IMAGE FOLDER
 	local sums
 	copy=$(mktemp -d)
 	trap 'rm -rf "$copy"' EXIT
-	cp -RL "$top/$chart/." "$copy"
+	cp -R "$top/$chart/." "$copy"
 	# sed keeps the comments, which `helm show values` prints. The image's tag is appVersion.
 	sed -i "/^image:/,/^[^ #]/s|^  repository: *[^ ]*|  repository: $1|" "$copy/values.yaml"
 	grep -qF "  repository: $1" "$copy/values.yaml" ||

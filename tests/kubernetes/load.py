@@ -78,6 +78,7 @@ class Client(threading.Thread):
         value = connection.get(key)
         if value not in self.allowed[key]:
             (self.lost if value is None else self.old).add(key)
+            self.counts["misses" if value is None else "stale"] += 1
 
     def attempt(self, action: Callable[[Connection, str], None], key: str) -> bool:
         try:
@@ -138,7 +139,7 @@ class Load:
         self.errors = [error for client in self.clients for error in client.errors]
         self.counts: Counter[str] = sum((client.counts for client in self.clients), Counter())
         print(f"{len(self.keys)} keys, {dict(self.counts)}: {len(self.lost)} lost, "
-              f"{len(self.old)} old, {len(self.errors)} errors")
+              f"{len(self.old)} old in {self.counts['stale']} reads, {len(self.errors)} errors")
 
     def check(self, may_lose: Iterable[str] = (), closed: int = 0) -> None:
         """`closed`: how often a proxy may have closed a connection."""

@@ -2,11 +2,13 @@
 
 import json
 import subprocess
+from pathlib import Path
 from typing import Any
 
 from harness.env import ROOT, wait_for
 from kubelab.api import Json
 from kubelab.lab import Lab, PodInfo
+from kubelab.network import NODES
 from load import Load
 
 CHART = ROOT / "deploy/helm/twinring"
@@ -48,6 +50,14 @@ class Fleet:
         self.lab.kubectl("rollout", "restart", workload)
         self.lab.run("kubectl", "rollout", "status", workload, seconds=900)
 
+    def wait_rolled(self) -> None:
+        """Until each workload has only ready pods of its latest template."""
+        for workload in self.lab.kubectl("get", "statefulsets,daemonsets", "-o", "name").split():
+            self.lab.run("kubectl", "rollout", "status", workload, seconds=1200)
+        # A DaemonSet counts as rolled before the last old pod is deleted.
+        wait_for(lambda: len(self.servers(NAME)) == len(NODES), 120, "the last old proxy", every=2)
+        self.wait_ended()
+
     def wait_ended(self) -> None:
         wait_for(lambda: not any(pod.is_ending for pod in self.lab.pods()), 400, every=2)
 
@@ -56,9 +66,14 @@ class Fleet:
 
 
 class Release(Fleet):
+    def __init__(self, lab: Lab, *options: str, chart: Path = CHART) -> None:
+        """Each upgrade gets the options."""
+        super().__init__(lab)
+        self.options, self.chart = options, chart
+
     def attempt(self, values: Json, *options: str) -> subprocess.CompletedProcess[str]:
-        return self.lab.attempt("helm", "upgrade", "--install", NAME, CHART, "--wait",
-                                f"--timeout={MINUTES}", "--values=-", *options,
+        return self.lab.attempt("helm", "upgrade", "--install", NAME, self.chart, "--wait",
+                                f"--timeout={MINUTES}", "--values=-", *self.options, *options,
                                 stdin=json.dumps(values), seconds=1000)
 
     def apply(self, values: Json, *options: str) -> "Release":

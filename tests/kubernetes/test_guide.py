@@ -20,7 +20,8 @@ def test_the_guide_works_as_it_is_printed(module_lab, tmp_path):
             command helm "$@" || return
             case $1 in install | upgrade) printf 'set k 0 0 1\\r\\nv\\r\\nquit\\r\\n' |
                 nc twinring 11211 | grep -q STORED ;;& upgrade)
-                redis-cli -h twinring -p 6379 SET k v | grep -q OK ;; esac
+                password=$(kubectl get secret shop -o jsonpath={{.data.password}} | base64 -d)
+                redis-cli -h twinring -p 6379 -a "$password" SET k v | grep -q OK ;; esac
         }}""")
     try:
         for path in PAGES:

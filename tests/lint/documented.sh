@@ -36,6 +36,10 @@ done
 deploy/tools/man5.py | cmp -s - deploy/man/twinring-proxy.yml.5 ||
 	complain "deploy/man/twinring-proxy.yml.5 is old: make docs"
 deploy/tools/grafana.py --check || status=1
+for file in deploy/monitoring/grafana/*.json deploy/monitoring/prometheus/alerts.yml; do
+	cmp -s "$file" "deploy/helm/twinring/files/monitoring/${file##*/}" ||
+		complain "the chart's copy of $file is old: make docs"
+done
 deploy/tools/redis_commands.py | cmp -s - deploy/doc/reference/redis-commands.md ||
 	complain "deploy/doc/reference/redis-commands.md is old: make docs"
 deploy/tools/own_names.py | cmp -s - deploy/doc/reference/own-keys.md ||

@@ -28,6 +28,13 @@ pools:
 # An upgrade fails if a store is missing from `pools`, unless you name it here. Its volumes stay.
 removedStores: []
 
+# An upgrade that restarts Redis or ZooKeeper fails while a shard has no replica in sync, or a
+# ZooKeeper is missing. Set this for one upgrade, if that upgrade is the cure.
+allowUnsafeRoll: false
+
+# false: pods name no user or group id, and leave these to OpenShift.
+fixedUserIds: true
+
 memcached:
   image: memcached:1.6
   replicas: 3
@@ -41,6 +48,8 @@ memcached:
     requests: {cpu: 100m}
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  podLabels: {}
   podAnnotations: {}
 
 redis:
@@ -48,6 +57,7 @@ redis:
   shards: 1                         # keys move when this changes
   copies: 2                         # of each shard: one primary, and its replicas
   memoryMb: 512                     # maxmemory of each copy
+  passwordSecret: ""                # a Secret whose key `password` clients and servers then demand
   args: []
   storage: 4Gi                      # Kubernetes refuses a later change of these two
   storageClassName: ""              # default: that of the cluster
@@ -55,6 +65,8 @@ redis:
     requests: {cpu: 100m}
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  podLabels: {}
   podAnnotations:                   # its emptyDir volumes must not keep a node from being removed
     cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
 
@@ -62,7 +74,7 @@ zookeeper:
   # Your own ZooKeeper, as zk:HOST:PORT,HOST:PORT/CHROOT. The chart then runs none.
   source: ""
   # A Secret whose key `digest` has USER:PASSWORD. It closes the tree. Default: the chart makes one.
-  # Name your own where `helm template` renders the chart, as with Argo CD.
+  # Name your own where `helm template` renders the chart, also with Argo CD.
   existingSecret: ""
   image: zookeeper:3.9
   replicas: 3                       # never change it after the install
@@ -73,6 +85,8 @@ zookeeper:
     requests: {cpu: 100m}
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  podLabels: {}
   podAnnotations:                   # its emptyDir volumes must not keep a node from being removed
     cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
 
@@ -85,24 +99,54 @@ proxy:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
+  # From Kubernetes 1.34 on, a node without a ready proxy uses those of other nodes, unless this is
+  # set. Before 1.34 such a node has no service.
+  ownNodeOnly: false
   nodeSelector: {}
-  tolerations:                      # an application reaches only the proxy of its own node
+  tolerations:                      # so that each application has a proxy on its own node
     - operator: Exists
+  affinity: {}
+  podLabels: {}
   podAnnotations: {}
 agent:
+  # false: only memcached and the proxies, without ZooKeeper. Keys do not move when servers change,
+  # and stale values can return. A storage pool needs the agents.
+  enabled: true
   options:                          # its file
     deregister_after_ms: 120000     # for pods that are killed, and nodes that are gone
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 1Gi}
 
+# The Jobs that check the values and write the pools. The pod of `helm test` has their resources,
+# labels and annotations, and runs where a proxy may.
+jobs:
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}
+
+# The init containers, and the container beside each Redis.
+sidecars:
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 256Mi}
+
 # For passwords and certificates of your own servers. Each container of Twinring gets these.
 env: []
 volumes: []
 volumeMounts: []
 
+# With a high priority, a full node ends other pods before those of the cache.
 priorityClass:
-  name: ""                          # an existing class; default: the chart makes one
+  name: ""                          # an existing class
+  # true: the chart makes one, which needs rights in the whole cluster. If this is null, a new
+  # release has none, and `helm upgrade` keeps the one that the release has.
+  create: null
   value: 1000000
 
 networkPolicy:

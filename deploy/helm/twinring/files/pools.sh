@@ -5,9 +5,14 @@
 #   back      before a rollback does
 #   apply     while Helm starts the pods, which are ready only when their pools exist
 #   settle    after an install
-#   finish    after an upgrade: a refused spec fails it, and pools that left the values go
+#   finish    after an upgrade: a refused spec fails it, and pools that left the values go;
+#             with `kubectl apply` it takes the place of `apply`
 set -u
 cd "$TMPDIR" || exit 1
+if [ "${OWN_SPECS:-}" != "${WANTED_SPECS:-}" ]; then
+  echo "Newer values have been applied."
+  exit 0
+fi
 for pool in $POOLS; do
   { echo "$MARK" && printenv "SPEC_$(echo "$pool" | tr - _)"; } >"$pool.yml"
 done
@@ -15,6 +20,7 @@ done
 # An old pod whose container starts again would read these files, too.
 validate() {
   echo "$PROXY_FILE" >proxy.json && twinring-proxy -t -c proxy.json || return
+  [ "${TWINRING_SOURCE:-}" ] || return 0 # there are no agents
   echo "$AGENT_FILE" | sed 's|"/etc/twinring/digest"|"/var/tmp/digest"|' >agent.json
   (umask 077 && echo user:password >digest) # the Secret may not exist yet
   twinring-agent -t -c agent.json --source="$TWINRING_SOURCE" || return
@@ -55,22 +61,74 @@ may_remove() {
   ! has_store_pods "$1"
 }
 
+has_pods() { getent hosts "$1" >/dev/null; }
+
 has_no_store() {
   for pool in $STORES $RUNNING_STORES; do
-    getent hosts "$NAME-$pool" >/dev/null || continue
+    if [ -e "$pool.yml" ]; then
+      [ -z "${ALLOW_UNSAFE_ROLL:-}" ] || continue
+    else
+      case " $REMOVED_STORES " in *" $pool "*) continue ;; esac
+    fi
+    has_pods "$NAME-$pool" || continue
     echo "Without ZooKeeper, nobody knows which pods the store $pool needs."
+    [ -e "$pool.yml" ] || echo "To remove it, name it in removedStores."
+    [ ! -e "$pool.yml" ] || echo "If this upgrade is the cure, set allowUnsafeRoll=true."
+    return 1
+  done
+}
+
+# True if the upgrade restarts the pods of this StatefulSet. The arguments are COMPONENT=CHECKSUM,
+# and its Service. The chart of 0.5.0 has left no checksums.
+restarts() {
+  case ${RUNNING_PODS:- ${1%=*}=} in
+  *" $1 "*) return 1 ;;
+  *" ${1%=*}="*) has_pods "$NAME-$2" ;;
+  *) return 1 ;;
+  esac
+}
+
+zookeeper_is_whole() {
+  for i in $(seq 0 $((ZOOKEEPERS - 1))); do
+    timeout 5 bash -c "exec 3<>/dev/tcp/$NAME-zookeeper-$i.$NAME-zookeeper/2181 && echo srvr >&3 &&
+      grep -q ^Mode: <&3" 2>/dev/null && continue
+    echo "The pod $NAME-zookeeper-$i does not serve."
+    return 1
+  done
+}
+
+# A shard that the tree does not have yet has no keys.
+is_protected() {
+  said=$(twinringctl replica protected "$1" "$2" 2>&1)
+  case $?:$said in 0:* | 3:* | *"' is in force") return 0 ;; esac
+  echo "$said"
+  return 1
+}
+
+# Kubernetes rolls a StatefulSet without a look at the pods that are down.
+may_roll() {
+  for entry in $NEW_PODS; do
+    component=${entry%=*}
+    if [ "$component" = zookeeper ]; then
+      ! restarts "$entry" zookeeper || zookeeper_is_whole && continue
+    else
+      pool=${component%-*}
+      ! restarts "$entry" "$pool" || is_protected "$pool" "shard-${component##*-}" && continue
+    fi
+    echo "This upgrade restarts the pods of $NAME-$component, and could end the last ones that work."
+    echo "Bring the missing pod back first. If this upgrade is the cure, set allowUnsafeRoll=true."
     return 1
   done
 }
 
 # Helm is about to delete the pods that the values no longer have.
-check() {
-  validate || return
+spare_stores() {
+  [ "${TWINRING_SOURCE:-}" ] || { has_no_store; return; }
   dropped=$(list_dropped_pools)
   case $? in
   0) ;;
   3) return 0 ;; # there is no tree yet
-  *) has_no_store; return ;; # the upgrade may be the mend of ZooKeeper
+  *) has_no_store; return ;; # the upgrade may fix ZooKeeper
   esac
   for pool in $dropped; do
     if [ "${1:-}" = rollback ] || may_remove "$pool"; then continue; fi
@@ -83,8 +141,12 @@ check() {
   done
 }
 
+check() {
+  validate && { [ "$ALLOW_UNSAFE_ROLL" ] || may_roll; } && spare_stores
+}
+
 # A rollback that fails blocks Helm. So a store may lose its pods, and stays in the tree for them.
-back() { check rollback; }
+back() { (spare_stores rollback) || true; }
 
 # ZooKeeper may still be starting.
 apply() {
@@ -120,11 +182,23 @@ settle() {
   done
 }
 
+# A proxy whose pool is missing is not ready, and would take its other pools out of the Service.
+has_listeners() {
+  twinringctl pool remove --yes --dry-run "$1" 2>&1 | grep -q "listens for this pool"
+}
+
 finish() {
   apply || return
   dropped=$(list_dropped_pools) || return
+  end=$(($(date +%s) + 180))
   for pool in $dropped; do
-    if may_remove "$pool"; then twinringctl pool remove --yes "$pool" || return; fi
+    may_remove "$pool" || continue
+    while has_listeners "$pool" && [ "$(date +%s)" -lt "$end" ]; do sleep 2; done
+    if has_listeners "$pool"; then
+      echo "Old proxies still listen for $pool. The next upgrade removes it."
+    else
+      twinringctl pool remove --yes "$pool" || return
+    fi
   done
 }
 

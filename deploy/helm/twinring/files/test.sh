@@ -1,5 +1,5 @@
 #!/bin/bash
-# Writes and reads a key in each pool, through the Service. The arguments are PROTOCOL:PORT.
+# Writes and reads a key in each pool, through the Service. The arguments are PROTOCOL:PORT:POOL.
 set -eu
 key=helm-test-$RANDOM
 
@@ -9,8 +9,14 @@ expect() {
   [[ $line == $1* ]]
 }
 
-for pool in "$@"; do
+for argument in "$@"; do
+  pool=${argument%:*} file=/passwords/${argument##*:}.password
   exec 3<>"/dev/tcp/$NAME/${pool#*:}"
+  if [ -e "$file" ]; then
+    password=$(tr -d '\r\n' <"$file")
+    printf "*2\r\n\$4\r\nAUTH\r\n\$%d\r\n%s\r\n" "$(printf %s "$password" | wc -c)" "$password" >&3
+    expect +OK
+  fi
   if [ "${pool%:*}" = redis ]; then
     printf 'SET %s works EX 60\r\nGET %s\r\n' "$key" "$key" >&3
     expect +OK || { [[ $line == -NOAUTH* ]] && echo "$pool: not tried, as it has a password" && continue; }
@@ -22,4 +28,4 @@ for pool in "$@"; do
   fi
   expect works
 done
-twinringctl status
+[ -z "${TWINRING_SOURCE:-}" ] || twinringctl status

@@ -4,12 +4,15 @@
 {{- end }}
 
 {{- define "twinring.proxy.file" -}}
-{{- $listeners := list }}
+{{- $listeners := list }}{{ $specs := dict }}
 {{- range $pool, $values := include "twinring.pools" . | fromYaml }}
 {{- $listeners = append $listeners (dict "listen" (printf "[::]:%d" (int $values.port)) "pool" $pool) }}
+{{- $_ := set $specs $pool (omit $values.spec "mode") }}{{/* without agents, each pool is a cache */}}
 {{- end }}
 {{- $proxy := merge (dict "control" "/run/twinring/proxy.sock" "metrics" "[::]:9150") .Values.proxy.options }}
-{{- dict "proxy" $proxy "listeners" $listeners | toPrettyJson }}
+{{- $file := dict "proxy" $proxy "listeners" $listeners }}
+{{- if not (include "twinring.hasAgents" .) }}{{ $_ := set $file "pools" $specs }}{{ end }}
+{{- toPrettyJson $file }}
 {{- end }}
 
 {{- define "twinring.agent.file" -}}

@@ -31,8 +31,16 @@ labels:
 {{ .Values.zookeeper.existingSecret | default (print (include "twinring.name" .) "-zookeeper") }}
 {{- end }}
 
-{{- define "twinring.priorityClass" -}}
-{{ .Values.priorityClass.name | default (print .Release.Namespace "." (include "twinring.name" .)) }}
+{{/* The class that the chart makes, if any. The user may lack the right to read a class, so an
+     upgrade finds the release's own by the DaemonSet. */}}
+{{- define "twinring.ownPriorityClass" -}}
+{{- $name := print .Release.Namespace "." (include "twinring.name" .) }}
+{{- $creates := .Values.priorityClass.create }}
+{{- if kindIs "invalid" $creates }}
+{{- $running := lookup "apps/v1" "DaemonSet" .Release.Namespace (include "twinring.name" .) }}
+{{- $creates = eq $name (dig "spec" "template" "spec" "priorityClassName" "" $running) }}
+{{- end }}
+{{- if and $creates (not .Values.priorityClass.name) }}{{ $name }}{{ end -}}
 {{- end }}
 
 {{- define "twinring.source" -}}

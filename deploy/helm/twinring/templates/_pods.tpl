@@ -7,9 +7,11 @@ imagePullSecrets: {{ toJson . }}
 {{- end }}
 securityContext:
   runAsNonRoot: true
+  {{- if ne "false" (toString (first .).Values.fixedUserIds) }}
   runAsUser: {{ last . }}
   runAsGroup: {{ last . }}
   fsGroup: {{ last . }}
+  {{- end }}
   seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
@@ -20,33 +22,65 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Takes (list ROOT SECTION). */}}
-{{- define "twinring.placement" -}}
-priorityClassName: {{ include "twinring.priorityClass" (first .) | quote }}
-{{- with (last .).nodeSelector }}
-nodeSelector: {{ toJson . }}
+{{/* Takes (list ROOT COMPONENT SECTION OWN), where OWN has the chart's `labels` and `annotations`. */}}
+{{- define "twinring.podMetadata" -}}
+{{- $section := index . 2 | default dict }}{{ $own := last . }}
+{{- $selector := include "twinring.selector" (slice . 0 2) | fromYaml -}}
+labels: {{ merge $selector ($own.labels | default dict) ($section.podLabels | default dict) | toJson }}
+annotations: {{ merge (dict) ($own.annotations | default dict) ($section.podAnnotations | default dict) | toJson }}
 {{- end }}
-{{- with (last .).tolerations }}
+
+{{/* Takes (list ROOT COMPONENT) for the servers, and prints their anti-affinity. */}}
+{{- define "twinring.otherNodes" -}}
+podAntiAffinity:
+  preferredDuringSchedulingIgnoredDuringExecution:
+    - weight: 100
+      podAffinityTerm:
+        topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels: {{- include "twinring.selector" . | nindent 12 }}
+{{- end }}
+
+{{/* Takes (list SECTION AFFINITY). The section's affinity replaces the parts that it names. Nodes
+     of Fargate and of a virtual kubelet run no pod of a DaemonSet. */}}
+{{- define "twinring.nodes" -}}
+{{- $section := first . | default dict }}{{ $affinity := last . }}
+{{- range $part, $rules := $section.affinity }}{{ $_ := set $affinity $part (deepCopy ($rules | default dict)) }}{{ end }}
+{{- $real := list (dict "key" "eks.amazonaws.com/compute-type" "operator" "NotIn" "values" (list "fargate")) (dict "key" "type" "operator" "NotIn" "values" (list "virtual-kubelet")) }}
+{{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $terms := dig "nodeAffinity" $required "nodeSelectorTerms" list $affinity | default (list dict) }}
+{{- range $terms }}{{ $_ := set . "matchExpressions" (concat (.matchExpressions | default list) $real) }}{{ end }}
+{{- $_ := set $affinity "nodeAffinity" (set ($affinity.nodeAffinity | default dict) $required (dict "nodeSelectorTerms" $terms)) -}}
+nodeSelector: {{ merge (dict) ($section.nodeSelector | default dict) (dict "kubernetes.io/os" "linux") | toJson }}
+affinity: {{ toJson $affinity }}
+{{- with $section.tolerations }}
 tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{/* Other nodes and other zones, where there are some. Takes (list ROOT COMPONENT). */}}
-{{- define "twinring.spread" -}}
-affinity:
-  podAntiAffinity:
-    preferredDuringSchedulingIgnoredDuringExecution:
-      - weight: 100
-        podAffinityTerm:
-          topologyKey: kubernetes.io/hostname
-          labelSelector:
-            matchLabels: {{- include "twinring.selector" . | nindent 14 }}
+{{- define "twinring.priority" -}}
+{{- with .Values.priorityClass.name | default (include "twinring.ownPriorityClass" .) -}}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* Servers take other nodes and other zones, where there are some. Takes (list ROOT COMPONENT SECTION). */}}
+{{- define "twinring.serverPlacement" -}}
+{{ include "twinring.nodes" (list (last .) (include "twinring.otherNodes" (initial .) | fromYaml)) }}
 topologySpreadConstraints:
   - maxSkew: 1
     topologyKey: topology.kubernetes.io/zone
     whenUnsatisfiable: ScheduleAnyway
     labelSelector:
-      matchLabels: {{- include "twinring.selector" . | nindent 8 }}
+      matchLabels: {{- include "twinring.selector" (initial .) | nindent 8 }}
+{{ include "twinring.priority" (first .) }}
+{{- end }}
+
+{{/* Takes (list WORDS ARGS). Helm reads a number as a float, and would print it with an exponent. */}}
+{{- define "twinring.command" -}}
+{{- $words := first . }}
+{{- range last . }}{{ $words = append $words (ternary (toJson .) (toString .) (kindIs "float64" .)) }}{{ end -}}
+command: {{ toJson $words }}
 {{- end }}
 
 {{/* Takes (list ROOT NAME COMPONENT). */}}
@@ -85,58 +119,9 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{ include "twinring.restricted" . }}
 {{- end }}
 
-{{/* --- for pods that use the tree: an init container, variables, mounts and volumes --- */}}
-
-{{/* The digest's file must have mode 0400, and a Secret's volume lets the group read. twinringctl
-     finds the digest by the agent's file. */}}
-{{- define "twinring.tree.init" -}}
-initContainers:
-  - name: digest
-    {{- include "twinring.image" . | nindent 4 }}
-    command:
-      - sh
-      - -ec
-      - |
-        echo 'digest_file: /etc/twinring/digest' >/etc/twinring/agent.yml
-        [ ! -e /secret/digest ] || install -m 0400 /secret/digest /etc/twinring/digest
-    {{- include "twinring.tree.resources" . | nindent 4 }}
-    volumeMounts:
-      - {name: secret, mountPath: /secret, readOnly: true}
-      - {name: digest, mountPath: /etc/twinring}
-{{- end }}
-
-{{- define "twinring.tree.resources" -}}
-resources:
-  requests: {cpu: 10m, memory: 32Mi}
-  limits: {memory: 256Mi}
-{{- end }}
-
-{{- define "twinring.tree.env" -}}
-- {name: TWINRING_SOURCE, value: {{ include "twinring.source" . | quote }}}
-- {name: TMPDIR, value: /var/tmp}
-{{- range .Values.env }}
-- {{ toJson . }}
-{{- end }}
-{{- end }}
-
-{{- define "twinring.tree.mounts" -}}
-- {name: digest, mountPath: /etc/twinring, readOnly: true}
-- {name: temporary, mountPath: /var/tmp}
-{{- range .Values.volumeMounts }}
-- {{ toJson . }}
-{{- end }}
-{{- end }}
-
-{{/* Takes (list ROOT SECRET_MAY_BE_MISSING). */}}
-{{- define "twinring.tree.volumes" -}}
-- name: secret
-  secret:
-    secretName: {{ include "twinring.secret" (first .) | quote }}
-    items: [{key: digest, path: digest}]
-    optional: {{ last . }}
-- {name: digest, emptyDir: {medium: Memory}}
-- {name: temporary, emptyDir: {}}
-{{- range (first .).Values.volumes }}
-- {{ toJson . }}
-{{- end }}
+{{/* Takes (list ROOT SECTION), which is "jobs" or "sidecars". */}}
+{{- define "twinring.smallResources" -}}
+{{- $usual := dict "requests" (dict "cpu" "10m" "memory" "32Mi") "limits" (dict "memory" "256Mi") }}
+{{- $given := dig "resources" dict (get (first .).Values (last .) | default dict) -}}
+resources: {{ mergeOverwrite $usual (deepCopy $given) | toJson }}
 {{- end }}

@@ -16,6 +16,19 @@
     {{- fail (printf "pools.%s: a pool with distribution: single has one shard, not %d; set shards to 1" $name (int $pool.shards)) }}
   {{- end }}
   {{- $base := include (print "twinring.spec." $pool.type) (list (print (include "twinring.name" $) "-" $name) $pool) | fromYaml }}
+  {{- if $pool.passwordSecret }}
+    {{- if hasKey $spec "auth" }}{{ fail (printf "pools.%s: set passwordSecret or spec.auth, not both" $name) }}{{ end }}
+    {{- /* A Redis without a password takes this login too, so a roll can add the password. */}}
+    {{- $_ := set $base "auth" (dict "user" "default" "password_file" (printf "/passwords/%s.password" $name)) }}
+  {{- end }}
+  {{- if not (include "twinring.hasAgents" $) }}
+    {{- $isRedis := or (eq $pool.type "redis") (eq "redis" (toString $spec.protocol)) (eq "true" (toString $spec.redis)) }}
+    {{- if or (eq $pool.type "redis") (and $isRedis (ne "cache" (toString $spec.mode))) }}
+      {{- fail (printf "pools.%s is a storage pool, which needs the agents: set agent.enabled to true" $name) }}
+    {{- end }}
+    {{- /* With agents, `pool apply` adds these two options. */}}
+    {{- if eq $pool.type "memcached" }}{{ $base = merge (dict "on_error" "miss" "gutter_ms" 60000) (omit $base "moving") }}{{ end }}
+  {{- end }}
   {{- $_ := set $pool "spec" (mergeOverwrite $base (deepCopy $spec)) }}
   {{- $_ := set $pools $name $pool }}
 {{- end }}{{ end }}

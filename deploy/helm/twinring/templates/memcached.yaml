@@ -22,9 +22,7 @@ spec:
   selector:
     matchLabels: {{- include "twinring.selector" (list $ $pool) | nindent 6 }}
   template:
-    metadata:
-      labels: {{- include "twinring.selector" (list $ $pool) | nindent 8 }}
-      annotations: {{ toJson $values.podAnnotations }}
+    metadata: {{- include "twinring.podMetadata" (list $ $pool $values dict) | nindent 6 }}
     spec:
       terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }}
       {{- include "twinring.pod" (list $ 11211) | nindent 6 }}
@@ -32,12 +30,11 @@ spec:
         sysctls:
           - {name: net.ipv4.tcp_keepalive_time, value: "30"}
           - {name: net.ipv4.tcp_keepalive_intvl, value: "10"}
-      {{- include "twinring.placement" (list $ $values) | nindent 6 }}
-      {{- include "twinring.spread" (list $ $pool) | nindent 6 }}
+      {{- include "twinring.serverPlacement" (list $ $pool $values) | nindent 6 }}
       containers:
         - name: memcached
           image: {{ quote $values.image }}
-          command: {{ concat (list "memcached" "-m" (int $values.memoryMb | toString) "-c" "8192") $values.args | toStrings | toJson }}
+          {{- include "twinring.command" (list (list "memcached" "-m" (int $values.memoryMb | toString) "-c" "8192") $values.args) | nindent 10 }}
           ports:
             - {name: memcache, containerPort: 11211}
           readinessProbe:

@@ -9,7 +9,7 @@ spec:
   selector:
     matchLabels: {{- include "twinring.selector" (list . "proxy") | nindent 6 }}
   podMetricsEndpoints:
-    {{- range list "proxy" "agent" }}
+    {{- range ternary (list "proxy") (list "proxy" "agent") (empty (include "twinring.hasAgents" .)) }}
     - port: {{ . }}-metrics
       relabelings:                  # the alerts and dashboards go by these names
         - {action: replace, targetLabel: job, replacement: twinring-{{ . }}}
@@ -20,7 +20,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{- toYaml $metadata | nindent 2 }}
-spec: {{- .Files.Get "monitoring/prometheus/alerts.yml" | fromYaml | toYaml | nindent 2 }}
+spec: {{- .Files.Get "files/monitoring/alerts.yml" | fromYaml | toYaml | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboards }}
 {{- $_ := set $metadata "name" (print $name "-dashboards") }}
@@ -30,7 +30,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- toYaml $metadata | nindent 2 }}
 data:
-  {{- range $path, $_ := .Files.Glob "monitoring/grafana/*.json" }}
+  {{- range $path, $_ := .Files.Glob "files/monitoring/*.json" }}
   twinring-{{ base $path }}: {{ $.Files.Get $path | quote }}
   {{- end }}
 {{- end }}

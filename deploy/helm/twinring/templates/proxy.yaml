@@ -1,6 +1,8 @@
 {{- $name := include "twinring.name" . }}
 {{- $pools := include "twinring.pools" . | fromYaml }}
-{{- $files := dict "proxy.yml" (include "twinring.proxy.file" .) "agent.yml" (include "twinring.agent.file" .) }}
+{{- $hasAgents := include "twinring.hasAgents" . }}
+{{- $files := dict "proxy.yml" (include "twinring.proxy.file" .) }}
+{{- if $hasAgents }}{{ $_ := set $files "agent.yml" (include "twinring.agent.file" .) }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "twinring.metadata" (list . $name "proxy") | nindent 2 }}
@@ -17,19 +19,24 @@ spec:
     # The new pod of a node is ready before the old one gets TERM.
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   template:
-    metadata:
-      labels: {{- include "twinring.selector" (list . "proxy") | nindent 8 }}
-      annotations: {{ merge (dict "checksum/files" (toJson $files | sha256sum)) .Values.proxy.podAnnotations | toJson }}
+    metadata: {{- include "twinring.podMetadata" (list . "proxy" .Values.proxy (dict "annotations" (dict "checksum/files" (toJson $files | sha256sum)))) | nindent 6 }}
     spec:
       terminationGracePeriodSeconds: {{ add (div (include "twinring.leaveMs" .) 1000) 5 }}
       {{- include "twinring.pod" (list . 800) | nindent 6 }}
-      {{- include "twinring.placement" (list . .Values.proxy) | nindent 6 }}
+      {{- include "twinring.nodes" (list .Values.proxy dict) | nindent 6 }}
+      {{- include "twinring.priority" . | nindent 6 }}
       {{- include "twinring.tree.init" . | nindent 6 }}
       containers:
+        {{- if $hasAgents }}
         # The first container is the one that `kubectl exec` takes, and this one has the digest.
         - name: agent
           {{- include "twinring.image" . | nindent 10 }}
-          command: [twinring-agent, -c, /config/agent.yml, "--source=$(TWINRING_SOURCE)", "--id=$(POD_NAME)"]
+          command:
+            - sh
+            - -c
+            - | {{- .Files.Get "files/keep-running.sh" | trim | nindent 14 }}
+            - keep-running
+          args: [twinring-agent, -c, /config/agent.yml, "--source=$(TWINRING_SOURCE)", "--id=$(POD_NAME)"]
           env:
             {{- include "twinring.tree.env" . | nindent 12 }}
             - name: POD_NAME
@@ -43,9 +50,11 @@ spec:
           resources: {{ toJson .Values.agent.resources }}
           volumeMounts:
             {{- include "twinring.tree.mounts" . | nindent 12 }}
+            {{- include "twinring.passwords.mount" $pools | nindent 12 }}
             - {name: config, mountPath: /config, readOnly: true}
             - {name: run, mountPath: /run/twinring}
             - {name: state, mountPath: /var/lib/twinring}
+        {{- end }}
         - name: proxy
           {{- include "twinring.image" . | nindent 10 }}
           command: [twinring-proxy, -c, /config/proxy.yml]
@@ -65,11 +74,13 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /config, readOnly: true}
             - {name: run, mountPath: /run/twinring}
+            {{- include "twinring.passwords.mount" $pools | nindent 12 }}
             {{- range .Values.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         {{- include "twinring.tree.volumes" (list . false) | nindent 8 }}
+        {{- include "twinring.passwords.volume" (list $pools false) | nindent 8 }}
         - name: config
           configMap: {name: {{ quote $name }}}
         - {name: run, emptyDir: {}}
@@ -80,7 +91,12 @@ kind: Service
 metadata: {{- include "twinring.metadata" (list . $name "proxy") | nindent 2 }}
 spec:
   selector: {{- include "twinring.selector" (list . "proxy") | nindent 4 }}
+  {{- if include "twinring.usesOtherNodes" . }}
+  internalTrafficPolicy: Cluster
+  trafficDistribution: PreferSameNode
+  {{- else }}
   internalTrafficPolicy: Local
+  {{- end }}
   ports:
     {{- range $pool, $values := $pools }}
     - {name: {{ quote $pool }}, port: {{ int $values.port }}, targetPort: {{ quote $pool }}}

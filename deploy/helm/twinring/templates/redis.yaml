@@ -1,3 +1,68 @@
+{{- /* Takes (list ROOT POOL VALUES SHARD). */}}
+{{- define "twinring.redis.pod" -}}
+{{- $ := first . }}{{ $pool := index . 1 }}{{ $values := index . 2 }}{{ $shard := last . }}
+{{- $service := print (include "twinring.name" $) "-" $pool }}
+{{- $component := print $pool "-" $shard }}
+{{- $own := dict $pool $values }}
+{{- $words := splitList " " (printf "redis-server --dir /data --appendonly yes --protected-mode no --replicaof 127.0.0.1 0 --repl-diskless-sync-delay 0 --maxmemory %dmb" (int $values.memoryMb)) }}
+{{- if $values.passwordSecret }}
+{{- $words = concat (list "sh" "-ec" (printf "password=`tr -d '\\r\\n' </passwords/%s.password`; exec \"$@\" --requirepass \"${password:?is empty}\"" $pool) "redis") $words }}
+{{- end -}}
+metadata: {{- include "twinring.podMetadata" (list $ $component $values (dict "labels" (dict "twinring/store" $pool))) | nindent 2 }}
+spec:
+  terminationGracePeriodSeconds: 120
+  {{- include "twinring.pod" (list $ 999) | nindent 2 }}
+  {{- include "twinring.serverPlacement" (list $ $component $values) | nindent 2 }}
+  {{- include "twinring.tree.init" $ | nindent 2 }}
+  containers:
+    - name: redis
+      image: {{ quote $values.image }}
+      # It starts as a replica of nobody; the coordinator gives it its role.
+      {{- include "twinring.command" (list $words $values.args) | nindent 6 }}
+      ports:
+        - {name: redis, containerPort: 6379}
+      lifecycle:
+        preStop:
+          exec:
+            command: [sh, -c, "until [ -e /var/tmp/handed-over ]; do sleep 0.2; done"]
+      {{- include "twinring.resources" (list $values (add (mul $values.memoryMb 2) 64)) | nindent 6 }}
+      {{- include "twinring.restricted" $ | nindent 6 }}
+      volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: temporary, mountPath: /var/tmp}
+        {{- include "twinring.passwords.mount" $own | nindent 8 }}
+    # It holds a roll until this copy is in step, and promotes another before a primary ends.
+    - name: role
+      {{- include "twinring.image" $ | nindent 6 }}
+      command: [sh, -c, "rm -f /var/tmp/handed-over; trap exit TERM; sleep infinity & wait"]
+      env: {{- include "twinring.tree.env" $ | nindent 8 }}
+      readinessProbe:
+        exec:
+          command: [sh, -c, 'twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379"']
+        periodSeconds: 3
+        timeoutSeconds: 8
+      lifecycle:
+        preStop:
+          exec:
+            command:
+              - sh
+              - -c
+              - |
+                for try in 1 2 3 4 5; do
+                  twinringctl --timeout 2 promote --wait {{ $pool }} shard-{{ $shard }} \
+                    --if-primary "$(hostname).{{ $service }}:6379" && break
+                  sleep 2
+                done
+                touch /var/tmp/handed-over
+      {{- include "twinring.smallResources" (list $ "sidecars") | nindent 6 }}
+      volumeMounts:
+        {{- include "twinring.tree.mounts" $ | nindent 8 }}
+        {{- include "twinring.passwords.mount" $own | nindent 8 }}
+  volumes:
+    {{- include "twinring.tree.volumes" (list $ false) | nindent 4 }}
+    {{- include "twinring.passwords.volume" (list $own false) | nindent 4 }}
+{{- end }}
+
 {{- range $pool, $values := include "twinring.pools" . | fromYaml }}
 {{- if eq $values.type "redis" }}
 {{- $service := print (include "twinring.name" $) "-" $pool }}
@@ -27,60 +92,7 @@ spec:
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "twinring.selector" (list $ $component) | nindent 6 }}
-  template:
-    metadata:
-      labels:
-        {{- include "twinring.selector" (list $ $component) | nindent 8 }}
-        twinring/store: {{ quote $pool }}
-      annotations: {{ toJson $values.podAnnotations }}
-    spec:
-      terminationGracePeriodSeconds: 120
-      {{- include "twinring.pod" (list $ 999) | nindent 6 }}
-      {{- include "twinring.placement" (list $ $values) | nindent 6 }}
-      {{- include "twinring.spread" (list $ $component) | nindent 6 }}
-      {{- include "twinring.tree.init" $ | nindent 6 }}
-      containers:
-        - name: redis
-          image: {{ quote $values.image }}
-          # It starts as a replica of nobody; the coordinator gives it its role.
-          command: {{ concat (splitList " " (printf "redis-server --dir /data --appendonly yes --protected-mode no --replicaof 127.0.0.1 0 --repl-diskless-sync-delay 0 --maxmemory %dmb" (int $values.memoryMb))) $values.args | toStrings | toJson }}
-          ports:
-            - {name: redis, containerPort: 6379}
-          lifecycle:
-            preStop:
-              exec:
-                command: [sh, -c, "until [ -e /var/tmp/handed-over ]; do sleep 0.2; done"]
-          {{- include "twinring.resources" (list $values (add (mul $values.memoryMb 2) 64)) | nindent 10 }}
-          {{- include "twinring.restricted" $ | nindent 10 }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: temporary, mountPath: /var/tmp}
-        # It holds a roll until this copy is in step, and promotes another before a primary ends.
-        - name: role
-          {{- include "twinring.image" $ | nindent 10 }}
-          command: [sh, -c, "rm -f /var/tmp/handed-over; trap exit TERM; sleep infinity & wait"]
-          env: {{- include "twinring.tree.env" $ | nindent 12 }}
-          readinessProbe:
-            exec:
-              command: [sh, -c, 'twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379"']
-            periodSeconds: 3
-            timeoutSeconds: 8
-          lifecycle:
-            preStop:
-              exec:
-                command:
-                  - sh
-                  - -c
-                  - |
-                    for try in 1 2 3 4 5; do
-                      twinringctl --timeout 2 promote --wait {{ $pool }} shard-{{ $shard }} \
-                        --if-primary "$(hostname).{{ $service }}:6379" && break
-                      sleep 2
-                    done
-                    touch /var/tmp/handed-over
-          {{- include "twinring.tree.resources" $ | nindent 10 }}
-          volumeMounts: {{- include "twinring.tree.mounts" $ | nindent 12 }}
-      volumes: {{- include "twinring.tree.volumes" (list $ false) | nindent 8 }}
+  template: {{- include "twinring.redis.pod" (list $ $pool $values $shard) | nindent 4 }}
   {{- include "twinring.claim" $values | nindent 2 }}
 ---
 {{ include "twinring.budget" (list $ $name $component) }}

@@ -1,4 +1,4 @@
-{{- if not .Values.zookeeper.existingSecret }}
+{{- if and (include "twinring.hasAgents" .) (not .Values.zookeeper.existingSecret) }}
 {{- $name := include "twinring.secret" . }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
 apiVersion: v1

@@ -31,7 +31,7 @@ NOT_RUN = {
         "# values.yml",
         "helm install twinring deploy/helm/twinring --values values.yml --wait",
         "kubectl rollout restart statefulset/twinring-cache",
-        "helm upgrade twinring deploy/helm/twinring --values values.yml --wait --timeout 15m",
+        'kubectl create secret generic shop --from-literal=password="$(openssl rand -hex 24)"',
         "helm uninstall twinring --wait",
     ], "needs a control plane: make check-kubernetes, in test_guide.py"),
 }

@@ -1,0 +1,30 @@
+"""An upgrade from the last release's chart and programs, under load. It replaces every pod."""
+
+import pytest
+
+from harness.processes.last_release import LAST_VERSION, programs_of
+from release import NAME, Release
+
+VALUES = {"pools": {"shop": {"type": "redis", "port": 6379}}, "memcached": {"minReadySeconds": 10}}
+
+
+@pytest.mark.lab(dns_ttl=5)
+@pytest.mark.parametrize("reuses", [False, True], ids=["values", "reuse-values"])
+def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
+    old_chart = programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring"
+    old = Release(lab, chart=old_chart).apply(VALUES)
+    old.wait_ring(3)
+    assert LAST_VERSION in old.ctl("--version")
+    before, release = {pod.uid for pod in lab.pods() if pod.is_ready}, Release(lab)
+    with release.load() as cache, release.load(6379, is_redis=True) as store:
+        release.apply(*([{}, "--reuse-values"] if reuses else [VALUES]))
+        release.wait_rolled()
+        release.wait_ring(3)
+    cache.check(closed=len(cache.clients))
+    store.check(closed=len(store.clients))
+    assert LAST_VERSION not in release.ctl("--version")
+    assert not before & {pod.uid for pod in lab.pods()}
+    release.assert_no_pod_was_killed()
+    release.apply(VALUES)
+    assert lab.get("priorityclass", f"default.{NAME}")["value"] == 1000000
+    assert {pod.object["spec"]["priority"] for pod in lab.pods() if pod.is_ready} == {1000000}
