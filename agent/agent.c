@@ -19,6 +19,7 @@
 #include "agent/follow/host_stop.h"
 #include "agent/follow/identity.h"
 #include "agent/follow/lease.h"
+#include "agent/follow/origins_watch.h"
 #include "agent/follow/pool_list.h"
 #include "agent/follow/push.h"
 #include "agent/follow/reader.h"
@@ -56,6 +57,7 @@ struct agent {
 	struct suspects suspects;
 	struct host_notes *notes;
 	struct usage_teller *teller;
+	struct origins_watch *origins;
 	struct newer *newer;		 /* gives the tree back what it has lost */
 	struct election *election;	 /* NULL: never coordinates */
 	struct coordinator *coordinator; /* the same                */
@@ -363,13 +365,15 @@ static void agent_on_identity(void *ctx)
 	push_lease(a->host.push, 0, 0);
 }
 
-/* By this a proxy notices that it is cut off together with a primary: primary_search.h. */
+/* By this a proxy notices that it is cut off together with a primary: primary_search.h. The
+ * origins are only for screens. */
 static void agent_tell_state(void *ctx)
 {
 	struct agent *a = ctx;
 	const bool is_cut_off = !a->host.connected || a->office_session == STORE_LOST;
-	push_agent_state(a->host.push, json_pack("{s:b, s:O*}", "cut_off", is_cut_off, "terms",
-						 serial_memory_terms(a->serials)));
+	push_agent_state(a->host.push, json_pack("{s:b, s:O*, s:O*}", "cut_off", is_cut_off,
+						 "terms", serial_memory_terms(a->serials),
+						 "origins", origins_watch_get(a->origins)));
 }
 
 /* The election and all writes of the coordinator use this session. So an agent that has lost its
@@ -411,6 +415,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 		mirror_changed(a->voter.mirror, NULL);
 		if (a->duty) nanny_duty_changed(a->duty, NULL);
 		usage_teller_changed(a->teller, NULL);
+		origins_watch_changed(a->origins, NULL);
 		host_notes_changed(a->notes, NULL);
 		if (a->serials) serial_memory_changed(a->serials, NULL);
 		if (a->contest) reach_contest_changed(a->contest, NULL);
@@ -435,6 +440,7 @@ static void agent_on_change(void *ctx, const char *path)
 	mirror_changed(a->voter.mirror, path);
 	if (a->duty) nanny_duty_changed(a->duty, path);
 	usage_teller_changed(a->teller, path);
+	origins_watch_changed(a->origins, path);
 	host_notes_changed(a->notes, path);
 	if (a->serials) serial_memory_changed(a->serials, path);
 	if (a->office == a->host.store) agent_on_office_change(a, path);
@@ -548,6 +554,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 				   .restarts = a->registration.restarts };
 	a->notes = host_notes_new(a->loop, &a->host, &a->topology);
 	a->teller = usage_teller_new(a->loop, &a->host);
+	a->origins = origins_watch_new(a->loop, a->host.store, agent_tell_state, a);
 	a->newer = newer_new(a->host.store);
 	if (c->nanny == NANNY_ALWAYS) voter_start(&a->voter, a->loop);
 	if (c->nanny == NANNY_AUTO)
@@ -629,6 +636,7 @@ void agent_free(struct agent **a)
 	reader_free(&x->host.reader);
 	identity_free(&x->host.identity);
 	usage_teller_free(&x->teller);
+	origins_watch_free(&x->origins);
 	host_notes_free(&x->notes);
 	keeper_free(&x->host.keeper);
 	mirror_free(&x->voter.mirror);

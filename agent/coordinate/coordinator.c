@@ -7,6 +7,7 @@
 #include "agent/coordinate/fault_log.h"
 #include "agent/coordinate/gutter_gauges.h"
 #include "agent/coordinate/nanny_choice.h"
+#include "agent/coordinate/origins_node.h"
 #include "agent/coordinate/pool/barrier.h"
 #include "agent/coordinate/pool/managed_pool.h"
 #include "agent/coordinate/pool/replicas.h"
@@ -34,6 +35,7 @@ struct coordinator {
 	struct fault_log faults;
 	struct restart_log restarts;
 	struct nanny_choice nannies;
+	struct origins_node origins;
 	/* Removed pools. The first `removed_calls` calls of the store may still call back into
 	 * them. */
 	struct managed_pool *removed;
@@ -233,6 +235,7 @@ static void coordinator_pass(void *ctx)
 		fault_log_note(&coordinator->faults, c);
 		restart_log_note(&coordinator->restarts, c);
 		nanny_choice_run(&coordinator->nannies, c);
+		origins_node_run(&coordinator->origins, c);
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
 	coordinator_check_able(coordinator);
@@ -268,6 +271,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	fault_log_forget(&coordinator->faults);
 	restart_log_forget(&coordinator->restarts);
 	nanny_choice_forget(&coordinator->nannies);
+	origins_node_forget(&coordinator->origins);
 	barrier_forget_silent(c);
 	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_forget(mp);
 	if (elected) {
@@ -305,6 +309,7 @@ void coordinator_free(struct coordinator **c)
 	fault_log_forget(&(*c)->faults);
 	restart_log_forget(&(*c)->restarts);
 	nanny_choice_forget(&(*c)->nannies);
+	origins_node_forget(&(*c)->origins);
 	coordination_fini(shared);
 	free(*c);
 	*c = NULL;

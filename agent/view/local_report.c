@@ -11,29 +11,31 @@
 #include "agent/view/server_list.h"
 #include "agent/view/status_text.h"
 #include "common/model/pool/fault.h"
+#include "common/model/pool/origin.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_message.h"
 #include "common/model/usage/cluster_report.h"
 #include "common/model/usage/slow_server.h"
 
 /* {"faults": {POOL: REPORT}, "dns_warnings": {POOL: TEXT}, "slow_servers", "clusters"} of all
- * proxies. An older proxy does not know the method. */
+ * proxies, and "origins": {PATH: {POOL: ORIGIN}}. An older proxy does not know the method. */
 static json_t *read_faults(const struct local_question *q)
 {
 	struct err_at ignored;
 	json_t *answers = proxies_ask(q->paths, "faults", q->timeout_ms, &ignored);
 	json_t *sum = json_object(), *dns = json_object(), *answer = NULL;
-	json_t *slow = json_object(), *clusters = json_object();
+	json_t *slow = json_object(), *clusters = json_object(), *origins = json_object();
 	const char *path = NULL;
 	json_object_foreach (answers, path, answer) {
 		slow_pools_add(slow, json_object_get(answer, "slow_servers"), "");
 		cluster_reports_add(clusters, json_object_get(answer, "clusters"));
 		fault_reports_add(sum, json_object_get(answer, "faults"), SIZE_MAX);
 		json_object_update(dns, json_object_get(answer, "dns_warnings"));
+		json_object_set(origins, path, json_object_get(answer, "origins"));
 	}
 	json_decref(answers);
-	return json_pack("{s:o, s:o, s:o, s:o}", "faults", sum, "dns_warnings", dns, "slow_servers",
-			 slow, "clusters", clusters);
+	return json_pack("{s:o, s:o, s:o, s:o, s:o}", "faults", sum, "dns_warnings", dns,
+			 "slow_servers", slow, "clusters", clusters, "origins", origins);
 }
 
 static json_t *ejection_json(const struct pool_spec *pool, const struct server_spec *s,
@@ -90,9 +92,9 @@ static json_t *copies_of(const struct pool_spec *pool, const json_t *traffic)
 	return out;
 }
 
-/* `told`: read_faults(). */
+/* `told`: read_faults(). `origins`: those of the proxy that runs `t`; NULL: not known. */
 static json_t *pool_json(const struct topology *t, const struct pool_spec *pool, const json_t *told,
-			 const json_t *traffic)
+			 const json_t *origins, const json_t *traffic)
 {
 	const json_t *report = json_object_get(json_object_get(told, "faults"), pool->name), *shard;
 	json_t *cluster = json_object_get(json_object_get(told, "clusters"), pool->name);
@@ -118,6 +120,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 		.pool = pool,
 		.next = pool->transition != NULL ? pool->transition->next : NULL,
 		.source = is_from_file ? DIAGNOSIS_IN_FILE : DIAGNOSIS_IN_TREE,
+		.servers = origins_servers(origins, pool->name),
 		.replicated = replicated,
 	};
 	json_t *out = json_pack(
@@ -137,14 +140,15 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 
 /* `seen`: the names of the pools that `doc` has. */
 static void add_pools(const struct local_question *q, const struct topology *t,
-		      const json_t *faults, json_t *seen, json_t *doc)
+		      const json_t *faults, const json_t *origins, json_t *seen, json_t *doc)
 {
 	for (uint32_t i = 0; i < t->pool_count; i++) {
 		const struct pool_spec *spec = &t->pools[i];
 		if (q->pool != NULL && strcmp(q->pool, spec->name) != 0) continue;
 		if (json_object_get(seen, spec->name) != NULL) continue;
 		json_object_set_new(seen, spec->name, json_true());
-		json_t *pool = pool_json(t, spec, faults, json_object_get(q->traffic, spec->name));
+		json_t *pool =
+		    pool_json(t, spec, faults, origins, json_object_get(q->traffic, spec->name));
 		json_t *dns = json_object_get(json_object_get(faults, "dns_warnings"), spec->name);
 		if (dns != NULL) json_object_set_new(pool, "warnings", json_pack("[O]", dns));
 		pool_slowness_add(pool, faults, "");
@@ -165,7 +169,8 @@ json_t *local_report(const struct local_question *q)
 	json_object_foreach (answers, path, answer) {
 		struct topology *t = NULL;
 		if (topology_from_json(answer, &t, &ignored) != ERR_NONE) continue;
-		add_pools(q, t, faults, seen, doc);
+		add_pools(q, t, faults, json_object_get(json_object_get(faults, "origins"), path),
+			  seen, doc);
 		topology_free(&t);
 	}
 	json_decref(seen);

@@ -95,7 +95,7 @@ static struct diagnosis_scene scene_of(const struct pool_view *v, const json_t *
 		.pool = view_pool(v),
 		.next = v->next != NULL ? &v->next->pools[0] : NULL,
 		.source = DIAGNOSIS_IN_TREE,
-		.has_dns = v->spec != NULL && dns_source_name(&v->spec->dns) != NULL,
+		.servers = view_has_dns(v) ? DIAGNOSIS_SERVERS_FROM_DNS : DIAGNOSIS_SERVERS_LISTED,
 		.replicated = json_object_get(pool, "replicated"),
 	};
 }

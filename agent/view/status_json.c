@@ -177,7 +177,7 @@ static bool spec_is_in_force(const struct pool_view *v)
 	char sum[sizeof(v->state.spec_sum)];
 	if (!v->has_state || v->spec_node.rc != STORE_OK) return false;
 	pool_state_spec_sum((struct slice){ v->spec_node.data, v->spec_node.n }, sum);
-	const bool has_dns = v->spec != NULL && dns_source_name(&v->spec->dns) != NULL;
+	const bool has_dns = view_has_dns(v);
 	return v->state.spec_version == (uint64_t)spec_id(v) ||
 	       strncmp(sum, v->state.spec_sum, has_dns ? DNS_SUM_TEXT_CHARS : sizeof(sum)) == 0;
 }

@@ -93,7 +93,7 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 	}
 	if (!found) return STORE_NO_NODE;
 	if (parts & VIEW_SPEC) view_parse_spec(out);
-	const bool has_dns = out->spec != NULL && dns_source_name(&out->spec->dns) != NULL;
+	const bool has_dns = view_has_dns(out);
 	if ((parts & VIEW_STATE) || has_dns) view_parse_state(c, out);
 	if (has_dns) view_complete_spec(out, out->spec);
 	if ((parts & VIEW_STATUS) && nodes[2].rc == STORE_OK)
@@ -108,6 +108,11 @@ bool view_lacks_init(struct store_client *c)
 	const bool lacks = n.rc == STORE_NO_NODE;
 	client_node_fini(&n);
 	return lacks;
+}
+
+bool view_has_dns(const struct pool_view *v)
+{
+	return v->spec != NULL && dns_source_name(&v->spec->dns) != NULL;
 }
 
 void view_complete_spec(const struct pool_view *v, struct spec *spec)

@@ -57,6 +57,8 @@ const struct pool_spec *view_pool(const struct pool_view *v);
 /* The pool after its transition; without a transition, the pool in force. NULL: neither is known.
  */
 const struct pool_spec *view_goal(const struct pool_view *v);
+/* True if the spec is valid, and has the option `dns`. */
+bool view_has_dns(const struct pool_view *v);
 /* If `spec` has `dns`, give it the servers of view_goal(), if those are known. */
 void view_complete_spec(const struct pool_view *v, struct spec *spec);
 /* The ring of it with the ejections of the state, or without. ERR_UNKNOWN_NAME: there is none. */

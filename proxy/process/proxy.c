@@ -657,6 +657,7 @@ void proxy_fini(struct proxy *p)
 	clusters_free(&p->clusters);
 	addresses_free(&p->addresses);
 	searches_free(&p->searches);
+	json_decref(p->origins);
 	io_timer_stop(&p->second);
 	io_timer_stop(&p->deadline);
 	io_timer_stop(&p->delay);

@@ -92,6 +92,7 @@ struct proxy {
 	struct searches *searches;
 	struct clusters *clusters;
 	struct dns_servers *dns_servers; /* NULL: no pool takes its servers from DNS */
+	json_t *origins; /* as the agent has sent them: origin.h; NULL: it has not */
 	struct exporter *exporter;
 	struct control *control;
 	struct takeover *takeover; /* NULL: none is under way                                     */

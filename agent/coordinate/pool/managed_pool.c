@@ -271,7 +271,8 @@ struct diagnosis_scene managed_pool_scene(const struct managed_pool *mp, const j
 					 .pool = mp->body != NULL ? &mp->body->pools[0] : NULL,
 					 .next = is_changing ? &mp->next_body->pools[0] : NULL,
 					 .source = DIAGNOSIS_IN_TREE,
-					 .has_dns = mp->dns != NULL,
+					 .servers = mp->dns != NULL ? DIAGNOSIS_SERVERS_FROM_DNS
+								    : DIAGNOSIS_SERVERS_LISTED,
 					 .replicated = replicated };
 }
 

@@ -155,7 +155,9 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 	if (s->replicas.count == 0) {
 		ctl_say("%s: %s is the primary of %s, and its only address. %s", now->name,
 			change->address, change->server,
-			ADVISE(REMOVE_SERVER, .pool = now->name, .server = change->server));
+			view_has_dns(now)
+			    ? "To remove the server, take it out of DNS"
+			    : ADVISE(REMOVE_SERVER, .pool = now->name, .server = change->server));
 		return CTL_REFUSED;
 	}
 	/* In a coordinated pool replica_guard_spec() asks the tree, which is ahead of the report.

@@ -170,8 +170,10 @@ enum ctl_exit name_slip_of_expand(struct ctl *c, const struct args *a, struct na
 	if (is_paired && !has_slip) return CTL_OK;
 	if (!is_paired) ctl_say("usage: twinringctl %s %s", a->command->name, a->command->operands);
 	enum ctl_exit e = views_read(c, a->operands[0], VIEW_SPEC | VIEW_STATE, &views);
-	if (e == CTL_OK && is_paired) e = warn_of_names(c, a, views.items, out);
-	else if (e == CTL_OK) out->redo = advice_to_add_all(views.items, a);
+	/* A pool with `dns` refuses the command in any form. */
+	const bool may_expand = e == CTL_OK && !view_has_dns(views.items);
+	if (may_expand && is_paired) e = warn_of_names(c, a, views.items, out);
+	else if (may_expand) out->redo = advice_to_add_all(views.items, a);
 	if (!is_paired && out->redo != NULL) out_note("%s", out->redo);
 	views_fini(&views);
 	return is_paired ? e : CTL_USAGE;
@@ -186,7 +188,8 @@ enum ctl_exit name_slip_of_rename(struct ctl *c, const struct args *a, struct na
 	*out = (struct name_slip){ 0 };
 	if (!is_address(name)) return CTL_OK;
 	enum ctl_exit e = views_read(c, pool, VIEW_SPEC, &views);
-	const struct spec *spec = e == CTL_OK ? views.items->spec : NULL;
+	const struct spec *spec =
+	    e == CTL_OK && !view_has_dns(views.items) ? views.items->spec : NULL;
 	const struct server_spec *s = spec != NULL ? pool_spec_server(spec->pool, old) : NULL;
 	if (s != NULL && is_other_address(name, &s->endpoint)) {
 		out_note("warning: %s becomes the NAME of %s. Its address stays as it is", name,

@@ -14,7 +14,7 @@ struct patient {
 	const json_t *copies;		  /* the list in the server's report; may be NULL */
 	struct credentials login;
 	struct advice_names names;
-	bool is_redis, is_replicated, is_cluster, is_in_tree;
+	bool is_redis, is_replicated, is_cluster, is_in_tree, has_dns;
 	bool may_change_ring; /* replace and expand would begin at once */
 	struct scratch redis_cli, help;
 };
@@ -118,6 +118,7 @@ static void help_readonly(struct patient *p)
 	}
 	advise(p, ADVICE_MAKE_MASTER);
 	if (p->may_change_ring) advise(p, ADVICE_FOLLOW_MASTER);
+	else if (p->has_dns) say(p, "if its primary has taken over, let DNS name that one");
 	else if (!p->is_in_tree) say(p, "if its primary has taken over: " IN_THE_FILE);
 }
 
@@ -138,6 +139,9 @@ static void help_unreachable(struct patient *p)
 		advise_after(p, "start that copy again, or check the network to it. Its copies: ",
 			     ADVICE_SEE_SERVERS);
 	else if (p->may_change_ring) advise(p, ADVICE_REPLACE_DEAD);
+	else if (p->has_dns)
+		say(p,
+		    "start it again to bring it back. If it is gone for good, take it out of DNS");
 	else if (p->is_in_tree) say(p, "start it again to bring it back");
 	else say(p, "start it again to bring it back. If it is gone for good: " IN_THE_FILE);
 }
@@ -146,6 +150,7 @@ static void help_cluster(struct patient *p)
 {
 	if (p->is_cluster)
 		say(p, "the Cluster does not serve all slots: check it with its own tools");
+	else if (p->has_dns) say(p, "start the server again with `cluster-enabled no`");
 	else
 		say(p,
 		    "give the pool `distribution: redis_cluster`, or start the server again with "
@@ -289,7 +294,9 @@ static void help_fault(struct patient *p, json_t *fault)
 		    p, "check the pool's `protocol`, and that the right program listens there: ",
 		    ADVICE_SEE_SERVERS);
 		break;
-	case FAULT_IS_REDIS: advise(p, ADVICE_SPEAK_REDIS); break;
+	case FAULT_IS_REDIS:
+		advise(p, p->has_dns ? ADVICE_SPEAK_REDIS_CACHE : ADVICE_SPEAK_REDIS);
+		break;
 	case FAULT_UNCONFIRMED: help_unconfirmed(p, fault); break;
 	case FAULT_UNKNOWN_COMMAND:
 		say(p, "look for `rename-command` in its configuration, or use a newer version");
@@ -341,10 +348,12 @@ static struct patient patient_of(const struct diagnosis_scene *scene, const char
 		.names = { .pool = scene->name, .server = server },
 		.is_redis = ring == NULL || ring->protocol == PROTOCOL_REDIS,
 		.is_in_tree = scene->source == DIAGNOSIS_IN_TREE,
+		.has_dns = scene->servers == DIAGNOSIS_SERVERS_FROM_DNS,
 	};
 	p.is_cluster = ring != NULL && pool_is_cluster(ring);
-	p.may_change_ring = p.is_in_tree && !p.is_cluster && !scene->has_dns &&
-			    scene->next == NULL && (ring == NULL || !pool_is_single(ring));
+	p.may_change_ring = p.is_in_tree && !p.is_cluster &&
+			    scene->servers == DIAGNOSIS_SERVERS_LISTED && scene->next == NULL &&
+			    (ring == NULL || !pool_is_single(ring));
 	p.is_replicated = !p.is_cluster && p.server != NULL && p.server->replicas.count > 0;
 	if (ring != NULL) p.login = credentials_of(ring, p.server);
 	return p;

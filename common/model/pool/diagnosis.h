@@ -15,12 +15,19 @@
 /* Who changes the pool's servers and options. */
 enum diagnosis_source { DIAGNOSIS_IN_TREE, DIAGNOSIS_IN_FILE, DIAGNOSIS_OF_DYNOMITE };
 
+/* No command adds or replaces a server that DNS names. */
+enum diagnosis_servers {
+	DIAGNOSIS_SERVERS_LISTED,
+	DIAGNOSIS_SERVERS_FROM_DNS,
+	DIAGNOSIS_SERVERS_UNKNOWN,
+};
+
 struct diagnosis_scene {
 	const char *name;
 	const struct pool_spec *pool; /* the ring in force; NULL: it is not known */
 	const struct pool_spec *next; /* the other ring of a transition; NULL: there is none */
 	enum diagnosis_source source;
-	bool has_dns; /* DNS names the servers, so no command adds or replaces one */
+	enum diagnosis_servers servers;
 	/* {SERVER: {"primary", "copies"}} as in replica_report.h; NULL: not known. */
 	const json_t *replicated;
 };

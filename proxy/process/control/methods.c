@@ -13,6 +13,7 @@
 #include "common/ring/slot.h"
 #include "proxy/core/trace.h"
 #include "proxy/process/cluster_status.h"
+#include "proxy/process/control/origins.h"
 #include "proxy/process/missed_changes.h"
 #include "proxy/process/replica_report.h"
 #include "proxy/process/control/notable_json.h"
@@ -334,6 +335,11 @@ static enum err control_agent_state(void *ctx, const json_t *params, json_t **re
 		return ERR_INVALID;
 	}
 	searches_hear_agent(p->searches, json_is_true(cut_off), json_object_get(params, "terms"));
+	json_t *origins = json_object_get(params, "origins");
+	if (json_is_object(origins)) {
+		json_decref(p->origins);
+		p->origins = json_incref(origins);
+	}
 	*result_out = json_object();
 	return ERR_NONE;
 }
@@ -606,6 +612,8 @@ static enum err control_faults(void *ctx, const json_t *params, json_t **result_
 		      "dns_warnings", dns_warnings(p));
 	json_object_set_new(*result_out, "slow_servers", slowness_report(p->stats));
 	json_object_set_new(*result_out, "clusters", cluster_status_all(p));
+	json_t *origins = proxy_origins(p);
+	if (origins != NULL) json_object_set_new(*result_out, "origins", origins);
 	return ERR_NONE;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/model/pool/diagnosis.h"
+#include "common/model/pool/origin.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/usage/cluster_report.h"
 #include "common/model/usage/findings.h"
@@ -13,6 +14,7 @@
 #include "common/net/ctlmsg.h"
 #include "proxy/process/cluster_status.h"
 #include "proxy/process/control/notable_json.h"
+#include "proxy/process/control/origins.h"
 #include "proxy/process/control/usage_json.h"
 #include "proxy/process/dns_warnings.h"
 #include "proxy/process/fault_watch.h"
@@ -180,12 +182,16 @@ static void describe_fault(const struct proxy *p, const struct server_pool *pool
 	    p->config->dialect.hides_options ? DIAGNOSIS_OF_DYNOMITE : DIAGNOSIS_IN_FILE;
 	json_t *copies = spec ? pool->servers[spec - pool->spec->servers].stats->copies : NULL;
 	json_t *replicated = copies ? json_pack("{s:O}", name, copies) : NULL;
+	json_t *origins = proxy_origins(p);
 	const struct diagnosis_scene scene = { .name = pool->spec->name,
 					       .pool = pool->spec,
 					       .next = pool->next ? pool->next->spec : NULL,
 					       .source = p->pushed ? DIAGNOSIS_IN_TREE : file,
+					       .servers =
+						   origins_servers(origins, pool->spec->name),
 					       .replicated = replicated };
 	diagnosis_add(&scene, fault);
+	json_decref(origins);
 	json_decref(replicated);
 	json_array_append_new(lines, fault_sentence(fault));
 	json_array_append(lines, json_object_get(fault, "help"));

@@ -1,0 +1,31 @@
+/* origin.h - where a pool's servers come from, for screens that cannot read its spec.
+ *
+ * A topology does not say that, and older proxies refuse one with an unknown member. So the
+ * coordinator writes {POOL: ORIGIN} to ORIGINS_PATH, each agent passes that on to its proxies, and
+ * the proxies tell the screens. No program decides by it. An origin has:
+ *
+ *	"dns": true                 the pool has the option `dns`
+ *
+ * A pool whose origin would be empty has none.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: arguments are borrowed.
+ * Errors:    none; members of a wrong type count as missing.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_ORIGIN_H
+#define TWINRING_COMMON_MODEL_POOL_ORIGIN_H
+
+#include <jansson.h>
+
+#include "common/base/slice.h"
+#include "common/model/pool/diagnosis.h"
+
+#define ORIGINS_PATH "lock/origins"
+
+/* The body of the node as {POOL: ORIGIN}, a new reference. It is empty if the text is no object. */
+json_t *origins_parse(struct slice text);
+
+/* `origins` is NULL if an older agent or proxy has not passed them on. */
+enum diagnosis_servers origins_servers(const json_t *origins, const char *pool);
+
+#endif
