@@ -8,7 +8,46 @@
 #include "common/base/memory.h"
 #include "common/model/pool/origin.h"
 
-enum { CHECK_MS = 500, REFUSED_AGAIN_MS = 60000 };
+enum {
+	CHECK_MS = 500,
+	REFUSED_AGAIN_MS = 60000,
+	PODS_MAX = 4096, /* in all pools, so that the node stays well below ZooKeeper's 1 MB */
+};
+
+/* --- pods ---------------------------------------------------------------------------------- */
+
+static void on_pod_news(void *ctx)
+{
+	const struct origins_node *o = ctx;
+	coordination_pass_in(o->c, 0);
+}
+
+/* `before`: the pods in the node. They may be from an earlier coordinator, and DNS may no longer
+ * know them. `room`: how many more pods the node may get. */
+static void add_pods(struct origins_node *o, const struct pool_spec *ring, const json_t *before,
+		     size_t room, json_t *pods)
+{
+	for (uint32_t i = 0; i < ring->server_count && json_object_size(pods) < room; i++) {
+		const struct server_spec *s = &ring->servers[i];
+		const char *pod = pod_names_ask(o->pod_names, s->endpoint.host);
+		if (pod == NULL) pod = json_string_value(json_object_get(before, s->ring_name));
+		if (pod != NULL) json_object_set_new(pods, s->ring_name, json_string(pod));
+	}
+}
+
+/* {SERVER: POD} of the servers that the pool has, or is getting. */
+static json_t *pods_of(struct origins_node *o, const struct managed_pool *mp, const json_t *before,
+		       size_t room)
+{
+	const bool is_moving = mp->has_state && mp->state.transition != NULL;
+	if (o->pod_names == NULL) o->pod_names = pod_names_new(o->c->loop, on_pod_news, o);
+	if (o->pod_names == NULL || mp->body == NULL || (is_moving && mp->next_body == NULL))
+		return json_deep_copy(before);
+	json_t *pods = json_object();
+	add_pods(o, &mp->body->pools[0], before, room, pods);
+	if (is_moving) add_pods(o, &mp->next_body->pools[0], before, room, pods);
+	return pods;
+}
 
 /* --- the document -------------------------------------------------------------------------- */
 
@@ -24,11 +63,17 @@ static bool any_has_origin(const struct coordination *c)
 	return false;
 }
 
-static json_t *origin_of(const struct managed_pool *mp)
+static json_t *origin_of(struct origins_node *o, const struct managed_pool *mp,
+			 const json_t *before, size_t room)
 {
 	const struct spec *spec = options_wanted(mp);
 	json_t *origin = json_object();
 	if (dns_source_name(&spec->dns) != NULL) json_object_set_new(origin, "dns", json_true());
+	/* With `srv`, the servers have the names of their pods already. */
+	json_t *pods =
+	    spec->dns.host != NULL ? pods_of(o, mp, json_object_get(before, "pods"), room) : NULL;
+	if (json_object_size(pods) > 0) json_object_set(origin, "pods", pods);
+	json_decref(pods);
 	return origin;
 }
 
@@ -36,12 +81,15 @@ static json_t *origin_of(const struct managed_pool *mp)
 static json_t *origins_of_pools(struct origins_node *o, const json_t *written)
 {
 	json_t *all = json_object();
+	size_t room = PODS_MAX;
 	for (const struct managed_pool *mp = o->c->pools; mp; mp = mp->next) {
 		json_t *before = json_object_get(written, mp->name);
 		if (has_origin(options_wanted(mp)))
-			json_object_set_new(all, mp->name, origin_of(mp));
+			json_object_set_new(all, mp->name, origin_of(o, mp, before, room));
 		else if (options_wanted(mp) == NULL && before != NULL)
 			json_object_set(all, mp->name, before);
+		const size_t count = json_object_size(origins_pods(all, mp->name));
+		room -= count < room ? count : room;
 	}
 	return all;
 }
@@ -91,9 +139,13 @@ void origins_node_run(struct origins_node *o, struct coordination *c)
 	if (!json_equal(written, wanted)) write_origins(o, node, wanted);
 	json_decref(written);
 	json_decref(wanted);
+	if (o->pod_names == NULL) return;
+	pod_names_sweep(o->pod_names);
+	coordination_pass_in(c, POD_NAMES_REFRESH_MS);
 }
 
 void origins_node_forget(struct origins_node *o)
 {
 	o->next_check_ms = 0;
+	pod_names_free(&o->pod_names);
 }

@@ -10,11 +10,13 @@
 #ifndef TWINRING_AGENT_COORDINATE_ORIGINS_NODE_H
 #define TWINRING_AGENT_COORDINATE_ORIGINS_NODE_H
 
+#include "agent/coordinate/pod_names.h"
 #include "agent/coordinate/pool/managed_pool.h"
 
 struct origins_node {
 	struct coordination *c;
-	uint64_t next_check_ms; /* monotonic */
+	struct pod_names *pod_names; /* NULL until a pool needs them */
+	uint64_t next_check_ms;	     /* monotonic */
 	bool is_writing;
 };
 

@@ -129,6 +129,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 	    (int)pool->server_count, "ejected", ejected, "faults", faults, "failed_percent",
 	    percent > 0 ? json_integer(percent) : json_null(), "transition", transition_json(pool));
 	if (pool_is_cluster(pool)) cluster_view_add(pool, cluster, out);
+	origins_add_to(origins, pool->name, out);
 	pool_gutter_add_local(pool, traffic, out);
 	fault_rack_add(out, report);
 	fault_hits_add(out, report, NULL);

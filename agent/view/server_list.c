@@ -12,6 +12,7 @@
 #include "agent/view/replica_status.h"
 #include "agent/view/view.h"
 #include "common/model/pool/fault.h"
+#include "common/model/pool/origin.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/usage/cluster_report.h"
@@ -198,6 +199,7 @@ static json_t *list_json(json_t *servers, const json_t *measured, const json_t *
 		add_fault(json_array_get(servers, i), json_object_get(status, "faults"));
 		add_gutter(json_array_get(servers, i), status);
 	}
+	origin_name_servers(status, servers);
 	json_t *out =
 	    json_pack("{s:s, s:O?, s:O?, s:O?, s:O?, s:o}", "pool", out_string(status, "pool"),
 		      "health", json_object_get(status, "health"), "requests_per_s",

@@ -18,7 +18,7 @@
  * call, or is NULL.
  *
  * A Redis server also has "primary", "term", "protected", "why_unprotected", "needs_operator" and
- * "copies". A server may have "gutter", its entry of gutter_report.h. */
+ * "copies". A server may have "gutter", its entry of gutter_report.h, and "pod". */
 json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *status,
 		     json_t *known);
 /* The same without copies, as a proxy has the servers in force. */

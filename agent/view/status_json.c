@@ -17,6 +17,7 @@
 #include "agent/view/status_text.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/label.h"
+#include "common/model/pool/origin.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/restarts.h"
@@ -512,6 +513,18 @@ static void pool_add_gutter(struct store_client *c, const struct pool_view *v, c
 	json_decref(reports);
 }
 
+/* NULL: no pool needs them. */
+static json_t *read_origins(struct store_client *c, const struct pool_views *views)
+{
+	bool is_needed = false;
+	for (uint32_t i = 0; i < views->count; i++) is_needed |= view_has_dns(&views->items[i]);
+	if (!is_needed) return NULL;
+	struct client_node n = client_get(c, ORIGINS_PATH, CLIENT_ONCE);
+	json_t *origins = n.rc == STORE_OK ? origins_parse((struct slice){ n.data, n.n }) : NULL;
+	client_node_fini(&n);
+	return origins;
+}
+
 enum store_rc report_of(struct store_client *c, const struct pool_views *views, json_t **out)
 {
 	int64_t version = 0;
@@ -536,9 +549,11 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 		}
 	}
 	json_decref(gone);
+	json_t *origins = e == STORE_OK ? read_origins(c, views) : NULL;
 	for (i = 0; i < views->count; i++) {
 		const struct pool_view *v = &views->items[i];
 		json_t *pool = json_array_get(json_object_get(doc, "pools"), i);
+		origins_add_to(origins, v->name, pool);
 		pool_add_cluster(v, json_object_get(doc, "agents"), pool);
 		pool_faults_add(c, v, doc, pool);
 		pool_add_gutter(c, v, json_object_get(doc, "agents"), pool);
@@ -548,6 +563,7 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 		json_object_set_new(pool, "health",
 				    pool_health(pool, out_integer(v->status, "since")));
 	}
+	json_decref(origins);
 	/* Each host has nearly the same map, and the pools have the best one. */
 	json_array_foreach (json_object_get(doc, "agents"), i, agent)
 		json_object_del(agent, "clusters");

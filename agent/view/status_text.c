@@ -12,6 +12,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/fault.h"
+#include "common/model/pool/origin.h"
 #include "common/model/pool/transition.h"
 #include "common/model/usage/cluster_report.h"
 #include "common/model/usage/gutter_report.h"
@@ -319,7 +320,7 @@ static void say_impact(const json_t *pool, struct pool_story *s)
 	if (percent > 0) {
 		say(s, COLOR_RED, "DEGRADED", "%lld %% of requests fail%s", (long long)percent,
 		    hosts.p);
-		s->impact = json_array_get(s->lines, json_array_size(s->lines) - 1);
+		s->impact = json_incref(json_array_get(s->lines, json_array_size(s->lines) - 1));
 	} else if (*hosts.p != '\0') {
 		say(s, COLOR_RED, "DEGRADED", "seen%s", hosts.p);
 	}
@@ -585,10 +586,12 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	json_array_foreach (json_object_get(pool, "warnings"), i, e)
 		say(out, COLOR_NONE, "OK", "warning: %s",
 		    json_is_string(e) ? json_string_value(e) : "?");
+	origin_explain_lines(pool, out->lines);
 }
 
 void pool_story_fini(struct pool_story *s)
 {
+	json_decref(s->impact);
 	json_decref(s->lines);
 	*s = (struct pool_story){ 0 };
 }
@@ -608,7 +611,8 @@ json_t *pool_health(const json_t *pool, json_int_t status_since_ms)
 	struct pool_story s;
 	pool_story(pool, &s);
 	/* Programs take any other word for a fault or a change. They have "slow_servers". */
-	if (s.word == slow_word) s = (struct pool_story){ .word = "OK", .lines = s.lines };
+	if (s.word == slow_word)
+		s = (struct pool_story){ .word = "OK", .lines = s.lines, .impact = s.impact };
 	const bool is_well = s.rank == RANK_OK;
 	/* The status of a transition changes all the time. */
 	if (s.since_ms == 0 && (s.rank == RANK_REFUSED || s.rank == RANK_CHANGING) &&

@@ -123,3 +123,12 @@ int dns_call_srv(enum dns_transport transport, const char *name, unsigned char *
 	call_end(&call);
 	return n;
 }
+
+int dns_call_ptr(const char *name, unsigned char *answer, int room)
+{
+	struct dns_call call;
+	call_begin(&call, DNS_AS_CONFIGURED);
+	const int n = res_query(name, ns_c_in, ns_t_ptr, answer, room);
+	call_end(&call);
+	return n;
+}

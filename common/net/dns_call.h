@@ -28,5 +28,7 @@ int dns_call_addresses(enum dns_transport transport, const char *host, const cha
 		       const struct addrinfo *hints, struct addrinfo **list_out);
 /* As res_search() for SRV records. */
 int dns_call_srv(enum dns_transport transport, const char *name, unsigned char *answer, int room);
+/* As res_query() for PTR records. */
+int dns_call_ptr(const char *name, unsigned char *answer, int room);
 
 #endif

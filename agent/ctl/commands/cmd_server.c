@@ -763,10 +763,14 @@ static void put_ms(struct table *t, const json_t *traffic, const char *key)
 
 static void print_server(struct table *t, const char *pool, const json_t *s)
 {
+	const char *address =
+	    out_string(s, json_object_get(s, "primary") != NULL ? "primary" : "address");
+	const char *pod = out_string(s, "pod");
 	const json_t *traffic = json_object_get(s, "traffic");
 	table_text(t, pool);
 	table_text(t, out_string(s, "server"));
-	table_text(t, out_string(s, json_object_get(s, "primary") != NULL ? "primary" : "address"));
+	if (*pod != '\0') table_printf(t, "%s (%s)", address, pod);
+	else table_text(t, address);
 	table_json(t, json_object_get(s, "weight"));
 	put_share(t, s);
 	if (t->columns == TABLE_COLUMNS_MAX) {

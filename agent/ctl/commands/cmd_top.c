@@ -307,11 +307,22 @@ static const char *address_in_use(const json_t *server)
 	return *primary != '\0' ? primary : out_string(server, "address");
 }
 
+/* A server with a pod is named by its address, which has a column already. The end of a pod's name
+ * has its number, so a long name loses its beginning. */
+static const char *name_in(int width, const json_t *server)
+{
+	const char *pod = out_string(server, "pod");
+	const size_t n = strlen(pod);
+	if (n == 0) return out_string(server, "server");
+	return n > (size_t)width ? pod + n - (size_t)width : pod;
+}
+
 static struct layout layout_of(const struct picture *p, const json_t *servers)
 {
 	/* With blanks. The other columns include a state of ten characters. */
 	enum { OTHER_COLUMNS = 47, P99_COLUMNS = 7, WEIGHT_COLUMNS = 7, BYTES_COLUMNS = 14 };
 	struct layout l = { .name = (int)strlen("SERVER"), .address = (int)strlen("ADDRESS") };
+	int pod = 0;
 	size_t i;
 	const json_t *s;
 	json_array_foreach (servers, i, s) {
@@ -322,7 +333,12 @@ static struct layout layout_of(const struct picture *p, const json_t *servers)
 		    l.has_slots ? 0 : (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
 		if (name > l.name) l.name = name;
 		if (address > l.address) l.address = address;
+		if ((int)strlen(out_string(s, "pod")) > pod)
+			pod = (int)strlen(out_string(s, "pod"));
 	}
+	const int pod_room = (int)p->columns - l.address - OTHER_COLUMNS;
+	if (pod > pod_room) pod = pod_room;
+	if (pod > l.name) l.name = pod;
 	const int room = (int)p->columns - l.name - l.address - OTHER_COLUMNS;
 	l.has_p99 = room >= P99_COLUMNS;
 	l.has_weight = room >= P99_COLUMNS + WEIGHT_COLUMNS;
@@ -349,9 +365,8 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
 	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
-	     out_string(s, "server"), l->address, l->address,
-	     l->has_slots ? slots : address_in_use(s), weight, percent,
-	     (long long)out_integer(traffic, "requests_per_s"),
+	     name_in(l->name, s), l->address, l->address, l->has_slots ? slots : address_in_use(s),
+	     weight, percent, (long long)out_integer(traffic, "requests_per_s"),
 	     (long long)out_integer(traffic, "errors_per_s"),
 	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,
 	     (long long)out_integer(traffic, "connections"), state_text(s, state));

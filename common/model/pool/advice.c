@@ -132,3 +132,14 @@ bool advice_has_ctl_command(const char *text)
 {
 	return strstr(text, "twinringctl ") != NULL;
 }
+
+size_t advice_prose_length(const char *text)
+{
+	static const char *const programs[] = { "twinringctl", "redis-cli" };
+	size_t n = strlen(text);
+	for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
+		const char *found = memmem(text, n, programs[i], strlen(programs[i]));
+		if (found != NULL) n = (size_t)(found - text);
+	}
+	return n;
+}

@@ -42,6 +42,9 @@ struct advice_text advice_text_of(enum advice which, const struct advice_names *
  * it. */
 bool advice_has_ctl_command(const char *text);
 
+/* How many bytes of `text` come before its first command of twinringctl or redis-cli. */
+size_t advice_prose_length(const char *text);
+
 /* Append `word` so that a shell reads it as one word. */
 void advice_put_word(struct slice word, struct scratch *out);
 

@@ -5,6 +5,7 @@
  * the proxies tell the screens. No program decides by it. An origin has:
  *
  *	"dns": true                 the pool has the option `dns`
+ *	"pods": {SERVER: POD}       for servers that are named by their addresses
  *
  * A pool whose origin would be empty has none.
  *
@@ -27,5 +28,15 @@ json_t *origins_parse(struct slice text);
 
 /* `origins` is NULL if an older agent or proxy has not passed them on. */
 enum diagnosis_servers origins_servers(const json_t *origins, const char *pool);
+/* {SERVER: POD}, borrowed; or NULL. */
+json_t *origins_pods(const json_t *origins, const char *pool);
+
+/* Give `doc`, which is a pool's status, those members of its origin that screens show. */
+void origins_add_to(const json_t *origins, const char *pool, json_t *doc);
+/* `doc`: as above. Give each object of `servers` its "pod", if that is known. */
+void origin_name_servers(const json_t *doc, json_t *servers);
+/* `doc`: as above. In each text of `lines`, the first mention of a server gets its pod in
+ * parentheses. Commands stay as they are. */
+void origin_explain_lines(const json_t *doc, json_t *lines);
 
 #endif

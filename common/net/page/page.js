@@ -284,7 +284,7 @@ function fillServer(tr, server, i, points, atMs) {
 	setClass(find(".key", tr), "key c" + i % COLORS);
 	setText(find(".name", tr), server.server);
 	setText(find("th small", tr), isNumber(server.slots) ? `${show(server.slots)} slots`
-		: server.primary || server.address || "");
+		: server.pod || server.primary || server.address || "");
 	setText(find(".share", tr), showShare(server));
 	setClass(find(".state", tr), "state " + (STATE_COLORS[state] || ""));
 	setText(find(".state span", tr), state);

@@ -434,6 +434,7 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 	const struct proxy *p = ctx;
 	const struct snapshot *s = p->snapshot;
 	json_t *stories = json_array(), *servers = json_array(), *pools = json_array();
+	json_t *origins = proxy_origins(p);
 	/* There is none while the proxy starts. */
 	json_int_t serial = s ? (json_int_t)s->serial : 0;
 	bool same = json_integer_value(json_object_get(last, "serial")) == serial;
@@ -442,14 +443,20 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 		const struct server_pool *pool = s->pools[i];
 		const char *name = pool->spec->name;
 		json_t *cluster = cluster_status_of(p, pool->spec);
-		json_array_append_new(stories, describe_story(p, pool, cluster));
-		json_array_append_new(
-		    servers, describe_servers(pool, cluster, traffic, describe_find(before, name)));
+		json_t *story = describe_story(p, pool, cluster);
+		json_t *listed =
+		    describe_servers(pool, cluster, traffic, describe_find(before, name));
 		json_t *status = json_pack("{s:s, s:i, s:o*}", "pool", name, "servers",
 					   (int)pool->spec->server_count, "cluster", cluster);
 		json_object_update_new(status, describe_gutter(p, pool));
+		origins_add_to(origins, name, status);
+		origin_explain_lines(status, json_object_get(story, "lines"));
+		origin_name_servers(status, json_object_get(listed, "servers"));
+		json_array_append_new(stories, story);
+		json_array_append_new(servers, listed);
 		json_array_append_new(pools, status);
 	}
+	json_decref(origins);
 	json_t *usage = usage_json(p);
 	if (!p->config->proxy.page_keys) usage_hide_keys(usage);
 	return json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:{s:o}, s:o, s:o, s:o, s:o, s:o}", "from",

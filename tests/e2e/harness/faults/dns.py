@@ -11,7 +11,7 @@ import time
 
 from .mounts import Mounts
 
-TYPE_A, TYPE_SRV = 1, 33
+TYPE_A, TYPE_PTR, TYPE_SRV = 1, 12, 33
 NO_ERROR, FORMAT_ERROR, SERVER_FAILURE, NO_SUCH_NAME = 0, 1, 2, 3
 TRUNCATED, UDP_MAX, TCP_MAX = 0x0200, 512, 65535
 
@@ -20,9 +20,12 @@ def record(kind, data):
     return struct.pack("!HHHIH", 0xC00C, kind, 1, 0, len(data)) + data
 
 
+def wire_name(name):
+    return b"".join(bytes([len(x)]) + x.encode() for x in name.split(".") if x) + b"\0"
+
+
 def srv_record(target, port, priority=0):
-    name = b"".join(bytes([len(x)]) + x.encode() for x in target.split(".") if x) + b"\0"
-    return record(TYPE_SRV, struct.pack("!HHH", priority, 50, port) + name)
+    return record(TYPE_SRV, struct.pack("!HHH", priority, 50, port) + wire_name(target))
 
 
 class Dns:
@@ -32,6 +35,7 @@ class Dns:
     def __init__(self, world, search=".", options="timeout:5 attempts:1"):
         self.names = {}
         self.services = {}
+        self.pointers = {}  # {IPv4 address: [name]}; None for an address: no answer comes
         self.delay = 0  # seconds before each answer
         self.failure = None  # "silent", or "error"
         # "silent", "error", or "truncated": one record, also by TCP. Only for SRV records.
@@ -103,6 +107,11 @@ class Dns:
             failure = failure or self.srv_failure
             records = [srv_record(*target) for target in self.services.get(name, [])]
         flags = NO_ERROR if self.names.get(name) or name in self.services else NO_SUCH_NAME
+        if kind == TYPE_PTR:
+            targets = self.pointers.get(".".join(labels[3::-1]), [])
+            failure = "silent" if targets is None else failure
+            records = [record(TYPE_PTR, wire_name(target)) for target in targets or []]
+            flags = NO_ERROR if records else NO_SUCH_NAME
         if failure == "silent":
             return None
         if failure == "error":

@@ -1,0 +1,19 @@
+/* dns_pod.h - ask DNS once which pod has an address.
+ *
+ * The pod's name is the first label of a PTR record. The DNS of Kubernetes has such a record while
+ * a pod of a StatefulSet is ready. Elsewhere that label is the short name of a host.
+ *
+ * Threads:   any. The call blocks for as long as the timeouts of resolv.conf allow.
+ * Ownership: nothing is kept.
+ * Errors:    no name.
+ */
+#ifndef TWINRING_COMMON_NET_DNS_POD_H
+#define TWINRING_COMMON_NET_DNS_POD_H
+
+enum { DNS_POD_SIZE = 64 };
+
+/* `address`: IPv4 or IPv6, without a port. The name has only letters, digits, '-' and '_'. It is
+ * empty if DNS gives none. */
+void dns_pod_look_up(const char *address, char pod_out[DNS_POD_SIZE]);
+
+#endif
