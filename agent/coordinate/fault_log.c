@@ -27,6 +27,7 @@ static void read_host(struct fault_log *l, struct mirror *mirror, const char *ag
 	json_object_foreach (json_object_get(doc, "faults"), pool, report) {
 		if (json_object_get(l->reports, pool) == NULL)
 			json_object_set_new(l->reports, pool, json_array());
+		json_object_set_new(report, "agent", json_string(agent));
 		json_array_append(json_object_get(l->reports, pool), report);
 	}
 	json_decref(doc);
@@ -140,7 +141,8 @@ static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *k
 	json_t *faults = json_array(), *replicated = replicas_reports(mp);
 	const struct diagnosis_scene scene = managed_pool_scene(mp, replicated);
 	json_array_foreach (reports, i, report)
-		pool_faults_of_host(&scene, &mp->state, report, faults);
+		pool_faults_of_host(&scene, &mp->state, out_string(report, "agent"), report,
+				    faults);
 	json_t *now = tell_new(mp, &scene, faults, before);
 	tell_ended(mp, &scene, faults, before);
 	tell_hits(mp, reports, before, now);

@@ -7,6 +7,7 @@
 #include "agent/view/fault_list.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
+#include "common/base/kubernetes.h"
 #include "common/model/pool/advice.h"
 
 #include "common/model/pool/pool_text.h"
@@ -52,9 +53,10 @@ static bool is_mended_by_copies(const struct diagnosis_scene *scene, const json_
 	       fault_by_name(out_string(fault, "error")) == FAULT_NOREPLICAS;
 }
 
-/* False: the fault is out of date, or its server is ejected, which says more. */
-static bool add_fault(const struct diagnosis_scene *scene, const struct pool_state *state,
-		      const json_t *fault, json_t *list)
+/* Returns the entry of `list`. NULL: the fault is out of date, or its server is ejected, which says
+ * more. */
+static json_t *add_fault(const struct diagnosis_scene *scene, const struct pool_state *state,
+			 const json_t *fault, json_t *list)
 {
 	const char *name = out_string(fault, "server"), *address = out_string(fault, "address");
 	const struct pool_spec *ring = scene->pool;
@@ -62,29 +64,34 @@ static bool add_fault(const struct diagnosis_scene *scene, const struct pool_sta
 	const struct server_spec *next =
 	    scene->next != NULL ? pool_spec_server(scene->next, name) : NULL;
 	if (fault_by_name(out_string(fault, "error")) == FAULT_MOVING && state->transition == NULL)
-		return false;
-	if (is_mended_by_copies(scene, fault) || diagnosis_is_outdated(scene, fault)) return false;
+		return NULL;
+	if (is_mended_by_copies(scene, fault) || diagnosis_is_outdated(scene, fault)) return NULL;
 	/* The tree has only the seeds of a Redis Cluster, and proxies name its primaries. */
 	if (*name == '\0' || ring == NULL || pool_is_cluster(ring))
-		return fault_list_add(list, fault) != NULL;
+		return fault_list_add(list, fault);
 	if (has_address(now, address)) {
 		const struct ejection *e = pool_state_ejection(state, name);
-		return (e == NULL || e->returning) && fault_list_add(list, fault) != NULL;
+		return e == NULL || e->returning ? fault_list_add(list, fault) : NULL;
 	}
-	if (!has_address(next, address)) return false;
+	if (!has_address(next, address)) return NULL;
 	json_t *entry = fault_list_add(list, fault);
 	if (now != NULL) json_object_set_new(entry, "is_new_address", json_true());
-	return true;
+	return entry;
 }
 
 bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_state *state,
-			 const json_t *report, json_t *list)
+			 const char *agent, const json_t *report, json_t *list)
 {
 	const json_t *fault = NULL;
 	size_t i = 0;
 	bool counts = false;
-	json_array_foreach (json_object_get(report, "faults"), i, fault)
-		counts |= add_fault(scene, state, fault, list);
+	json_array_foreach (json_object_get(report, "faults"), i, fault) {
+		json_t *entry = add_fault(scene, state, fault, list);
+		if (entry == NULL) continue;
+		counts = true;
+		if (kubernetes_is_in_pod() && json_object_get(entry, "seen_in_pod") == NULL)
+			json_object_set_new(entry, "seen_in_pod", json_string(agent));
+	}
 	return counts;
 }
 
@@ -121,7 +128,8 @@ static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *p
 		if (told == NULL || !json_is_true(json_object_get(agent, "live"))) continue;
 		fault_rack_add(pool, told);
 		fault_hits_add(pool, told, out_string(agent, "agent"));
-		if (!pool_faults_of_host(&scene, &v->state, told, faults) &&
+		if (!pool_faults_of_host(&scene, &v->state, out_string(agent, "agent"), told,
+					 faults) &&
 		    !has_failing_keys(pool))
 			continue;
 		const json_int_t percent = out_integer(told, "failed_percent");

@@ -22,9 +22,10 @@
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
 		     json_t *pool);
 
-/* Add to `list` those faults of one host's report that count. False: there is none. */
+/* Add to `list` those faults of one host's report that count. False: there is none. In a
+ * pod, a new entry gets `agent` as "seen_in_pod". */
 bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_state *state,
-			 const json_t *report, json_t *list);
+			 const char *agent, const json_t *report, json_t *list);
 
 /* Give "help" to the pool's "faults", to its "ejected" servers, and to "replicated" ones whose
  * copies refuse. pool_faults_add() does this, too. */

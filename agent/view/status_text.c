@@ -9,6 +9,7 @@
 #include "agent/view/racks_view.h"
 #include "agent/view/replica_text.h"
 #include "common/base/clock.h"
+#include "common/base/kubernetes.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/fault.h"
@@ -693,6 +694,17 @@ static void tell_proxies(const json_t *agent, struct fleet *f)
 	}
 }
 
+/* `lock`: the file that a killed proxy has left; "": it was stopped. */
+static json_t *dead_proxy_help(const char *host, const char *lock)
+{
+	if (kubernetes_is_in_pod())
+		return json_sprintf("If Kubernetes does not restart it, %s",
+				    ADVISE(REPLACE_POD, .host = host));
+	return json_sprintf("%s; %s", ADVISE(RESTART_PROXY, 0),
+			    *lock != '\0' ? ADVISE(FORGET_KILLED_PROXY, .file = lock)
+					  : ADVISE(FORGET_STOPPED_PROXY, 0));
+}
+
 /* These lines come first: clients get no connection. */
 static void tell_dead_proxies(const json_t *agent, struct fleet *f)
 {
@@ -701,14 +713,14 @@ static void tell_dead_proxies(const json_t *agent, struct fleet *f)
 	json_array_foreach (json_object_get(agent, "dead_proxies"), i, p) {
 		char at[32];
 		const char *lock = out_string(p, "lock");
+		json_t *help = dead_proxy_help(out_string(agent, "agent"), lock);
 		json_t *line =
 		    json_sprintf("host %s: proxy %s is dead since %s%s, and its clients get no "
-				 "connection. %s; %s",
+				 "connection. %s",
 				 out_string(agent, "agent"), out_string(p, "name"),
 				 moment(out_integer(p, "since"), at),
-				 *lock != '\0' ? "" : " (it was stopped)", ADVISE(RESTART_PROXY, 0),
-				 *lock != '\0' ? ADVISE(FORGET_KILLED_PROXY, .file = lock)
-					       : ADVISE(FORGET_STOPPED_PROXY, 0));
+				 *lock != '\0' ? "" : " (it was stopped)", json_string_value(help));
+		json_decref(help);
 		json_array_insert_new(f->lines, (size_t)f->dead++, line);
 		f->proxies++;
 	}
@@ -725,9 +737,8 @@ static void tell_host(const json_t *agent, struct fleet *f)
 			snprintf(by_itself, sizeof(by_itself), "; that happens by itself at %s",
 				 moment(ms, at));
 		f->silent++;
-		say_host(f,
-			 "host %s is silent: start its agent. %sIf the host is gone for good: %s%s",
-			 name,
+		say_host(f, "host %s is silent: %s. %sIf the host is gone for good: %s%s", name,
+			 kubernetes_is_in_pod() ? "check its pod" : "start its agent",
 			 json_object_get(agent, "stopped")
 			     ? "It was stopped in good order, so no cache waits for it. "
 			     : "",

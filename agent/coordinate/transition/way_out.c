@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/view/index_loss.h"
+#include "common/base/kubernetes.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
@@ -80,9 +81,12 @@ static bool add_for_missing_replica(const struct way_out_facts *f, json_t *out)
 static void add_for_agent(const struct way_out_facts *f, json_t *out)
 {
 	if (!f->agent) return;
+	const bool is_pod = kubernetes_is_in_pod();
 	json_array_append_new(
-	    out, json_sprintf("if host %s is dead: %s; if it lives, restart its proxies, or %s",
-			      f->agent, ADVISE(DEREGISTER, .host = f->agent), ADVISE(LEAVE, 0)));
+	    out, json_sprintf("if host %s is dead: %s; if it lives, %s%s", f->agent,
+			      ADVISE(DEREGISTER, .host = f->agent),
+			      is_pod ? "" : "restart its proxies, or ",
+			      is_pod ? ADVISE(REPLACE_POD, .host = f->agent) : ADVISE(LEAVE, 0)));
 }
 
 static void add_pace(const struct way_out_facts *f, json_t *out)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/kubernetes.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/own_names.h"
@@ -244,6 +245,17 @@ static void help_proxy_memory(struct patient *p)
 	else advise_after(p, "raise it, or look for large values: ", ADVICE_SEE_TOP);
 }
 
+/* A fault without "seen_in_pod" is from the proxy beside us. */
+static void help_log(struct patient *p, const json_t *fault, enum advice on_host,
+		     enum advice in_pod)
+{
+	char own[KUBERNETES_NAME_SIZE];
+	const char *pod = text_in(fault, "seen_in_pod");
+	p->names.host = *pod != '\0' ? pod : kubernetes_own_pod(own);
+	advise(p, kubernetes_is_in_pod() ? in_pod : on_host);
+	p->names.host = NULL;
+}
+
 /* --- all faults ---------------------------------------------------------------------------- */
 
 static void help_fault(struct patient *p, json_t *fault)
@@ -288,7 +300,7 @@ static void help_fault(struct patient *p, json_t *fault)
 	case FAULT_OVERLOADED:
 		advise_after(p, "look for a hot key or slow requests: ", ADVICE_SEE_TOP);
 		break;
-	case FAULT_TLS: advise(p, ADVICE_SEE_PROXY_LOG); break;
+	case FAULT_TLS: help_log(p, fault, ADVICE_SEE_PROXY_LOG, ADVICE_SEE_PROXY_POD_LOG); break;
 	case FAULT_PROTOCOL:
 		advise_after(
 		    p, "check the pool's `protocol`, and that the right program listens there: ",
@@ -302,7 +314,9 @@ static void help_fault(struct patient *p, json_t *fault)
 		say(p, "look for `rename-command` in its configuration, or use a newer version");
 		break;
 	case FAULT_SERVER_ERROR: say(p, "read the server's log"); break;
-	case FAULT_OLD_TOPOLOGY: advise(p, ADVICE_SEE_AGENT_LOG); break;
+	case FAULT_OLD_TOPOLOGY:
+		help_log(p, fault, ADVICE_SEE_AGENT_LOG, ADVICE_SEE_AGENT_POD_LOG);
+		break;
 	case FAULT_MOVING:
 		advise_after(p, "see what the change waits for: ", ADVICE_SEE_TRANSITION);
 		break;

@@ -2,7 +2,7 @@
  *
  * status, servers, top, the log, the pages and webhooks all get their advice on faults from here.
  *
- * Threads:   any; the functions are pure.
+ * Threads:   any.
  * Ownership: the scene is borrowed. Returned documents are new references.
  * Errors:    none; reports may come from the tree, so members of a wrong type count as missing.
  */

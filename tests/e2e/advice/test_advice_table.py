@@ -8,7 +8,7 @@ import pytest
 from harness import env
 from harness.checkers import advice
 
-COMMAND = re.compile(r"\b(?:twinringctl|redis-cli|systemctl|journalctl) (?:[a-z%-]|$)"
+COMMAND = re.compile(r"\b(?:twinringctl|redis-cli|systemctl|journalctl|kubectl) (?:[a-z%-]|$)"
                      r"|twinring-(?:agent|proxy) -")
 TOKEN = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|((?:"(?:\\.|[^"\\])*"\s*)+)''', re.S)
 # These name a program or a command, and are nothing to enter.

@@ -9,6 +9,9 @@ import threading
 import time
 from pathlib import Path
 
+# Our programs give other advice in a pod, and the tests themselves may run in one.
+os.environ.pop("KUBERNETES_SERVICE_HOST", None)
+
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = os.environ.get("TWINRING_BUILD", "release")
 # For work on the tests themselves: "nutcracker" puts that in the proxy's place, "direct" puts

@@ -1,0 +1,18 @@
+/* kubernetes.h - whether this process runs in a pod, and in which one.
+ *
+ * Threads:   any.
+ * Ownership: nothing is kept.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_BASE_KUBERNETES_H
+#define TWINRING_COMMON_BASE_KUBERNETES_H
+
+#include <stdbool.h>
+
+enum { KUBERNETES_NAME_SIZE = 254 };
+
+bool kubernetes_is_in_pod(void);
+/* The variable POD_NAME, or else the host name. Returns `name_out`. */
+const char *kubernetes_own_pod(char name_out[KUBERNETES_NAME_SIZE]);
+
+#endif
