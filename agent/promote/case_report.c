@@ -21,6 +21,7 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 	memcpy(out->address, copy->address, sizeof(out->address));
 	memcpy(out->rack, copy->rack, sizeof(out->rack));
 	SAY(out->problem, "%s", copy->why);
+	out->failing_since_ms = copy->failing_since_ms;
 	if (!copy->is_answering) return;
 	if (copy == primary) {
 		out->role = REPLICA_ROLE_PRIMARY;

@@ -90,7 +90,10 @@ static void fail(struct replica_link *l, const char *why)
 {
 	struct copy *copy = l->copy;
 	snprintf(copy->why, sizeof(copy->why), "%s", why);
-	if (copy->failing_us == 0) copy->failing_us = clock_now_us();
+	if (copy->failing_us == 0) {
+		copy->failing_us = clock_now_us();
+		copy->failing_since_ms = clock_wall_us() / 1000;
+	}
 	copy->is_tried = true;
 	copy->is_answering = copy->is_greeting = false;
 	l->events.on_news(l->events.ctx, copy, STEP_NONE);
@@ -180,7 +183,7 @@ static void end_probe(struct replica_link *l)
 	copy->view = *v;
 	copy->is_tried = copy->is_answering = copy->was_heard = true;
 	copy->is_greeting = false;
-	copy->failing_us = 0;
+	copy->failing_us = copy->failing_since_ms = 0;
 	l->events.on_news(l->events.ctx, copy, done);
 }
 

@@ -81,6 +81,7 @@ struct copy {
 	bool is_refusing;    /* nothing listens on its port */
 	bool is_stalled;     /* it is silent, but its host acknowledges our packets */
 	uint64_t failing_us; /* since when it does not answer; 0: it does */
+	uint64_t failing_since_ms;     /* the same moment as Unix time, for people */
 	char why[COPY_WHY_SIZE];       /* why it does not answer, or its last order failed */
 	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
 

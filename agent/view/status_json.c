@@ -7,6 +7,7 @@
 
 #include "agent/view/cost.h"
 #include "agent/view/ejection_times.h"
+#include "agent/view/lost_node.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
 #include "agent/view/pool_gutter.h"
@@ -556,6 +557,7 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 		origins_add_to(origins, v->name, pool);
 		pool_add_cluster(v, json_object_get(doc, "agents"), pool);
 		pool_faults_add(c, v, doc, pool);
+		lost_node_warn(pool);
 		pool_add_gutter(c, v, json_object_get(doc, "agents"), pool);
 		ejection_times_add(c, v, doc, pool);
 		pool_add_restarts(v, json_object_get(doc, "agents"), pool);

@@ -38,11 +38,13 @@ static json_t *data_to_json(const struct replica_data *d)
 
 static json_t *copy_to_json(const struct replica_report *c)
 {
-	return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o*}", "address", text_or_null(c->address),
-			 "rack", text_or_null(c->rack), "role", replica_role_name(c->role),
-			 "lag_bytes", number_or_null(c->lag_bytes >= 0, (uint64_t)c->lag_bytes),
-			 "problem", text_or_null(c->problem), "data",
-			 c->data.is_reported ? data_to_json(&c->data) : NULL);
+	return json_pack(
+	    "{s:o, s:o, s:s, s:o, s:o, s:o*, s:o*}", "address", text_or_null(c->address), "rack",
+	    text_or_null(c->rack), "role", replica_role_name(c->role), "lag_bytes",
+	    number_or_null(c->lag_bytes >= 0, (uint64_t)c->lag_bytes), "problem",
+	    text_or_null(c->problem), "data", c->data.is_reported ? data_to_json(&c->data) : NULL,
+	    "failing_since",
+	    c->failing_since_ms > 0 ? json_integer((json_int_t)c->failing_since_ms) : NULL);
 }
 
 json_t *replica_set_report_to_json(const struct replica_set_report *r)

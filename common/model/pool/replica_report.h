@@ -48,6 +48,7 @@ struct replica_report {
 	enum replica_role role;
 	int64_t lag_bytes;	       /* below 0: not known, null */
 	char problem[REPORT_WHY_SIZE]; /* "": null */
+	uint64_t failing_since_ms; /* Unix time; 0: it answers, or that is not known; left out */
 	struct replica_data data;
 };
 

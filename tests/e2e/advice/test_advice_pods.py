@@ -1,6 +1,7 @@
 """In a pod, advice has commands that work in Kubernetes."""
 
 import re
+import time
 
 import pytest
 
@@ -89,3 +90,27 @@ def test_a_pod_that_holds_up_a_change(world):
     proxy.kill()
     proxy.launch()
     site.check()
+
+
+@slow
+@pytest.mark.parametrize("kind", ["replica", "server", "ejected server"])
+@enters("TAINT_NODE")
+def test_a_node_that_is_gone(world, kind):
+    other, gone = world.redis(2)
+    quick = {"interval_ms": 500, "timeout_ms": 500, "fall": 3, "rise": 1}
+    site = Site(world, [[other, gone]] if kind == "replica" else [other, gone],
+                nanny=kind == "ejected server", health=quick).fill()
+    site.install("kubectl", '[ "$*" = "taint node n1 '
+                            'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute" ]')
+    began = time.time()
+    gone.pause()
+    if kind == "server":
+        gone.kill()
+        site.write()
+    said = site.wait_text(f"warning: {gone.text} has not answered for long")
+    assert time.time() - began > 29
+    assert "kubectl" not in site.shell("KUBERNETES_SERVICE_HOST= twinringctl status").stdout
+    site.follow("TAINT_NODE", said, NODE="n1")
+    if kind == "replica":
+        gone.resume()
+        assert "kubectl" not in site.wait_well()
