@@ -53,7 +53,8 @@ static json_t *pods_of(struct origins_node *o, const struct managed_pool *mp, co
 
 static bool has_origin(const struct spec *spec)
 {
-	return spec != NULL && dns_source_name(&spec->dns) != NULL;
+	return spec != NULL &&
+	       (dns_source_name(&spec->dns) != NULL || spec->helm_release[0] != '\0');
 }
 
 static bool any_has_origin(const struct coordination *c)
@@ -69,6 +70,8 @@ static json_t *origin_of(struct origins_node *o, const struct managed_pool *mp,
 	const struct spec *spec = options_wanted(mp);
 	json_t *origin = json_object();
 	if (dns_source_name(&spec->dns) != NULL) json_object_set_new(origin, "dns", json_true());
+	if (spec->helm_release[0] != '\0')
+		json_object_set_new(origin, "helm_release", json_string(spec->helm_release));
 	/* With `srv`, the servers have the names of their pods already. */
 	json_t *pods =
 	    spec->dns.host != NULL ? pods_of(o, mp, json_object_get(before, "pods"), room) : NULL;

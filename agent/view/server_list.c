@@ -207,6 +207,7 @@ static json_t *list_json(json_t *servers, const json_t *measured, const json_t *
 		      json_object_get(measured, "errors_per_s"), "hit_percent",
 		      json_object_get(measured, "hit_percent"), "servers", servers);
 	traffic_copy_figures(out, measured);
+	json_object_set(out, "helm_release", json_object_get(status, "helm_release"));
 	return out;
 }
 

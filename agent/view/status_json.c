@@ -358,6 +358,8 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 	json_object_set(out, "reported_version", json_is_integer(seen) ? seen : json_null());
 	json_object_set_new(out, "is_step_reported", json_boolean(is_step_reported(v)));
 	json_object_set_new(out, "pins_pending", pins_pending(v));
+	if (v->spec != NULL && v->spec->helm_release[0] != '\0')
+		json_object_set_new(out, "helm_release", json_string(v->spec->helm_release));
 	racks_view_add(v, out);
 	pool_add_copies(c, v, out);
 	return out;

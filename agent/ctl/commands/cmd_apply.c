@@ -61,6 +61,7 @@ static enum ctl_exit change_pool(struct ctl *c, const struct args *a)
 					    .ctx = &file,
 					    .label = file.path,
 					    .done = "changed",
+					    .is_applied = true,
 					    .lose_keys = lose_keys_given(a),
 					    .wait = args_option(a, "wait") != NULL };
 	enum ctl_exit e = text_read(file.path, &file.text);

@@ -794,6 +794,8 @@ static void print_health(const json_t *pool)
 	const char *help = out_string(health, "help");
 	if (*help != '\0' && strcmp(help, out_string(health, "why")) != 0)
 		out_line("%s: %s", name, help);
+	if (*out_string(pool, "helm_release") != '\0' && advice_edits_spec(help))
+		out_line("%s: " HELM_NOTE_FORMAT, name, out_string(pool, "helm_release"));
 }
 
 static void print_pools(const json_t *pools, bool measured)

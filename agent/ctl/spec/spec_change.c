@@ -452,6 +452,30 @@ static void draft_note(struct ctl *c, const struct draft *d, const struct spec *
 	scratch_fini(&why);
 }
 
+/* Pins survive `pool apply`, and a confirmation is for one change only. */
+static json_t *lasting_options(struct slice text)
+{
+	static const char *const others[] = { "pins", "confirm_loss", "confirm_shrink_to",
+					      "has_data" };
+	json_t *doc = edit_document(text);
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		json_object_del(doc, others[i]);
+	return doc;
+}
+
+static void draft_note_helm(const struct draft *d)
+{
+	const struct pool_view *now = d->now;
+	if (now->spec == NULL || now->spec->helm_release[0] == '\0' || d->change->is_applied)
+		return;
+	json_t *before = lasting_options((struct slice){ now->spec_node.data, now->spec_node.n });
+	json_t *after = lasting_options(scratch_slice(&d->text));
+	if (!json_equal(before, after))
+		out_note("note: " HELM_NOTE_FORMAT, now->spec->helm_release);
+	json_decref(before);
+	json_decref(after);
+}
+
 static enum ctl_exit draft_write(struct ctl *c, struct draft *d, const struct spec *wanted,
 				 bool *again)
 {
@@ -480,6 +504,7 @@ static enum ctl_exit draft_write(struct ctl *c, struct draft *d, const struct sp
 	else out_line("%s: %s (version %d)", now->name, d->change->done, stat.version);
 	for (size_t i = 0; i < sizeof(d->change->notes) / sizeof(d->change->notes[0]); i++)
 		if (d->change->notes[i] != NULL) out_note("%s", d->change->notes[i]);
+	draft_note_helm(d);
 	return CTL_OK;
 }
 

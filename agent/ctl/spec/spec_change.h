@@ -31,6 +31,7 @@ struct spec_change {
 	const char *notes[2]; /* printed on stderr once it is written; NULL: none */
 	bool lose_keys;	      /* the operator accepts that this change costs stored keys */
 	bool wait;	      /* follow it until it is done                              */
+	bool is_applied;      /* by `pool apply`, as the Helm chart does it */
 	bool is_quiet;	      /* it is a step of another command: print nothing on stdout */
 	/* With `wait`: then wait for the copy `copy` of this server to be in step. NULL: for none.
 	 */

@@ -143,3 +143,16 @@ size_t advice_prose_length(const char *text)
 	}
 	return n;
 }
+
+bool advice_edits_spec(const char *text)
+{
+	static const char program[] = "twinringctl ";
+	static const char *const commands[] = { "pool set ", "expand ",	 "shrink ",
+						"replace ",  "replica ", "server rename " };
+	while ((text = strstr(text, program)) != NULL) {
+		text += strlen(program);
+		for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+			if (slice_begins(slice_of(text), slice_of(commands[i]))) return true;
+	}
+	return false;
+}

@@ -42,6 +42,8 @@ struct advice_text advice_text_of(enum advice which, const struct advice_names *
  * it. */
 bool advice_has_ctl_command(const char *text);
 
+/* Does `text` have a command that edits a spec? Pins and `pool rollback` do not count. */
+bool advice_edits_spec(const char *text);
 /* How many bytes of `text` come before its first command of twinringctl or redis-cli. */
 size_t advice_prose_length(const char *text);
 

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
+#include "common/model/pool/helm_mark.h"
 
 json_t *origins_parse(struct slice text)
 {
@@ -30,6 +31,8 @@ void origins_add_to(const json_t *origins, const char *pool, json_t *doc)
 {
 	json_t *pods = origins_pods(origins, pool);
 	if (pods != NULL) json_object_set(doc, "pods", pods);
+	json_t *release = json_object_get(json_object_get(origins, pool), "helm_release");
+	if (json_is_string(release)) json_object_set(doc, "helm_release", release);
 }
 
 /* --- what screens show --------------------------------------------------------------------- */
@@ -70,8 +73,20 @@ static json_t *line_with_pods(const char *text, const json_t *pods)
 	return line;
 }
 
+static void add_helm_note(const char *release, json_t *lines)
+{
+	for (size_t i = 0; i < json_array_size(lines); i++) {
+		const char *text = json_string_value(json_array_get(lines, i));
+		if (text == NULL || !advice_edits_spec(text)) continue;
+		json_array_insert_new(lines, i + 1, json_sprintf(HELM_NOTE_FORMAT, release));
+		return;
+	}
+}
+
 void origin_explain_lines(const json_t *doc, json_t *lines)
 {
+	const char *release = json_string_value(json_object_get(doc, "helm_release"));
+	if (release != NULL) add_helm_note(release, lines);
 	const json_t *pods = json_object_get(doc, "pods");
 	for (size_t i = 0; pods != NULL && i < json_array_size(lines); i++) {
 		const json_t *line = json_array_get(lines, i);

@@ -1,4 +1,4 @@
-/* origin.h - where a pool's servers come from, for screens that cannot read its spec.
+/* origin.h - where a pool's servers and its spec come from, for screens that cannot read the spec.
  *
  * A topology does not say that, and older proxies refuse one with an unknown member. So the
  * coordinator writes {POOL: ORIGIN} to ORIGINS_PATH, each agent passes that on to its proxies, and
@@ -6,6 +6,7 @@
  *
  *	"dns": true                 the pool has the option `dns`
  *	"pods": {SERVER: POD}       for servers that are named by their addresses
+ *	"helm_release": TEXT        see helm_mark.h
  *
  * A pool whose origin would be empty has none.
  *
@@ -36,7 +37,8 @@ void origins_add_to(const json_t *origins, const char *pool, json_t *doc);
 /* `doc`: as above. Give each object of `servers` its "pod", if that is known. */
 void origin_name_servers(const json_t *doc, json_t *servers);
 /* `doc`: as above. In each text of `lines`, the first mention of a server gets its pod in
- * parentheses. Commands stay as they are. */
+ * parentheses. Commands stay as they are. If a command edits a spec that Helm has written, a line
+ * about that follows it. */
 void origin_explain_lines(const json_t *doc, json_t *lines);
 
 #endif

@@ -551,6 +551,7 @@ enum err spec_parse(const char *text, size_t n, const char *pool_name, const cha
 	struct node *doc = spec_parse_text(text, n, &r);
 	*out = NULL;
 	*issues_out = (struct config_issues){ 0 };
+	helm_mark_read((struct slice){ text, n }, s->helm_release);
 	if (doc != NULL) spec_read(s, pool_name, doc, &r);
 	node_free(&doc);
 

@@ -15,6 +15,7 @@
 #include "common/model/document/issues.h"
 #include "common/model/document/settings.h"
 #include "common/model/pool/dns_source.h"
+#include "common/model/pool/helm_mark.h"
 #include "common/model/pool/server_set.h"
 #include "common/model/pool/topology.h"
 
@@ -107,6 +108,7 @@ struct spec {
 	struct topology *topology;    /* of exactly one pool                                  */
 	const struct pool_spec *pool; /* that one; no server of it is ejected                 */
 	struct dns_source dns; /* if it is set, the text names no servers: see spec_set_servers() */
+	char helm_release[HELM_RELEASE_SIZE]; /* whose values the text is from; "": none */
 	enum pool_mode mode;
 	bool mode_assumed; /* a Redis pool whose text has no `mode`              */
 	enum transition_kind transition;
