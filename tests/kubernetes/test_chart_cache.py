@@ -19,6 +19,8 @@ def test_it_works_when_helm_returns(release):
         pass
     load.check()
     assert "cache  OK" in release.lab.helm("test", NAME, "--logs")
+    wait_for(lambda: all(pod.name in release.ctl("servers") for pod in release.servers(CACHE)), 90,
+             "the names of the pods")
     open_look = release.lab.attempt("twinringctl", "status", "--agent-config=",
                                     f"--source=zk:{NAME}-zookeeper:2181/twinring")
     assert "is closed" in open_look.stderr

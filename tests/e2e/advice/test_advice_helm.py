@@ -12,7 +12,7 @@ NOTE = ("put a change of this pool into the values of the Helm release shop/twin
 
 
 def apply_as_the_chart(site):
-    jobs = (env.ROOT / "deploy/helm/twinring/templates/jobs.yaml").read_text()
+    jobs = (env.ROOT / "deploy/helm/twinring/templates/_jobs.tpl").read_text()
     mark = re.search(r'name: MARK, value: "(.*)"', jobs)[1]
     mark = mark.replace("{{ $.Release.Namespace }}", "shop")
     mark = mark.replace("{{ $.Release.Name }}", "twin.ring")

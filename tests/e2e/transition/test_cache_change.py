@@ -170,8 +170,9 @@ def test_an_operator_gives_keys_up_and_the_log_says_how_many(world, plane, proto
     cache.wait_phase("dual")
     cache.wait_job("move")
     assert "twinringctl transition skip p --yes" in cache.ctl("transition", "status", "p")
-    assert re.search(r"about \d+ keys are not moved yet.*add --yes",
-                     cache.ctl("transition", "skip", "p", code=3), re.S)
+    wait_for(lambda: re.search(r"about \d+ keys are not moved yet.*add --yes",
+                               cache.ctl("transition", "skip", "p", code=3), re.S),
+             scaled(20), "the mover to have counted the keys")
     assert cache.phase() == "dual"
     cache.ctl("transition", "skip", "p", "--yes")
     told = given_up(cache)
