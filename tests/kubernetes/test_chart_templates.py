@@ -110,6 +110,8 @@ def test_argo_cd_gets_hooks_and_no_job_that_goes_by_itself():
     values = {**SHOP, "zookeeper": {"existingSecret": "mine"}}
     text = attempt(values, IN_A_CLUSTER).stdout
     assert "helm.sh/hook: pre-upgrade" in text and "helm.sh/hook: post-upgrade" in text
+    names = [(doc["kind"], doc["metadata"]["name"]) for doc in render(values, IN_A_CLUSTER)]
+    assert len(set(names)) == len(names)
     assert "ttlSecondsAfterFinished" not in text and "argocd" not in text
     assert attempt(values, IN_A_CLUSTER).stdout == text
     assert attempt(values).stdout == attempt(values).stdout

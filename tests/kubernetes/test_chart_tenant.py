@@ -61,6 +61,37 @@ def test_an_upgrade_gives_the_store_a_password(release):
     release.ctl("replica", "protected", "--wait", "shop")
 
 
+def set_passwords(lab, **keys):
+    lab.kubectl("patch", "secret", "shop", "-p", json.dumps({"data": None}))
+    lab.kubectl("patch", "secret", "shop", "-p", json.dumps({"stringData": keys}))
+
+
+def test_the_password_changes_without_a_gap_or_a_restart(release):
+    def takes():
+        return [redis(release, "-a", word, "GET", "order") == "paid" for word in (PASSWORD, "new")]
+    before = {pod.uid for pod in release.lab.pods() if pod.is_ready}
+    for keys, taken in [({"password": "new", "previous": PASSWORD}, [True, True]),
+                        ({"password": "new"}, [False, True]),
+                        ({"password": PASSWORD}, [True, False])]:
+        set_passwords(release.lab, **keys)
+        release.apply(VALUES, CLOSED)
+        wait_for(lambda taken=taken: takes() == taken, 20, "the passwords")
+    assert {pod.uid for pod in release.lab.pods() if pod.is_ready} == before
+    done = release.attempt(VALUES, "--set=pools.shop.passwordSecret=none")
+    assert done.returncode != 0 and "passwordSecret of shop is missing" in done.stdout + done.stderr
+
+
+def test_a_rollback_takes_the_password_away_and_gives_it_back(release):
+    release.lab.helm("rollback", NAME, "1", "--wait")
+    with release.load(6379, is_redis=True, keys=300) as load:
+        release.wait_rolled()
+    load.check()
+    release.lab.helm("rollback", NAME, "2", "--wait")
+    release.wait_rolled()
+    assert redis(release, "-a", PASSWORD, "GET", "order") == "paid"
+    assert redis(release, "GET", "order").startswith("NOAUTH")
+
+
 def agent_of(release, pod):
     """The pid of the agent, in its container."""
     return release.lab.exec(pod.name, "sh", "-c", "pidof twinring-agent || true").strip()
@@ -130,3 +161,26 @@ def test_a_roll_is_refused_while_a_pod_is_missing(release, workload, setting, sa
     release.wait_rolled()
     wait_for(lambda: redis(release, "-a", PASSWORD, "GET", "order") == "paid", 120, "the store")
     release.ctl("replica", "protected", "--wait", "shop")
+
+
+def test_a_copy_that_the_upgrade_removes_does_not_protect(release):
+    lab = release.lab
+    release.apply(VALUES, CLOSED, "--set=redis.copies=3")
+    release.wait_rolled()
+    strand(lab, f"{SHOP}-0-0")
+    release.ctl("replica", "protected", "--wait", "shop")
+    done = release.attempt(VALUES, CLOSED, "--set=redis.memoryMb=600")
+    assert done.returncode != 0 and "fewer than two of the copies" in done.stdout + done.stderr
+    lab.kubectl("uncordon", *NODES)
+
+
+def test_a_rollback_follows_a_refused_upgrade(release):
+    """Helm fails on an object that exists, and that the refused revision lacks."""
+    lab = release.lab
+    old = max(lab.get("jobs", "--selector=app.kubernetes.io/component=apply")["items"],
+              key=lambda job: job["metadata"]["creationTimestamp"])["metadata"]
+    done = release.attempt(VALUES, CLOSED, "--set=zookeeper.source=zk:twinring-zookeeper:2181/new",
+                           "--set=redis.copies=3")
+    assert done.returncode != 0 and "Without its tree" in done.stdout + done.stderr
+    lab.helm("rollback", NAME, old["name"].split("-")[2], "--wait")
+    assert lab.get("job", old["name"])["metadata"]["uid"] != old["uid"]

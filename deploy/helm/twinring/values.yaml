@@ -57,7 +57,7 @@ redis:
   shards: 1                         # keys move when this changes
   copies: 2                         # of each shard: one primary, and its replicas
   memoryMb: 512                     # maxmemory of each copy
-  passwordSecret: ""                # a Secret whose key `password` clients and servers then demand
+  passwordSecret: ""                # a Secret with the key `password`, which clients must then give
   args: []
   storage: 4Gi                      # Kubernetes refuses a later change of these two
   storageClassName: ""              # default: that of the cluster
@@ -102,6 +102,9 @@ proxy:
   # From Kubernetes 1.34 on, a node without a ready proxy uses those of other nodes, unless this is
   # set. Before 1.34 such a node has no service.
   ownNodeOnly: false
+  # A node's new pod is ready before its old one ends, so a full node stops the roll. With
+  # {maxSurge: 0, maxUnavailable: 1} the old pod ends first.
+  rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   nodeSelector: {}
   tolerations:                      # so that each application has a proxy on its own node
     - operator: Exists

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Makes the tree match the chart's values. The pools are in POOLS, and their specs in SPEC_NAME.
+# It runs behind passwords.sh.
 #   validate  before an install
 #   check     before an upgrade changes anything
 #   back      before a rollback does
@@ -15,6 +16,12 @@ if [ "${OWN_SPECS:-}" != "${WANTED_SPECS:-}" ]; then
 fi
 for pool in $POOLS; do
   { echo "$MARK" && printenv "SPEC_$(echo "$pool" | tr - _)"; } >"$pool.yml"
+  sed -i "s/\"SERVER_PASSWORD\"/\"$(server_password)\"/" "$pool.yml"
+  grep -q '"on CLIENT_HASHES ' "$pool.yml" || continue
+  # A Secret may come together with a new store.
+  hashes=$(client_hashes "$pool") || { [ "$1" = validate ] || [ "$1" = back ] ||
+    { [ "$1" = check ] && ! getent hosts "$NAME-$pool" >/dev/null; }; } || exit 1
+  sed -i "s/\"on CLIENT_HASHES /\"on $hashes/" "$pool.yml"
 done
 
 # An old pod whose container starts again would read these files, too.
@@ -71,7 +78,7 @@ has_no_store() {
       case " $REMOVED_STORES " in *" $pool "*) continue ;; esac
     fi
     has_pods "$NAME-$pool" || continue
-    echo "Without ZooKeeper, nobody knows which pods the store $pool needs."
+    echo "Without its tree in ZooKeeper, nobody knows which pods the store $pool needs."
     [ -e "$pool.yml" ] || echo "To remove it, name it in removedStores."
     [ ! -e "$pool.yml" ] || echo "If this upgrade is the cure, set allowUnsafeRoll=true."
     return 1
@@ -97,12 +104,19 @@ zookeeper_is_whole() {
   done
 }
 
-# A shard that the tree does not have yet has no keys.
+# Takes a pool, and the number of a shard. Copies that the upgrade removes do not count.
 is_protected() {
-  said=$(twinringctl replica protected "$1" "$2" 2>&1)
-  case $?:$said in 0:* | 3:* | *"' is in force") return 0 ;; esac
-  echo "$said"
-  return 1
+  said=$(twinringctl replica protected "$1" "shard-$2" 2>&1)
+  case $?:$said in
+  3:* | *"' is in force") return 0 ;; # the tree does not have it yet, so it has no keys
+  0:*) said="$1: fewer than two of the copies that shard-$2 keeps are ready" ready=0 ;;
+  *) echo "$said" && return 1 ;;
+  esac
+  grep -o "$NAME-$1-$2-[0-9]*\.$NAME-$1" "$1.yml" >copies.txt
+  while read -r copy; do
+    twinringctl replica ready "$1" "$copy:6379" >/dev/null 2>&1 && ready=$((ready + 1))
+  done <copies.txt
+  [ "$ready" -ge 2 ] || { echo "$said" && return 1; }
 }
 
 # Kubernetes rolls a StatefulSet without a look at the pods that are down.
@@ -113,7 +127,7 @@ may_roll() {
       ! restarts "$entry" zookeeper || zookeeper_is_whole && continue
     else
       pool=${component%-*}
-      ! restarts "$entry" "$pool" || is_protected "$pool" "shard-${component##*-}" && continue
+      ! restarts "$entry" "$pool" || is_protected "$pool" "${component##*-}" && continue
     fi
     echo "This upgrade restarts the pods of $NAME-$component, and could end the last ones that work."
     echo "Bring the missing pod back first. If this upgrade is the cure, set allowUnsafeRoll=true."
@@ -124,12 +138,8 @@ may_roll() {
 # Helm is about to delete the pods that the values no longer have.
 spare_stores() {
   [ "${TWINRING_SOURCE:-}" ] || { has_no_store; return; }
-  dropped=$(list_dropped_pools)
-  case $? in
-  0) ;;
-  3) return 0 ;; # there is no tree yet
-  *) has_no_store; return ;; # the upgrade may fix ZooKeeper
-  esac
+  # The tree may not exist yet, or the upgrade may fix ZooKeeper.
+  dropped=$(list_dropped_pools) || { has_no_store; return; }
   for pool in $dropped; do
     if [ "${1:-}" = rollback ] || may_remove "$pool"; then continue; fi
     echo "The values lack the store $pool. To remove it, name it in removedStores."

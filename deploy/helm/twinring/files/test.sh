@@ -10,7 +10,7 @@ expect() {
 }
 
 for argument in "$@"; do
-  pool=${argument%:*} file=/passwords/${argument##*:}.password
+  pool=${argument%:*} file=/passwords/${argument##*:}/password
   exec 3<>"/dev/tcp/$NAME/${pool#*:}"
   if [ -e "$file" ]; then
     password=$(tr -d '\r\n' <"$file")

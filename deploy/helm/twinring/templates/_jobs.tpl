@@ -30,6 +30,8 @@
 {{- end }}
 {{- range $pool, $values := $pools }}{{ if eq $values.type "redis" }}{{ $stores = append $stores $pool }}{{ end }}{{ end -}}
 backoffLimit: {{ get (dict "apply" 6 "finish" (include "twinring.isPlainText" $ | empty | ternary 1 6)) $step | default 0 }}
+podFailurePolicy:                   # a pod that is evicted has not failed
+  rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}]
 template:
   metadata: {{- include "twinring.podMetadata" (list $ "pools" $.Values.jobs dict) | nindent 4 }}
   spec:
@@ -70,7 +72,7 @@ template:
             value: {{ toPrettyJson $values.spec | replace "$" "$$" | quote }}
           {{- end }}
           - name: SCRIPT
-            value: | {{- $.Files.Get "files/pools.sh" | trim | nindent 14 }}
+            value: | {{- print ($.Files.Get "files/passwords.sh") ($.Files.Get "files/pools.sh") | trim | nindent 14 }}
         {{- include "twinring.smallResources" (list $ "jobs") | nindent 8 }}
         volumeMounts:
           {{- include "twinring.tree.mounts" $ | nindent 10 }}
@@ -78,6 +80,14 @@ template:
     volumes:
       {{- include "twinring.tree.volumes" (list $ $comesFirst) | nindent 6 }}
       {{- include "twinring.passwords.volume" (list $pools $comesFirst) | nindent 6 }}
+{{- end }}
+
+{{- define "twinring.applyJob" -}}
+{{ include "twinring.job" (list . (include "twinring.isPlainText" . | empty | ternary "apply" "finish")) }}
+{{- end }}
+
+{{- define "twinring.applyName" -}}
+{{ include "twinring.name" . }}-pools-{{ .Release.Revision }}-{{ include "twinring.applyJob" . | sha256sum | trunc 6 }}
 {{- end }}
 
 {{/* Takes (list ROOT STEP HOOKS). If `kubectl apply` gets a hook, it cannot change that Job later,
@@ -88,7 +98,12 @@ template:
 {{- $name := print (include "twinring.name" $) "-pools-" $step }}
 {{- if include "twinring.isPlainText" $ }}
 {{- $name = print $name "-" (sha256sum $spec | trunc 6) }}
-{{- $spec = print "ttlSecondsAfterFinished: 600\n" $spec }}
+{{- $spec = print "ttlSecondsAfterFinished: 3600\n" $spec }}
+{{- else if and (eq $step "back") (lookup "v1" "Service" $.Release.Namespace "") }}
+{{- /* After a refused upgrade, the Job of the last good revision still exists, and Helm would fail
+       on it in a rollback. Under that name, this hook removes it. Argo CD has no lookup, and would
+       take the two for one. */}}
+{{- $name = include "twinring.applyName" $ }}
 {{- end -}}
 apiVersion: batch/v1
 kind: Job

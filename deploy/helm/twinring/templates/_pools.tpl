@@ -18,8 +18,8 @@
   {{- $base := include (print "twinring.spec." $pool.type) (list (print (include "twinring.name" $) "-" $name) $pool) | fromYaml }}
   {{- if $pool.passwordSecret }}
     {{- if hasKey $spec "auth" }}{{ fail (printf "pools.%s: set passwordSecret or spec.auth, not both" $name) }}{{ end }}
-    {{- /* A Redis without a password takes this login too, so a roll can add the password. */}}
-    {{- $_ := set $base "auth" (dict "user" "default" "password_file" (printf "/passwords/%s.password" $name)) }}
+    {{- if dig "redis_users" "default" "" $spec }}{{ fail (printf "pools.%s: set passwordSecret or spec.redis_users.default, not both" $name) }}{{ end }}
+    {{- $_ := set $base "redis_users" (dict "default" "on CLIENT_HASHES ~* &* +@all") }}
   {{- end }}
   {{- if not (include "twinring.hasAgents" $) }}
     {{- $isRedis := or (eq $pool.type "redis") (eq "redis" (toString $spec.protocol)) (eq "true" (toString $spec.redis)) }}
@@ -44,6 +44,8 @@ moving: {hold_park_ms: 5000}        # a write waits, also if ZooKeeper's disk is
 dns: {host: {{ first . | quote }}, port: 11211, interval_ms: 1000, settle_ms: 5000}
 {{- end }}
 
+{{/* Twinring has a password of its own, which a Redis without passwords takes too. So the clients'
+     passwords can come, change and go while pods roll. files/pools.sh fills in both kinds. */}}
 {{- define "twinring.spec.redis" -}}
 {{- $service := first . }}{{ $pool := last . -}}
 protocol: redis
@@ -56,6 +58,9 @@ servers:
   - name: shard-{{ $shard }}
     host: {{ $service }}-{{ $shard }}-0.{{ $service }}
     port: 6379
+    {{- if not (hasKey ($pool.spec | default dict) "auth") }}
+    auth: {user: default, password: SERVER_PASSWORD}
+    {{- end }}
     replicas:
     {{- range $copy := untilStep 1 (int $pool.copies) 1 }}
       - {{ $service }}-{{ $shard }}-{{ $copy }}.{{ $service }}:6379

@@ -56,11 +56,14 @@ initContainers:
 {{- end }}
 {{- end }}
 
-{{/* The passwords of POOLS are in /passwords/POOL.password. Takes (list POOLS SECRETS_MAY_BE_MISSING). */}}
+{{/* The passwords of POOLS are in /passwords/POOL/. Takes (list POOLS SECRETS_MAY_BE_MISSING). */}}
 {{- define "twinring.passwords.volume" -}}
 {{- $sources := list }}
 {{- range $pool, $values := first . }}{{ with $values.passwordSecret }}
-{{- $sources = append $sources (dict "secret" (dict "name" . "optional" (last $) "items" (list (dict "key" "password" "path" (print $pool ".password"))))) }}
+{{- $secret := . }}
+{{- range $key, $isOptional := dict "password" (last $) "previous" true }}
+{{- $sources = append $sources (dict "secret" (dict "name" $secret "optional" $isOptional "items" (list (dict "key" $key "path" (print $pool "/" $key))))) }}
+{{- end }}
 {{- end }}{{ end }}
 {{- with $sources -}}
 - {name: pool-passwords, projected: {defaultMode: 288, sources: {{ toJson . }}}}

@@ -9,18 +9,16 @@ data:
   specs: {{ include "twinring.specChecksum" . | quote }}
 {{- if include "twinring.hasAgents" . }}
 {{- $hooks = merge $hooks (dict "settle" "post-install" "back" "pre-rollback" "finish" "post-upgrade,post-rollback") }}
-{{- $isPlainText := ne "" (include "twinring.isPlainText" .) }}
-{{- $apply := include "twinring.job" (list . (ternary "finish" "apply" $isPlainText)) }}
 ---
 # A hook cannot do this step: `helm --wait` runs hooks when the pods are ready.
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "twinring.metadata" (list . (printf "%s-pools-%d-%s" $name .Release.Revision (sha256sum $apply | trunc 6)) "apply") | nindent 2 }}
+metadata: {{- include "twinring.metadata" (list . (include "twinring.applyName" .) "apply") | nindent 2 }}
 spec:
-  {{- if $isPlainText }}
+  {{- if include "twinring.isPlainText" . }}
   ttlSecondsAfterFinished: 0        # a revert brings this name again, and must run
   {{- end }}
-  {{- $apply | nindent 2 }}
+  {{- include "twinring.applyJob" . | nindent 2 }}
 {{- end }}
 {{- range $step, $events := $hooks }}
 ---

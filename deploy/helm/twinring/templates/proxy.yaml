@@ -16,8 +16,7 @@ spec:
     matchLabels: {{- include "twinring.selector" (list . "proxy") | nindent 6 }}
   updateStrategy:
     type: RollingUpdate
-    # The new pod of a node is ready before the old one gets TERM.
-    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+    rollingUpdate: {{ .Values.proxy.rollingUpdate | default (dict "maxSurge" 1 "maxUnavailable" 0) | toJson }}
   template:
     metadata: {{- include "twinring.podMetadata" (list . "proxy" .Values.proxy (dict "annotations" (dict "checksum/files" (toJson $files | sha256sum)))) | nindent 6 }}
     spec:
@@ -50,7 +49,6 @@ spec:
           resources: {{ toJson .Values.agent.resources }}
           volumeMounts:
             {{- include "twinring.tree.mounts" . | nindent 12 }}
-            {{- include "twinring.passwords.mount" $pools | nindent 12 }}
             - {name: config, mountPath: /config, readOnly: true}
             - {name: run, mountPath: /run/twinring}
             - {name: state, mountPath: /var/lib/twinring}
@@ -74,13 +72,11 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /config, readOnly: true}
             - {name: run, mountPath: /run/twinring}
-            {{- include "twinring.passwords.mount" $pools | nindent 12 }}
             {{- range .Values.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         {{- include "twinring.tree.volumes" (list . false) | nindent 8 }}
-        {{- include "twinring.passwords.volume" (list $pools false) | nindent 8 }}
         - name: config
           configMap: {name: {{ quote $name }}}
         - {name: run, emptyDir: {}}

@@ -6,7 +6,7 @@
 {{- $own := dict $pool $values }}
 {{- $words := splitList " " (printf "redis-server --dir /data --appendonly yes --protected-mode no --replicaof 127.0.0.1 0 --repl-diskless-sync-delay 0 --maxmemory %dmb" (int $values.memoryMb)) }}
 {{- if $values.passwordSecret }}
-{{- $words = concat (list "sh" "-ec" (printf "password=`tr -d '\\r\\n' </passwords/%s.password`; exec \"$@\" --requirepass \"${password:?is empty}\"" $pool) "redis") $words }}
+{{- $words = concat (list "sh" "-ec" "hashes=`cat /var/tmp/hashes`; exec \"$@\" --user default on $hashes '~*' '&*' +@all" "redis") $words }}
 {{- end -}}
 metadata: {{- include "twinring.podMetadata" (list $ $component $values (dict "labels" (dict "twinring/store" $pool))) | nindent 2 }}
 spec:
@@ -14,6 +14,20 @@ spec:
   {{- include "twinring.pod" (list $ 999) | nindent 2 }}
   {{- include "twinring.serverPlacement" (list $ $component $values) | nindent 2 }}
   {{- include "twinring.tree.init" $ | nindent 2 }}
+    {{- if $values.passwordSecret }}
+    - name: passwords
+      {{- include "twinring.image" $ | nindent 6 }}
+      command:
+        - sh
+        - -ec
+        - | {{- $.Files.Get "files/passwords.sh" | trim | nindent 10 }}
+          client_hashes {{ $pool }} >/var/tmp/hashes
+          echo "#$(server_password | sha256)" >>/var/tmp/hashes
+      {{- include "twinring.smallResources" (list $ "sidecars") | nindent 6 }}
+      volumeMounts:
+        {{- include "twinring.tree.mounts" $ | nindent 8 }}
+        {{- include "twinring.passwords.mount" $own | nindent 8 }}
+    {{- end }}
   containers:
     - name: redis
       image: {{ quote $values.image }}
@@ -30,7 +44,6 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: temporary, mountPath: /var/tmp}
-        {{- include "twinring.passwords.mount" $own | nindent 8 }}
     # It holds a roll until this copy is in step, and promotes another before a primary ends.
     - name: role
       {{- include "twinring.image" $ | nindent 6 }}
@@ -55,9 +68,7 @@ spec:
                 done
                 touch /var/tmp/handed-over
       {{- include "twinring.smallResources" (list $ "sidecars") | nindent 6 }}
-      volumeMounts:
-        {{- include "twinring.tree.mounts" $ | nindent 8 }}
-        {{- include "twinring.passwords.mount" $own | nindent 8 }}
+      volumeMounts: {{- include "twinring.tree.mounts" $ | nindent 8 }}
   volumes:
     {{- include "twinring.tree.volumes" (list $ false) | nindent 4 }}
     {{- include "twinring.passwords.volume" (list $own false) | nindent 4 }}
