@@ -166,7 +166,7 @@ def test_saved_elements_return_to_their_database_and_an_older_proxy_leaves_them(
 
 @pytest.mark.parametrize("last", [[("SET", "k", 2)],
                                   [("WATCH", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)],
-                                  [("BLPOP", "q", 1)]], ids=lambda commands: commands[0][0])
+                                  [("BLPOP", "q", 30)]], ids=lambda commands: commands[0][0])
 def test_on_error_close_ends_the_connection_after_the_earlier_replies(world, plane, last):
     fleet = start(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2,
                   on_error="close")
