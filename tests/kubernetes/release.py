@@ -54,7 +54,6 @@ class Fleet:
         """Until each workload has only ready pods of its latest template."""
         for workload in self.lab.kubectl("get", "statefulsets,daemonsets", "-o", "name").split():
             self.lab.run("kubectl", "rollout", "status", workload, seconds=1200)
-        # A DaemonSet counts as rolled before the last old pod is deleted.
         wait_for(lambda: len(self.servers(NAME)) == len(NODES), 120, "the last old proxy", every=2)
         self.wait_ended()
 

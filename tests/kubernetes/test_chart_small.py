@@ -55,7 +55,7 @@ def test_a_killed_pod_fails_no_request(release):
 def test_an_upgrade_switches_the_agents_on(release):
     servers = release.servers(CACHE)
     with release.load() as load:
-        release.apply({})
+        release.apply({"agent": {"enabled": True}})
         release.wait_rolled()
         release.wait_ring(3)
     load.check(closed=len(load.clients))
