@@ -28,3 +28,16 @@ def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
     release.apply(VALUES)
     assert lab.get("priorityclass", f"default.{NAME}")["value"] == 1000000
     assert {pod.object["spec"]["priority"] for pod in lab.pods() if pod.is_ready} == {1000000}
+
+
+@pytest.mark.lab(dns_ttl=2)
+def test_a_rollback_to_it_takes_a_password_away(lab):
+    values = {"zookeeper": {"replicas": 1}, "pools": {"cache": None, **VALUES["pools"]}}
+    Release(lab, chart=programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring").apply(values)
+    lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
+    lab.kubectl("create", "secret", "generic", "shop", "--from-literal=password=word")
+    release = Release(lab).apply(values, "--set=redis.passwordSecret=shop")
+    release.wait_rolled()
+    lab.helm("rollback", NAME, "1", "--wait", "--timeout=400s")
+    release.wait_rolled()
+    assert lab.run("redis-cli", "-h", NAME, "GET", "order") == "paid\n"

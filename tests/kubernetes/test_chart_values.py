@@ -69,6 +69,35 @@ def test_own_servers_come_and_go(release):
     release.wait_ended()
 
 
+def test_a_pool_goes_together_with_its_password(release):
+    own = {"type": "external", "port": 6380, "spec": {
+        "protocol": "redis", "mode": "cache", "servers": ["192.0.2.1:1"],
+        "health": {"probe": "none"}, "auth": {"password_env": "TWINRING_PASSWORD_OWN"}}}
+    env = [{"name": "TWINRING_PASSWORD_OWN", "value": "word"}]
+    release.apply({**values(own=own), "env": env})
+    release.apply(values(), "--timeout=300s")
+    assert "own" not in release.ctl("pool", "list")
+    release.wait_ended()
+
+
+def test_a_store_keeps_its_pods_and_its_login_until_it_can_do_without(release):
+    lab, closed = release.lab, {"type": "redis", "port": 6379, "args": ["--requirepass", "word"],
+                                "spec": {"auth": {"password": "word"}}}
+    release.apply(values(safe=closed))
+    lab.run("redis-cli", "-h", NAME, "-a", "word", "SET", "order", "paid")
+    before = {pod.uid for pod in release.servers(f"{NAME}-safe")}
+    done = release.attempt(values(safe={"type": "redis", "port": 6379}))
+    assert done.returncode != 0 and "ACL SETUSER default nopass" in done.stdout + done.stderr
+    away = {"type": "external", "port": 6379, "spec": {
+        "protocol": "redis", "mode": "storage", "servers": ["192.0.2.1:6379:1 away"]}}
+    assert release.attempt(values(safe=away), "--timeout=30s").returncode != 0
+    assert {pod.uid for pod in release.servers(f"{NAME}-safe") if not pod.is_ending} == before
+    assert lab.run("redis-cli", "-h", NAME, "-a", "word", "GET", "order") == "paid\n"
+    lab.kubectl("delete", "job", "--ignore-not-found", f"{NAME}-pools-check")
+    release.apply({**values(), "removedStores": ["safe"]})
+    release.wait_ended()
+
+
 def test_a_store_outlives_a_rollback_to_a_revision_without_it(release):
     lab, with_store = release.lab, values(shop={"type": "redis", "port": 6379})
     release.apply(with_store)

@@ -145,18 +145,40 @@ spare_stores() {
     echo "The values lack the store $pool. To remove it, name it in removedStores."
     return 1
   done
-  for pool in $STORES; do
+  for pool in $POOLS; do
     needs_other_pods "$pool" || continue
     twinringctl pool apply --wait --from "$pool.yml" "$pool" || return
   done
 }
 
+# The tree gets the new login at once, and the pods only one by one.
+takes_our_login() {
+  for pool in $STORES; do
+    grep -qF "$(server_password)" "$pool.yml" || continue
+    grep -o "$NAME-$pool-[0-9]*-[0-9]*\.$NAME-$pool" "$pool.yml" >copies.txt
+    while read -r copy; do
+      ask_redis "$copy" | grep -q ^-WRONGPASS || continue
+      echo "$copy has a password that the chart has not set."
+      echo "First run this in each Redis of $pool: ACL SETUSER default nopass"
+      return 1
+    done <copies.txt
+  done
+}
+
 check() {
-  validate && { [ "$ALLOW_UNSAFE_ROLL" ] || may_roll; } && spare_stores
+  validate && takes_our_login && { [ "$ALLOW_UNSAFE_ROLL" ] || may_roll; } && spare_stores
 }
 
 # A rollback that fails blocks Helm. So a store may lose its pods, and stays in the tree for them.
 back() { (spare_stores rollback) || true; }
+
+# The new proxies may lack the passwords and certificates of a pool that goes. They would refuse the
+# whole tree, and so keep the old proxies from going.
+forget_secrets() {
+  ask pool show "$1"
+  grep -qE 'password_(env|file)|"tls"|^tls:' answer.txt || return 0
+  twinringctl pool set "$1" auth= tls= sentinel_auth=
+}
 
 # ZooKeeper may still be starting.
 apply() {
@@ -167,6 +189,7 @@ apply() {
     sleep 2
   done
   for pool in $POOLS; do twinringctl pool apply --from "$pool.yml" "$pool" || failed=1; done
+  for pool in $(list_dropped_pools); do forget_secrets "$pool"; done
   return $failed
 }
 

@@ -51,7 +51,16 @@ spec:
       env: {{- include "twinring.tree.env" $ | nindent 8 }}
       readinessProbe:
         exec:
-          command: [sh, -c, 'twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379"']
+          command:
+            - sh
+            - -c
+            - |
+              twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379" && exit
+              {{- if $values.passwordSecret }}
+              {{- $.Files.Get "files/passwords.sh" | trim | nindent 14 }}
+              follow_open_spec {{ $pool }}
+              {{- end }}
+              exit 1
         periodSeconds: 3
         timeoutSeconds: 8
       lifecycle:

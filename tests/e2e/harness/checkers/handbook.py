@@ -32,7 +32,7 @@ NOT_RUN = {
         "helm install twinring deploy/helm/twinring --values values.yml --wait",
         "kubectl rollout restart statefulset/twinring-cache",
         'kubectl create secret generic shop --from-literal=password="$(openssl rand -hex 24)"',
-        "helm uninstall twinring --wait",
+        "helm uninstall twinring --wait --cascade foreground",
     ], "needs a control plane: make check-kubernetes, in test_guide.py"),
 }
 
