@@ -152,6 +152,15 @@ static enum err entry_route_error(const struct failover_entry *e)
 	return ring_lacks_lease(q->base.core, e->ring) ? ERR_FENCED : ERR_NONE;
 }
 
+/* POLL_DELAY_US holds for a poll's try, and for the reply that the old primary gave it. */
+static bool entry_is_early_poll(const struct failover_entry *e)
+{
+	const struct failover_queue *q = queue_of(e);
+	return e->base.req != NULL && e->base.req->via.is_poll &&
+	       pool_is_single(q->primary->pool->spec) &&
+	       core_now(q->base.core) < q->base.core->retry.polls_from_us;
+}
+
 static struct dest *locate(struct retry_entry *base, enum err *why_out)
 {
 	const struct failover_entry *e = entry_of(base);
@@ -168,9 +177,7 @@ static struct dest *locate(struct retry_entry *base, enum err *why_out)
 	} else if (*why_out == ERR_NONE && server->copy != NULL && server->addr.len == 0) {
 		*why_out = ERR_NO_PRIMARY;
 		base->is_over = server->copy->is_lost;
-	} else if (*why_out == ERR_NONE && base->req->via.is_poll &&
-		   pool_is_single(q->primary->pool->spec) &&
-		   core_now(q->base.core) < q->base.core->retry.polls_from_us) {
+	} else if (*why_out == ERR_NONE && entry_is_early_poll(e)) {
 		*why_out = ERR_NO_PRIMARY;
 		retry_queue_pause(&q->base);
 	}
@@ -394,6 +401,8 @@ static void tend(struct retry_queue *base)
 		const bool is_due = e->state == RETRY_HELD && e->until_us <= core_now(base->core);
 		if (entry_needs_proof(e) && (is_due || !has_server))
 			entry_expire(entry_of(e), has_server);
+		else if (entry_needs_proof(e) && entry_is_early_poll(entry_of(e)))
+			retry_queue_pause(base);
 	}
 	if (!has_server || q->primary->server->addr.len == 0 || base->is_busy ||
 	    retry_queue_is_paused(base))

@@ -3,6 +3,7 @@ whether it has that write. The write never runs twice."""
 
 import re
 import subprocess
+import time
 
 import pytest
 
@@ -153,3 +154,19 @@ def test_an_unconfirmed_reply_is_delivered_if_the_next_primary_has_the_write(
     primary.kill()
     assert c.resp_raw().startswith(b":2\r\n" if is_copied else UNCONFIRMED)
     assert int(decode(c.resp("GET", "n"))) == 1 + is_copied
+
+
+def test_a_worker_has_time_to_leave_before_it_gets_a_job_of_the_old_primary(own_plane, world, database):
+    """Celery drops all its connections when it sees that its subscription is closed."""
+    fleet, c = start(world, own_plane, database)
+    assert c.resp("RPUSH", "q", "job") == b":1\r\n"
+    primary = fleet.primary()
+    drop(peers(primary, rb"flags=S"), [primary.port])
+    c.send(command("BRPOP", "q", 0))
+    wait_for(lambda: peers(primary, rb"flags=b .*cmd=wait"), patience(10), "the WAIT")
+    fleet.proxy.pause()
+    primary.kill()
+    fleet.wait_promoted(primary)
+    began = time.monotonic()
+    fleet.proxy.resume()
+    assert b"job" in c.resp_raw() and time.monotonic() - began >= 0.25
