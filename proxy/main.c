@@ -19,6 +19,7 @@
 #include "proxy/process/dns_servers.h"
 #include "proxy/process/options.h"
 #include "proxy/process/proxy.h"
+#include "proxy/process/quick_pool.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/takeover.h"
 #include "proxy/process/where.h"
@@ -245,9 +246,10 @@ static int print_where(const struct options *o, struct config *c)
 	return 1;
 }
 
-static int run(const struct options *o)
+static int run(struct options *o)
 {
 	if (options_inform(o)) return 0;
+	if (o->servers && !quick_pool_prepare(o, stderr)) return 1;
 	if (o->test_config) return test_config(o);
 	struct config *c = load(o, o->is_dynomite ? o->warnings : NULL);
 	if (!c) return 1;

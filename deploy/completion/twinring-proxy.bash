@@ -13,6 +13,10 @@ _twinring_proxy() {
 		mapfile -t COMPREPLY < <(compgen -W '0 1 2 3 4 5 6 7 8 9 10 11' -- "$current")
 		return
 		;;
+	--protocol)
+		mapfile -t COMPREPLY < <(compgen -W 'memcached redis' -- "$current")
+		return
+		;;
 	--where)
 		for ((i = 1; i < COMP_CWORD - 1; i++)); do
 			case ${COMP_WORDS[i]} in -c | --conf-file) config=${COMP_WORDS[i + 1]} ;; esac
@@ -25,12 +29,13 @@ _twinring_proxy() {
 		return
 		;;
 	-s | --stats-port | -a | --stats-addr | -i | --stats-interval | -m | --mbuf-size | \
-		--threads | --metrics)
+		--threads | --metrics | --servers | --listen)
 		return
 		;;
 	esac
 	mapfile -t COMPREPLY < <(compgen -W '--help --version --test-conf --daemonize --describe-stats
 		--verbose --output --conf-file --stats-port --stats-addr --stats-interval --pid-file
-		--mbuf-size --threads --control --metrics --where --dump-config --secrets' -- "$current")
+		--mbuf-size --threads --control --metrics --where --dump-config --secrets
+		--servers --listen --protocol' -- "$current")
 }
 complete -F _twinring_proxy twinring-proxy

@@ -32,6 +32,10 @@ struct options {
 	char **where_keys;
 	uint32_t where_key_count;
 
+	/* In place of a file: quick_pool.h. NULL: not given. */
+	const char *servers, *listen, *protocol;
+	bool names_file; /* -c was given */
+
 	/* What the command line says here goes before the configuration file. */
 	const char *log_file;	    /* NULL: not given                          */
 	uint32_t log_level;	    /* OPTION_UNSET: not given; else 0..11      */

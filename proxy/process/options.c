@@ -9,6 +9,7 @@
 #include "common/import/load.h"
 #include "proxy/process/options_dynomite.h"
 #include "proxy/process/options_mcrouter.h"
+#include "proxy/process/quick_pool.h"
 #include "proxy/stats/dynomite_info.h"
 #include "proxy/stats/manual.h"
 
@@ -44,6 +45,12 @@ static const struct proxy_option own_rows[] = {
 	{ "output", 'o', FILE_NAME, FIELD(log_file), 0, 0, "set logging file", "stderr", "stderr" },
 	{ "conf-file", 'c', FILE_NAME, FIELD(config_file), 0, 0, "set configuration file",
 	  "conf/nutcracker.yml", "/etc/twinring/proxy.yml" },
+	{ "servers", 0, STRING, FIELD(servers), 0, 0,
+	  "serve HOST:PORT,HOST:PORT,... without a file", NULL, NULL },
+	{ "listen", 0, STRING, FIELD(listen), 0, 0, "with --servers: the address for clients", NULL,
+	  QUICK_POOL_LISTEN },
+	{ "protocol", 0, STRING, FIELD(protocol), 0, 0, "with --servers: memcached or redis", NULL,
+	  "ask the servers" },
 	{ "stats-port", 's', PORT, FIELD(stats_port), 1, 65535, "set stats monitoring port",
 	  "22222", "off" },
 	{ "stats-addr", 'a', STRING, FIELD(stats_addr), 0, 0, "set stats monitoring ip", "0.0.0.0",
@@ -189,7 +196,9 @@ static void options_usage(const struct options *o, FILE *f)
 		fputs("Usage: twinring-proxy [-hVdDt] [-c file] [-v level] [-o file] [-p file]\n"
 		      "                      [-s port] [-a addr] [-i ms] [--threads N]\n"
 		      "                      [--control path] [--metrics addr] [--dump-config]\n"
-		      "                      [--secrets] [--where pool [key...]]\n",
+		      "                      [--secrets] [--where pool [key...]]\n"
+		      "       twinring-proxy --servers host:port,... [--listen addr] [--protocol "
+		      "name]\n",
 		      f);
 	}
 	fputs("\nOptions:\n", f);
@@ -281,6 +290,7 @@ static bool options_set(struct options *o, const struct proxy_option *row, const
 			FILE *messages)
 {
 	char *field = (char *)o + row->field;
+	o->names_file |= row->field == FIELD(config_file);
 	switch (row->kind) {
 	case FLAG: *(bool *)(void *)field = true; return true;
 	case NUMBER:
@@ -322,6 +332,16 @@ static bool options_operands(struct options *o, int argc, char **argv, FILE *mes
 	return false;
 }
 
+static bool options_check_servers(const struct options *o, FILE *messages)
+{
+	const char *wrong = NULL;
+	if (o->servers && o->names_file) wrong = "give --servers or --conf-file, not both";
+	if (!o->servers && (o->listen || o->protocol))
+		wrong = "--listen and --protocol need --servers";
+	if (wrong) fprintf(messages, "%s: %s\n", options_program(o), wrong);
+	return !wrong;
+}
+
 /* getopt's own tables: every row is the long option of its index. */
 static void options_tables(const struct options *o, struct option longs[ROWS_MAX + 1],
 			   char letters[2 * ROWS_MAX + 2])
@@ -334,6 +354,10 @@ static void options_tables(const struct options *o, struct option longs[ROWS_MAX
 		if (!options_has(o, &rows[i])) continue;
 		int argument = rows[i].kind == FLAG ? no_argument : required_argument;
 		longs[n++] = (struct option){ rows[i].name, argument, NULL, 256 + i };
+		/* These abbreviations are older than the options that would make them ambiguous. */
+		if (rows[i].field == FIELD(secrets) || rows[i].field == FIELD(pid_file))
+			longs[n++] =
+			    (struct option){ rows[i].letter ? "p" : "se", argument, NULL, 256 + i };
 		if (!rows[i].letter) continue;
 		*l++ = rows[i].letter;
 		if (argument == required_argument) *l++ = ':';
@@ -367,7 +391,8 @@ bool options_parse(int argc, char **argv, struct options *out, FILE *messages)
 		if (c == '?' || c == ':' || i == count) ok = options_bad(out, c, argv, messages);
 		else ok = options_set(out, &rows[i], optarg, messages);
 	}
-	ok = ok && options_operands(out, argc, argv, messages);
+	ok = ok && options_operands(out, argc, argv, messages) &&
+	     options_check_servers(out, messages);
 	if (!ok) options_usage(out, messages);
 	return ok && (!out->is_dynomite || options_dynomite_check(out, messages));
 }
@@ -405,6 +430,9 @@ enum err options_load_config(const struct options *o, struct sources *kept,
 	if (m) mcrouter.by_name = options_mcrouter_values(o);
 	if (kept) e = config_load_sources(kept, m, config_out, issues_out);
 	else if (o->is_dynomite) e = config_load_dynomite(o->config_file, config_out, issues_out);
+	else if (o->servers)
+		e = config_parse(o->config_text, strlen(o->config_text), o->config_file, config_out,
+				 issues_out);
 	else if (!o->config_text) e = config_load(o->config_file, m, config_out, issues_out);
 	else
 		e = config_parse_mcrouter(o->config_text, strlen(o->config_text), "--config", m,

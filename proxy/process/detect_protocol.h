@@ -1,0 +1,22 @@
+/* detect_protocol.h - ask servers whether they are memcached or Redis.
+ *
+ * Threads:   main, before it serves. The call blocks for DNS, and then for two seconds at most.
+ * Ownership: nothing is kept.
+ * Errors:    a server that gives no known answer is KIND_UNKNOWN.
+ */
+#ifndef TWINRING_PROXY_PROCESS_DETECT_PROTOCOL_H
+#define TWINRING_PROXY_PROCESS_DETECT_PROTOCOL_H
+
+#include "common/model/pool/topology.h"
+
+enum server_kind { KIND_UNKNOWN, KIND_MEMCACHED, KIND_REDIS };
+
+struct detected {
+	enum server_kind kind;
+	bool wants_login;
+};
+
+/* `out` has room for each server of the pool. */
+void detect_protocol(const struct pool_spec *pool, struct detected *out);
+
+#endif

@@ -1,0 +1,152 @@
+#include "proxy/process/quick_pool.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/import/load.h"
+#include "proxy/process/detect_protocol.h"
+
+#define PROGRAM "twinring-proxy"
+#define POOL	"main"
+
+static const char *const kind_names[] = { [KIND_MEMCACHED] = "memcached", [KIND_REDIS] = "redis" };
+
+static json_t *server_list(const char *text)
+{
+	json_t *list = json_array();
+	while (*(text += strspn(text, ", \t\n")) != '\0') {
+		const size_t n = strcspn(text, ",\n");
+		size_t used = n;
+		while (text[used - 1] == ' ' || text[used - 1] == '\t') used--;
+		/* The reader of the configuration says what is wrong with the bytes. */
+		json_array_append_new(list, json_stringn_nocheck(text, used));
+		text += n;
+	}
+	return list;
+}
+
+/* What the handbook gives a new pool. The data of a Redis may exist nowhere else, so no other
+ * server answers for it, and no failure looks like a miss. */
+static json_t *pool_options(enum server_kind kind)
+{
+	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");
+	return json_pack("{s:s, s:i, s:s}", "hash", "murmur", "gutter_ms", 60000, "on_error",
+			 "miss");
+}
+
+/* The caller frees it. */
+static char *listen_address(const struct options *o)
+{
+	if (o->listen == NULL) return xstrdup(QUICK_POOL_LISTEN);
+	const bool is_port = o->listen[strspn(o->listen, "0123456789")] == '\0';
+	return xasprintf("%s%s", is_port ? "127.0.0.1:" : "", o->listen);
+}
+
+/* False: an argument is no UTF-8. */
+static bool set_text(struct options *o, enum server_kind kind)
+{
+	char *listen = listen_address(o);
+	json_t *pool = pool_options(kind);
+	json_object_set_new(pool, "protocol", json_string(kind_names[kind]));
+	json_object_set_new(pool, "servers", server_list(o->servers));
+	json_t *doc = json_pack("{s:[{s:s, s:s}], s:{s:o}}", "listeners", "listen", listen, "pool",
+				POOL, "pools", POOL, pool);
+	char *text = doc != NULL ? json_dumps(doc, 0) : NULL;
+	json_decref(o->texts);
+	o->texts = text != NULL ? json_string(text) : NULL;
+	o->config_text = json_string_value(o->texts);
+	json_decref(doc);
+	free(text);
+	free(listen);
+	return o->config_text != NULL;
+}
+
+/* NULL: the reasons are printed, without their places in a text that the user has not seen. */
+static struct config *parse(struct options *o, enum server_kind kind, FILE *messages)
+{
+	struct config *c = NULL;
+	struct config_issues issues = { 0 };
+	if (!set_text(o, kind)) {
+		fputs(PROGRAM ": --servers and --listen must be UTF-8\n", messages);
+		return NULL;
+	}
+	config_parse(o->config_text, strlen(o->config_text), o->config_file, &c, &issues);
+	for (uint32_t i = 0; i < issues.count; i++)
+		if (!issues.items[i].warning)
+			fprintf(messages, PROGRAM ": %s\n", issues.items[i].at.why);
+	config_issues_fini(&issues);
+	return c;
+}
+
+/* KIND_UNKNOWN: the reason is printed. */
+static enum server_kind ask_servers(const struct pool_spec *pool, FILE *messages)
+{
+	struct detected *found = xcalloc(pool->server_count, sizeof(*found));
+	const char *first[] = {
+		[KIND_UNKNOWN] = NULL, [KIND_MEMCACHED] = NULL, [KIND_REDIS] = NULL
+	};
+	const char *closed = NULL;
+	detect_protocol(pool, found);
+	for (uint32_t i = pool->server_count; i-- > 0;) {
+		first[found[i].kind] = pool->servers[i].ring_name;
+		if (found[i].wants_login) closed = pool->servers[i].ring_name;
+	}
+	free(found);
+	if ((first[KIND_MEMCACHED] == NULL) == (first[KIND_REDIS] == NULL)) {
+		if (first[KIND_REDIS] == NULL)
+			fputs(PROGRAM ": no server answers as memcached or Redis", messages);
+		else
+			fprintf(messages, PROGRAM ": %s is a memcached, but %s is a Redis",
+				first[KIND_MEMCACHED], first[KIND_REDIS]);
+		fputs(". Check the addresses, or give --protocol memcached or --protocol redis\n",
+		      messages);
+		return KIND_UNKNOWN;
+	}
+	if (first[KIND_UNKNOWN] != NULL)
+		fprintf(messages, PROGRAM ": warning: %s does not answer\n", first[KIND_UNKNOWN]);
+	if (closed != NULL)
+		fprintf(messages,
+			PROGRAM ": warning: %s wants a password. Save the output of --dump-config, "
+				"give the pool `auth` there, and start with -c FILE\n",
+			closed);
+	return first[KIND_REDIS] != NULL ? KIND_REDIS : KIND_MEMCACHED;
+}
+
+static enum server_kind named_kind(const char *name, FILE *messages)
+{
+	if (strcasecmp(name, "memcached") == 0) return KIND_MEMCACHED;
+	if (strcasecmp(name, "redis") == 0 || strcasecmp(name, "valkey") == 0) return KIND_REDIS;
+	fprintf(messages, PROGRAM ": --protocol must be memcached or redis, not '%s'\n", name);
+	return KIND_UNKNOWN;
+}
+
+static void tell_choice(const struct options *o, enum server_kind kind, FILE *messages)
+{
+	char *listen = listen_address(o);
+	json_t *options = pool_options(kind), *value = NULL;
+	const char *name = NULL;
+	fprintf(messages, "%s pool '" POOL "' on %s, with", kind_names[kind], listen);
+	json_object_foreach (options, name, value) {
+		if (json_is_string(value))
+			fprintf(messages, " %s=%s", name, json_string_value(value));
+		else fprintf(messages, " %s=%lld", name, (long long)json_integer_value(value));
+	}
+	fputs(". Keys that another proxy has placed need that proxy's file: -c FILE\n", messages);
+	json_decref(options);
+	free(listen);
+}
+
+bool quick_pool_prepare(struct options *o, FILE *messages)
+{
+	o->config_file = "--servers";
+	struct config *c = parse(o, KIND_MEMCACHED, messages);
+	if (c == NULL) return false;
+	const enum server_kind kind = o->protocol != NULL
+					  ? named_kind(o->protocol, messages)
+					  : ask_servers(&c->topology->pools[0], messages);
+	config_free(&c);
+	if (kind == KIND_UNKNOWN || !set_text(o, kind)) return false;
+	tell_choice(o, kind, messages);
+	return true;
+}

@@ -1,0 +1,112 @@
+"""twinring-proxy --servers: one pool, and no file."""
+
+import json
+import signal
+import socket
+import subprocess
+
+import pytest
+
+from harness import env
+from harness.clients.wire import Raw
+from harness.env import free_port, wait_for
+from harness.processes.process import Process
+
+KEYS = [b"key:%d" % i for i in range(60)]
+
+
+def run(*words):
+    return subprocess.run([env.PROXY, *words], capture_output=True, text=True, errors="replace",
+                          timeout=env.patience(30))
+
+
+def listed(servers):
+    return ",".join(server.text for server in servers)
+
+
+def pool_of(*words):
+    done = run(*words, "--dump-config")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)["pools"]["main"], done.stderr
+
+
+def serve(world, port, *words):
+    proxy = world.add(Process(world.dir, world.name("proxy"), [env.PROXY, *words]))
+    proxy.start()
+    return proxy, wait_for(lambda: world.add(Raw(("127.0.0.1", port))), 30, "the proxy")
+
+
+def test_memcached_gets_the_options_of_a_new_cache_and_the_dump_finds_its_keys(world):
+    servers, port = world.memcached(3), free_port()
+    words = ["--servers", listed(servers), "--listen", str(port)]
+    pool, said = pool_of(*words)
+    assert (pool["hash"], pool["gutter_ms"], pool["on_error"]) == ("murmur", 60000, "miss")
+    assert said == (f"memcached pool 'main' on 127.0.0.1:{port}, with hash=murmur gutter_ms=60000 "
+                    "on_error=miss. Keys that another proxy has placed need that proxy's file: "
+                    "-c FILE\n")
+    proxy, c = serve(world, port, *words)
+    assert {c.mc_set(key, key) for key in KEYS} == {b"STORED\r\n"}
+    proxy.signal(signal.SIGHUP)
+    assert [c.mc_get(key) for key in KEYS] == KEYS
+    proxy.kill()
+    (world.dir / "proxy.yml").write_text(run(*words, "--dump-config").stdout)
+    _, c = serve(world, port, "-c", world.dir / "proxy.yml")
+    assert [c.mc_get(key) for key in KEYS] == KEYS
+    servers[0].kill()
+    assert 0 < [c.mc_get(key) for key in KEYS].count(None) < len(KEYS)
+
+
+def test_a_redis_that_is_down_gives_errors_and_no_misses(world):
+    servers, port = world.redis(2), free_port()
+    pool, _ = pool_of("--servers", listed(servers))
+    assert (pool["protocol"], pool.get("gutter_ms", 0), pool["on_error"]) == ("redis", 0, "error")
+    _, c = serve(world, port, f"--servers={listed(servers)}", f"--listen=127.0.0.1:{port}")
+    assert {c.resp("SET", key, "v") for key in KEYS} == {b"+OK\r\n"}
+    servers[0].kill()
+    assert {c.resp("GET", key)[:2] for key in KEYS} >= {b"$1"}
+    assert {c.resp("GET", key)[:1] for key in KEYS} == {b"$", b"-"}
+    assert b"$-1\r\n" not in {c.resp("GET", key) for key in KEYS}
+
+
+def test_it_listens_on_loopback(world):
+    done = run("--servers", "127.0.0.1:1", "--protocol", "redis", "--dump-config")
+    assert [each["listen"] for each in json.loads(done.stdout)["listeners"]] == ["127.0.0.1:22121"]
+
+
+def test_one_server_that_answers_is_enough(world):
+    [server], [silent] = world.redis(1, options=["--requirepass", "word"]), world.memcached(1)
+    silent.pause()
+    pool, said = pool_of("--servers", f" {silent.text} , localhost:{server.port},")
+    assert pool["protocol"] == "redis" and len(pool["servers"]) == 2
+    assert f"{silent.text} does not answer" in said and "wants a password" in said
+
+
+def test_it_asks_for_the_protocol_if_the_servers_do_not_tell(world):
+    [memcached], [redis] = world.memcached(1), world.redis(1)
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        for servers, said in [
+                (f"127.0.0.1:{free_port()},127.0.0.1:{mute.getsockname()[1]}", "no server answers"),
+                (listed([redis, memcached]), f"{memcached.text} is a memcached, but {redis.text}")]:
+            done = run("--servers", servers)
+            assert done.returncode == 1 and said in done.stderr and "--protocol" in done.stderr
+            assert pool_of("--servers", servers, "--protocol=redis")[0]["protocol"] == "redis"
+
+
+@pytest.mark.parametrize("words, said", [
+    (["--servers", "cache1"], "port"), (["--servers", ""], "server"),
+    (["--servers", "127.0.0.1:1,127.0.0.1:1"], "127.0.0.1:1"), (["--servers", b"\xff:1"], "UTF-8"),
+    (["--servers", "127.0.0.1:1", "--listen", "70000"], "port"),
+    (["--servers", "127.0.0.1:1", "--protocol", "http"], "memcached or redis, not 'http'"),
+    (["--servers", "127.0.0.1:1", "-c", "proxy.yml"], "not both"),
+    (["--listen", "7000"], "need --servers")])
+def test_bad_arguments_are_named(words, said):
+    done = run(*words)
+    assert done.returncode == 1 and said in done.stderr.splitlines()[0], done.stderr
+
+
+def test_older_abbreviations_keep_their_meaning(world):
+    path = world.dir / "proxy.yml"
+    path.write_text("listeners: [{listen: '127.0.0.1:1', pool: p}]\n"
+                    "pools: {p: {protocol: redis, auth: {password: word}, servers: ['a:1']}}\n")
+    done = run("-c", path, "--du", "--se", "--p", world.dir / "pid")
+    assert done.returncode == 0 and '"word"' in done.stdout, done.stderr
