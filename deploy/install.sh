@@ -13,7 +13,7 @@ command -v apt-get >/dev/null || {
 	exit 1
 }
 deploy/install-deps.sh deb
-echo "== build: about four minutes of CPU time, shared by $(nproc) cores"
+echo "== build: about seven minutes of CPU time, shared by $(nproc) cores"
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 make deb >"$log" 2>&1 || { tail -n 40 "$log" >&2; exit 1; }
