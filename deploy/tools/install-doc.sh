@@ -24,7 +24,7 @@ layout() {
 		echo LICENSE LICENSE
 		echo deploy/debian/changelog changelog
 	fi
-	find deploy/doc deploy/samples deploy/monitoring/*/ deploy/kubernetes/*.yaml \
+	find deploy/doc deploy/samples deploy/monitoring/*/ deploy/kubernetes/*.yaml deploy/compose/compose.yaml \
 		deploy/helm/twinring/values.yaml deploy/helm/twinring/templates/redis.yaml -type f | sort |
 		sed "s,^deploy/\(.*\),& \1,; s, monitoring/, ,; s, samples/, $samples/,"
 }

@@ -1,12 +1,12 @@
 #!/bin/sh
-# fetch.sh - installs Kubernetes, etcd, CoreDNS and Helm from conda-forge into build/kubernetes.
+# fetch.sh - installs Kubernetes, etcd, CoreDNS, Helm and Compose from conda-forge into build/kubernetes.
 # Quick when nothing is missing. With KUBERNETES_PROGRAMS=FOLDER it only checks that folder.
 set -eu
 
 prefix=$(cd "$(dirname "$0")/../.." && pwd)/build/kubernetes
 folder=${KUBERNETES_PROGRAMS:-$prefix/bin}
 missing=
-for name in etcd kube-apiserver kube-controller-manager kube-scheduler coredns kubectl helm; do
+for name in etcd kube-apiserver kube-controller-manager kube-scheduler coredns kubectl helm docker-compose; do
 	[ -x "$folder/$name" ] || missing="$missing $name"
 done
 [ -n "$missing" ] || exit 0
@@ -21,4 +21,4 @@ fi
 echo "Fetching them from conda-forge. They take 800 MB." >&2
 rm -rf "$prefix"
 micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
-	kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns kubernetes-helm
+	kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns kubernetes-helm docker-compose
