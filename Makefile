@@ -422,6 +422,30 @@ check-deb: deb ## install, start, upgrade and purge the packages in a clean Debi
 check-readme: ## what the README and the handbook say, in a clean Debian; needs root and the network
 	@/usr/bin/python3 -B tests/deb/readme.py
 
+# --- one archive for any Linux: the same objects, linked statically -----------------------------------
+ARCHIVE := build/archive
+STATIC  := $(addprefix $(ARCHIVE)/,twinring-proxy twinring-agent twinringctl)
+.PHONY: archive check-archive
+archive: all $(STATIC) ## build a tarball of programs that need no library, into build/archive
+	@deploy/archive/pack.sh $(ARCHIVE) $(VERSION)
+check-archive: archive ## try it in a root that has nothing else; needs root
+	@deploy/install-deps.sh check-archive
+	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -q tests/e2e/operators/archive.py
+# Made anew when the system gets new packages, which may have fixes.
+$(ARCHIVE)/curl/libcurl.a: deploy/archive/curl.sh $(wildcard /var/lib/dpkg/status)
+	$(call say,CURL)
+	$(Q)deploy/install-deps.sh archive && deploy/archive/curl.sh $(@D)
+$(ARCHIVE)/twinring-proxy: $(B)/proxy/main.o $(PROXY)
+$(ARCHIVE)/twinring-agent: $(B)/agent/main.o $(AGENT) $(ARCHIVE)/curl/libcurl.a
+$(ARCHIVE)/twinringctl: $(CTL) $(CTL_AGENT)
+# glibc warns of each function that could load a library; start.c sees to it that none does.
+$(STATIC): $(B)/deploy/archive/start.o $(COMMON) $(wildcard /var/lib/dpkg/status)
+	$(call say,LINK)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(CFLAGS) $(subst -pie,-static-pie,$(hardening)) -pthread -Wl,--trace -o $@ $(filter %.o,$^) \
+		$(filter %.a,$^) $(ZK_LDLIBS) $(shell pkg-config --static --libs $(pkgs) 2>/dev/null) -lm -lresolv \
+		>$@.inputs 2>$@.log || { cat $@.log >&2; exit 1; }
+
 DOC_TESTS := $(addprefix $(B)/tests/unit/,common/test_config proxy/test_stats \
 	proxy/test_failure_policy agent/test_agent_config agent/test_agent_metrics)
 .PHONY: docs

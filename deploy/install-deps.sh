@@ -15,6 +15,7 @@
 #   deploy/install-deps.sh alerts      what `make check-alerts` needs: also Prometheus
 #   deploy/install-deps.sh site        what `make site` needs
 #   deploy/install-deps.sh deb         what `make deb` needs
+#   deploy/install-deps.sh archive     what `make archive` needs; check-archive: what its tests need
 #   deploy/install-deps.sh check-deb   what `make check-deb` and `make check-readme` need
 #   deploy/install-deps.sh -n [PART]   install nothing: print which of these packages are missing
 set -eu
@@ -56,13 +57,15 @@ bench) want="$build $bench" ;;
 alerts) want="$build $test $alerts" ;;
 site) want="$build mkdocs" ;;
 deb) want="$build $deb" ;;
+archive) want="$build cmake dpkg-dev" ;;
+check-archive) want="$build $test dnsmasq-base" ;;
 check-deb) want="$build $check_deb" ;;
 check) want="$build $test" ;;
 long) want="$build $test $long" ;;
 lint) want="$build $unit libhiredis-dev $lint" ;;
 ci) want="$build $test $lint" ;;
 all) want="$build $test $long $lint" ;;
-*) echo "usage: $0 [-n] [build|demo|unit|check|long|lint|ci|bench|alerts|site|deb|check-deb|all]" >&2; exit 2 ;;
+*) echo "usage: $0 [-n] [build|demo|unit|check|long|lint|ci|bench|alerts|site|deb|archive|check-archive|check-deb|all]" >&2; exit 2 ;;
 esac
 
 # Elsewhere the user installs them, and the build says what is still missing.

@@ -1,5 +1,5 @@
-# A tag such as v0.5.0 publishes the Debian packages, the image and the Helm chart, under the name of
-# this repository. Only the last job may write, so a build that fails publishes nothing.
+# A tag such as v0.5.0 publishes the archives, the Debian packages, the image and the Helm chart,
+# under the name of this repository. Only the last job may write, so a failed build publishes nothing.
 name: Release
 
 on:
@@ -39,6 +39,13 @@ jobs:
           docker cp "$(docker create packages):/src/build/deb" build/deb
           cp build/deb/*_"$ARCH".deb build/out/files
           if [ "$ARCH" = amd64 ]; then cp build/deb/*_all.deb build/out/files; fi
+      - name: Build the archive, and start it on a system without glibc
+        run: |
+          docker build -f deploy/container/Dockerfile --target archive -t archive .
+          name="twinring-${GITHUB_REF_NAME#v}-linux-$ARCH"
+          docker cp "$(docker create archive):/src/build/archive/$name.tar.gz" build/out/files
+          tar -C build -xzf "build/out/files/$name.tar.gz"
+          docker run --rm -v "$PWD/build/$name:/opt/twinring:ro" alpine /opt/twinring/bin/twinringctl --version
       - name: Build the image
         run: |
           docker build -f deploy/container/Dockerfile -t "twinring:$ARCH" \

@@ -9,6 +9,10 @@ RUN deploy/install-deps.sh deb
 COPY . .
 RUN make deb
 
+# Only for a release, with --target archive.
+FROM build AS archive
+RUN make -j"$(nproc)" archive
+
 FROM debian:bookworm-slim
 # The number is for Kubernetes' runAsNonRoot, which does not take a name.
 RUN useradd --system --user-group --uid 800 --home-dir /run/twinring --no-create-home \
