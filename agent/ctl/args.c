@@ -200,13 +200,23 @@ static enum ctl_exit parse_word(struct parse *p)
 	return CTL_OK;
 }
 
+static bool lacks_required_option(const struct args *a)
+{
+	char word[32];
+	const char *usage = a->command->operands;
+	if (strncmp(usage, "--", 2) != 0) return false;
+	snprintf(word, sizeof(word), "%.*s", (int)strcspn(usage + 2, " "), usage + 2);
+	return args_option(a, word) == NULL;
+}
+
 static enum ctl_exit parse_check(const struct parse *p)
 {
 	const struct ctl_command *command = p->a->command;
 	if (command == NULL && p->first[0] != '\0')
 		ctl_say("the command '%s' needs a second word: see twinringctl --help", p->first);
 	else if (command == NULL) ctl_say("no command given: see twinringctl --help");
-	else if (p->a->count < command->least || p->a->count > command->most)
+	else if (p->a->count < command->least || p->a->count > command->most ||
+		 lacks_required_option(p->a))
 		ctl_say("usage: twinringctl %s %s", command->name, command->operands);
 	else if (p->c->dry_run && !command->writes)
 		ctl_say("%s changes nothing: --dry-run cannot be used with it", command->name);

@@ -114,12 +114,26 @@ static const char *meaning(const struct ctl_command *const commands[], const cha
 	return found != NULL ? found : nearest(commands, group, verb);
 }
 
+/* The visible command whose second word is `verb`. NULL: there is none, or there are several. */
+static const char *only_one_with_verb(const struct ctl_command *const commands[], const char *verb)
+{
+	const char *found = NULL;
+	for (unsigned i = 0; commands[i] != NULL; i++) {
+		const char *blank = strchr(commands[i]->name, ' ');
+		if (commands[i]->hidden || blank == NULL || strcmp(blank + 1, verb) != 0) continue;
+		if (found != NULL) return NULL;
+		found = commands[i]->name;
+	}
+	return found;
+}
+
 static const char *guess(const struct ctl_command *const commands[], const char *first,
 			 const char *second)
 {
 	const char *found = meaning(commands, first, *second != '\0' ? second : "list");
 	if (found != NULL || command_is_group(commands, first)) return found;
 	found = meaning(commands, second, first);
+	if (found == NULL) found = only_one_with_verb(commands, first);
 	return found != NULL ? found : nearest(commands, NULL, first);
 }
 

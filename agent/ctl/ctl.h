@@ -58,6 +58,7 @@ struct args {
 /* What the shell offers for an operand. */
 enum operand { OPERAND_NONE, OPERAND_POOL, OPERAND_FILE };
 
+/* An option with which `operands` begins, as in "--from FILE NAME", is required. */
 struct ctl_command {
 	const char *name;		  /* "pool add": one word or two             */
 	const char *operands;		  /* "NAME [KEY=VALUE]...", for people       */

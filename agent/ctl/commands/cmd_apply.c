@@ -82,10 +82,6 @@ static enum ctl_exit apply_run(struct ctl *c, const struct args *a)
 {
 	const char *pool = a->operands[0];
 	struct pool_view now = { 0 };
-	if (args_option(a, "from") == NULL) {
-		ctl_say("usage: twinringctl pool apply --from FILE NAME");
-		return CTL_USAGE;
-	}
 	if (!view_name_ok(pool)) return CTL_REFUSED;
 	const enum ctl_exit e = ctl_open(c);
 	if (e != CTL_OK) return e;
@@ -105,7 +101,7 @@ static const struct ctl_option apply_options[] = {
 
 const struct ctl_command cmd_pool_apply = {
 	.name = "pool apply",
-	.operands = "NAME",
+	.operands = "--from FILE NAME",
 	.help = "make a pool from a file, or change it to match the file",
 	.more = "For Helm, Ansible and the like: run it as often as you want. The spec becomes\n"
 		"what pool add makes of the file. Pins stay, unless the file names or removes\n"

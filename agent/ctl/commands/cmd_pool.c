@@ -102,7 +102,8 @@ static enum ctl_exit wanted_read(struct wanted *w)
 	const char *path = args_option(w->args, "from");
 	if (path != NULL) return text_read(path, &w->file);
 	if (w->args->count > 1) return CTL_OK;
-	ctl_say("usage: twinringctl %s %s", w->args->command->name, w->args->command->operands);
+	const char *name = w->args->command->name;
+	ctl_say("usage: twinringctl %s NAME KEY=VALUE..., or %s --from FILE NAME", name, name);
 	return CTL_USAGE;
 }
 

@@ -70,7 +70,7 @@ COMMANDS = [line[2:].split("  ")[0].strip()
 
 
 def words_of(command):
-    return [w for w in command.split() if w.islower() and "[" not in w and ":" not in w]
+    return [w for w in command.split() if w.islower() and not set(w) & set("[:") and w[0] != "-"]
 
 
 @pytest.mark.parametrize("command", COMMANDS)
