@@ -11,14 +11,8 @@
 
 #define KEY(name) " " REDIS_TEST_PREFIX name
 
-enum trial_place { IN_SCRIPT, ALONE };
-
 /* Rows run in this order, and may use what earlier rows have written. */
-static const struct row {
-	const char *command, *arguments;
-	enum redis_need need;
-	enum trial_place place;
-} rows[] = {
+static const struct needed_command rows[] = {
 	{ "UNLINK", KEY("none"), NEED_ALWAYS, IN_SCRIPT }, /* first: write_even_if_full.lua */
 	{ "SCAN", " 0 COUNT 1", NEED_ALWAYS, IN_SCRIPT },
 	{ "DBSIZE", "", NEED_ALWAYS, IN_SCRIPT },
@@ -84,6 +78,11 @@ static const struct row {
 
 enum { ROWS = sizeof(rows) / sizeof(rows[0]) };
 
+const struct needed_command *redis_needed_command(size_t index)
+{
+	return index < ROWS ? &rows[index] : NULL;
+}
+
 const char *redis_need_type(enum redis_need need)
 {
 	static const char *const types[NEED_MAX] = { [NEED_STRINGS] = "string",
@@ -133,7 +132,7 @@ static void trial_on_alone(void *ctx, const struct server_answer *a)
 	struct redis_trial *t = ctx;
 	if (a->why) return;
 	while (rows[t->next].place != ALONE) t->next++;
-	const struct row *r = &rows[t->next++];
+	const struct needed_command *r = &rows[t->next++];
 	t->met_busy_server |= redis_must_ask_again(a->bytes);
 	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, r->need, r->command, a->bytes);
 }

@@ -36,6 +36,18 @@ enum redis_need {
 	NEED_MAX
 };
 
+enum trial_place { IN_SCRIPT, ALONE };
+
+struct needed_command {
+	const char *command;
+	const char *arguments; /* each has a blank in front */
+	enum redis_need need;
+	enum trial_place place;
+};
+
+/* The commands of the trial, counted from 0. NULL: there are no more. */
+const struct needed_command *redis_needed_command(size_t index);
+
 /* What one server has refused. */
 struct redis_lacks {
 	char commands[NEED_MAX][200]; /* "XADD, XDEL"; "": none         */

@@ -93,11 +93,11 @@ static enum err ketama_take(const struct args *a, const char *path, struct slice
 	return e;
 }
 
-enum ctl_exit config_take(const struct args *a, const char *path, struct slice text,
-			  struct config **config_out)
+enum ctl_exit config_take_quietly(const struct args *a, const char *path, struct slice text,
+				  struct config **config_out, struct config_issues *issues_out)
 {
 	struct mcrouter_options o;
-	struct config_issues issues;
+	*issues_out = (struct config_issues){ 0 };
 	const char *given;
 	const enum file_form form = form_of(text);
 	if (!mcrouter_options_read(a, &o, &given)) return CTL_USAGE;
@@ -105,13 +105,21 @@ enum ctl_exit config_take(const struct args *a, const char *path, struct slice t
 		ctl_say("%s is only for mcrouter's file, and %s is none", given, path);
 		return CTL_USAGE;
 	}
-	enum err e = form == FORM_KETAMA ? ketama_take(a, path, text, config_out, &issues)
+	enum err e = form == FORM_KETAMA ? ketama_take(a, path, text, config_out, issues_out)
 					 : config_parse_mcrouter(text.p, text.n, path,
 								 form == FORM_MCROUTER ? &o : NULL,
-								 config_out, &issues);
+								 config_out, issues_out);
+	return e == ERR_NONE ? CTL_OK : CTL_REFUSED;
+}
+
+enum ctl_exit config_take(const struct args *a, const char *path, struct slice text,
+			  struct config **config_out)
+{
+	struct config_issues issues;
+	const enum ctl_exit e = config_take_quietly(a, path, text, config_out, &issues);
 	out_issues(&issues);
 	config_issues_fini(&issues);
-	return e == ERR_NONE ? CTL_OK : CTL_REFUSED;
+	return e;
 }
 
 const char *prefix_of(const struct args *a)

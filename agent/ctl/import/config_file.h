@@ -56,6 +56,9 @@ char *name_of_file(const char *path);
 /* Prints every problem. */
 enum ctl_exit config_take(const struct args *a, const char *path, struct slice text,
 			  struct config **config_out);
+/* Prints only wrong options. The caller frees the file's problems in *issues_out. */
+enum ctl_exit config_take_quietly(const struct args *a, const char *path, struct slice text,
+				  struct config **config_out, struct config_issues *issues_out);
 const char *prefix_of(const struct args *a);
 /* The file's routes, by the names that they have in the tree. NULL: --name is wrong. */
 json_t *config_routes(const struct args *a, const struct config *config);

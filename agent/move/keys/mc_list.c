@@ -158,14 +158,12 @@ static void stats_on_line(struct key_server *n, struct slice line)
 		    mc_version_has_meta((struct slice){ line.p + version.n, line.n - version.n });
 }
 
-/* A connection that gets a list of keys is in the same state as one that watches the log. */
 static void conns_on_line(void *ctx, const struct server_answer *a)
 {
-	static const char state[] = ":state conn_watch";
 	struct key_server *n = ctx;
 	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
 	if (a->more) {
-		n->mc.lister_count += memmem(a->bytes.p, a->bytes.n, state, strlen(state)) != NULL;
+		n->mc.lister_count += metadump_is_lister_or_watcher(a->bytes);
 	} else if (n->mc.lister_count > 0) {
 		mover_error(n->node, "it is listing its keys for another client");
 		mover_node_restart(n);

@@ -28,6 +28,14 @@ static inline bool metadump_is_item(struct slice line)
 	return slice_begins(line, SLICE("key="));
 }
 
+/* True if this line of `stats conns` is about a client that gets a list of keys, or watches the
+ * log. Both are in the same state; `log_watchers` of `stats` counts the second kind. */
+static inline bool metadump_is_lister_or_watcher(struct slice line)
+{
+	const struct slice state = SLICE(":state conn_watch");
+	return memmem(line.p, line.n, state.p, state.n) != NULL;
+}
+
 bool metadump_read(struct slice line, struct metadump_item *out);
 
 enum metadump_end {
