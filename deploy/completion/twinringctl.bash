@@ -49,6 +49,7 @@ declare -A _twinringctl_commands=(
 	[transition discard]='pool --dry-run'
 	[init]='none --dry-run'
 	[secure]='none --force --all --dry-run'
+	[doctor]='file --sample --keys --store-port --route-prefix --send-invalid-route-to-default --config-params --server-timeout --within-cluster-timeout-ms --cross-cluster-timeout-ms --cross-region-timeout-ms --timeouts-until-tko --probe-timeout-initial --probe-timeout-max --disable-tko-tracking --disable-miss-on-get-errors --enable-flush-cmd --asynclog-disable --delete-policy --allow-only-gets --big-value-split-threshold --big-value-batch-size --ssl-verify-peers --pem-cert-path --pem-key-path --pem-ca-path'
 	[import]='file --update --lose-keys --store-port --own-host --prefix --name --route-prefix --send-invalid-route-to-default --config-params --server-timeout --within-cluster-timeout-ms --cross-cluster-timeout-ms --cross-region-timeout-ms --timeouts-until-tko --probe-timeout-initial --probe-timeout-max --disable-tko-tracking --disable-miss-on-get-errors --enable-flush-cmd --asynclog-disable --delete-policy --allow-only-gets --big-value-split-threshold --big-value-batch-size --ssl-verify-peers --pem-cert-path --pem-key-path --pem-ca-path --dry-run'
 	[export]='pool --format --port'
 	[agent deregister]='none --dry-run'

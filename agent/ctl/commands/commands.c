@@ -48,6 +48,7 @@ const struct ctl_command *const commands[] = {
 	&cmd_transition_discard,
 	&cmd_init,
 	&cmd_secure,
+	&cmd_doctor,
 	&cmd_import,
 	&cmd_export,
 	&cmd_agent_deregister,

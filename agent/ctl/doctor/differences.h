@@ -1,0 +1,18 @@
+/* differences.h - the settings of a pool that act differently in Twinring than in the old proxy.
+ *
+ * The readers of mcrouter's and Dynomite's files warn of settings that have no effect. This file
+ * has what no reader warns of.
+ *
+ * Threads:   one.
+ * Ownership: the result is a new reference.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_CTL_DOCTOR_DIFFERENCES_H
+#define TWINRING_AGENT_CTL_DOCTOR_DIFFERENCES_H
+
+#include "common/model/config.h"
+
+/* A list of {setting, text}. */
+json_t *differences_of(const struct config *config, const struct pool_spec *pool);
+
+#endif

@@ -1,0 +1,17 @@
+/* memcached_sample.h - asks a memcached for its settings and the first keys of its list.
+ *
+ * It sends only `stats` and `lru_crawler metadump`. Neither reads a value or touches the LRU.
+ *
+ * Threads:   one.
+ * Ownership: the visit must last until its connection is freed.
+ * Errors:    go into the visit's sample.
+ */
+#ifndef TWINRING_AGENT_CTL_DOCTOR_MEMCACHED_SAMPLE_H
+#define TWINRING_AGENT_CTL_DOCTOR_MEMCACHED_SAMPLE_H
+
+#include "agent/ctl/doctor/visit.h"
+
+/* Ask the first question. The last answer changes v->state. */
+void memcached_sample_ask(struct sample_visit *v);
+
+#endif

@@ -1,0 +1,80 @@
+#include "agent/ctl/doctor/placement.h"
+
+#include <stdlib.h>
+
+#include "agent/ctl/doctor/leftovers.h"
+#include "agent/ctl/doctor/other_ring.h"
+#include "common/base/memory.h"
+
+enum { KEYS_LEAST = 50, STRAYS_PERCENT = 5, MISPLACED_PERCENT = 20 };
+
+static bool is_not_of_other_pool(const struct found_key *k)
+{
+	return k->class != KEY_OF_OTHER_POOL;
+}
+
+/* twemproxy sends SELECT before AUTH. The server refuses it, and all keys go to database 0. */
+static bool has_keys_in_db0(const struct checkup *c, const struct checked_pool *pool)
+{
+	const struct pool_spec *spec = pool->spec;
+	uint64_t in_db0 = 0, in_own = 0;
+	if (c->config->syntax != CONFIG_NUTCRACKER || spec->redis_db == 0 ||
+	    spec->auth_password == NULL)
+		return false;
+	for (uint32_t i = 0; i < spec->server_count; i++) {
+		in_db0 += pool->samples[i]->keys_in_db0;
+		in_own += pool->samples[i]->key_count;
+	}
+	return in_db0 > 0 && in_own == 0;
+}
+
+/* Returns true if the file's ring fits. */
+static bool explain_keys(struct placement *p)
+{
+	struct found_keys own = found_keys_select(&p->keys, is_not_of_other_pool);
+	const bool fits = found_keys_fit(&own, p->keys.pool->ring);
+	found_keys_fini(&own);
+	if (p->keys.pool->spec->server_count > 1) {
+		p->other_ring = other_ring_find(&p->keys);
+		if (p->other_ring == NULL) leftovers_mark(&p->keys, fits, p->was_out);
+	}
+	for (size_t i = 0; i < p->keys.count; i++) p->counts[p->keys.items[i].class]++;
+	return fits;
+}
+
+static enum pool_verdict judge_keys(struct placement *p)
+{
+	const bool fits = explain_keys(p);
+	const size_t count = p->keys.count, unexplained = p->counts[KEY_UNEXPLAINED];
+	const bool has_choice = p->keys.pool->spec->server_count > 1 || unexplained > 0;
+	if (p->other_ring != NULL) return POOL_OTHER_RING;
+	if (count == 0) return POOL_EMPTY;
+	if (count < KEYS_LEAST && has_choice) return POOL_TOO_FEW;
+	if (!fits && unexplained * 100 >= count * MISPLACED_PERCENT) return POOL_MISPLACED;
+	if (unexplained * 100 >= count * STRAYS_PERCENT) return POOL_STRAYS;
+	return p->counts[KEY_LEFTOVER] > 0 ? POOL_LEFTOVERS : POOL_IN_PLACE;
+}
+
+void placement_judge(const struct checkup *c, const struct checked_pool *pool,
+		     struct placement *out)
+{
+	const struct pool_spec *spec = pool->spec;
+	*out = (struct placement){ .verdict = spec->server_count > 0 ? POOL_NO_RING : POOL_EMPTY,
+				   .was_out = xcalloc(spec->server_count + 1, sizeof(bool)) };
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		out->failed_count += sample_has_failed(pool->samples[i]);
+	if (pool->ring != NULL && !pool_is_cluster(spec) && spec->distribution != RING_RANDOM) {
+		found_keys_init(&out->keys, c, pool);
+		out->verdict = judge_keys(out);
+	}
+	if (has_keys_in_db0(c, pool)) out->verdict = POOL_OTHER_DATABASE;
+	if ((out->failed_count > 0 || pool->why != NULL) && out->verdict < POOL_NOT_SAMPLED)
+		out->verdict = POOL_NOT_SAMPLED;
+}
+
+void placement_fini(struct placement *p)
+{
+	found_keys_fini(&p->keys);
+	free(p->was_out);
+	json_decref(p->other_ring);
+}

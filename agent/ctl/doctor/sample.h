@@ -1,0 +1,59 @@
+/* sample.h - what one server has told about itself, and some of its keys.
+ *
+ * Threads:   one.
+ * Ownership: a sample borrows the texts of `peer`, and owns all else until sample_fini().
+ * Errors:    a server that could not be sampled has the reason in `why`.
+ */
+#ifndef TWINRING_AGENT_CTL_DOCTOR_SAMPLE_H
+#define TWINRING_AGENT_CTL_DOCTOR_SAMPLE_H
+
+#include "common/client/server_conn.h"
+
+enum { SAMPLE_WHY_MAX = 240 };
+
+struct server_sample {
+	struct server_peer peer;
+	uint32_t wanted_count; /* of keys; 0: do not list any */
+	bool is_cluster_seed;
+
+	bool answers;
+	char why[SAMPLE_WHY_MAX];    /* empty: the server was sampled */
+	char version[64];	     /* "Redis 7.0.15"; empty: not known */
+	char identity[NET_NAME_MAX]; /* equal for two names of one server; empty: not known */
+	json_t *limits;		     /* list of {feature, why}: what the server rules out */
+	bool knows_rights;	     /* Redis has answered ACL DRYRUN */
+	bool knows_total, knows_memory;
+	uint64_t total_keys, memory_bytes; /* of the pool's database */
+	uint64_t keys_in_db0;
+
+	struct scratch names; /* the keys, one behind the other */
+	uint32_t *ends;	      /* [key_count]: where each key ends in `names` */
+	uint32_t key_count;
+	uint32_t own_count; /* Twinring's own keys, which are not among those */
+};
+
+/* Keep a key that the server has listed, unless the sample is full. */
+void sample_add_key(struct server_sample *s, struct slice key);
+bool sample_is_full(const struct server_sample *s);
+struct slice sample_key(const struct server_sample *s, uint32_t index);
+
+/* The first reason stays. Both functions make the text printable: it may quote the server. */
+void sample_fail(struct server_sample *s, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void sample_rule_out(struct server_sample *s, const char *feature, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void sample_set_version(struct server_sample *s, const char *program, struct slice number);
+/* True if the version is known, and is lower than MAJOR.MINOR. */
+bool sample_is_older(const struct server_sample *s, unsigned major, unsigned minor);
+
+static inline bool sample_has_failed(const struct server_sample *s)
+{
+	return s->why[0] != '\0';
+}
+
+/* True if both are the same database of the same server. */
+bool sample_is_same_store(const struct server_sample *a, const struct server_sample *b);
+
+void sample_fini(struct server_sample *s);
+
+#endif

@@ -1,0 +1,61 @@
+"""The next command that `twinringctl doctor` advises."""
+
+import json
+import os
+import signal
+
+from harness.checkers.advice import Operator, enters
+from harness.clients.wire import Raw
+from harness.env import wait_for
+from harness.pools.doctored import KEYS, fill, pool_of, store, write_file
+from harness.processes.servers import nutcracker_yaml
+
+
+class Started:
+    """A process that the operator's shell has left in the background."""
+
+    def __init__(self, pid):
+        self.pid = pid
+
+    def stop(self):
+        os.kill(self.pid, signal.SIGKILL)
+
+
+@enters("CHECK_AGAIN", "SWITCH_PROXY")
+def test_a_file_is_corrected_and_then_serves(world):
+    operator = Operator(world, f"file:{world.dir / 'no tree'}")
+    pool = fill(world, pool_of("memcached", world.memcached(3), hash="murmur"))
+    path = write_file(world, p={**pool, "hash": "md5"})
+    said = operator.ctl("doctor", path, "--sample", 300, expect=1)
+    path.write_text(nutcracker_yaml({"p": pool}))
+    said = operator.follow("CHECK_AGAIN", said)
+    assert "900 of 900" in said
+    pid = operator.follow("SWITCH_PROXY", said, around="{} >/dev/null 2>&1 & echo $!")
+    world.add(Started(int(pid)))
+    port = int(pool["listen"].split(":")[1])
+    with wait_for(lambda: Raw(("127.0.0.1", port)), 30, "the proxy") as c:
+        assert {c.mc_get(key) for key in KEYS} == {b"x"}
+
+
+@enters("SEE_STRAY_KEYS")
+def test_keys_of_another_client(world):
+    operator = Operator(world, f"file:{world.dir / 'no tree'}")
+    servers = world.memcached(5)
+    path = write_file(world, p=fill(world, pool_of("memcached", servers)))
+    with servers[0].raw() as c:
+        store(c, "memcached", [b"direct:" + key for key in KEYS[:300]])
+    said = operator.ctl("doctor", path)
+    assert said.startswith("WARNING: ") and "direct:" not in said
+    assert operator.follow("SEE_STRAY_KEYS", said).count('"direct:user:') == 10
+
+
+@enters("TRY_IMPORT")
+def test_mcrouters_options_are_repeated(world):
+    operator = Operator(world, f"file:{world.dir / 'tree'}")
+    operator.ctl("init")
+    (server,) = world.memcached(1)
+    path = world.dir / "my config.json"
+    path.write_text(json.dumps({"pools": {"a": {"servers": [server.text]}},
+                                "route": "PoolRoute|a"}))
+    said = operator.ctl("doctor", path, "--server-timeout", 77, "--sample", 5)
+    assert "timeout_ms: 77" in operator.follow("TRY_IMPORT", said)
