@@ -156,7 +156,7 @@ def test_an_unconfirmed_reply_is_delivered_if_the_next_primary_has_the_write(
     assert int(decode(c.resp("GET", "n"))) == 1 + is_copied
 
 
-def test_a_worker_has_time_to_leave_before_it_gets_a_job_of_the_old_primary(own_plane, world, database):
+def test_a_worker_has_time_to_leave_before_it_gets_its_job(own_plane, world, database):
     """Celery drops all its connections when it sees that its subscription is closed."""
     fleet, c = start(world, own_plane, database)
     assert c.resp("RPUSH", "q", "job") == b":1\r\n"
