@@ -457,6 +457,8 @@ docs: all $(DOC_TESTS) ## write all pages that are made from tables of the code
 	@deploy/tools/sample.py
 	@deploy/tools/redis_commands.py >deploy/doc/reference/redis-commands.md
 	@deploy/tools/own_names.py >deploy/doc/reference/own-keys.md
+	@deploy/tools/alerts_page.py >deploy/doc/reference/alerts.md
+	@deploy/tools/server_commands.py
 	@deploy/tools/grafana.py
 	@cp deploy/monitoring/grafana/*.json deploy/monitoring/prometheus/alerts.yml deploy/helm/twinring/files/monitoring
 	@$(B)/twinringctl completion bash >deploy/completion/twinringctl.bash

@@ -44,6 +44,9 @@ deploy/tools/redis_commands.py | cmp -s - deploy/doc/reference/redis-commands.md
 	complain "deploy/doc/reference/redis-commands.md is old: make docs"
 deploy/tools/own_names.py | cmp -s - deploy/doc/reference/own-keys.md ||
 	complain "deploy/doc/reference/own-keys.md is old: make docs"
+deploy/tools/alerts_page.py | cmp -s - deploy/doc/reference/alerts.md ||
+	complain "deploy/doc/reference/alerts.md is old: make docs"
+deploy/tools/server_commands.py --check || status=1
 missing=$(cat deploy/doc/reference/proxy-options.md deploy/doc/reference/pool-options.md |
 	sed -n '/^## proxy/,/^## server$/p' | tr '\140' ' ' |
 	sed -n 's/^|  \([a-z_]*\)  |.*/\1/p' | while read -r name; do
@@ -64,12 +67,6 @@ version=$("$BUILD/twinring-proxy" --version | grep -oE '[0-9][0-9.]*[0-9]' | hea
 # Metrics.
 missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/stats/metrics.def | while read -r name; do
 	grep -q "^| .\(worker_\)\?$name. |" deploy/doc/reference/metrics.md || echo "deploy/doc/reference/metrics.md: no $name"
-done)
-[ -z "$missing" ] || complain "$missing"
-
-# Every alert has its section in the manual.
-missing=$(sed -n 's/.*- alert: //p' deploy/monitoring/prometheus/alerts.yml | while read -r name; do
-	grep -qx "## $name" deploy/doc/reference/alerts.md || echo "deploy/doc/reference/alerts.md: no $name"
 done)
 [ -z "$missing" ] || complain "$missing"
 

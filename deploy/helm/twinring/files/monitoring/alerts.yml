@@ -2,10 +2,14 @@
 #
 # Each summary says what is wrong, and which command helps. Severity: critical means that requests
 # fail, or that nothing would help them if a server failed now.
+#
+# `make docs` builds the manual's page doc/reference/alerts.md from the comments that begin with "#>".
 groups:
   - name: twinring-proxy
     rules:
       - alert: TwinringDown
+        #> Prometheus cannot reach a proxy or agent. Start it, or [deregister a host that is
+        #> gone](hosts.md#a-host-that-is-gone) and remove it from Prometheus.
         expr: up{job=~"twinring-(proxy|agent)"} == 0
         for: 1m
         labels: {severity: critical}
@@ -15,6 +19,8 @@ groups:
             On that host: systemctl status {{ $labels.job }}
 
       - alert: TwinringProxyNotReady
+        #> A proxy has no pools, usually because it is [waiting for its
+        #> agent](troubleshooting.md#the-agent-does-not-find-a-proxy).
         expr: twinring_ready == 0 and twinring_draining == 0
         for: 1m
         labels: {severity: critical}
@@ -24,6 +30,8 @@ groups:
             On that host: journalctl -u twinring-proxy -u twinring-agent
 
       - alert: TwinringConfigRefused
+        #> A proxy rejected its new configuration, and could not restart with it. `twinring-proxy -t
+        #> -c FILE` prints the error.
         expr: twinring_config_last_reload_successful == 0
         for: 1m
         labels: {severity: warning}
@@ -34,6 +42,8 @@ groups:
 
       # Both programs try again, so the gauges go back to 0 when the disk has room.
       - alert: TwinringCannotSave
+        #> A proxy or agent cannot write its files, so it would need ZooKeeper after a restart. Free
+        #> disk space; the program retries automatically.
         expr: |
           twinring_topology_unsaved == 1
             or twinring_agent_cache_failed == 1
@@ -49,6 +59,8 @@ groups:
 
       # certbot and cert-manager renew a certificate of 90 days when 30 are left.
       - alert: TwinringCertificateExpires
+        #> The certificate in the label `file` expires within 14 days, or has expired: [renew
+        #> it](tls.md#renew-a-certificate). For short-lived certificates, lower that threshold.
         expr: |
           (twinring_tls_certificate_expiry_timestamp_seconds
             or twinring_agent_tls_certificate_expiry_timestamp_seconds) < time() + 14 * 86400
@@ -61,6 +73,9 @@ groups:
             it is not used: journalctl -u twinring-proxy -u twinring-agent
 
       - alert: TwinringDeletesLost
+        #> A proxy ran out of memory or disk for the deletes that a server has missed. With [a
+        #> gutter](failures.md#the-gutter) and an agent, that server is flushed automatically.
+        #> Otherwise flush it yourself.
         expr: increase(twinring_pool_lost_deletes_total[5m]) > 0
         for: 2m
         labels: {severity: warning}
@@ -72,6 +87,8 @@ groups:
 
       # Older proxies count only the errors that they make themselves, as kind="forward".
       - alert: TwinringRequestsFail
+        #> More than 1 % of a pool's requests fail, excluding client errors. [Look up the
+        #> error](troubleshooting.md#clients-get-errors).
         expr: |
           sum by (pool) (rate(twinring_pool_failed_requests_total[5m])
                          or ignoring (kind) rate(twinring_client_errors_total{kind="forward"}[5m]))
@@ -85,6 +102,8 @@ groups:
 
       # Refusals have names in capitals.
       - alert: TwinringServerRefuses
+        #> A server answers with [an error such as `-READONLY` or
+        #> `-OOM`](troubleshooting.md#status-says-degraded).
         expr: max by (pool, server, error) (twinring_server_fault{error=~"[A-Z]+"}) == 1
         for: 1m
         labels: {severity: critical}
@@ -97,6 +116,8 @@ groups:
       # server that only proxies cannot reach, or one more than may be ejected. No key depends on a
       # server that is about to join, nor on a replica, which is called NAME@ADDRESS.
       - alert: TwinringServerDown
+        #> Most proxies cannot reach a server that has no replicas or gutter, and is not ejected.
+        #> Check the network, then start or [replace it](recovery.md).
         expr: |
           avg by (pool, server) (twinring_server_up{server!~".+@.+:[0-9]+"}) < 0.5
             unless on (pool, server) twinring_server_copy
@@ -113,6 +134,9 @@ groups:
       # Agents eject a silent server after gutter_ms, by default before this alert fires. So it means
       # proxies without agents, or hosts that alone cannot reach the server.
       - alert: TwinringKeysAtGutter
+        #> Other servers are [standing in for an unreachable one](failures.md#the-gutter). If only
+        #> some hosts are affected, check their network: clients can read stale values. Otherwise
+        #> start or [replace it](recovery.md). Do not stop a proxy that has pending deletes.
         expr: count by (pool, server) (twinring_server_away > 0)
         for: 2m
         labels: {severity: warning}
@@ -126,6 +150,8 @@ groups:
 
       # Each proxy compares a server with the others of its pool.
       - alert: TwinringServerSlow
+        #> A server is [much slower than the others](status.md#slow-servers). If only some hosts are
+        #> affected, check their network. Otherwise run `twinringctl slow POOL`.
         expr: max by (pool, server) (twinring_server_slow) == 1
         for: 2m
         labels: {severity: warning}
@@ -136,6 +162,8 @@ groups:
 
       # Each proxy compares its hits with those of the minutes before. Busy proxies count more.
       - alert: TwinringHitsCollapsed
+        #> A pool's [hit rate has collapsed](status.md#restarts-and-hits), so watch your database.
+        #> Look for a restart, ejection or flush, or a release that uses other keys.
         expr: |
           sum by (pool) (twinring_pool_hits_collapsed * rate(twinring_pool_reads_total[5m]))
             / sum by (pool) (rate(twinring_pool_reads_total[5m])) > 0.5
@@ -151,6 +179,8 @@ groups:
   - name: twinring-agent
     rules:
       - alert: TwinringNoCoordinator
+        #> No agent is elected, so ejections, promotions and ring changes have stopped. Check
+        #> ZooKeeper, and that some agent does not have `coordinator: false`.
         expr: sum(twinring_agent_coordinator) == 0
         for: 2m
         labels: {severity: critical}
@@ -160,6 +190,8 @@ groups:
             Does ZooKeeper answer? echo srvr | nc ZOOKEEPER 2181
 
       - alert: TwinringNoNanny
+        #> No agent [probes the servers](failures.md#nannies-eject-a-server), so none is ejected.
+        #> All agents have `nanny: false`, or an older agent prevents the choice.
         expr: sum(twinring_agent_nanny) == 0
         for: 5m
         labels: {severity: warning}
@@ -168,6 +200,8 @@ groups:
             No agent is a nanny: failing servers are not ejected. Why: twinringctl status
 
       - alert: TwinringAgentDisconnected
+        #> An agent cannot reach ZooKeeper. Do not restart its proxies: with an [outdated saved
+        #> topology](failures.md#an-agent-or-zookeeper-fails) they wait for the agent.
         expr: twinring_agent_store_connected == 0
         for: 5m
         labels: {severity: warning}
@@ -177,6 +211,8 @@ groups:
             the last pools that they had. On that host: journalctl -u twinring-agent
 
       - alert: TwinringProxyDead
+        #> [A proxy has died](troubleshooting.md#a-proxy-is-dead) beside a running agent. Restart
+        #> it.
         expr: twinring_agent_proxies_dead > 0
         for: 1m
         labels: {severity: critical}
@@ -186,6 +222,8 @@ groups:
             On that host: systemctl restart twinring-proxy
 
       - alert: TwinringHostSilent
+        #> A registered agent has no ZooKeeper session, so the next change will wait. Start the
+        #> agent, or [deregister it](hosts.md#a-host-that-is-gone).
         expr: max(twinring_agent_pool_agents_silent) > 0
         for: 5m
         labels: {severity: warning}
@@ -196,6 +234,8 @@ groups:
 
       # The value is how many more servers may be ejected.
       - alert: TwinringPoolDegraded
+        #> A server is ejected; in a storage pool, its keys fail. Start or [replace
+        #> it](recovery.md). The value is how many more may be ejected.
         expr: min by (pool) (twinring_agent_pool_ejections_left and twinring_agent_pool_degraded == 1)
         for: 5m
         labels: {severity: warning}
@@ -205,6 +245,8 @@ groups:
             Start it again, and it returns by itself. Which one: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringServersRestarted
+        #> Servers have restarted within 10 minutes, and lost their unsaved keys. If that was
+        #> unplanned, look for a crash or the OOM killer.
         expr: max by (pool) (twinring_agent_pool_servers_restarted) > 0
         labels: {severity: warning}
         annotations:
@@ -213,6 +255,9 @@ groups:
             Which ones: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringPoolCapReached
+        #> More servers fail than `ejection.cap_percent` allows to be ejected. Look for a common
+        #> cause. If the rest of a cache can carry the load, run `twinringctl server eject POOL
+        #> NAME`.
         expr: max by (pool) (twinring_agent_pool_cap_reached) == 1
         for: 1m
         labels: {severity: critical}
@@ -222,6 +267,8 @@ groups:
             the others fail. Start them again. Which ones: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringPoolBroken
+        #> A pool's state in ZooKeeper is invalid, so failing servers are not ejected. Run
+        #> [`twinringctl recover`](recovery.md#the-tree-is-lost).
         expr: max by (pool) (twinring_agent_pool_broken) == 1
         for: 2m
         labels: {severity: critical}
@@ -231,6 +278,8 @@ groups:
             one, but failing servers are not ejected. Why: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringSpecRejected
+        #> A new spec was rejected, and the previous one stays active. Fix it, or run `twinringctl
+        #> pool rollback POOL`.
         expr: max by (pool) (twinring_agent_pool_spec_rejected) == 1
         for: 1m
         labels: {severity: warning}
@@ -240,6 +289,8 @@ groups:
             The mistake, with its line: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringTransitionStalled
+        #> A ring change has [made no progress](troubleshooting.md#a-transition-makes-no-progress)
+        #> for ten minutes.
         expr: max by (pool) (twinring_agent_pool_transition_stalled_seconds) > 600
         labels: {severity: warning}
         annotations:
@@ -249,6 +300,8 @@ groups:
             What ends the wait: twinringctl transition status {{ $labels.pool }}
 
       - alert: TwinringAgentsBehind
+        #> Some agents have not applied a pool's latest change. The next change [waits for
+        #> them](troubleshooting.md#status-says-waiting).
         expr: max(twinring_agent_pool_agents_behind) > 0
         for: 5m
         labels: {severity: warning}
@@ -261,6 +314,8 @@ groups:
   - name: twinring-replicas
     rules:
       - alert: TwinringNoPrimary
+        #> Most proxies [find no primary](recovery.md#a-redis-with-replicas-has-died) for a server.
+        #> If `status` says OK, only the proxies cannot reach it: read their log.
         expr: avg by (pool, server) (twinring_server_no_primary) > 0.5
         for: 30s
         labels: {severity: critical}
@@ -270,6 +325,8 @@ groups:
             Why: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringPromotionNeedsOperator
+        #> A primary has failed, and is not replaced automatically. Read [the recovery
+        #> steps](recovery.md#nobody-can-be-promoted) before you use `--lose-writes`.
         expr: max by (pool, server) (twinring_agent_server_needs_operator) == 1
         labels: {severity: critical}
         annotations:
@@ -279,6 +336,8 @@ groups:
 
       # The proxies' view counts too, since no coordinator reports on the pools of Sentinel.
       - alert: TwinringServerUnprotected
+        #> No replica of a server could take over. [Bring one back](recovery.md#bring-a-copy-back),
+        #> unless `twinringctl servers` says `syncing`.
         expr: |
           max by (pool, server) (twinring_agent_server_protected) == 0
             or (max by (pool, server) (twinring_server_replicas_in_step) == 0
@@ -291,6 +350,9 @@ groups:
             Start or mend a replica. Which one: twinringctl servers {{ $labels.pool }}
 
       - alert: TwinringReplicaAway
+        #> A replica is down or out of sync. [Bring it back, or remove
+        #> it](recovery.md#bring-a-copy-back). If it keeps resyncing, raise
+        #> `client-output-buffer-limit replica` and `repl-backlog-size` on all instances.
         expr: |
           max by (pool, server, address) (twinring_server_copy{role=~"away|syncing"})
             unless on (pool, server, address) twinring_server_copy{role=~"primary|replica"}
@@ -303,6 +365,8 @@ groups:
 
       # A single promotion causes such errors for seconds, and does not make this fire.
       - alert: TwinringWritesUnconfirmed
+        #> Clients keep getting `-UNCONFIRMED`. Check the replication lag in `twinringctl servers
+        #> POOL`, and the proxy's log for a refused `WAIT` or `PUBLISH`.
         expr: sum by (pool, server) (rate(twinring_server_unconfirmed_total[2m])) > 0
         for: 5m
         labels: {severity: warning}
@@ -312,6 +376,9 @@ groups:
             whether their writes stay. Look for a slow replica: twinringctl servers {{ $labels.pool }}
 
       - alert: TwinringRackLacksKeys
+        #> A Redis rack is still missing writes. Start every node that is down, and check [what
+        #> healing needs](healing.md#what-healing-needs). memcached racks have only
+        #> [metrics](racks.md#missed-writes).
         expr: |
           max by (pool) (twinring_pool_lacking_keys) > 0
             or max by (pool) (twinring_pool_uncompared_servers) > 0
@@ -323,6 +390,8 @@ groups:
 
       # Healing may still settle a key that it has reported because clients kept writing it.
       - alert: TwinringRackKeysDiffer
+        #> Some keys differ between Redis racks, and cannot be repaired automatically. [Resolve
+        #> them](compare-and-repair.md#settle-what-healing-reports).
         expr: max by (pool) (twinring_pool_differing_keys) > 0
         for: 5m
         labels: {severity: warning}
@@ -332,6 +401,8 @@ groups:
             twinringctl copies repair {{ $labels.pool }} --reported. Without agents, the proxy's log has the command.
 
       - alert: TwinringRackNeedsRepair
+        #> A Redis rack has missed more writes than its hints can record. Start the failed node, and
+        #> [repair the rack](compare-and-repair.md#settle-what-healing-reports).
         expr: max by (pool) (twinring_pool_flagged_servers) > 0
         for: 5m
         labels: {severity: warning}
@@ -341,6 +412,8 @@ groups:
             twinringctl copies repair {{ $labels.pool }} --reported. Without agents, the proxy's log has the command.
 
       - alert: TwinringClusterSlotsWithoutOwner
+        #> Some slots of a Redis Cluster have no known owner. Run `redis-cli --cluster fix`. If that
+        #> is all 16,384, check whether any seed answers.
         expr: max by (pool) (twinring_cluster_slots_without_owner) > 0
         for: 1m
         labels: {severity: critical}
@@ -350,6 +423,8 @@ groups:
             keys fail. Which ones, and why: twinringctl status
 
       - alert: TwinringClusterDown
+        #> A Redis Cluster reports `cluster_state:fail`. Start the nodes that `twinringctl servers
+        #> POOL` shows as missing.
         expr: max by (pool) (twinring_cluster_down) > 0
         for: 1m
         labels: {severity: critical}
