@@ -46,7 +46,7 @@ def measured(table, row, column, nth=0):
 def expected_row(performance, header, name):
     """The figures that a row of the README must have."""
     batch, default = tables(performance, "CPU per request")
-    cache = tables(performance, "A cache on a bad day")[0]
+    cache = tables(performance, "Cache failures")[0]
     [failover] = tables(performance, "A primary fails")
     if header[0] == "ratio":
         figure, scheduler = name.split(", ")
