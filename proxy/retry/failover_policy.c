@@ -269,9 +269,8 @@ static void entry_on_doubt(struct failover_entry *e, struct request *try, const 
 	const bool may_undo = try->retry_mode != RETRY_MODE_NONE;
 	const bool may_go_on = may_undo && !base->queue->core->retry.is_closing;
 	const bool is_plain_pop = e->is_pop && !try->via.is_poll;
-	const bool may_be_disproved = base->reply.buf == NULL &&
-				      base->reply.position.connection != 0 && base->req != NULL &&
-				      may_go_on;
+	const bool may_be_disproved =
+	    base->reply.position.marker != 0 && base->req != NULL && may_go_on && is_coordinated;
 	if (!may_be_disproved) retry_entry_note_run(base);
 	if (may_be_disproved || (base->reply.buf != NULL && may_go_on && is_coordinated)) {
 		retry_entry_set_state(base, base->req != NULL ? RETRY_HELD : RETRY_STRAY);
@@ -341,9 +340,12 @@ static void entry_on_findings(struct failover_entry *e, const struct write_findi
 {
 	struct retry_entry *base = &e->base;
 	const struct write_position at = base->reply.position;
+	if (write_check_disproves(found, &e->origin, at)) {
+		retry_entry_again(base, ERR_UNREACHABLE, RETRY_AFTER_PAUSE);
+		return;
+	}
 	if (base->reply.buf == NULL) {
-		if (!write_check_disproves(found, &e->origin, at)) entry_end_in_doubt(e);
-		else retry_entry_again(base, ERR_UNREACHABLE, RETRY_AFTER_PAUSE);
+		entry_end_in_doubt(e);
 		return;
 	}
 	const bool is_proven =

@@ -4,7 +4,8 @@
  * its reply is delivered when the primary proves that it has the write (write_check.h). A pop whose
  * client has got an error is *stray*: with the same proof its elements are put back, without a
  * limit in time. A pop needs no proof if its primary died right after the reply. A write that
- * has a position but no reply is held too, and is sent again if the next primary proves to lack it.
+ * has a position is held also without a reply. It is sent again if the next primary proves that it
+ * does not have the write.
  *
  * Threads:   the worker's own.
  * Ownership: as queue.h. A request keeps its snapshot in use, so a ring change waits for it.
@@ -35,9 +36,10 @@ struct stray_pop {
 	struct slice command, reply;
 };
 
-/* `distribution: single`: blocking pops wait so long at a new primary. Its subscribers have just
- * been closed, and Celery then drops all its connections, with an element that is on its way. */
-enum { POLL_DELAY_US = 250000 };
+/* `distribution: single`: blocking pops wait this long after a failover. Subscribers have just been
+ * closed, and Celery then drops all its connections, even one with an unread element. It notices
+ * the closed subscription only after its request to the old primary has been answered. */
+enum { POLL_DELAY_US = DEPOSED_US + 500000 };
 
 extern const struct retry_policy failover_policy;
 

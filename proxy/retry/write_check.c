@@ -134,7 +134,7 @@ bool write_check_has_passed(const struct write_findings *found, struct write_pos
 bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,
 			   struct write_position at)
 {
-	return knows(found, at) && found->reached.offset < at.offset && write->process[0] != '\0' &&
+	return knows(found, at) && found->reached.offset < at.marker && write->process[0] != '\0' &&
 	       found->label.term > write->term &&
 	       strcmp(found->label.process, write->process) != 0 &&
 	       redis_info_is(found->replication, "role", "master");

@@ -56,7 +56,7 @@ void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uin
 bool write_check_proves(const struct write_findings *found, const struct write_origin *write);
 /* The same for a write that has a reply, by its position. */
 bool write_check_has_passed(const struct write_findings *found, struct write_position at);
-/* True if the primary lacks a write that has no reply, and can never get it. */
+/* True if the primary does not have the write, and can never get it. */
 bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,
 			   struct write_position at);
 

@@ -11,8 +11,6 @@
 #include "proxy/server/conn/late_writes.h"
 #include "proxy/server/site_link.h"
 
-enum { DEPOSED_US = 1000000 };
-
 static uint32_t no_alarms; /* for a server without any; stays 0 */
 
 /* --- from snapshot to snapshot ------------------------------------------------------------- */

@@ -28,8 +28,9 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 /* Newer views do not have it. It keeps the last snapshot that names it, because a request of an
  * even older view may still use it. */
 void dest_retire(struct dest *d, struct snapshot_life *last_snapshot);
+enum { DEPOSED_US = 1000000 };
 /* This address is not the primary any more, or not a replica that may be read. Requests under way
- * get a short time to finish, also without a timeout and while keys move. New ones fail, or wait
+ * get DEPOSED_US to finish, also without a timeout and while keys move. New ones fail, or wait
  * for the next primary: retry/README.md. */
 void dest_depose(struct dest *d);
 /* Close all connections that owe replies; their requests fail. */

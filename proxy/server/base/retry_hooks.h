@@ -16,7 +16,8 @@ struct conn;
 /* Where a write was in the stream of its connection: conn/conn_position.h. */
 struct write_position {
 	uint64_t connection; /* 0: not known */
-	uint64_t offset; /* of the write, if it has a reply; else of the marker in front of it */
+	uint64_t offset;     /* of the write; 0: it has no reply */
+	uint64_t marker;     /* the offset of the marker in front of it; 0: not known */
 };
 
 /* A reply that is known, but cannot be delivered yet. */

@@ -31,6 +31,7 @@ struct held_reply {
 	struct slice bytes;
 	struct buf *buf; /* `bytes` lie in it; NULL: they were dropped */
 	struct reply reply;
+	struct write_position position;
 	enum err err;	      /* what the request gets in place of the reply; or ERR_NONE */
 	bool needs_check;     /* if the check fails, the request fails too */
 	bool has_not_written; /* with `needs_check`: it waits only because of `reads: confirmed` */
@@ -124,7 +125,7 @@ static void share_reply(const struct conn *c, const struct request *req, const s
 	if (!req->is_retry || !(req->flags & REQ_AWAITED) || h->err != ERR_NONE) return;
 	const struct early_reply early = { .bytes = h->bytes,
 					   .buf = h->buf,
-					   .position = conn_position_of(&c->confirm->position, req),
+					   .position = h->position,
 					   .kind = h->reply.kind,
 					   .hits = h->reply.hits,
 					   .has_not_written = h->has_not_written,
@@ -616,6 +617,7 @@ static void hold(struct conn *c, struct request *req, struct held_reply *h)
 {
 	struct conn_confirm *state = c->confirm;
 	keep_bytes(c, req, h);
+	h->position = conn_position_of(&state->position, req);
 	/* A primary that has stalled may have lost its replicas meanwhile. */
 	h->lacks_copy = is_overdue(c, req);
 	if (state->held_count == state->held_cap) {

@@ -64,19 +64,22 @@ void conn_position_on_reply(struct conn_position *p, const struct request *marke
 
 struct write_position conn_position_of(const struct conn_position *p, const struct request *req)
 {
-	return (struct write_position){ .connection = p->id, .offset = req->queued_at };
+	const bool may_run_again = !req->via.is_poll && !p->is_refused;
+	return (struct write_position){ .connection = p->id,
+					.offset = req->queued_at,
+					.marker = may_run_again ? p->answered : 0 };
 }
 
 void conn_position_share(const struct conn *c, const struct conn_position *p,
 			 const struct request *first)
 {
-	struct early_reply none = { .position = { .connection = p->id, .offset = p->answered } };
+	struct early_reply none = { .position = { .connection = p->id, .marker = p->answered } };
 	if (p->id == 0 || p->is_refused) return;
 	for (const struct request *req = first; req != NULL; req = req->dest_next) {
-		if (conn_position_is_marker(req)) none.position.offset = req->queued_at;
+		if (conn_position_is_marker(req)) none.position.marker = req->queued_at;
 		if (!req->view || req->via.is_poll || outcome_effect(req) != EFFECT_WRITE) continue;
 		if (!outcome_is_simple(req)) return; /* later writes must not overtake it */
-		if (none.position.offset > 0 && req->is_retry && (req->flags & REQ_AWAITED))
+		if (none.position.marker > 0 && req->is_retry && (req->flags & REQ_AWAITED))
 			c->core->retry.hooks->on_held(req, &none);
 	}
 }

@@ -32,7 +32,7 @@ bool conn_position_is_marker(const struct request *req);
 void conn_position_on_reply(struct conn_position *p, const struct request *marker,
 			    struct slice reply);
 
-/* For early_reply.position of a request that has a reply. */
+/* For early_reply.position of a request whose reply has just arrived. */
 struct write_position conn_position_of(const struct conn_position *p, const struct request *req);
 /* The connection is lost. Tells retry_hooks.on_held the positions of the writes from `first` on,
  * which have no reply. It stops at a write that could kill the next primary too. */

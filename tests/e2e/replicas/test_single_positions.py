@@ -141,23 +141,41 @@ def test_a_write_whose_reply_was_lost_does_not_run_again(own_plane, world, datab
 
 
 @pytest.mark.parametrize("is_copied", [True, False], ids=["copied", "not copied"])
-def test_an_unconfirmed_reply_is_delivered_if_the_next_primary_has_the_write(
+def test_a_write_with_an_unconfirmed_reply_runs_once_at_the_next_primary(
         own_plane, world, database, is_copied):
     fleet, c = start(world, own_plane, database)
     primary, replicas = fleet.primary(), fleet.replicas()
     links = peers(primary, rb"flags=S")
     drop(*((links, [primary.port]) if is_copied else ([primary.port], links)))
-    c.send(INCREMENT)
-    wait_for(lambda: count(primary, database) == 2 and peers(primary, rb"flags=b .*cmd=wait"),
+    requests = [("INCR", "n"), ("MULTI",), ("INCRBY", "n", 10), ("EXEC",),
+                ("EVAL", "return redis.call('INCRBY', 'n', 100)", 0)]
+    c.send(b"".join(command(*words) for words in requests))
+    wait_for(lambda: count(primary, database) == 112 and peers(primary, rb"flags=b .*cmd=wait"),
              patience(10), "the WAIT")
-    wait_for(lambda: all(count(r, database) == 1 + is_copied for r in replicas), 10, "the copies")
+    wait_for(lambda: all(count(r, database) == (112 if is_copied else 1) for r in replicas), 10,
+             "the copies")
     primary.kill()
-    assert c.resp_raw().startswith(b":2\r\n" if is_copied else UNCONFIRMED)
-    assert int(decode(c.resp("GET", "n"))) == 1 + is_copied
+    assert [decode(c.resp_raw()) for _ in requests] == [2, b"OK", b"QUEUED", [12], 112]
+    assert count(fleet.primary(), database) == 112
+
+
+def test_a_pop_that_the_next_primary_does_not_have_delivers_its_element_once(own_plane, world,
+                                                                             database):
+    fleet, c = start(world, own_plane, database)
+    assert c.resp("RPUSH", "q", "first", "second") == b":2\r\n"
+    primary = fleet.primary()
+    wait_for(lambda: primary.call("WAIT", 2, 100) == b":2\r\n", 10, "the copies")
+    drop([primary.port], peers(primary, rb"flags=S"))
+    c.send(command("LPOP", "q"))
+    wait_for(lambda: peers(primary, rb"flags=b .*cmd=wait"), patience(10), "the WAIT")
+    primary.kill()
+    assert decode(c.resp_raw()) == b"first"
+    assert decode(c.resp("LRANGE", "q", 0, -1)) == [b"second"]
 
 
 def test_a_worker_has_time_to_leave_before_it_gets_its_job(own_plane, world, database):
-    """Celery drops all its connections when it sees that its subscription is closed."""
+    """Celery drops all its connections when it sees that its subscription is closed. A request to
+    a silent primary can keep it from seeing that for a second."""
     fleet, c = start(world, own_plane, database)
     assert c.resp("RPUSH", "q", "job") == b":1\r\n"
     primary = fleet.primary()
@@ -169,4 +187,4 @@ def test_a_worker_has_time_to_leave_before_it_gets_its_job(own_plane, world, dat
     fleet.wait_promoted(primary)
     began = time.monotonic()
     fleet.proxy.resume()
-    assert b"job" in c.resp_raw() and time.monotonic() - began >= 0.25
+    assert b"job" in c.resp_raw() and time.monotonic() - began >= 1.25
