@@ -25,7 +25,8 @@ ask_redis() {
 }
 
 # A rollback to the chart of 0.5.0 takes every login out of the spec. Its roll needs the primary.
+# Redis keeps its passwords as long as the proxies ask their clients for one.
 follow_open_spec() {
   spec=$(twinringctl --timeout 2 pool show "$1") || return
-  case $spec in *auth*) ;; *) ask_redis 127.0.0.1 "ACL SETUSER default nopass" ;; esac
+  case $spec in *auth* | *redis_users*) ;; *) ask_redis 127.0.0.1 "ACL SETUSER default nopass" ;; esac
 }

@@ -14,13 +14,19 @@ if [ "${OWN_SPECS:-}" != "${WANTED_SPECS:-}" ]; then
   echo "Newer values have been applied."
   exit 0
 fi
+
+has_pods() { getent hosts "$1" >/dev/null; }
+
+# Takes a pool, and a pattern for its shards. Writes the host names of their Redis to copies.txt.
+list_copies() { grep -o "$NAME-$1-$2-[0-9]*\.$NAME-$1" "$1.yml" >copies.txt; }
+
 for pool in $POOLS; do
   { echo "$MARK" && printenv "SPEC_$(echo "$pool" | tr - _)"; } >"$pool.yml"
   sed -i "s/\"SERVER_PASSWORD\"/\"$(server_password)\"/" "$pool.yml"
   grep -q '"on CLIENT_HASHES ' "$pool.yml" || continue
   # A Secret may come together with a new store.
   hashes=$(client_hashes "$pool") || { [ "$1" = validate ] || [ "$1" = back ] ||
-    { [ "$1" = check ] && ! getent hosts "$NAME-$pool" >/dev/null; }; } || exit 1
+    { [ "$1" = check ] && ! has_pods "$NAME-$pool"; }; } || exit 1
   sed -i "s/\"on CLIENT_HASHES /\"on $hashes/" "$pool.yml"
 done
 
@@ -68,8 +74,6 @@ may_remove() {
   ! has_store_pods "$1"
 }
 
-has_pods() { getent hosts "$1" >/dev/null; }
-
 has_no_store() {
   for pool in $STORES $RUNNING_STORES; do
     if [ -e "$pool.yml" ]; then
@@ -112,7 +116,7 @@ is_protected() {
   0:*) said="$1: fewer than two of the copies that shard-$2 keeps are ready" ready=0 ;;
   *) echo "$said" && return 1 ;;
   esac
-  grep -o "$NAME-$1-$2-[0-9]*\.$NAME-$1" "$1.yml" >copies.txt
+  list_copies "$1" "$2"
   while read -r copy; do
     twinringctl replica ready "$1" "$copy:6379" >/dev/null 2>&1 && ready=$((ready + 1))
   done <copies.txt
@@ -155,7 +159,7 @@ spare_stores() {
 takes_our_login() {
   for pool in $STORES; do
     grep -qF "$(server_password)" "$pool.yml" || continue
-    grep -o "$NAME-$pool-[0-9]*-[0-9]*\.$NAME-$pool" "$pool.yml" >copies.txt
+    list_copies "$pool" '[0-9]*'
     while read -r copy; do
       ask_redis "$copy" | grep -q ^-WRONGPASS || continue
       echo "$copy has a password that the chart has not set."
@@ -173,7 +177,7 @@ check() {
 back() { (spare_stores rollback) || true; }
 
 # The new proxies may lack the passwords and certificates of a pool that goes. They would refuse the
-# whole tree, and so keep the old proxies from going.
+# whole tree, and so keep the old proxies from going. If the pool returns, `apply` restores them.
 forget_secrets() {
   ask pool show "$1"
   grep -qE 'password_(env|file)|"tls"|^tls:' answer.txt || return 0
