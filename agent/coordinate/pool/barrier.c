@@ -304,8 +304,8 @@ static void limit_silent_wait(struct managed_pool *mp)
 		return;
 	}
 	w->is_over = true;
-	log_notice("pool %s: silent hosts have held the change up for %llu s: it waits for them no "
-		   "more",
+	log_notice("pool %s: silent hosts have delayed the change for %llu s: continuing without "
+		   "them",
 		   mp->name, (unsigned long long)(waited / 1000));
 }
 

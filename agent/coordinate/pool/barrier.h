@@ -8,9 +8,9 @@
  * after the step was published. Once a lost state was put back (see newer.h), no agent is passed
  * over before all have been heard.
  *
- * Where hosts keep going, the newest silent one would hold up each step. So with
- * deregister_after_ms a transition waits for silent agents no longer in all than for one, and then
- * passes over them. A storage pool's labels stop their proxies: FORGOTTEN in
+ * If hosts are switched off one after another, the latest one would delay each step. So with
+ * deregister_after_ms a transition's total wait for silent agents is limited to the wait for one
+ * agent; then it continues without them. A storage pool's labels stop their proxies: FORGOTTEN in
  * tests/model/transition_storage.pml.
  *
  * Ejections by vote and returns wait only for agents that have a session.
