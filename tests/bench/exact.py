@@ -4,6 +4,8 @@ import json
 import os
 import re
 import select
+import shlex
+import shutil
 import signal
 import subprocess
 from collections import Counter
@@ -122,6 +124,17 @@ def instructions(rig, name, workload):
             "top": [[f, n / requests] for f, n in by_function.most_common(TOP)]}
 
 
+def is_static_variant(rig, name):
+    """A static program does not load counters.so."""
+    commands = dict(text.split("=", 1) for text in rig.args.variant)
+    program = shutil.which(shlex.split(commands[name])[0]) if name in commands else None
+    if program is None:
+        return False
+    with open(program, "rb") as f:
+        head = f.read(4096)
+    return head.startswith(b"\x7fELF") and b"/ld-" not in head
+
+
 def counts(rig, name, workload):
     """Calls per request of what counters.so knows."""
     path = os.path.join(rig.procs.workdir, "counters")
@@ -186,7 +199,8 @@ def measure(rig, names, workloads, say):
                 continue
             row = {"proto": rig.proto, "workload": workload, "proxy": name, "error": ""}
             try:
-                row["calls"] = counts(rig, name, workload)
+                if not is_static_variant(rig, name):
+                    row["calls"] = counts(rig, name, workload)
                 if procs.find_program("valgrind"):
                     row["instructions"] = instructions(rig, name, workload)
                     if name == "twinring":  # once more: the figure repeats, or it is none
