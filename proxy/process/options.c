@@ -14,6 +14,8 @@
 #include "proxy/stats/manual.h"
 
 #define DEBIAN_CONFIG	"/etc/nutcracker/nutcracker.yml"
+#define DEBIAN_RUN_DIR	"/run/nutcracker"
+#define DEBIAN_LOG_DIR	"/var/log/nutcracker"
 #define DYNOMITE_CONFIG "conf/dynomite.yml"
 
 enum option_kind { FLAG, NUMBER, PORT, STRING, FILE_NAME };
@@ -172,6 +174,16 @@ static void options_defaults(struct options *o, bool nutcracker)
 	o->log_level = 5;
 	o->stats_addr = "0.0.0.0";
 	o->stats_port = 22222;
+}
+
+/* Debian's init script starts a daemon without options, and stops it by this pid file. */
+static void options_debian_daemon(struct options *o)
+{
+	if (!o->nutcracker || !o->daemonize || strcmp(o->config_file, DEBIAN_CONFIG) != 0) return;
+	if (!o->pid_file && access(DEBIAN_RUN_DIR, W_OK) == 0)
+		o->pid_file = DEBIAN_RUN_DIR "/nutcracker.pid";
+	if (!o->log_file && access(DEBIAN_LOG_DIR, W_OK) == 0)
+		o->log_file = DEBIAN_LOG_DIR "/nutcracker.log";
 }
 
 /* --- help ---------------------------------------------------------------------------------- */
@@ -394,6 +406,7 @@ bool options_parse(int argc, char **argv, struct options *out, FILE *messages)
 	ok = ok && options_operands(out, argc, argv, messages) &&
 	     options_check_servers(out, messages);
 	if (!ok) options_usage(out, messages);
+	options_debian_daemon(out);
 	return ok && (!out->is_dynomite || options_dynomite_check(out, messages));
 }
 

@@ -35,6 +35,16 @@ static bool override_shutdown_delay(struct proxy_spec *spec, struct err_at *wher
 	return false;
 }
 
+/* nutcracker clears its umask when it becomes a daemon, so every user can connect. */
+static void open_sockets_to_all(struct config *c)
+{
+	for (uint32_t i = 0; i < c->listener_count; i++) {
+		const struct listen_list *list = &c->listeners[i].listen;
+		for (struct listen_spec *at = list->items; at < list->items + list->count; at++)
+			if (at->host[0] == '/' && at->mode == 0) at->mode = 0777;
+	}
+}
+
 bool proxy_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
 	struct proxy_spec *spec = &c->proxy;
@@ -77,6 +87,7 @@ bool proxy_override(const struct options *o, struct config *c, struct err_at *wh
 		if (half < spec->memory_max_bytes) spec->memory_max_bytes = half;
 	}
 	if (o->nutcracker) c->dialect.divides_connections = true;
+	if (o->nutcracker && o->daemonize) open_sockets_to_all(c);
 	return !c->dynomite || options_dynomite_override(o, c, where_out);
 }
 

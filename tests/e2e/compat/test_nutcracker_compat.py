@@ -15,6 +15,7 @@ from harness import env
 from harness.checkers.checker import by_server, present
 from harness.clients.wire import Raw
 from harness.env import free_port, program, wait_for
+from harness.faults import mounts
 from harness.processes.proxy import Proxy
 from harness.processes.servers import nutcracker_yaml, read_stats
 
@@ -146,6 +147,34 @@ def test_corpus_of_files(as_nutcracker, world, folder, theirs, ours):
 
 
 # --- life -----------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("words, mode", [("", 0o777), (" 0660", 0o660)])
+def test_a_daemons_unix_socket_has_nutcrackers_mode(as_nutcracker, world, words, mode):
+    _, pools = simple(world.memcached(1))
+    for number, binary in enumerate((program("nutcracker"), as_nutcracker)):
+        path, daemon = world.dir / f"{number}.sock", world.add(Daemon(world.dir / f"{number}.pid"))
+        pools["alpha"]["listen"] = f"{path}{words}"
+        run([binary, "-d", "-c", write(world, pools), "-p", daemon.pid_file, "-o", os.devnull,
+             "-s", free_port(), "-a", "127.0.0.1"], umask=0o022)
+        daemon.wait_pid()
+        wait_for(lambda path=path: stat.S_IMODE(path.stat().st_mode) == mode, 10, "the mode")
+
+
+@pytest.mark.skipif(not mounts.available(), reason="needs a mount namespace")
+def test_a_daemon_with_debians_file_has_debians_pid_file_and_log(as_nutcracker, world):
+    _, pools = simple(world.memcached(1))
+    write(world, pools)
+    for folder in ("run", "log"):
+        (world.dir / folder / "nutcracker").mkdir(parents=True)
+    daemon = world.add(Daemon(world.dir / "run/nutcracker/nutcracker.pid"))
+    script = ("mount --bind . /etc/nutcracker && mount --bind run /run && "
+              'mount --bind log /var/log && exec "$@"')
+    done = run(["unshare", "-m", "sh", "-c", script, "sh", as_nutcracker, "-d", "-s", free_port(),
+                "-a", "127.0.0.1"], cwd=world.dir)
+    assert done.returncode == 0, done.stderr
+    daemon.wait_pid()
+    assert (world.dir / "log/nutcracker/nutcracker.log").read_text()
+
 
 def test_daemon_pid_file_log_and_signals(as_nutcracker, world):
     """-d -p -o -v -s -a -i; TTIN, TTOU, HUP, USR1, USR2; TERM drains and exits, the pid file goes."""
