@@ -44,6 +44,8 @@ json_t *differences_of(const struct config *config, const struct pool_spec *pool
 		  "host names are resolved for each new connection" },
 		{ is_redis && pool->server_count > 1, "redis",
 		  "a command with keys on several servers is split, or refused with CROSSSLOT" },
+		{ is_redis && pool->server_count > 1, "redis",
+		  "SORT with a BY or GET pattern is refused" },
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
 		if (rows[i].applies)

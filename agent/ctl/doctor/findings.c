@@ -24,6 +24,9 @@ static const struct {
 	[POOL_TOO_FEW] = { "too_few_keys",
 			   "all servers answer, but a pool has too few keys to tell" },
 	[POOL_STRAYS] = { "strays", "the file fits the keys, but Twinring would not find some" },
+	[POOL_OTHER_SERVERS] = { "other_servers",
+				 "many keys were placed with other servers or weights than this "
+				 "file has" },
 	[POOL_NOT_SAMPLED] = { "not_sampled", "a server could not be sampled" },
 	[POOL_MISPLACED] = { "misplaced", "many keys are not where this file puts them" },
 	[POOL_OTHER_DATABASE] = { "other_database", "the keys are in another database" },
@@ -140,6 +143,8 @@ static json_t *next_step(const struct config *config, const struct findings_requ
 	if (strcmp(r->path, "-") == 0) return json_null();
 	if ((worst == POOL_STRAYS || worst == POOL_MISPLACED) && r->shown_keys == 0) {
 		advice = ADVICE_SEE_STRAY_KEYS;
+	} else if (worst == POOL_OTHER_SERVERS) {
+		advice = ADVICE_COMPARE_SERVERS;
 	} else if (worst >= POOL_NOT_SAMPLED) {
 		advice = ADVICE_CHECK_AGAIN;
 	} else if (config->syntax == CONFIG_MCROUTER || config->listener_count == 0) {

@@ -15,11 +15,13 @@ static const struct {
 	{ "empty", "UNKNOWN", COLOR_YELLOW, "there are no keys to check" },
 	{ "too_few_keys", "UNKNOWN", COLOR_YELLOW, "the sample is too small to tell" },
 	{ "strays", "WARNING", COLOR_YELLOW, "the ring fits, but some keys are not in place" },
+	{ "other_servers", "WARNING", COLOR_YELLOW,
+	  "it ejects no servers, so its servers, their names or their weights have changed" },
 	{ "not_sampled", "INCOMPLETE", COLOR_RED, "not all servers could be sampled" },
 	{ "misplaced", "DO NOT SWITCH", COLOR_RED,
 	  "neither this ring nor another one fits the keys" },
 	{ "other_database", "DO NOT SWITCH", COLOR_RED,
-	  "its redis_db is empty, and database 0 has keys: remove redis_db" },
+	  "with redis_auth, twemproxy keeps the keys in database 0: remove redis_db" },
 	{ "other_ring", "DO NOT SWITCH", COLOR_RED, "other settings find more keys" },
 };
 
@@ -111,7 +113,7 @@ static void print_placement(const json_t *pool)
 		scratch_printf(&text, "%.1f %% are leftovers from a time when the ring lacked ",
 			       percent(left, sampled));
 		put_names(json_object_get(pool, "were_out"), &text);
-		scratch_printf(&text, ", as after an ejection.");
+		scratch_printf(&text, ": after an ejection, or before it was added.");
 		print_line(&text);
 	}
 	if (rest > 0 && !json_is_object(other))

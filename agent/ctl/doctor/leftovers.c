@@ -111,11 +111,11 @@ static int key_compare(const void *left, const void *right)
 	return memcmp(a->name.p, b->name.p, a->name.n);
 }
 
-/* True if the owners have nearly all of the open keys, too. Then the ring is right, however many
- * stale copies there are. An owner's sample can show only its part of those keys. */
-static bool are_copies(const struct found_keys *keys, const struct found_keys *open)
+/* The part of the open keys that their owners have too. If that is nearly all, the ring is right,
+ * however many stale copies there are. An owner's sample can show only its part of those keys. */
+static double copied_part(const struct found_keys *keys, const struct found_keys *open)
 {
-	struct found_key *placed = xcalloc(keys->count, sizeof(*placed));
+	struct found_key *placed = xcalloc(keys->count + 1, sizeof(*placed));
 	size_t count = 0;
 	double expected = 0, found = 0;
 	for (size_t i = 0; i < keys->count; i++)
@@ -129,7 +129,7 @@ static bool are_copies(const struct found_keys *keys, const struct found_keys *o
 		found += bsearch(k, placed, count, sizeof(*placed), key_compare) != NULL;
 	}
 	free(placed);
-	return found >= COPIES_LEAST && found >= nearly_all * expected;
+	return found >= COPIES_LEAST ? found / expected : 0;
 }
 
 static void mark(struct found_keys *keys, const struct ring *ring)
@@ -145,7 +145,7 @@ struct absence_search {
 	size_t count;
 	double *sampled, sampled_sum;
 	bool ring_fits;
-	bool has_copies; /* see are_copies() */
+	bool has_copies; /* see copied_part() */
 };
 
 /* The absence that explains the most keys that are still open, or NULL. A pair is taken only if no
@@ -187,15 +187,16 @@ static bool choose(struct absence_search *s)
 	return s->ring_fits || explained >= nearly_all * (double)s->open.count;
 }
 
-void leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out)
+bool leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out)
 {
 	const uint32_t server_count = keys->pool->spec->server_count;
 	struct absence_search s = { .open = found_keys_select(keys, is_open),
 				    .sampled = xcalloc(server_count, sizeof(*s.sampled)),
 				    .sampled_sum = (double)keys->count };
 	for (size_t i = 0; i < keys->count; i++) s.sampled[keys->items[i].place]++;
+	const double copied = copied_part(keys, &s.open);
 	if (s.open.count > 0) {
-		s.has_copies = are_copies(keys, &s.open);
+		s.has_copies = copied >= nearly_all;
 		s.ring_fits = ring_fits || s.has_copies;
 		s.absences = list_absences(&s.open, &s.count);
 	}
@@ -211,4 +212,5 @@ void leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out)
 	free(s.absences);
 	free(s.sampled);
 	found_keys_fini(&s.open);
+	return copied > 0.5;
 }

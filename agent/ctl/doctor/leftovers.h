@@ -13,7 +13,8 @@
 #include "agent/ctl/doctor/found_keys.h"
 
 /* Changes the class of such keys from KEY_UNEXPLAINED to KEY_LEFTOVER, and sets was_out[i] for each
- * server i that was out. `ring_fits`: the pool's ring explains the keys as a whole. */
-void leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out);
+ * server i that was out. `ring_fits`: the pool's ring explains the keys as a whole. Returns true
+ * if most misplaced keys also exist at their owners. */
+bool leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out);
 
 #endif

@@ -17,15 +17,12 @@ static bool is_not_of_other_pool(const struct found_key *k)
 static bool has_keys_in_db0(const struct checkup *c, const struct checked_pool *pool)
 {
 	const struct pool_spec *spec = pool->spec;
-	uint64_t in_db0 = 0, in_own = 0;
 	if (c->config->syntax != CONFIG_NUTCRACKER || spec->redis_db == 0 ||
 	    spec->auth_password == NULL)
 		return false;
-	for (uint32_t i = 0; i < spec->server_count; i++) {
-		in_db0 += pool->samples[i]->keys_in_db0;
-		in_own += pool->samples[i]->key_count;
-	}
-	return in_db0 > 0 && in_own == 0;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (pool->samples[i]->keys_in_db0 > 0) return true;
+	return false;
 }
 
 /* Returns true if the file's ring fits. */
@@ -36,13 +33,23 @@ static bool explain_keys(struct placement *p)
 	found_keys_fini(&own);
 	if (p->keys.pool->spec->server_count > 1) {
 		p->other_ring = other_ring_find(&p->keys);
-		if (p->other_ring == NULL) leftovers_mark(&p->keys, fits, p->was_out);
+		if (p->other_ring == NULL)
+			p->leftovers_are_copies = leftovers_mark(&p->keys, fits, p->was_out);
 	}
 	for (size_t i = 0; i < p->keys.count; i++) p->counts[p->keys.items[i].class]++;
 	return fits;
 }
 
-static enum pool_verdict judge_keys(struct placement *p)
+/* Without ejections, only another list of servers leaves keys behind. If their owners have no newer
+ * copies, the running proxy may still use that list. */
+static bool shows_other_servers(const struct checkup *c, const struct placement *p)
+{
+	return c->config->syntax == CONFIG_NUTCRACKER && !p->keys.pool->spec->auto_eject_hosts &&
+	       !p->leftovers_are_copies &&
+	       p->counts[KEY_LEFTOVER] * 100 >= p->keys.count * STRAYS_PERCENT;
+}
+
+static enum pool_verdict judge_keys(const struct checkup *c, struct placement *p)
 {
 	const bool fits = explain_keys(p);
 	const size_t count = p->keys.count, unexplained = p->counts[KEY_UNEXPLAINED];
@@ -51,6 +58,7 @@ static enum pool_verdict judge_keys(struct placement *p)
 	if (count == 0) return POOL_EMPTY;
 	if (count < KEYS_LEAST && has_choice) return POOL_TOO_FEW;
 	if (!fits && unexplained * 100 >= count * MISPLACED_PERCENT) return POOL_MISPLACED;
+	if (shows_other_servers(c, p)) return POOL_OTHER_SERVERS;
 	if (unexplained * 100 >= count * STRAYS_PERCENT) return POOL_STRAYS;
 	return p->counts[KEY_LEFTOVER] > 0 ? POOL_LEFTOVERS : POOL_IN_PLACE;
 }
@@ -65,7 +73,7 @@ void placement_judge(const struct checkup *c, const struct checked_pool *pool,
 		out->failed_count += sample_has_failed(pool->samples[i]);
 	if (pool->ring != NULL && !pool_is_cluster(spec) && spec->distribution != RING_RANDOM) {
 		found_keys_init(&out->keys, c, pool);
-		out->verdict = judge_keys(out);
+		out->verdict = judge_keys(c, out);
 	}
 	if (has_keys_in_db0(c, pool)) out->verdict = POOL_OTHER_DATABASE;
 	if ((out->failed_count > 0 || pool->why != NULL) && out->verdict < POOL_NOT_SAMPLED)

@@ -16,7 +16,8 @@ enum pool_verdict {
 	POOL_NO_RING, /* a Redis Cluster, or `distribution: random` */
 	POOL_EMPTY,
 	POOL_TOO_FEW,
-	POOL_STRAYS, /* the ring fits, but many keys have no explanation */
+	POOL_STRAYS,	    /* the ring fits, but many keys have no explanation */
+	POOL_OTHER_SERVERS, /* many keys were placed by another list of servers */
 	POOL_NOT_SAMPLED,
 	POOL_MISPLACED, /* no ring fits */
 	POOL_OTHER_DATABASE,
@@ -27,9 +28,10 @@ struct placement {
 	enum pool_verdict verdict;
 	struct found_keys keys;
 	size_t counts[KEY_CLASS_MAX];
-	bool *was_out;	       /* for each server: leftovers.h */
-	json_t *other_ring;    /* other_ring.h, or NULL */
-	uint32_t failed_count; /* of servers */
+	bool *was_out;		   /* for each server: leftovers.h */
+	bool leftovers_are_copies; /* leftovers.h */
+	json_t *other_ring;	   /* other_ring.h, or NULL */
+	uint32_t failed_count;	   /* of servers */
 };
 
 void placement_judge(const struct checkup *c, const struct checked_pool *pool,

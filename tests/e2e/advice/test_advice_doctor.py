@@ -37,6 +37,18 @@ def test_a_file_is_corrected_and_then_serves(world):
         assert {c.mc_get(key) for key in KEYS} == {b"x"}
 
 
+@enters("COMPARE_SERVERS")
+def test_the_file_has_a_server_that_the_running_proxy_does_not_know(world):
+    operator = Operator(world, f"file:{world.dir / 'no tree'}")
+    pool = pool_of("memcached", world.memcached(4))
+    running = fill(world, {**pool, "servers": pool["servers"][:3]})
+    path = write_file(world, p=pool)
+    said = operator.ctl("doctor", path)
+    assert said.startswith("WARNING: ")
+    path.write_text(nutcracker_yaml({"p": running}))
+    assert operator.follow("COMPARE_SERVERS", said).startswith("OK: ")
+
+
 @enters("SEE_STRAY_KEYS")
 def test_keys_of_another_client(world):
     operator = Operator(world, f"file:{world.dir / 'no tree'}")

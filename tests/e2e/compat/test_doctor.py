@@ -131,6 +131,22 @@ def test_leftovers_can_be_most_of_the_keys(world, distribution, size, sample):
     assert (found["verdict"], found["keys"]["unexplained"]) == ("leftovers", 0)
 
 
+@pytest.mark.parametrize("distribution, running, claimed", [
+    ("ketama", [1, 1, 1], [1, 1, 1, 1]), ("modula", [1, 1, 1], [1, 1, 1, 1]),
+    ("ketama", [1, 1, 4], [1, 1, 1])], ids=["added", "added-modula", "weights"])
+def test_a_file_that_was_edited_under_the_running_proxy(world, distribution, running, claimed):
+    servers = world.redis(len(claimed))
+    old, new = (pool_of("redis", [], distribution=distribution, hash="md5", servers=[
+        f"{server.text}:{weight} s{i}" for i, (server, weight) in enumerate(zip(servers, weights))])
+        for weights in (running, claimed))
+    fill(world, old)
+    assert ctl("doctor", write_file(world, p=new)).stdout.startswith("WARNING: ")
+    if len(claimed) > len(running):
+        assert doctor(world, new)["verdict"] == "other_servers"
+        fill(world, new)
+        assert doctor(world, new)["verdict"] == "leftovers"
+
+
 def test_weights_tags_and_two_names_of_one_server(world):
     a, b, c = world.redis(3)
     pool = pool_of("redis", [], hash_tag="{}", servers=[
@@ -168,8 +184,13 @@ def test_databases_and_passwords(world):
     pool = fill(world, pool_of("redis", world.redis(2), redis_db=3))
     assert doctor(world, pool)["keys"] == counts(in_place=1500)
     assert doctor(world, {**pool, "redis_db": 0})["verdict"] == "empty"
-    locked = pool_of("redis", world.redis(2, password="s3cret"), redis_auth="s3cret", redis_db=3)
+    guarded = world.redis(2, password="s3cret")
+    locked = pool_of("redis", guarded, redis_auth="s3cret", redis_db=3)
     assert doctor(world, fill(world, locked), expect=1)["verdict"] == "other_database"
+    for server in guarded:
+        with server.raw() as c:
+            c.resp_all([("AUTH", "s3cret"), ("SELECT", 3), ("SET", "from a trial", 1)])
+    assert doctor(world, locked, expect=1)["verdict"] == "other_database"
     assert doctor(world, {**locked, "redis_db": 0})["keys"] == counts(in_place=1500)
     wrong = doctor(world, {**locked, "redis_auth": "wr0ng"}, expect=1)
     assert "WRONGPASS" in wrong["servers"][0]["error"] and "wr0ng" not in json.dumps(wrong)
