@@ -218,7 +218,7 @@ static int serve(const struct options *o, struct config *c)
 	json_decref(start.primaries);
 	net_inherited_close();
 	if (e == ERR_NONE && start.channel >= 0 && dns_servers_missing(&p)) {
-		log_error("DNS names no servers for pool %s: the old process keeps its own",
+		log_error("DNS returns no servers for pool %s: the old process keeps its own",
 			  dns_servers_missing(&p));
 		e = ERR_UNKNOWN_NAME;
 	}

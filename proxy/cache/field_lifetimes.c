@@ -22,8 +22,9 @@ static void warn_if_refused(struct report_link *l, const char *command, struct s
 	const struct dest *d = l->dest;
 	if (l->has_warned_of_hashes || !slice_begins(answer, SLICE("-NOPERM"))) return;
 	l->has_warned_of_hashes = true;
-	log_warn("pool %s: local_cache keeps no hashes of server %s: the pool's user needs %s",
-		 d->pool->spec->name, d->server->spec->ring_name, command);
+	log_warn(
+	    "pool %s: local_cache does not cache hashes of server %s: the pool's user needs %s",
+	    d->pool->spec->name, d->server->spec->ring_name, command);
 }
 
 static void on_lifetimes(void *ctx, const struct server_answer *a)

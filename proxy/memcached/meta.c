@@ -52,10 +52,9 @@ static bool meta_find_out(struct worker *w, uint16_t listener)
 		return false;
 	}
 	if (count.lacking)
-		log_notice(
-		    "pool %s: meta commands are refused, as server %s is no memcached 1.6.10 "
-		    "or later",
-		    entry->pool->spec->name, count.lacking);
+		log_notice("pool %s: meta commands are refused, as server %s is not memcached "
+			   "1.6.10 or later",
+			   entry->pool->spec->name, count.lacking);
 	w->limits[listener].meta_unsure = false;
 	w->limits[listener].meta_commands = !count.lacking;
 	return true;

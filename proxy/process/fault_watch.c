@@ -69,7 +69,7 @@ static void look_at_rack(const struct config *config, const struct server_pool *
 	stats->logged_flagged_servers = flags;
 	json_t *report = rack_report(config, pool), *line = fault_differs_sentence(report);
 	if (line != NULL) log_warn("pool %s: %s", stats->name, json_string_value(line));
-	else log_notice("pool %s: this rack needs no repair any more", stats->name);
+	else log_notice("pool %s: this rack no longer needs a repair", stats->name);
 	json_decref(line);
 	json_decref(report);
 }

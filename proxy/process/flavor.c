@@ -57,7 +57,7 @@ static void read_section(const char *path, const struct node *section, json_t *o
 			json_object_set_new(options, value->key, json_string(value->text));
 		else
 			add_warning(warnings, path, value->key,
-				    " is no text or number, and is ignored");
+				    " is not a string or a number, and is ignored");
 	}
 }
 
@@ -76,7 +76,8 @@ static void read_file(const char *path, const char *const *keys, json_t *options
 		has_section = true;
 	}
 	if (!doc) add_warning(warnings, path, at.why, "; the file is ignored");
-	else if (!has_section) add_warning(warnings, path, keys[0], " is missing, or is no object");
+	else if (!has_section)
+		add_warning(warnings, path, keys[0], " is missing, or is not an object");
 	node_free(&doc);
 	sources_fini(&sources);
 }

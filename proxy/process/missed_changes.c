@@ -91,8 +91,7 @@ void missed_changes_adopt(struct proxy *p)
 {
 	const char *folder = p->shared.spool ? p->config->proxy.spool : NULL;
 	const uint32_t count = folder ? note_files_adopt(folder, missed_changes_take, p) : 0;
-	if (count > 0)
-		log_notice("a proxy has left %u notes of missed changes: they are kept", count);
+	if (count > 0) log_notice("took over %u pending deletes from another proxy", count);
 }
 
 int missed_changes_pack(const struct proxy *p)
@@ -100,7 +99,7 @@ int missed_changes_pack(const struct proxy *p)
 	if (notes_are_empty(p->notes)) return -1;
 	const int fd = memfd_create("twinring-notes", MFD_CLOEXEC);
 	if (fd >= 0 && notes_write(p->notes, fd)) return fd;
-	log_error("the notes of missed changes cannot be passed on: %s", strerror(errno));
+	log_error("the pending deletes cannot be passed to the next process: %s", strerror(errno));
 	if (fd >= 0) close(fd);
 	return -1;
 }

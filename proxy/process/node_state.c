@@ -57,10 +57,10 @@ void node_state_configure(struct config *c, enum dynomite_state state)
 static bool may_change(const struct proxy *p, struct err_at *where_out)
 {
 	const char *why = NULL;
-	if (p->config->dynomite == NULL) why = "the configuration is no dyn_o_mite.yml";
+	if (p->config->dynomite == NULL) why = "the configuration is not a dyn_o_mite.yml";
 	else if (p->pushed) why = "the pools are those of an agent";
 	else if (!life_allows(p, ACT_CONFIGURE))
-		why = "the process is ending, or another one takes its place";
+		why = "the process is shutting down, or is being replaced";
 	if (why == NULL) return true;
 	snprintf(where_out->where, sizeof(where_out->where), "node");
 	snprintf(where_out->why, sizeof(where_out->why), "%s", why);

@@ -107,7 +107,7 @@ static const struct proxy_option dynomite_rows[] = {
 	  "normal" },
 	{ "spool", 0, FILE_NAME, FIELD(spool), 0, 0, "set folder for missed and unfinished writes",
 	  NULL, "/var/spool/dynomite" },
-	{ "no-heal", 0, FLAG, FIELD(no_heal), 0, 0, "do not hand missed writes over to other racks",
+	{ "no-heal", 0, FLAG, FIELD(no_heal), 0, 0, "do not repair writes that a rack has missed",
 	  NULL, NULL },
 	{ "page-keys", 0, FLAG, FIELD(page_keys), 0, 0,
 	  "show hot keys and the keys of slow requests on the HTTP port", NULL, NULL },

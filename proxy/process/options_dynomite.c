@@ -14,7 +14,7 @@ bool options_dynomite_check(struct options *o, FILE *messages)
 	const char *fault = NULL;
 	if (o->gossip) fault = "--gossip is not supported: list the other nodes in 'dyn_seeds'";
 	else if (o->admin_operation != 0)
-		fault = "--admin-operation is not supported: a DEL always goes to all copies";
+		fault = "--admin-operation is not supported: a DEL always goes to all replicas";
 	else if (o->state != NULL && !node_state_parse(o->state, &state))
 		fault = "--state must be normal, standby, writes_only or resuming";
 	if (fault != NULL) {

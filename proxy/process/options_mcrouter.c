@@ -50,7 +50,7 @@ static const struct row rows[] = {
 	{ "tcp-listen-backlog", 0, NUMBER, ROUTES(backlog),
 	  "connections that wait to be accepted" },
 	{ "max-client-outstanding-reqs", 0, NUMBER, OWN(pipeline_max),
-	  "open requests of a client, until it is not read any more; default: 1024" },
+	  "requests in flight per client, before reading pauses; default: 1024" },
 	{ "config", 0, CONFIG, 0, "file:PATH of the configuration, or the configuration itself" },
 	{ "config-file", 'f', TEXT, OWN(config_file), "file with the configuration" },
 	{ "config-str", 0, TEXT, OWN(config_text), "the configuration itself" },
@@ -92,7 +92,7 @@ static const struct row rows[] = {
 	{ "group-remote-errors", 0, TOGGLE, ROUTES(groups_errors),
 	  "every error of a server or a route is 'remote error'" },
 	{ "target-max-inflight-requests", 0, NUMBER, ROUTES(sent_max),
-	  "if not 0, it and the next option add up to the open requests" },
+	  "if not 0, it and the next option add up to the requests in flight" },
 	{ "target-max-pending-requests", 0, NUMBER, ROUTES(unsent_max),
 	  "that a thread may have for a server; more fail at once" },
 	{ "reset-inactive-connection-interval", 0, NUMBER, ROUTES(idle_ms),
@@ -102,7 +102,7 @@ static const struct row rows[] = {
 	{ "enable-flush-cmd", 0, TOGGLE, ROUTES(allows_flush), "let flush_all through" },
 	{ "pem-cert-path", 0, TEXT, ROUTES(certificate), "file with our certificate" },
 	{ "pem-key-path", 0, TEXT, ROUTES(key), "file with its key" },
-	{ "pem-ca-path", 0, TEXT, ROUTES(ca), "file with the authorities of others" },
+	{ "pem-ca-path", 0, TEXT, ROUTES(ca), "file with the CA certificates" },
 	{ "server-pem-cert-path", 0, TEXT, ROUTES(listener_certificate),
 	  "the same three for clients, if they differ" },
 	{ "server-pem-key-path", 0, TEXT, ROUTES(listener_key), "" },
@@ -122,7 +122,7 @@ static const struct row rows[] = {
 	{ "big-value-split-threshold", 0, NUMBER, ROUTES(piece_bytes),
 	  "store larger values in pieces of so many bytes" },
 	{ "big-value-batch-size", 0, NUMBER, ROUTES(pieces_at_once),
-	  "so many of them at the same time" },
+	  "how many pieces to send at once" },
 	{ "log-path", 'L', TEXT, OWN(log_file), "file for the log" },
 	{ "verbosity", 'v', NUMBER, OWN(verbosity), "1 or 2: the log says more" },
 	{ "stats-root", 0, TEXT, OWN(stats_root),
@@ -161,7 +161,7 @@ void options_mcrouter_usage(FILE *f)
 		else fputs("      ", f);
 		fprintf(f, "%-32s  %s\n", name, rows[i].help);
 	}
-	fputs("\nOther options of mcrouter are taken and have no effect.\n", f);
+	fputs("\nOther options of mcrouter are accepted and have no effect.\n", f);
 }
 
 static bool is_toggle(const struct row *row)
@@ -452,8 +452,8 @@ static bool take_listen_fd(struct options *o, FILE *messages)
 	socklen_t size = sizeof(listens);
 	if (!getenv(variable)) {
 		if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) != 0 || !listens) {
-			fprintf(messages, "mcrouter: --listen-sock-fd: %d is no listening socket\n",
-				fd);
+			fprintf(messages,
+				"mcrouter: --listen-sock-fd: %d is not a listening socket\n", fd);
 			return false;
 		}
 		fcntl(fd, F_SETFD, FD_CLOEXEC);
@@ -500,7 +500,7 @@ static bool check_addresses(struct options *o, FILE *messages)
 			&why) ||
 		    *host == '/')
 			return refuse(messages, "--listen-addresses", host,
-				      "is no address or host name");
+				      "is not an address or host name");
 		if (is_v6 && !has_v6)
 			add_warning(o, "--listen-addresses: %s is left out: this host has no IPv6",
 				    host);

@@ -276,7 +276,7 @@ static void proxy_end_caches_wait(struct proxy *p)
 	if (!p->snapshot || !p->caches_wait_until_us || clock_now_us() < p->caches_wait_until_us)
 		return;
 	p->caches_wait_until_us = 0;
-	log_warn("no agent has confirmed the saved topology: caches are served by it");
+	log_warn("no agent has confirmed the saved topology: it is used for cache pools");
 	proxy_publish_or_log(p);
 }
 
@@ -378,7 +378,7 @@ static void proxy_on_term(struct proxy *p)
 		return;
 	}
 	p->process.draining = true;
-	log_notice("not ready any more: serving on for %u ms", spec->shutdown_delay_ms);
+	log_notice("no longer ready: still serving for %u ms", spec->shutdown_delay_ms);
 	io_timer_set(&p->delay, spec->shutdown_delay_ms * 1000ull);
 	snprintf(extend, sizeof(extend), "EXTEND_TIMEOUT_USEC=%llu",
 		 (1000ull + spec->shutdown_delay_ms + spec->shutdown_timeout_ms) * 1000);
@@ -668,8 +668,7 @@ void proxy_fini(struct proxy *p)
 	labelled_fini(&p->labelled);
 	const uint32_t left = notes_free(&p->notes);
 	if (left > 0 && !has_passed_notes && !p->shared.spool)
-		log_error("%u notes of missed changes are lost: their servers keep old values",
-			  left);
+		log_error("%u pending deletes are lost: their servers keep stale values", left);
 	spool_free(&p->shared.spool);
 	mcrouter_history_free(&p->shared.history);
 	identities_free(&p->identities);

@@ -223,7 +223,7 @@ enum err proxy_confirm(struct proxy *p, struct err_at *where_out)
 		p->caches_wait_until_us = wait_until_us;
 		return e;
 	}
-	log_notice("topology %llu is confirmed: serving by it",
+	log_notice("topology %llu is confirmed, and now in use",
 		   (unsigned long long)p->topology->version);
 	return ERR_NONE;
 }

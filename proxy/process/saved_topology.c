@@ -115,7 +115,7 @@ static bool topology_file_take(void *ctx, struct slice text, bool is_change)
 	struct topology *t = NULL;
 	json_error_t ignored;
 	json_t *doc = json_text_read(text, JSON_REJECT_DUPLICATES, &ignored);
-	snprintf(r->at.why, sizeof(r->at.why), "it is no JSON");
+	snprintf(r->at.why, sizeof(r->at.why), "it is not JSON");
 	if (doc && is_change) topology_change_apply(r->topology, doc, &t, &r->at);
 	else if (doc) topology_from_json(doc, &t, &r->at);
 	json_decref(doc);
@@ -132,8 +132,8 @@ static struct topology *topology_file_read(struct saved_log *log, const char *pa
 	const struct saved_log_reader reader = { topology_file_take, &r };
 	const enum err e = saved_log_read(log, path, g, &reader, age_s_out, &r.at);
 	if (e != ERR_NONE && e != ERR_UNKNOWN_NAME)
-		log_warn("saved topology%s: %s: %s", g == SAVED_BEFORE ? ", the one before" : "",
-			 r.at.where, r.at.why);
+		log_warn("saved topology%s: %s: %s",
+			 g == SAVED_BEFORE ? ", the previous version" : "", r.at.where, r.at.why);
 	return r.topology;
 }
 
@@ -162,7 +162,7 @@ static struct topology *topology_file_load(const struct proxy_spec *spec, struct
 	struct topology *t = topology_file_read(log, path, SAVED_NEWEST, age_s_out);
 	struct topology *old = topology_file_read(log, path, SAVED_BEFORE, &old_age_s);
 	bool back = t && old && same_lineage(t, old) && topology_file_compare(t, old) < 0;
-	if (back) log_warn("saved topology: %s: older than the one before", path);
+	if (back) log_warn("saved topology: %s: older than the previous version", path);
 	if (old && (!t || back)) {
 		topology_free(&t);
 		t = old;
@@ -216,7 +216,7 @@ void proxy_save_change(struct proxy *p, const json_t *change)
 		snprintf(p->unsaved, sizeof(p->unsaved),
 			 "the topology is not saved: %.100s: %.100s", at.where, at.why);
 		text_make_valid(p->unsaved);
-		if (!before) log_error("%s; it is in force all the same", p->unsaved);
+		if (!before) log_error("%s; it is applied anyway", p->unsaved);
 		/* What was kept before is out of date from here on. */
 		topology_file_distrust(&p->config->proxy);
 		p->save_again_us = clock_now_us() + SAVE_AGAIN_US;
@@ -234,7 +234,8 @@ bool proxy_take_saved(struct proxy *p)
 	log_notice("starting with the saved topology, version %llu, confirmed %llu s ago",
 		   (unsigned long long)p->topology->version, (unsigned long long)age_s);
 	if (p->stale)
-		log_warn("the saved topology is older than saved_max_age_ms: until the agent "
-			 "confirms it, only stores whose servers' labels match it are served");
+		log_warn(
+		    "the saved topology is older than saved_max_age_ms: until the agent confirms "
+		    "it, only storage pools whose servers' labels match it are served");
 	return true;
 }

@@ -241,7 +241,7 @@ static void takeover_leave(struct proxy *p, int pid)
 	char text[40];
 	snprintf(text, sizeof(text), "MAINPID=%d", pid);
 	daemon_notify(text);
-	log_notice("process %d serves: clients go over to it", pid);
+	log_notice("process %d is serving: handing the clients over to it", pid);
 	p->takeover->leaving = p->stopping = true;
 	takeover_send_notes(p, p->takeover->fd);
 	listeners_leave(&p->listeners);
@@ -259,7 +259,7 @@ static void takeover_failed(struct proxy *p)
 	const bool reloads = p->is_reload_due;
 	takeover_free(p);
 	if (p->control && !p->stopping) p->hooks->stay(p);
-	log_error("the new process ended before it was ready: this one goes on");
+	log_error("the new process exited before it was ready: the old process keeps serving");
 	if (reloads) proxy_reload(p, &at);
 }
 
@@ -419,7 +419,7 @@ static void takeover_alone(struct proxy *p)
 {
 	const struct takeover t = *p->takeover;
 	takeover_free(p);
-	log_notice("the old process has ended");
+	log_notice("the old process has exited");
 	if (t.alone && !p->stopping) t.alone(t.ctx);
 }
 

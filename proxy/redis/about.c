@@ -246,7 +246,7 @@ static const char *summary(enum op_route route)
 	switch (route) {
 	case OP_LOCAL: return "Answered by the proxy";
 	case OP_KEY: return "Goes to the server of its key";
-	case OP_SAME: return "Goes to the server of its keys, if that is one";
+	case OP_SAME: return "Goes to the server of its keys, which must share one";
 	case OP_SPLIT: return "Goes in parts to the servers of its keys";
 	case OP_ALL: return "Goes to every server";
 	case OP_REFUSED: break; /* a family: some of its subcommands are not */

@@ -120,7 +120,7 @@ static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, 
 		put_page(tagged_number(next), SLICE(""), 0, out);
 	} else {
 		/* Such as a route that chooses at random: the scan would never end. */
-		scratch_puts(out, SLICE("-ERR the scan cannot go on: its steps keep reaching "
+		scratch_puts(out, SLICE("-ERR the scan cannot continue: its steps keep reaching "
 					"different servers\r\n"));
 	}
 }

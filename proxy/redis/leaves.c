@@ -78,7 +78,7 @@ bool client_refuses_behind_route(struct client_conn *c, const struct route *entr
 	scratch_printf(&text, "-ERR '%s' is not supported %s\r\n", cmd->info->name,
 		       entry->pool->limits.hides_options
 			   ? "in a cluster of several nodes"
-			   : "behind a route, but by a listener of the pool");
+			   : "behind a route; use a listener of the pool");
 	client_say(c, cmd->info, scratch_slice(&text));
 	scratch_fini(&text);
 	return true;

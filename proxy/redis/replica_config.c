@@ -109,7 +109,7 @@ static void on_down(void *ctx, const char *why)
 {
 	struct config_target *t = ctx;
 	if (t->is_done) return;
-	log_warn("pool %s: copy %s:%u of server %s has missed a client's %s: %s", t->pool->name,
+	log_warn("pool %s: instance %s:%u of server %s has missed a client's %s: %s", t->pool->name,
 		 t->endpoint.host, t->endpoint.port, t->server->ring_name,
 		 t->change->req->info->name, why);
 	target_end(t);
@@ -119,7 +119,8 @@ static void note_refusal(const struct config_target *t, struct slice reply)
 {
 	struct scratch *out = &t->change->refusal;
 	const size_t n = reply.n - strlen("-\r\n");
-	scratch_printf(out, "-ERR the primaries have done it, but %s:%u, a copy of %s, says: %.*s",
+	scratch_printf(out,
+		       "-ERR the primaries have done it, but %s:%u, an instance of %s, says: %.*s",
 		       t->endpoint.host, t->endpoint.port, t->server->ring_name,
 		       n < REFUSAL_SHOWN_BYTES ? (int)n : REFUSAL_SHOWN_BYTES, reply.p + 1);
 	for (size_t i = 0; i < out->n; i++)

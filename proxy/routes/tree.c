@@ -92,7 +92,7 @@ static bool redis_send_all(const struct tree_route *t, struct request *req,
 	const uint32_t i = t->type->child_for_all ? t->type->child_for_all(t, cmd->info) : t->count;
 	if (cmd->info->id == RESP_DBSIZE && tree_of(tree_pool_for(&t->base, cmd->info))) {
 		tree_say_error(
-		    req, "'dbsize' is not supported behind a route, but by a listener of the pool");
+		    req, "'dbsize' is not supported behind a route; use a listener of the pool");
 		return true;
 	}
 	if (i == t->count) return false;

@@ -175,7 +175,7 @@ void dest_on_failure(struct dest *d, struct health_failure f)
 {
 	if (f.requests > 0) dest_note_failure(d, &f);
 	if (f.sign == SIGN_OVERDUE && health_takes_writes(&d->health))
-		log_warn("server %s is still silent: writes wait for it no longer",
+		log_warn("server %s is still silent: writes no longer wait for it",
 			 d->server->stats->name);
 	struct health_input in = dest_health_input(d);
 	if (in.policy->fail_open_upper > 0 && health_would_mark_down(&d->health, in, f))
@@ -330,7 +330,7 @@ static void dest_await_late_lanes(struct dest *d)
 		is_late |=
 		    d->lanes[i] && (conn_is_late(d->lanes[i]) || d->lanes[i]->state != CONN_READY);
 	if (is_late) dest_take_step(d, health_end_probes(&d->health, dest_health_input(d), false));
-	else dest_take_step(d, health_on_recovery(&d->health, "no request is late any more"));
+	else dest_take_step(d, health_on_recovery(&d->health, "no request is overdue now"));
 }
 
 void dest_preconnect(struct dest *d)

@@ -286,7 +286,7 @@ static void go_straight(struct site_link *l, uint64_t for_us)
 
 static void go_forward(struct site_link *l)
 {
-	log_notice("writes for site %s go by its node %s", l->site,
+	log_notice("writes for site %s go through its node %s", l->site,
 		   l->forwarder->server->spec->ring_name);
 	link_set_state(l, LINK_FORWARDS);
 	for (struct site_write *w; (w = take_held(l)) != NULL;) write_forward(w);

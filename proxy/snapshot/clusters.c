@@ -78,7 +78,7 @@ static void log_servers(const struct cluster_plan *was, const struct cluster_pla
 				   spec->name, spec->servers[i].ring_name, is->nodes[i].slot_count);
 	for (uint32_t i = 0; i < was->spec.server_count; i++)
 		if (pool_spec_server(spec, was->spec.servers[i].ring_name) == NULL)
-			log_notice("pool %s: %s is no primary of the Cluster any more", spec->name,
+			log_notice("pool %s: %s is no longer a primary of the Cluster", spec->name,
 				   was->spec.servers[i].ring_name);
 }
 
@@ -113,10 +113,10 @@ static void cluster_log_state(struct cluster *c, const struct cluster_facts *fac
 {
 	const bool has_trouble = facts->trouble[0] != '\0';
 	if (has_trouble && !c->had_trouble)
-		log_warn("pool %s: no node of the Cluster tells its slots: %s", c->seeds.name,
+		log_warn("pool %s: no node of the Cluster reports its slots: %s", c->seeds.name,
 			 facts->trouble);
 	if (!has_trouble && c->had_trouble && facts->map != NULL)
-		log_notice("pool %s: the Cluster tells its slots again", c->seeds.name);
+		log_notice("pool %s: the Cluster reports its slots again", c->seeds.name);
 	if (facts->is_down && !c->was_down)
 		log_warn("pool %s: the Cluster says that it is down", c->seeds.name);
 	if (!facts->is_down && c->was_down) log_notice("pool %s: the Cluster is up", c->seeds.name);

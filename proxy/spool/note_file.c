@@ -24,7 +24,7 @@ static bool tell(struct note_file *f, const char *path)
 	const int why = errno;
 	if (f->told_us && clock_now_us() - f->told_us < TOLD_US) return false;
 	f->told_us = clock_now_us();
-	log_error("notes of missed changes are kept only in memory: %s: %s", path,
+	log_error("pending deletes are kept only in memory: %s: %s", path,
 		  path_error(path, PATH_WRITE, why));
 	return false;
 }

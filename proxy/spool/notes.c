@@ -119,8 +119,8 @@ static void list_overflow(struct note_list *list)
 	list->has_overflowed = true;
 	list_write_down(list, (struct note_name){ .kind = NOTE_LOSS });
 	list_set_busy(list);
-	log_error("pool %s: server %s:%u keeps old values, because the notes of its missed changes "
-		  "have no room",
+	log_error("pool %s: server %s:%u keeps stale values, because the memory for pending "
+		  "deletes is full",
 		  list->name, list->server.host, list->server.port);
 }
 

@@ -343,7 +343,7 @@ static void notes_adopt(struct spool *s, const char *path)
 		count += good;
 	}
 	if (count > 0)
-		log_notice("%u deletes were on their way when a proxy died: they are kept", count);
+		log_notice("%u deletes were in flight when a proxy died: they are kept", count);
 	if (good) unlink(path);
 	if (fd >= 0) close(fd);
 }
@@ -380,7 +380,7 @@ static bool batch_next_line(const struct spool_batch *b, uint32_t *at, struct sl
 		*line_out = (struct slice){ p, end ? (size_t)(end + 1 - p) : b->bytes - *at };
 		*at += (uint32_t)line_out->n;
 		if (spool_line_read(*line_out, out)) return true;
-		log_warn("%s: a line is skipped, as it is no delete: %.80s", b->file->path, p);
+		log_warn("%s: a line is skipped, as it is not a delete: %.80s", b->file->path, p);
 	}
 	return false;
 }
@@ -565,7 +565,7 @@ static uint32_t batch_settle(const struct spool_batch *b, struct spool_file *f)
 			return (uint32_t)(k->line.p - b->text);
 		if (k->state == KEY_DONE) continue;
 		if (k->is_old || !f->has_told_refusal)
-			log_warn("%s: a kept delete is refused, and %s: %.*s", f->path,
+			log_warn("%s: a spooled delete is refused, and %s: %.*s", f->path,
 				 k->is_old ? "given up after a week" : "tried again later",
 				 (int)k->key_bytes, b->keys_text.p + k->key_at);
 		f->has_told_refusal |= !k->is_old;

@@ -414,7 +414,7 @@ static void emit_cluster_nodes(struct prom_writer *w, const struct prom_family *
 const struct prom_family prom_families[] = {
 	{ "twinring_up", "gauge", "", "1: the proxy answers", emit_up },
 	{ "twinring_build_info", "gauge", "version", "always 1", emit_build_info },
-	{ "twinring_ready", "gauge", "", "1 when it serves by a topology and does not drain",
+	{ "twinring_ready", "gauge", "", "1 when it has a topology and is not draining",
 	  emit_ready },
 	{ "twinring_draining", "gauge", "", "1 while it shuts down", emit_draining },
 	{ "twinring_config_last_reload_successful", "gauge", "",
@@ -431,7 +431,7 @@ const struct prom_family prom_families[] = {
 	  "1 while some pool or server is not served, because the topology is out of date",
 	  emit_fenced },
 	{ "twinring_topology_unsaved", "gauge", "",
-	  "1 while the topology could not be kept for the next start", emit_unsaved },
+	  "1 while the topology could not be saved for the next start", emit_unsaved },
 	{ "twinring_tls_certificate_expiry_timestamp_seconds", "gauge", "file", TLS_EXPIRY_HELP,
 	  emit_certificate_expiry },
 	{ "twinring_requests_total", "counter", "pool, command",
@@ -460,8 +460,8 @@ const struct prom_family prom_families[] = {
 	  "ended, the new address is called NAME@ADDRESS",
 	  emit_server_joining },
 	{ "twinring_server_copy", "gauge", "pool, server, address, rack, role",
-	  "always 1; one for each copy of a server with replicas. role: primary, replica, syncing "
-	  "or away",
+	  "always 1; one for each instance of a server with replicas. role: primary, replica, "
+	  "syncing or away",
 	  emit_server_copies },
 	{ "twinring_server_errors_total", "counter", "pool, server, kind",
 	  "eof, connection, timeout, connect, reply (an error from the server), desync, "
@@ -481,7 +481,7 @@ const struct prom_family prom_families[] = {
 	{ "twinring_cluster_down", "gauge", "pool", "1 while the Cluster says cluster_state:fail",
 	  emit_cluster_down },
 	{ "twinring_cluster_map_trouble", "gauge", "pool",
-	  "1 while no node tells the proxy the slots, so that its map is missing or may be old",
+	  "1 while no node tells the proxy the slots, so that its map is missing or possibly stale",
 	  emit_cluster_trouble },
 	{ "twinring_cluster_node", "gauge", "pool, server, address, id, role",
 	  "always 1; one for each node of a shard. role: primary, replica, or away if it has "

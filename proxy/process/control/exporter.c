@@ -279,9 +279,10 @@ static void page_readyz(void *env, struct http_page *page)
 	if (p.draining) http_page_unavailable(page, SLICE("draining\n"));
 	else if (!p.ready) http_page_unavailable(page, SLICE("no topology yet\n"));
 	else if (p.fenced) http_page_unavailable(page, SLICE("the topology is out of date\n"));
-	else if (p.lacks_store) http_page_unavailable(page, SLICE("the own store is away\n"));
+	else if (p.lacks_store)
+		http_page_unavailable(page, SLICE("the local server is unreachable\n"));
 	else if (p.store_is_behind)
-		http_page_unavailable(page, SLICE("the own store does not have all keys yet\n"));
+		http_page_unavailable(page, SLICE("the local server does not have all keys yet\n"));
 	else scratch_puts(&page->body, SLICE("ready\n"));
 }
 

@@ -129,7 +129,7 @@ static enum err control_check_order(const struct proxy *p, const struct topology
 	if (have->lineage && have->lineage[0] && t->lineage &&
 	    strcmp(have->lineage, t->lineage) != 0) {
 		if (!p->confirmed && !stale) {
-			log_warn("the saved topology is of another cluster: it is replaced");
+			log_warn("the saved topology belongs to another fleet: it is replaced");
 			return ERR_NONE;
 		}
 		return control_refuse(where_out, "$.lineage",

@@ -99,7 +99,7 @@ static bool describe_no_replica(const struct server_pool *pool, json_t *lines)
 		    stats_server_sum(s->stats, SERVER_replicas_in_step) > 0)
 			continue;
 		json_array_append_new(
-		    lines, json_sprintf("%s is not protected: this proxy sees no replica in step",
+		    lines, json_sprintf("%s is not protected: this proxy sees no replica in sync",
 					s->spec->ring_name));
 		found = true;
 	}
@@ -373,19 +373,19 @@ static json_t *describe_troubles(const struct proxy *p)
 	if (p->process.draining)
 		json_array_append_new(out, json_string("this proxy is shutting down"));
 	if (proxy_is_fenced(p))
-		json_array_append_new(out, json_string("the topology may be out of date, and not "
-						       "all is served: look after the agent"));
+		json_array_append_new(out, json_string("the topology may be out of date, so some "
+						       "requests are refused: check the agent"));
 	if (!p->process.config_ok)
-		json_array_append_new(out, json_string("the configuration was refused, and the one "
-						       "before stays in force: see the log"));
+		json_array_append_new(out, json_string("the configuration was refused, and the "
+						       "previous one stays active: see the log"));
 	describe_dns(p, out);
 	if (p->no_pool[0]) json_array_append_new(out, json_string(p->no_pool));
 	json_t *warning = p->snapshot ? snapshot_cluster_warning(p->snapshot) : NULL;
 	if (warning) json_array_append_new(out, warning);
 	if (p->unsaved[0])
-		json_array_append_new(out, json_sprintf("the topology is not kept for the next "
-							"start: %s",
-							p->unsaved));
+		json_array_append_new(
+		    out,
+		    json_sprintf("the topology is not saved for the next start: %s", p->unsaved));
 	return out;
 }
 

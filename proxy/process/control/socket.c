@@ -440,13 +440,13 @@ bool control_restore_files(struct control *c)
 	struct err_at at = { 0 };
 	if (lock_file_is_there(&c->lock) && !control_socket_is_gone(c)) return false;
 	if (control_make_files(c, &at) == ERR_NONE) {
-		log_warn("the control socket or its lock was gone: made again");
+		log_warn("the control socket or its lock was deleted, and has been recreated");
 		c->files_gone = false;
 		return true;
 	}
 	if (!c->files_gone)
 		log_error(
-		    "our control socket or its lock is gone, and cannot be made again: %s: %s",
+		    "our control socket or its lock was deleted, and cannot be recreated: %s: %s",
 		    at.where, at.why);
 	c->files_gone = true;
 	return false;

@@ -59,7 +59,7 @@ static void put_back_lose(struct put_back *b, const char *why)
 	log_warn("an element of '%.*s' %s, and %s", key_shown(key), key.p,
 		 b->primary_id || b->unproven_at
 		     ? "may be lost: no replica confirmed its pop"
-		     : "is lost: the client that it was taken for has gone",
+		     : "is lost: the client that popped it has disconnected",
 		 why);
 	put_back_free(b);
 }
@@ -233,7 +233,7 @@ void put_backs_close(struct worker *w)
 	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		w->waits.takes--;
 		if (is_saved && !b->primary_id) put_back_free(b);
-		else put_back_lose(b, "the proxy ends");
+		else put_back_lose(b, "the proxy is shutting down");
 	}
 }
 

@@ -319,14 +319,14 @@ static size_t feed_parse_one(struct feed *f, struct buf *in, const char *data, s
 	    codec_resp.parse_reply(info, (struct slice){ 0 }, data, n, &f->resume, &reply);
 	if (r == PARSE_NEED && f->resume.base.need <= f->core->reply_max) return 0;
 	if (r != PARSE_OK) {
-		feed_close(f, r == PARSE_NEED ? "a message is over reply_max" : "no legal reply");
+		feed_close(f, r == PARSE_NEED ? "a message is over reply_max" : "invalid reply");
 		return 0;
 	}
 	reply_resume_reset(&f->resume);
 	struct slice value = { data, reply.n };
 	if (f->state == FEED_UP && f->events->take_message(f, value, in)) return reply.n;
 	if (f->answered >= f->sent) {
-		feed_close(f, "it sent what nobody asked for");
+		feed_close(f, "it sent an unexpected reply");
 		return 0;
 	} else if (f->state != FEED_UP) {
 		if (!feed_on_greeting(f, value, &reply)) return 0;

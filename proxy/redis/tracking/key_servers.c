@@ -8,7 +8,7 @@
 
 static const char *pool_obstacle(const struct server_pool *pool)
 {
-	if (pool->spec->protocol != PROTOCOL_REDIS) return "the pool is not of Redis";
+	if (pool->spec->protocol != PROTOCOL_REDIS) return "the pool is not a Redis pool";
 	if (pool->spec->distribution == RING_RANDOM)
 		return "with 'distribution: random' a key has no fixed server";
 	return pool->failover ? pool_obstacle(pool->failover->pool) : NULL;
@@ -20,7 +20,7 @@ const char *key_servers_obstacle(const struct route *entry)
 	const char *why = NULL;
 	if (entry->pool->limits.hides_options || entry->pool->spec->rack ||
 	    (t && t->spec->type == ROUTE_RACKS))
-		return "the copies of a key in racks can differ";
+		return "the replicas of a key in racks can differ";
 	if (entry == entry->pool->root) return pool_obstacle(entry->pool);
 	if (!t || (t->count > 0 && t->spec->type != ROUTE_PREFIX && t->spec->type != ROUTE_HASH))
 		return "this listener has a route that does not choose a pool by the key alone";

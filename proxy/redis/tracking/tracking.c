@@ -263,7 +263,7 @@ static void follow_snapshot(struct tracking *t)
 				   ? key_servers_obstacle(entry)
 				   : "its pool is gone";
 	if (obstacle) {
-		log_notice("client %u closed: its keys cannot be tracked any more: %s", c->id,
+		log_notice("client %u closed: its keys can no longer be tracked: %s", c->id,
 			   obstacle);
 		client_close(c);
 		return;

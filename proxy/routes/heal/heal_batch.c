@@ -264,7 +264,7 @@ static void take_put(const struct batch_call *call, const struct heal_server *s,
 		struct looked_key *k = &call->batch->keys[call->keys[i]];
 		const struct slice result = reply.n > 0 ? resp_next_value(&reply) : SLICE(":0\r\n");
 		if (resp_text(result).p != NULL)
-			heal_warn(s, "does not take a key", resp_text(result));
+			heal_warn(s, "refuses to store a key", resp_text(result));
 		k->is_written = slice_eq(result, SLICE(":1\r\n"));
 		k->is_ours |= k->is_written;
 		if (k->is_written) strcpy(k->copies[s->rack].state, (char[]){ OUR_STATE, '\0' });

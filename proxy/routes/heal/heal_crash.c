@@ -35,7 +35,7 @@ static void adopt(struct healer *h)
 	if (h->is_in_use) journal_read_orphans(h->journal, on_key, &r);
 	if (r.keys > 0)
 		log_notice("healing: %" PRIu64
-			   " keys had a write or a hint under way when a proxy ended; they are %s",
+			   " keys had a write or a hint in flight when a proxy exited; they are %s",
 			   r.keys,
 			   h->has_older_peer ? "only reported, because another node does not heal"
 					     : "compared");

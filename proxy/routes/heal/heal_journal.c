@@ -70,8 +70,8 @@ struct heal_journal *journal_open(const char *folder, uint64_t racks, const char
 			: MAP_FAILED;
 	j->slots = map != MAP_FAILED ? map : NULL;
 	if (j->slots == NULL || !grow(j)) {
-		log_warn("healing: %s: %s; a crash of this proxy may leave copies different",
-			 j->path, j->slots == NULL ? strerror(errno) : "no room on the disk");
+		log_warn("healing: %s: %s; a crash of this proxy may leave replicas inconsistent",
+			 j->path, j->slots == NULL ? strerror(errno) : "the disk is full");
 		journal_close(j);
 		return NULL;
 	}

@@ -529,7 +529,7 @@ const struct handle_type failover_exptime_handle = {
 	FAILOVER_MEMBERS,
 	.init = failover_exptime_init,
 	.on_followed = lifetime_on_followed,
-	.reasons = { "asked first", "failover, with a short lifetime" },
+	.reasons = { "asked first", "failover, with a short TTL" },
 };
 
 const struct handle_type latest_handle = {

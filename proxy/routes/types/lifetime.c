@@ -61,7 +61,7 @@ void lifetime_on_followed(const struct fan *f, const struct request *req, const 
 	metric_add(&req->pool->stats->slots[f->core->index].m[POOL_lifetimes_failed], 1);
 	/* A server that is down has its own line in the log. */
 	if (a->err || a->bytes.n < 3) return;
-	log_warn("a key keeps its own lifetime, as the server has refused that of the route: %.*s",
+	log_warn("a key keeps its own TTL, because the server refused the route's TTL: %.*s",
 		 (int)a->bytes.n - 3, a->bytes.p + 1);
 }
 

@@ -147,7 +147,7 @@ void rack_errors_count_missed(const struct fan *f, const struct rack_votes *v,
 		if (!may_log(&log_after_us[i], core_now(f->core))) continue;
 		struct scratch cause = { 0 };
 		put_cause(f, v, i, view, &cause);
-		log_warn("a copy has missed a write (%" PRIu64
+		log_warn("a replica has missed a write (%" PRIu64
 			 " so far), and may differ until it is "
 			 "healed or repaired: %.*s",
 			 stats_pool_sum(stats, POOL_missed_writes), (int)cause.n, cause.p);

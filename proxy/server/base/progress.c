@@ -22,8 +22,9 @@ static void warn_once(struct dest *d, struct slice reply)
 	if (d->counter.has_warned) return;
 	d->counter.has_warned = true;
 	reply = slice_trim_newline(reply);
-	log_warn("pool %s: writes to server %s are not counted, so its copies cannot show which is "
-		 "the newest: it refuses INCR " REDIS_PROGRESS_KEY ", and a script with %.*s",
+	log_warn("pool %s: writes to server %s are not counted, so a failover cannot tell which "
+		 "instance is the newest: it refuses INCR " REDIS_PROGRESS_KEY
+		 ", and a script with %.*s",
 		 d->pool->spec->name, d->server->spec->ring_name,
 		 (int)(reply.n < REFUSAL_SHOWN_BYTES ? reply.n : REFUSAL_SHOWN_BYTES), reply.p);
 }

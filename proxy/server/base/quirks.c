@@ -19,7 +19,7 @@ bool quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
 	const bool tries_again = greeting_on_hangup(&q->greeting, trial, step);
 	if (trial->proven & ~q->logged_steps)
 		log_notice(
-		    "pool %s: server %s closes connections on %s; going on without that command",
+		    "pool %s: server %s closes connections on %s; continuing without that command",
 		    pool->spec->name, server->spec->ring_name, greeting_step_name(trial->proven));
 	q->logged_steps |= trial->proven;
 	return tries_again;

@@ -490,7 +490,7 @@ conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool c
 		return 0;
 	}
 	if (r != PARSE_OK) {
-		log_warn("server %s sent no legal reply to %s", c->dest->server->spec->ring_name,
+		log_warn("server %s sent an invalid reply to %s", c->dest->server->spec->ring_name,
 			 info->name);
 		conn_close(c, ERR_DESYNC);
 		return 0;

@@ -32,8 +32,8 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 {
 	struct dest *d = f->owner;
 	if (a->err == ERR_NONE && a->kind == REPLY_ERROR && !greeting_needs_no_password(a->bytes))
-		log_warn("pool %s: server %s refuses the new password: open connections go on, new "
-			 "ones fail",
+		log_warn("pool %s: server %s refuses the new password: open connections still "
+			 "work, new ones fail",
 			 d->pool->spec->name, d->server->spec->ring_name);
 	request_drop(d->core, req);
 }

@@ -233,8 +233,8 @@ static const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 
 static enum err conn_redis_ask_later(const struct conn *c, struct slice reply)
 {
-	log_info("server %s cannot answer our greeting yet: %.*s", c->dest->server->spec->ring_name,
-		 reply.n > 120 ? 120 : (int)reply.n, reply.p);
+	log_info("server %s cannot answer the handshake yet: %.*s",
+		 c->dest->server->spec->ring_name, reply.n > 120 ? 120 : (int)reply.n, reply.p);
 	return quirks_refusal_of(reply);
 }
 

@@ -116,7 +116,7 @@ struct health_step health_on_failure(struct health *h, struct health_input in,
 	case SIGN_LOST_WRITE:
 		if (h->state != DEST_READY) return step;
 		h->last_error = f.err;
-		step = mark_down(h, in, "it may still run a write that was given up");
+		step = mark_down(h, in, "it may still run a write that was abandoned");
 		step.probe_us = 0;
 		return step;
 	case SIGN_OLD_TOPOLOGY: return fence(h, in, f.err);
@@ -155,7 +155,7 @@ struct health_step health_on_new_policy(struct health *h, struct health_input in
 	const struct failure_policy *p = in.policy;
 	if (h->state != DEST_TKO) return no_step(h);
 	if (!p->marking->marks_down)
-		return health_on_recovery(h, "its pool marks no servers down any more");
+		return health_on_recovery(h, "its pool no longer marks servers down");
 	if (in.is_probing ||
 	    (p->probe_initial_ms == was->probe_initial_ms && p->probe_max_ms == was->probe_max_ms))
 		return no_step(h);

@@ -134,7 +134,7 @@ static void link_on_down(void *ctx, const char *why)
 	if (server_conn_errno(l->conn) != 0) cause = strerror(server_conn_errno(l->conn));
 	else if (strcmp(cause, SERVER_CLOSED) == 0) cause = "it has closed the connection";
 	else if (strcmp(cause, SERVER_INVALID) == 0)
-		cause = "its reply is not legal, or over reply_max";
+		cause = "its reply is invalid, or over reply_max";
 	link_fail(l, slice_of(cause), hangs_up || is_lasting_refusal(slice_of(cause)));
 }
 

@@ -74,7 +74,7 @@ static void on_info(void *ctx, const struct server_answer *a)
 	if (!redis_info_field(info, SLICE("tracking_total_items")).p) {
 		on_full(t, "the pool's user needs INFO to see the size of the tracking table");
 	} else if (bytes == 0) {
-		on_full(t, "its tracking table has no room");
+		on_full(t, "its tracking table is full");
 	} else {
 		t->room = ROOM_MIN + bytes / (KEY_BYTES + ID_BYTES) / ROOM_SHARE;
 		t->ask_at_room = t->room / 2;

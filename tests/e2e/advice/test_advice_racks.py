@@ -16,7 +16,7 @@ GAUGES = ("twinring_pool_differing_keys", "twinring_pool_flagged_servers")
 
 def wait_settled(proxy):
     wait_for(lambda: not any(map(proxy.metric, GAUGES)), 60, "the gauges")
-    wait_for(lambda: "needs no repair any more" in proxy.log(), 60, "the log")
+    wait_for(lambda: "no longer needs a repair" in proxy.log(), 60, "the log")
 
 
 def without_tree(world):

@@ -256,7 +256,7 @@ def test_a_node_that_restarts_at_another_address_stays_there(world):
     wait_for(lambda: c.resp("SET", KEYS[1], 1) == OK, 30, "a write")
     asked = calls(cluster, "cluster|nodes")
     wait_for(lambda: calls(cluster, "cluster|nodes") > asked + 9, 30, "more answers", every=0.1)
-    assert f"{node.text} is no primary" not in proxy.log()
+    assert f"{node.text} is no longer a primary" not in proxy.log()
 
 
 def test_the_pool_follows_its_seeds_to_another_cluster(world, cluster):

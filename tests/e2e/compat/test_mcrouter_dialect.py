@@ -221,7 +221,7 @@ def test_a_socket_that_is_open_already(world):
     with socket.create_server(("127.0.0.1", 0)) as listening:
         argv = [name, f"--listen-sock-fd={listening.fileno()}", "--config", json.dumps(one_pool(server)),
                 "--asynclog-disable"]
-        assert "no listening socket" in subprocess.run(argv, capture_output=True, text=True, timeout=30).stderr
+        assert "not a listening socket" in subprocess.run(argv, capture_output=True, text=True, timeout=30).stderr
         with subprocess.Popen(argv, pass_fds=[listening.fileno()], stdout=subprocess.DEVNULL) as process:
             try:
                 with Raw(listening.getsockname()) as c:

@@ -21,7 +21,7 @@ def test_the_kernel_keeps_links_between_nodes_while_writes_wait(world):
     cluster = started(world, {"east": [1, 1], "west": [1, 1]}, timeout_ms=5000)
     own, near, *far = cluster.nodes
     c = world.add(own.raw())
-    wait_for(lambda: c.resp("SET", "k", 1) and "go by its node" in own.proxy.log(), 20)
+    wait_for(lambda: c.resp("SET", "k", 1) and "go through its node" in own.proxy.log(), 20)
     wait_for(lambda: cluster.stored(b"k") == [b"1"] * 4, 20, "the write")
 
     def values(process, option, port):
@@ -92,7 +92,7 @@ def test_no_write_is_missed_in_a_break_of_20_s(world, protocol, has_tls, is_link
             reply = c.resp("SET", key, "v") if protocol == "redis" else c.mc_set(key, b"v")
             assert reply in (b"+OK\r\n", b"STORED\r\n")
     if is_linked:
-        wait_for(lambda: write() or "go by its node" in cluster.nodes[0].proxy.log(), 20)
+        wait_for(lambda: write() or "go through its node" in cluster.nodes[0].proxy.log(), 20)
     netns.drop_packets([node.peer_port for node in cluster.nodes])
     end = time.monotonic() + 20
     while time.monotonic() < end:

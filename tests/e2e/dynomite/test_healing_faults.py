@@ -386,7 +386,7 @@ def two_racks_with_a_list(world, timeout_ms=1000):
 def end_with_waiting_notes(cluster, end):
     first, other = cluster.nodes
     first.store.pause()
-    wait_for(lambda: "a copy has missed a write" in first.proxy.log(), 60, "the write to fail")
+    wait_for(lambda: "a replica has missed a write" in first.proxy.log(), 60, "the write to fail")
     other.relay.drop_all("reset")
     pass_time(other.store, 3000)
     first.proxy.signal(end)

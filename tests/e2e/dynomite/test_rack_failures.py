@@ -107,7 +107,7 @@ def test_another_rack_dies_and_returns(world, protocol, level, part):
     wait_in(cluster, [own, third], b"missed", b"v")
     wait_for(lambda: own.count("missed_writes", pool=other.pool) == 50, 10, "50 missed writes")
     assert own.count("missed_writes") == 50
-    assert 1 <= own.proxy.log().count("a copy has missed a write") < 10
+    assert 1 <= own.proxy.log().count("a replica has missed a write") < 10
 
     other.store.restart() if part == "store" else other.start()
     wait_for(lambda: c.set(b"later", b"v") is True and cluster.value_in(other.store, b"later"), 20,

@@ -20,7 +20,7 @@ OUTCOMES = {"busy": "BUSY Redis is busy running a script.",
 QUESTIONS = ["CLIENT SETNAME", "CLIENT ID", "CLIENT KILL", "CLIENT LIST", "CLIENT TRACKING",
              "HELLO", "INFO", "GET TWINRING:LABEL", "CONFIG GET", "CONFIG SET", "FUNCTION LIST",
              "SCRIPT EXISTS", "BGSAVE", "GET TWINRING:EPOCH"]
-GIVES_UP = re.compile("going on without|cannot report new keys|does not take the pool's"
+GIVES_UP = re.compile("continuing without|cannot report new keys|does not take the pool's"
                       "|has no [A-Z]|does not speak RESP3|cannot be told to save"
                       "|libraries are not known")
 LIBRARY = "#!lua name=mine\nredis.register_function('one', function() return 1 end)"
@@ -66,7 +66,7 @@ def test_a_relay_without_its_server_costs_no_login(world, first):
         return reply == OK
     wait_for(writes, 60, "a write")
     wait_for(lambda: listener.resp("SUBSCRIBE", "news").endswith(b":1\r\n"), 60, "the channel")
-    assert "going on without" not in proxy.log()
+    assert "continuing without" not in proxy.log()
 
 
 def test_subscribers_get_the_login_back_when_a_redis_replaces_a_picky_server(world):

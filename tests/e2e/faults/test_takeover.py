@@ -126,7 +126,7 @@ def test_a_broken_program_changes_nothing(world):
     program.chmod(0o755)
     with proxy.control() as c:
         c.call("takeover")
-    wait_for(lambda: "this one goes on" in proxy.log(), 10, "the log to tell of it")
+    wait_for(lambda: "the old process keeps serving" in proxy.log(), 10, "the log to tell of it")
     with proxy.control() as c:
         assert c.call("hello")["pid"] == proxy.pid
     program.unlink()  # as a package's upgrade does
@@ -155,7 +155,7 @@ def old_process_that_waits(world):
 def test_to_stop_is_to_stop_both(world, moment):
     with old_process_that_waits(world) as (proxy, _):
         if moment == "when it serves":
-            wait_for(lambda: "clients go over to it" in proxy.log(), 10, "the new process")
+            wait_for(lambda: "handing the clients over to it" in proxy.log(), 10, "the new process")
         os.kill(proxy.pid, signal.SIGTERM)
     wait_for(lambda: not proxy.alive(), 10, "the old process to end")
     ours = ["pgrep", "-P", str(os.getpid()), "twinring-proxy"]
@@ -165,7 +165,7 @@ def test_to_stop_is_to_stop_both(world, moment):
 
 def test_quit_ends_the_old_process_alone(world):
     with old_process_that_waits(world) as (proxy, server):
-        wait_for(lambda: "clients go over to it" in proxy.log(), 10, "the new process")
+        wait_for(lambda: "handing the clients over to it" in proxy.log(), 10, "the new process")
         os.kill(proxy.pid, signal.SIGQUIT)
         wait_for(lambda: not proxy.alive(), 10, "the old process to end")
     server.resume()

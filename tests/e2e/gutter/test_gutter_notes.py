@@ -134,7 +134,7 @@ def test_the_log_says_that_notes_are_lost_if_they_cannot_be_saved(world):
     site, keys = missed(world, "memcached",
                         proxy_options={"saved_topology": str(world.dir / "absent/topology")})
     site.proxy.stop()
-    assert f"{len(keys)} notes of missed changes are lost" in site.proxy.log()
+    assert f"{len(keys)} pending deletes are lost" in site.proxy.log()
 
 
 def test_the_file_does_not_grow_with_notes_that_have_ended(world):
@@ -189,7 +189,7 @@ def test_notes_that_have_no_room_are_told(world):
     assert site.proxy.metric("twinring_pool_kept_deletes_total") == 63
     assert site.proxy.metric("twinring_pool_lost_deletes_total") > 0
     wait_for(lambda: site.proxy.metric("twinring_server_keeps_old_values"), 10, "the gauge")
-    assert "keeps old values" in site.proxy.log()
+    assert "keeps stale values" in site.proxy.log()
 
 
 @both

@@ -84,7 +84,7 @@ def test_the_delay_can_come_from_the_environment(world):
     pools = {"p": pool("memcached", world.memcached(1), timeout_ms=20000)}
     proxy = world.proxy(pools, threads=1, environ={"TWINRING_SHUTDOWN_DELAY_MS": "100"})
     proxy.signal(signal.SIGTERM)
-    assert proxy.wait() == 0 and "serving on for 100 ms" in proxy.log()
+    assert proxy.wait() == 0 and "still serving for 100 ms" in proxy.log()
     wrong = world.proxy_unstarted(pools, environ={"TWINRING_SHUTDOWN_DELAY_MS": "5s"})
     wrong.write_config()
     assert wrong.start().wait() == 1

@@ -148,9 +148,9 @@ def test_the_same_file_routes_alike(world, plane):
         assert {r["key"] for r in rows} == {name.decode()}
     assert [(r["pool"], r["why"].split("; ")[0], r["why"].split("; ")[-1]) for r in site.trace("/*/mw-wan/k", "set")] == [
         ("eqiad-servers", "prefix /eqiad/mw-wan/", "asked first"),
-        ("gutter", "prefix /eqiad/mw-wan/", "failover, with a short lifetime"),
+        ("gutter", "prefix /eqiad/mw-wan/", "failover, with a short TTL"),
         ("codfw-servers", "prefix /codfw/mw-wan/", "asked first"),
-        ("gutter", "prefix /codfw/mw-wan/", "failover, with a short lifetime")]
+        ("gutter", "prefix /codfw/mw-wan/", "failover, with a short TTL")]
     assert "unknown prefix, so /eqiad/mw/; asked first" in site.ctl.out("trace", "mcrouter", "/a/b/k")
     assert "no command 'fetch'" in site.ctl.err("trace", "mcrouter", "k", "-c", "fetch", expect=FAILED)
 

@@ -275,7 +275,7 @@ def test_row_53_older_generation_put_back(world, plane):
         old.write_bytes(newest)
     site.proxy.launch()
     follows(site.proxy, 3002)
-    assert "older than the one before" in site.proxy.log()
+    assert "older than the previous version" in site.proxy.log()
     site.proxy.kill()
     site.topology.unlink()
     site.topology.with_name(site.topology.name + ".old").unlink()
@@ -305,7 +305,7 @@ def test_row_53_another_lineage(world, plane):
     site.topology.write_bytes(foreign(site.topology))
     site.proxy.launch()
     follows(site.proxy, 3002)
-    assert "is of another cluster: it is replaced" in site.proxy.log()
+    assert "belongs to another fleet: it is replaced" in site.proxy.log()
     assert serves(site.proxy)
     wait_for(lambda: body_of(site.topology)["lineage"] == plane.lineage, 5, "the file to be ours")
     # A process that serves, and whose topology was confirmed, does not change sides.

@@ -302,7 +302,7 @@ def test_a_lone_proxy_follows_at_once_and_waits_while_dns_flaps(world):
     wait_for(lambda: "DNS drops 3 of 4 servers" in proxy.http("/status.json")[1], 20, "the page")
     pods.dns.srv_failure = "error"
     proxy.signal(signal.SIGUSR2)
-    wait_for(lambda: "this one goes on" in proxy.log(), 20, "the takeover to fail")
+    wait_for(lambda: "the old process keeps serving" in proxy.log(), 20, "the takeover to fail")
     proxy.pools["p"]["max_shrink_percent"] = 80
     proxy.write_config()
     proxy.signal(signal.SIGHUP)

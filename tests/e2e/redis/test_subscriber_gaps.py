@@ -111,12 +111,12 @@ def upgrades(world, turns):
 
     def upgrade():
         old = proxy.ready["pid"]
-        ends = proxy.log().count("the old process has ended")
+        ends = proxy.log().count("the old process has exited")
         os.kill(old, signal.SIGUSR2)
         wait_for(lambda: proxy.ready["pid"] != old, 30, "the new process to serve")
         world.add(Successor(proxy.ready["pid"]))
         wait_for(
-            lambda: proxy.log().count("the old process has ended") > ends,
+            lambda: proxy.log().count("the old process has exited") > ends,
             30,
             "the old process to end",
         )

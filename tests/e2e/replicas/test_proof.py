@@ -312,5 +312,5 @@ def test_config_set_reaches_every_copy(world, plane):
         assert setting(replica) == b"8"
         assert f"{other.text} of server s0 has missed" in fleet.proxy.log()
         assert replica.call("ACL", "SETUSER", "default", "-config|set") == OK
-        assert f"{replica.text}, a copy of s0, says: NOPERM".encode() in c.resp(
+        assert f"{replica.text}, an instance of s0, says: NOPERM".encode() in c.resp(
             "CONFIG", "SET", "maxmemory-samples", 9)

@@ -863,7 +863,7 @@ def test_redis_lifetime_that_is_refused(world):
     r.on("b", "ACL", "SETUSER", "default", "-eval")
     assert r.call("SET", "k", "v") == "OK" and r.call("TTL", "k") == -1
     assert r.proxy.metric("twinring_pool_lifetimes_failed_total") == 1
-    wait_for(lambda: "refused that of the route: NOPERM" in r.proxy.log(), 5, "the warning")
+    wait_for(lambda: "refused the route's TTL: NOPERM" in r.proxy.log(), 5, "the warning")
 
 
 def test_redis_key_prefix(world):

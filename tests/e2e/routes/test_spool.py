@@ -415,7 +415,7 @@ def test_a_site_is_cut_off(world, plane):
     assert stale() == 0
     print(f"{len(keys)} purges in {took:.1f} s, none lost; applied {applied:.1f} s after the return")
     assert applied <= env.scaled(30)
-    assert "on their way when a proxy died" in site.proxy.log()
+    assert "in flight when a proxy died" in site.proxy.log()
 
 
 def test_purge_of_a_site_that_is_cut_off(world):

@@ -112,7 +112,7 @@ def test_a_scan_whose_steps_reach_two_servers_in_turn_gets_an_error(world):
     Scan(clients[1:], "SSCAN", "k")
     scan = Scan(clients, "SSCAN", "k")
     scan.go_on(15)
-    assert clients[0].resp("SSCAN", "k", scan.cursor).startswith(b"-ERR the scan cannot go on")
+    assert clients[0].resp("SSCAN", "k", scan.cursor).startswith(b"-ERR the scan cannot continue")
 
 
 def test_cursors_through_a_second_proxy_a_prefix_and_a_script(world):

@@ -10,7 +10,7 @@
 #include "common/model/pool/gutter_check.h"
 
 #define PAGE  "deploy/doc/reference/failures.md"
-#define TITLE "| policy | of a pool with |"
+#define TITLE "| policy | for pools with |"
 
 static const uint32_t timeouts_ms[] = { 0, 100, 1000, 5000 };
 
@@ -115,17 +115,17 @@ static void put_marking(struct scratch *out, const struct failure_policy *p)
 	if (p->has_gutter)
 		scratch_printf(out,
 			       "[silence](#the-gutters-rules) for `timeout_ms` (memcached: %d %% "
-			       "of it; at least %d ms), a new connection that fails, ",
+			       "of it; at least %d ms), a failed new connection, ",
 			       GUTTER_MEMCACHED_PERCENT, GUTTER_SILENCE_MIN_US / 1000);
-	scratch_printf(out, "the limit in %s, a refusal, or %s%s | ",
+	scratch_printf(out, "the limit in %s, a refused connection, or %s%s | ",
 		       m->is_shared ? "all threads" : "one thread",
-		       m->fatal_error == ERR_DESYNC ? "an illegal reply" : "a connect timeout",
+		       m->fatal_error == ERR_DESYNC ? "an invalid reply" : "a connect timeout",
 		       p->ejects ? "; errors such as `-LOADING` count" : "");
 	if (p->has_gutter) scratch_printf(out, "every %d ms | ", GUTTER_PROBE_US / 1000);
 	else
-		scratch_printf(
-		    out, "at pauses that grow by %u %%%s | ", m->growth_percent,
-		    m->probes_early && !p->ejects ? "; after a refusal, with each request" : "");
+		scratch_printf(out, "at intervals that grow by %u %%%s | ", m->growth_percent,
+			       m->probes_early && !p->ejects ? "; if refused, on each request"
+							     : "");
 }
 
 static void put_row(struct scratch *out, const struct failure_policy *p)
@@ -140,10 +140,10 @@ static void put_row(struct scratch *out, const struct failure_policy *p)
 		scratch_printf(out, "%s |\n",
 			       p->has_gutter ? "go to the gutter"
 			       : p->ejects   ? "fail until the proxy ejects the server"
-					     : "fail, or go where their route says");
+					     : "fail, or follow their route");
 }
 
-/* To write it anew: make docs */
+/* To regenerate it: make docs */
 START_TEST(the_manual_has_the_table)
 {
 	struct scratch page = { 0 }, want = { 0 };
@@ -152,9 +152,9 @@ START_TEST(the_manual_has_the_table)
 	const char *table = strstr(page.p, TITLE);
 	ck_assert_ptr_nonnull(table);
 	scratch_put(&want, page.p, (size_t)(table - page.p));
-	scratch_puts(&want,
-		     SLICE(TITLE " marks a server down after | probes it | guards against "
-				 "late writes | its requests |\n|---|---|---|---|---|---|\n"));
+	scratch_puts(
+	    &want, SLICE(TITLE " marks a server down after | probes it | guards against "
+			       "late writes | requests meanwhile |\n|---|---|---|---|---|---|\n"));
 	for (uint32_t row = 0; row < POLICY_COUNT; row++) put_row(&want, &failure_policies[row]);
 	scratch_puts(&want, slice_of(strstr(table, "\n\n") + 1));
 	scratch_put(&want, "", 1);

@@ -212,7 +212,7 @@ START_TEST(in_a_short_break_it_takes_writes)
 	in.lets_writes_wait = true;
 	for (int i = 0; i < 3; i++) fail_once(ERR_TIMEOUT);
 	ck_assert(health_takes_writes(&h));
-	if (_i == 0) health_on_recovery(&h, "no request is late any more");
+	if (_i == 0) health_on_recovery(&h, "no request is overdue now");
 	else see(SIGN_OVERDUE, ERR_TIMEOUT, 0);
 	expect_state(_i == 0 ? DEST_READY : DEST_TKO);
 	ck_assert(!health_takes_writes(&h));
