@@ -23,7 +23,7 @@ struct read_admission {
 /* `bytes`: a power of two. */
 void admission_init(struct read_admission *a, size_t bytes, uint64_t period_us);
 void admission_fini(struct read_admission *a);
-/* Counts one read. True: it is admitted, and its count begins anew. */
+/* Counts one read. True: it is admitted, and its count restarts. */
 bool admission_count(struct read_admission *a, uint64_t hash, uint64_t now_us);
 /* Such a read is admitted only after a hundred more. */
 void admission_postpone(struct read_admission *a, uint64_t hash, uint64_t now_us);

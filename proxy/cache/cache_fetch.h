@@ -1,7 +1,7 @@
-/* cache_fetch.h - brings the reply for a new entry from its server.
+/* cache_fetch.h - fetches the reply for a new entry from its server.
  *
- * Redis takes two steps. First the server tracks the key and tells its lifetime; then it gets the
- * read. So it reports every change that the reply lacks. memcached gets one `mg`.
+ * Redis takes two steps. First the server tracks the key and returns its TTL; then it gets the
+ * read. So it reports every change that is not in the reply. memcached gets one `mg`.
  *
  * Threads:   the worker's own.
  * Ownership: a fetch frees itself when its reply has come.

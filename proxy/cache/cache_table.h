@@ -1,7 +1,7 @@
 /* cache_table.h - one worker's entries for one pool, within its share of the memory.
  *
- * When the memory is full, new entries that have had no hit go first. The others go only while few
- * entries are new, and each hit gives them another round.
+ * When the memory is full, new entries that have had no hit are evicted first. The others are
+ * evicted only while few entries are new, and each hit gives them a second chance.
  *
  * Threads:   the worker's own.
  * Ownership: the table owns its entries. A fetch whose request has left outlives its entry.
@@ -27,8 +27,8 @@ struct cache_entry {
 	bool is_used;		   /* in this round */
 	bool was_used;		   /* since it was fetched */
 	bool is_proven;		   /* it has stayed when the memory was full */
-	uint32_t serial;	   /* tells it from a later entry for the same read */
-	struct cache_fetch *fetch; /* under way; or NULL */
+	uint32_t serial;	   /* distinguishes it from a later entry for the same read */
+	struct cache_fetch *fetch; /* in flight; or NULL */
 	struct cache_table *table;
 	TAILQ_ENTRY(cache_entry) by_age;
 	struct tracked_key tracked; /* Redis */
@@ -48,7 +48,7 @@ struct cache_fetch {
 	uint64_t began_us;
 	uint32_t lane;
 	bool is_sent;			  /* else it waits until the server tracks the key */
-	struct lifetime_question *fields; /* under way; or NULL */
+	struct lifetime_question *fields; /* in flight; or NULL */
 	bool expects_miss;		  /* any other reply is not kept */
 	struct io_timer timer;
 	size_t key_bytes;

@@ -1,11 +1,10 @@
 /* cached_read.h - which reads a local cache can answer, and their forms in both protocols.
  *
- * Redis: the cache keeps a reply as it is. MGET uses the replies to GET.
- * memcached: the cache reads an item with `mg`, to learn its lifetime. It makes the replies to
- * `get` and `mg` from that item.
+ * Redis: the cache keeps a reply as it is. MGET uses the replies to GET. memcached: the cache reads
+ * an item with `mg`, to learn its TTL. It makes the replies to `get` and `mg` from that item.
  *
  * Threads:   any; the functions are pure.
- * Ownership: results point into the arguments, which the codec has found legal.
+ * Ownership: results point into the arguments, which the codec has validated.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_CACHE_CACHED_READ_H

@@ -1,10 +1,10 @@
-/* held_reads.h - the retry policy for reads whose cached part may be given only later.
+/* held_reads.h - the retry policy for reads whose cached part must be delayed.
  *
- * One Redis shows a client each write whole: an MGET reads all keys at one moment, and no read of a
- * pipeline is older than the one before it. A cached value keeps that rule if it was still current
- * when the server answered the client's earlier reads, and the rest of the same MGET. So the value
- * waits for those replies, and then for a PING on the link for reports. If its entry is still there
- * after that, no report has come for it, and the client gets it.
+ * A single Redis shows a client each write atomically: an MGET reads all keys at one moment, and no
+ * read of a pipeline is older than the one before it. A cached value keeps that rule if it was
+ * still current when the server answered the client's earlier reads, and the rest of the same MGET.
+ * So the value waits for those replies, and then for a PING on the link for reports. If its entry
+ * is still there after that, no report has come for it, and the client gets it.
  *
  * If the entry has gone, the server is asked. Its new reply may be newer than those to the client's
  * later reads. So these wait in the same queue, one for each client and server, and are asked
@@ -30,7 +30,7 @@ struct held_server {
 	struct report_link *link; /* NULL: memcached */
 };
 
-/* What the cache has for one read. */
+/* The cached data for one read. */
 struct cached_part {
 	const struct entry_name *entries;
 	uint32_t count;
@@ -47,7 +47,7 @@ void held_read_ask(const struct held_server *s, struct request *req);
  * part->ping is not answered yet. */
 void held_read_add(const struct held_server *s, struct request *req, const struct cached_part *part,
 		   const struct cached_reply *reply);
-/* The server answers the keys that the cache lacks. Takes what `split` owns. */
+/* Ask the server for the keys that are not cached. Takes over the memory of `split`. */
 void held_read_ask_rest(const struct held_server *s, struct request *req,
 			const struct cached_part *part, struct partial_read *split);
 

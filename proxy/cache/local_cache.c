@@ -304,7 +304,7 @@ static bool take_read(struct dest_cache *base, struct request *req)
 	v.is_held = s->at.link && held_reads_exist(&s->at, req->lane);
 	if (!is_covered) return v.is_held && may_take(s, req) && pass_on(&v, req);
 
-	/* A replica may lack a write that the cache has shown already. */
+	/* A replica may be missing a write that the cache has shown already. */
 	req->prefers_primary = true;
 	if (!may_take(s, req)) return false;
 	return form == READ_OF_ONE_KEY ? take_one_key(&v, req) : take_many_keys(&v, req);

@@ -1,12 +1,11 @@
 /* local_cache.h - `local_cache`: a worker answers frequent reads itself.
  *
  * The cache stands between a pool's ring and its servers, so it also works below routes. Keys that
- * are moving do not come this way. When the pool changes, the keys whose server stays keep their
- * entries.
+ * are moving bypass it. When the pool changes, the keys whose server stays keep their entries.
  *
  * An entry is served only while all of this holds:
  * - no write of its key has passed this proxy since it was fetched: shared/write_stamps.h;
- * - neither `max_age_ms` nor the key's lifetime is over, and no delayed `flush_all` is due;
+ * - neither `max_age_ms` nor the key's TTL is over, and no delayed `flush_all` is due;
  * - Redis: the server's reports arrive, and those of this proxy's last script are in;
  * - Redis: it is not older than the client's other replies of the same MGET or pipeline:
  *   held_reads.h;
@@ -14,7 +13,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: part of the worker.
- * Errors:    in any doubt the server answers.
+ * Errors:    whenever the cache is unsure, the server answers.
  */
 #ifndef TWINRING_PROXY_CACHE_LOCAL_CACHE_H
 #define TWINRING_PROXY_CACHE_LOCAL_CACHE_H
@@ -24,7 +23,7 @@
 /* Snapshots by their serial numbers. Atomic; the main thread writes them. */
 struct snapshot_progress {
 	uint64_t newest;
-	uint64_t drained; /* no request of an older snapshot is under way */
+	uint64_t drained; /* no request of an older snapshot is in flight */
 };
 
 struct local_caches {

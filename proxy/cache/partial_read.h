@@ -15,14 +15,14 @@
 
 struct partial_read {
 	enum protocol protocol;
-	struct scratch cached; /* the reply without the values that the cache lacks */
+	struct scratch cached; /* the reply without the values that are not cached */
 	struct scratch gaps;   /* size_t: where in `cached` each of those belongs */
 	struct scratch asked;  /* their keys, in the form of a request */
 	uint32_t lacking_count;
 	uint32_t hits; /* cached keys that exist */
 };
 
-/* NULL: the cache lacks the key. The reply is valid until the next call. */
+/* NULL: the key is not cached. The reply is valid until the next call. */
 typedef const struct cached_reply *cache_lookup_fn(void *ctx, struct slice key);
 
 /* True if the cache is for at least one key of the request. */
@@ -31,7 +31,7 @@ bool partial_read_is_covered(const struct pool_spec *spec, const struct request 
 void partial_read_init(struct partial_read *p, enum protocol protocol, const struct request *req,
 		       cache_lookup_fn *lookup, void *ctx);
 void partial_read_fini(struct partial_read *p);
-/* Append the request for the keys that the cache lacks. */
+/* Append the request for the keys that are not cached. */
 void partial_read_put_request(const struct partial_read *p, struct scratch *out);
 /* Append the whole reply. `reply` is the server's. False: that has too few values. */
 bool partial_read_merge(const struct partial_read *p, struct slice reply, struct scratch *out);

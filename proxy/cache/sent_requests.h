@@ -1,7 +1,7 @@
-/* sent_requests.h - tells whether a client may have a request under way at a server.
+/* sent_requests.h - tells whether a client may have a request in flight at a server.
  *
  * A connection answers in the order of its requests. So a client has none there if it sent its last
- * one before the oldest open request began. No reply has to be counted for that.
+ * one before the oldest unanswered request began. No reply has to be counted for that.
  *
  * Threads:   the worker's own.
  * Ownership: part of the worker's caches.

@@ -1,4 +1,4 @@
-/* turn_budget.h - limits what the cache answers to one client in one turn.
+/* turn_budget.h - limits what the cache answers to one client in one loop iteration.
  *
  * A server's replies come bit by bit, while the client reads. The cache would copy those of a whole
  * pipeline at once. So the reads beyond the limit go to the server.
@@ -22,7 +22,7 @@ struct turn_budgets {
 	} by_client[TURN_BUDGETS];
 };
 
-/* False: the client has had enough in the turn that began at `turn_us`. */
+/* False: the client has used up its budget for the loop iteration that began at `turn_us`. */
 static inline bool turn_budget_take(struct turn_budgets *all, uint32_t client, uint64_t turn_us,
 				    size_t bytes)
 {

@@ -31,7 +31,7 @@ void read_group_add(struct read_group *g, struct request *req, bool is_first)
 	TAILQ_INSERT_TAIL(&g->all->by_client[req->lane % WAITING_LISTS], r, by_client);
 }
 
-/* Frees `r`. Returns its request, or NULL if nobody awaits that any more. */
+/* Frees `r`. Returns its request, or NULL if nothing waits for it. */
 static struct request *take_out(struct waiting_read *r, enum pool_metric outcome)
 {
 	struct read_group *g = r->group;

@@ -42,7 +42,7 @@ void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint
 /* Sends all reads for the servers of this pool. */
 void waiting_reads_release_pool(struct waiting_reads *all, const struct server_pool *pool);
 
-/* `is_first`: the reply is fetched because of this read, which so is no hit. */
+/* `is_first`: this read causes the fetch, so it does not count as a hit. */
 void read_group_add(struct read_group *g, struct request *req, bool is_first);
 /* memcached: answers the first `mg` of the group. False: there is none. */
 bool read_group_give_lease(struct read_group *g, const struct cached_reply *reply,

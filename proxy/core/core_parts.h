@@ -1,9 +1,9 @@
 /* core_parts.h - the parts of struct core: one small struct for each module that keeps state there.
  *
- * They are embedded, so a field costs no pointer more than a field of struct core itself. Only the
- * module that is named writes its part; the worker reads some fields to see whether a turn is over.
+ * They are embedded, so a field needs no extra pointer dereference. Only the module that is named
+ * writes its part; the worker reads some fields to see whether a loop iteration is over.
  *
- * Threads:   the worker's own, but for what is marked as atomic.
+ * Threads:   the worker's own, except for fields marked as atomic.
  */
 #ifndef TWINRING_PROXY_CORE_CORE_PARTS_H
 #define TWINRING_PROXY_CORE_CORE_PARTS_H
@@ -28,14 +28,14 @@ struct buffer_limit {
 	uint32_t peer_count;
 };
 
-/* What has happened in this turn of the loop. The worker resets it. */
+/* What has happened in this iteration of the event loop. The worker resets it. */
 struct core_turn {
 	uint32_t replies;
 	bool left_some;	    /* a client or server has sent more than was read */
 	size_t large_bytes; /* that were read of large requests */
 };
 
-/* request.c: requests that failed at once. They are answered at the end of the turn. */
+/* request.c: requests that failed at once. They are answered at the end of the loop iteration. */
 struct core_deferred {
 	struct request *first, **tail;
 };
@@ -43,7 +43,7 @@ struct core_deferred {
 /* server/conn */
 struct core_conns {
 	const struct conn_events *events; /* of their owners */
-	struct conn *dirty, **dirty_tail; /* have bytes to send at the end of this turn */
+	struct conn *dirty, **dirty_tail; /* have bytes to send at the end of this loop iteration */
 	struct report_link *dirty_links;  /* the same for server/tracking/report_link.c */
 	LIST_HEAD(, conn) active;	  /* wait for a reply or for the connection */
 	struct io_timer sweep;		  /* runs while `active` is not empty */
@@ -55,30 +55,30 @@ enum { LARGE_BYTES_LEAST = 1000 };
 
 /* trace.c and sample.c: which requests get a closer look. core_now() sets `traces`. */
 struct core_inspection {
-	bool traces;	      /* some requests write their way to the log: REQ_TRACED */
-	uint32_t countdown;   /* requests until the next closer look, which is the one at 0 */
-	uint64_t large_bytes; /* a request or reply of this size is noted: stats/heavy.h */
+	bool traces;	      /* some requests are traced in the log: REQ_TRACED */
+	uint32_t countdown;   /* counts requests down; the request at 0 is inspected */
+	uint64_t large_bytes; /* a request or reply of this size is recorded: stats/heavy.h */
 	uint64_t slow_us;     /* a request that took this long is kept: stats/notable.h */
 	struct trace *trace;  /* which requests, beside those of verbosity 8; or NULL */
-	uint32_t put_off;     /* while `traces`: closer looks that are no samples */
+	uint32_t put_off;     /* while `traces`: inspections that are not samples */
 	uint32_t sample_gap;  /* one request in so many is a sample, on average */
 	/* In this second: */
 	uint32_t sample_count, large_count;
 	uint64_t sampled_requests; /* that the samples stand for */
 };
 
-/* server/destination.c: what servers must still tell, and who waits for it. */
+/* server/destination.c: answers that are still expected from servers, and their callbacks. */
 struct core_servers {
-	/* Atomic: servers that must tell their label before clients are served. */
+	/* Atomic: servers that must report their label before clients are served. */
 	uint32_t labels_awaited;
 	/* Atomic: sums of three gauges over all servers. While they are 0, main reads no server's.
 	 */
 	uint64_t down, fenced, unresolved;
 	LIST_HEAD(, dest) connected; /* may have connections: dests_on_second() */
-	/* One more server has told whether it knows memcached's meta commands. Called at once: the
-	 * next request must not be checked by what was known before. */
+	/* Another server has reported whether it supports memcached's meta commands. Called at
+	 * once, so that the next request is not checked against outdated information. */
 	void (*on_meta)(struct core *core);
-	/* A Redis server has told whether it speaks RESP3. NULL: no client waits for that. */
+	/* A Redis server has reported whether it speaks RESP3. NULL: no client waits for that. */
 	void (*on_resp3)(struct core *core);
 	struct replica_readers *readers; /* retry/replica_reads.c; NULL: no pool reads replicas */
 };
@@ -91,9 +91,9 @@ struct core_sites {
 
 /* routes/heal */
 struct core_heal {
-	bool is_wary;		/* some rack may lack a write; a broken connection sets it, too */
+	bool is_wary; /* some rack may have missed a write; a broken connection sets it, too */
 	bool own_store_fills;	/* this node is in the state writes_only */
-	bool has_journals;	/* the writes under way outlive a crash */
+	bool has_journals;	/* the writes in flight outlive a crash */
 	uint64_t wait_until_us; /* heal_on_drain(); 0: the worker does not drain */
 	uint32_t route_count;
 	struct heal_board *board;  /* of the process */
@@ -106,7 +106,7 @@ struct core_heal {
 struct stray_pop;
 struct core_retry {
 	struct retry_queue *queues;	    /* a hash table; NULL: all requests are direct */
-	struct retry_queue *due, *last_due; /* act at the end of this turn */
+	struct retry_queue *due, *last_due; /* act at the end of this loop iteration */
 	uint32_t entry_count;		    /* requests in all queues */
 	uint64_t polls_from_us;		    /* failover_policy.h: POLL_DELAY_US */
 	bool awaits_turn_end, has_departure, is_closing;
@@ -125,7 +125,7 @@ struct core_routes {
 	struct tree_legs *legs;	   /* NULL before the first request that needs it */
 	struct turns *turns;	   /* NULL: no request waits at an OutstandingLimitRoute */
 	LIST_HEAD(, delay) delays; /* answers that a LatencyInjectionRoute holds back */
-	bool hurries;		   /* the worker ends, so no answer is held back any more */
+	bool hurries;		   /* the worker is exiting, so answers are no longer delayed */
 	/* Makes later requests of this request's client wait until it is answered. */
 	void (*hold_client)(struct request *req);
 	/* A read of this client has failed in a pool with `on_error: miss`. NULL: nobody asks. */
@@ -136,7 +136,7 @@ struct core_routes {
 /* routes/moving */
 struct core_flows {
 	struct flows *all;	     /* NULL before the first flow */
-	struct flow *ready;	     /* flows that start or go on in this turn */
+	struct flow *ready;	     /* flows that start or continue in this loop iteration */
 	uint32_t older_count;	     /* flows that were made under an earlier snapshot */
 	uint32_t generation;	     /* counts snapshots */
 	uint32_t read_count;	     /* plain reads of keys that move, since one has imported */

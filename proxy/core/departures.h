@@ -1,9 +1,9 @@
-/* departures.h - the clients whose stream has ended while they had open requests.
+/* departures.h - the clients whose stream has ended while they had requests in flight.
  *
- * TCP does not tell a client that has closed from one that has only shut its sending side, as `nc`
- * does. Time does. A client has *given up* if it had waited for GAVE_UP_AFTER_US when its stream
- * ended. Any other client still gets its answers while they keep coming: it counts as having given
- * up when it has made no progress for HALF_CLOSED_US.
+ * TCP does not distinguish a client that has closed from one that has only shut down its sending
+ * side, as `nc` does, so the proxy decides by time. A client has *given up* if it had waited for
+ * GAVE_UP_AFTER_US when its stream ended. Any other client still gets its answers while they keep
+ * coming, and counts as having given up after HALF_CLOSED_US without progress.
  *
  * Threads:   the worker's own.
  * Ownership: a record lives while it has references: of the client, and of what outlives the
@@ -22,7 +22,7 @@ void departure_begin(struct core *core, uint32_t client, uint64_t waited_us);
 /* These four need the record. */
 void departure_ref(struct core *core, uint32_t client);
 void departure_unref(struct core *core, uint32_t client);
-/* The proxy goes on with the client's input: HALF_CLOSED_US begins anew, unless it is over. */
+/* The proxy resumes reading the client's input: HALF_CLOSED_US restarts, unless it has expired. */
 void departure_note_progress(struct core *core, uint32_t client);
 /* A request of the client is dropped, so its later writes must not run either. */
 void departure_give_up(struct core *core, uint32_t client);

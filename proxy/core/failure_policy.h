@@ -2,7 +2,7 @@
  *
  * Each pool gets a copy of one row of failure_policies[] when its snapshot is built. Options that
  * combine with several rows, such as `tko` and `write_extra_ms`, then set single fields. The code
- * in proxy/server asks these fields, and of the options only the timeouts. The manual's table is
+ * in proxy/server reads these fields, and no options except the timeouts. The manual's table is
  * made from the rows by tests/unit/proxy/test_failure_policy.c.
  *
  * Threads:   any; a policy does not change.
@@ -76,7 +76,8 @@ struct failure_policy {
 	uint32_t failure_limit;
 	uint32_t probe_initial_ms, probe_max_ms;
 	uint32_t probe_timeout_ms, refused_probe_timeout_ms; /* the second after ERR_REFUSED */
-	/* With so many servers down the pool marks no more, until at most the second number is. */
+	/* With `upper` servers down, the pool stops marking servers until at most `lower` are
+	 * down. */
 	uint32_t fail_open_upper, fail_open_lower;
 	uint64_t write_extra_us;    /* writes wait so much longer than reads */
 	uint64_t silence_us;	    /* with a gutter */
@@ -84,8 +85,9 @@ struct failure_policy {
 	uint32_t outlast_ms;	    /* with a gutter: io_outlast_break(); else 0 */
 };
 
-/* What a pool's spec does not tell. The first three hold for both rings of a transition. A topology
- * names no mode, so a pool counts as a cache unless labels or a transition show it to be storage.
+/* Properties that are not in a pool's spec. The first three hold for both rings of a transition. A
+ * topology names no mode, so a pool counts as a cache unless labels or a transition show it to be
+ * storage.
  */
 struct pool_traits {
 	bool has_gutter, has_replicas, is_cluster, is_storage;

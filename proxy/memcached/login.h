@@ -7,8 +7,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Of a memcached client that has to log in first: answer one request at the start of data[0..n).
- * Returns its length; 0: it is not whole, or is to be read anew. */
+/* For a memcached client that must log in first: answer one request at the start of data[0..n).
+ * Returns its length; 0: it is incomplete, or must be parsed again. */
 size_t client_log_in(struct client_conn *c, const struct route *entry, const char *data, size_t n,
 		     struct parse_resume *resume);
 

@@ -4,7 +4,7 @@
  * it asks for the next keys only when the socket has taken the values of the last ones. The client
  * is paused meanwhile, and sees one reply: all batches but the last lose their END.
  *
- * A long `gat` is served so for another reason: memcached takes long lines only for `get` and
+ * A long `gat` is also batched, for another reason: memcached takes long lines only for `get` and
  * `gets`, and would close the connection that all clients share.
  *
  * Threads:   the worker's own.
@@ -16,7 +16,7 @@
 
 enum { LONG_READ_BYTES = 2000 }; /* shorter lines are never served in batches */
 
-/* Pause the client, and ask for the first keys. False: this request is no long read. */
+/* Pause the client, and ask for the first keys. False: this request is not a long read. */
 bool client_begin_long_read(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
 /* Ask for the next keys, if all earlier values are sent. */

@@ -1,4 +1,4 @@
-/* meta.h - what memcached's meta commands need beside the usual way of a request.
+/* meta.h - what memcached's meta commands need beyond the usual request path.
  *
  * Threads:   the worker's own.
  */
@@ -9,7 +9,7 @@
 
 /* With `meta_commands: auto` a pool may use them if every server of the pool knows them. No server
  * is asked before a client sends the first meta command. That client waits until each server has
- * told its version or cannot be reached. The result is kept in worker.limits, so that later
+ * reported its version or cannot be reached. The result is kept in worker.limits, so that later
  * commands cost nothing more.
  *
  * A server that cannot be reached does not count. When it is back, or when a server was replaced,

@@ -80,14 +80,14 @@ static void add_shards(const struct cluster_map *map, json_t *out)
 
 /* --- slots that move ----------------------------------------------------------------------- */
 
-/* A node that the map lacks is called by its id. */
+/* A node that is not in the map is named by its id. */
 static json_t *name_of_id(const struct cluster_map *map, const char *id)
 {
 	const struct cluster_node *node = cluster_map_node(map, id);
 	return node != NULL ? cluster_node_name(node) : json_string(id);
 }
 
-/* Both nodes of a move tell it, so a slot may be there twice. */
+/* Both nodes of a move report it, so a slot may be there twice. */
 static void add_moves(const struct cluster_map *map, json_t *out)
 {
 	bool *is_counted = xcalloc(SLOT_COUNT, sizeof(*is_counted));

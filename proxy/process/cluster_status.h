@@ -1,4 +1,4 @@
-/* cluster_status.h - tell operators what this proxy knows of each Redis Cluster. The reports are
+/* cluster_status.h - shows operators what this proxy knows of each Redis Cluster. The reports are
  * those of common/model/usage/cluster_report.h.
  *
  * Threads:   main only.
@@ -11,7 +11,7 @@
 #include "common/client/cluster_map.h"
 #include "proxy/process/state.h"
 
-/* NULL: the pool is no Redis Cluster. */
+/* NULL: the pool is not a Redis Cluster. */
 json_t *cluster_status_of(const struct proxy *p, const struct pool_spec *pool);
 /* {POOL: REPORT} of all Redis Clusters. */
 json_t *cluster_status_all(const struct proxy *p);

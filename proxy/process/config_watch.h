@@ -16,11 +16,11 @@ typedef enum err (*config_reload_fn)(struct proxy *p, struct err_at *where_out);
 struct config_files *config_files_new(struct proxy *p, config_reload_fn reload);
 /* A reload has read these files, whether it took them or not. `f` may be NULL. */
 void config_files_tried(struct config_files *f, const struct sources *sources);
-/* Keep a copy of the files of the configuration that is in force. `f` may be NULL. */
+/* Keep a copy of the files of the configuration that is active. `f` may be NULL. */
 void config_files_keep(struct config_files *f);
 void config_files_free(struct config_files **f);
-/* For a start whose files are broken: the last good configuration. NULL: there is none that may be
- * used. Says on stderr what it does. */
+/* Load the last good configuration, if the files are broken at startup. NULL: there is none that
+ * may be used. Says on stderr what it does. */
 struct config *config_files_last_good(const struct options *o);
 
 #endif

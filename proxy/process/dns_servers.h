@@ -1,4 +1,4 @@
-/* dns_servers.h - give the pools of the proxy's own file the servers that DNS names.
+/* dns_servers.h - takes the servers of pools in the proxy's own file from DNS.
  *
  * The ring changes at once, and no key is moved. A pool that DNS has not answered for yet has one
  * server that cannot be reached, because the data path needs a server in each pool. Once an agent
@@ -19,7 +19,7 @@ void dns_servers_carry_over(const struct config *c, const struct topology *runni
 			    struct topology *t);
 /* p->config is new: watch its names. */
 void dns_servers_follow(struct proxy *p);
-/* Turn the loop until each name has been looked up once, but no longer than `ms`. */
+/* Run the event loop until each name has been looked up once, but no longer than `ms`. */
 void dns_servers_wait(struct proxy *p, uint32_t ms);
 /* The name of a pool that has no servers yet; NULL: all have some. */
 const char *dns_servers_missing(const struct proxy *p);

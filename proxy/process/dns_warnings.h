@@ -1,6 +1,6 @@
 /* dns_warnings.h - say for each pool whether its names cannot be looked up.
  *
- * Requests go on working while DNS is away, so no fault shows this. A text stays the same for as
+ * Requests go on working while DNS is down, so no fault shows this. A text stays the same for as
  * long as its cause: the agent writes it into the tree.
  *
  * Threads:   main only.

@@ -15,7 +15,7 @@
 #include "proxy/stats/refusals.h"
 #include "proxy/stats/slowness.h"
 
-/* The timer is not exact, so a look or a point of the history may come a little early. */
+/* The timer is not exact, so a check or a point of the history may come a little early. */
 enum { LOOK_US = 950000, EARLY_US = 100000 };
 
 struct fault_look {

@@ -1,4 +1,4 @@
-/* fault_watch.h - looks at all pools and servers of the snapshot for faults, and reports them.
+/* fault_watch.h - checks all pools and servers of the snapshot for faults, and reports them.
  *
  * `config` is the file that has the pools, for the command of a repair. NULL: an agent has sent
  * them.

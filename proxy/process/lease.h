@@ -9,8 +9,8 @@
 
 #include "proxy/process/state.h"
 
-/* This proxy may act on transitions for so long. A lease that had run out begins anew only when no
- * request of an older snapshot is under way. */
+/* Allow this proxy to act on transitions for `ms`. An expired lease restarts only when no request
+ * of an older snapshot is in flight. */
 void proxy_lease(struct proxy *p, uint32_t ms);
 bool proxy_lease_has_lapsed(const struct proxy *p);
 /* True if a transition needs a lease, and this proxy has none. It then refuses moving keys. */

@@ -28,8 +28,8 @@ static const struct pool_server *find_server(const struct proxy *p, const struct
 	return NULL;
 }
 
-/* An ejected server is emptied before it returns. Without an agent nobody does that, and only the
- * counter `lost_deletes` goes on telling. */
+/* An ejected server is flushed before it returns. Without an agent that does not happen, and only
+ * the counter `lost_deletes` still shows the loss. */
 static void show_notes(void *ctx, struct note_report *r)
 {
 	struct proxy *p = ctx;

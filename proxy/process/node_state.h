@@ -14,7 +14,7 @@
 #include "common/model/routes/rack_route.h"
 #include "proxy/process/state.h"
 
-/* The state of the process before this one, else that of the command line. Call it once, before
+/* The state of the previous process, or else the state from the command line. Call it once, before
  * any thread starts. */
 enum dynomite_state node_state_at_start(const struct options *o);
 
@@ -23,7 +23,7 @@ void node_state_configure(struct config *c, enum dynomite_state state);
 
 /* The state lasts over a reload and a takeover. */
 enum err proxy_set_node_state(struct proxy *p, enum dynomite_state state, struct err_at *where_out);
-/* For MAIN_FILL: twinringctl begins to fill the store, or has finished. */
+/* For MAIN_FILL: twinringctl begins to fill the local server, or has finished. */
 void proxy_on_fill(struct proxy *p, bool begins);
 
 /* The levels last until the file is read again. */

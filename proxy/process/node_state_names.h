@@ -2,7 +2,7 @@
  *
  * Threads:   any; the functions are pure.
  * Ownership: names are static.
- * Errors:    false for a word that is no state.
+ * Errors:    false for a word that is not a state.
  */
 #ifndef TWINRING_PROXY_PROCESS_NODE_STATE_NAMES_H
 #define TWINRING_PROXY_PROCESS_NODE_STATE_NAMES_H
@@ -15,7 +15,7 @@
 enum dynomite_state {
 	NODE_NORMAL,
 	NODE_STANDBY,	  /* clients and peers get an error for every request */
-	NODE_WRITES_ONLY, /* the store gets its writes, but nobody reads it */
+	NODE_WRITES_ONLY, /* the local server gets writes, but no reads */
 	NODE_RESUMING,	  /* the same; Dynomite needs it to empty a queue, which we do not have */
 	NODE_STATE_MAX
 };

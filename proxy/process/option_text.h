@@ -1,4 +1,4 @@
-/* option_text.h - bring the values of mcrouter's options from how people write them to one form.
+/* option_text.h - normalizes the values of mcrouter's options.
  *
  * Threads:   any.
  * Ownership: each function returns a new string, which the caller frees.

@@ -12,7 +12,7 @@
 #include "common/model/config.h"
 #include "proxy/process/option_values.h"
 
-/* Refuse the options that cannot be followed, and note those that have no effect. */
+/* Refuse unsupported options, and record those that have no effect. */
 bool options_dynomite_check(struct options *o, FILE *messages);
 
 /* Let the command line go before `c`, which was made of a dyn_o_mite.yml. */

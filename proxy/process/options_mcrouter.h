@@ -12,14 +12,14 @@
 #include "common/model/config.h"
 #include "proxy/process/option_values.h"
 
-/* Add what the command line says to *out, which has defaults. */
+/* Apply the command line to *out, which holds the defaults. */
 bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *messages);
 void options_mcrouter_usage(FILE *f);
 
 /* All options as texts, by name: a new reference. */
 json_t *options_mcrouter_values(const struct options *o);
 
-/* What `get __mcrouter__.NAME` answers, by name, while `c` is in force: a new reference. NULL: the
+/* What `get __mcrouter__.NAME` answers, by name, while `c` is active: a new reference. NULL: the
  * program is not called mcrouter. */
 json_t *options_mcrouter_about(const struct options *o, const struct config *c);
 

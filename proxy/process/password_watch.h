@@ -1,4 +1,4 @@
-/* password_watch.h - take up passwords that have changed in their files, without a reload.
+/* password_watch.h - loads passwords that have changed in their files, without a reload.
  *
  * The files are read and compared: unlike inotify, that also works for links that are swapped, and
  * for network file systems.
@@ -12,7 +12,7 @@
 
 #include "proxy/process/state.h"
 
-/* Call it at least once a second; it looks once a second. */
+/* Call it at least once a second; it checks once a second. */
 void password_watch_run(struct proxy *p);
 
 #endif

@@ -2,7 +2,7 @@
  *
  * Threads:   main only.
  * Ownership: struct proxy holds the newest snapshot. A snapshot is freed after its last request.
- * Errors:    enum err, with place and reason in *where_out. What was in force stays in force.
+ * Errors:    enum err, with place and reason in *where_out. The current topology stays active.
  */
 #ifndef TWINRING_PROXY_PROCESS_PUBLISH_H
 #define TWINRING_PROXY_PROCESS_PUBLISH_H
@@ -11,7 +11,7 @@
 
 /* Route by `t` from now on. Takes it, also on failure, when nothing changes. */
 enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out);
-/* Whoever may command us says that the topology in force is current, not stale. */
+/* An authorized caller confirms that the active topology is up to date. */
 enum err proxy_confirm(struct proxy *p, struct err_at *where_out);
 /* Is some pool or server not served, because the topology is out of date, or may be? */
 bool proxy_is_fenced(const struct proxy *p);

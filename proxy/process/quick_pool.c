@@ -43,7 +43,7 @@ static char *listen_address(const struct options *o)
 	return xasprintf("%s%s", is_port ? "127.0.0.1:" : "", o->listen);
 }
 
-/* False: an argument is no UTF-8. */
+/* False: an argument is not UTF-8. */
 static bool set_text(struct options *o, enum server_kind kind)
 {
 	char *listen = listen_address(o);

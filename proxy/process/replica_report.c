@@ -57,7 +57,7 @@ static void set_stats(struct stats_server *stats, const struct search_state *sta
 
 void replica_report_to_stats(const struct proxy *p, uint64_t new_in)
 {
-	/* Backwards, so that the ring in force counts where the next ring has the same name. */
+	/* Backwards, so that the current ring counts where the next ring has the same name. */
 	for (uint32_t i = p->snapshot != NULL ? p->snapshot->pool_count : 0; i-- > 0;) {
 		const struct server_pool *pool = p->snapshot->pools[i];
 		if (new_in != 0 ? pool->serial != new_in : !pool->has_replicas) continue;

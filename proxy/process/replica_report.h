@@ -1,4 +1,5 @@
-/* replica_report.h - tell operators which copy of each server this proxy takes for the primary.
+/* replica_report.h - shows operators which instance of each server this proxy considers the
+ * primary.
  *
  * Threads:   main only.
  * Ownership: the server's entry in the statistics owns its report.

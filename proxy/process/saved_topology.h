@@ -11,18 +11,19 @@
 
 /* Keep the topology for the next start; if that fails, it is tried again until it does not. */
 void proxy_save(struct proxy *p);
-/* The same for a topology that `change` (topology_change.h) has made of the one before. In a large
- * file only the change is written. NULL: as proxy_save(). */
+/* Like proxy_save(), for a topology that results from applying `change` (topology_change.h) to the
+ * previous one. In a large file only the change is written. `change` may be NULL. */
 void proxy_save_change(struct proxy *p, const json_t *change);
-/* Before the process ends or hands over: write the file whole if it has changes, because the next
+/* Before the process exits or hands over: write the file whole if it has changes, because the next
  * process may be of an older release. */
 void proxy_fold_saved(struct proxy *p);
-/* What is saved is what serves: a new process may start with it as if it had just been confirmed.
+/* Mark the saved topology as current, so that a new process may start with it as if it had just
+ * been confirmed.
  */
 void proxy_touch_saved(const struct proxy *p);
 /* Load the topology that the agent sent last, so that the proxy need not wait for the agent. If it
- * is too old, caches are not served by it: the cluster may have changed without this host. A store
- * is served at any age if the labels of its servers confirm the ring. */
+ * is too old, it is not used for caches, because the fleet may have changed without this host. A
+ * storage pool is served at any age if the labels of its servers confirm the ring. */
 bool proxy_take_saved(struct proxy *p);
 /* The folder of redis/blocking/element_file.h; NULL: there is none. The caller frees it. */
 char *proxy_element_folder(const struct proxy_spec *spec);

@@ -62,7 +62,7 @@ static int write_file(const struct stats_files *f, const char *suffix, json_t *d
 	return error;
 }
 
-/* `line`: "STAT NAME VALUE". As in mcrouter's file, a value that is no number is left out. */
+/* `line`: "STAT NAME VALUE". As in mcrouter's file, a value that is not a number is left out. */
 static void add_number(json_t *numbers, const char *prefix, char *line)
 {
 	strsep(&line, " ");

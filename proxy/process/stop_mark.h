@@ -1,4 +1,5 @@
-/* stop_mark.h - after a stop in good order, serve no cache by the saved topology at first.
+/* stop_mark.h - after a clean stop, the next process does not at first use the saved topology for
+ * caches.
  *
  * The agent may stop next, and then caches change without this host: agent/follow/host_stop.h. So
  * a proxy that stops while its agent is connected leaves a file beside the saved topology. The next

@@ -1,8 +1,8 @@
-/* takeover.h - a new process takes the place of this one. takeover.c describes the steps.
+/* takeover.h - a new process replaces the running process. takeover.c describes the steps.
  *
  * Threads:   main only.
  * Ownership: struct proxy owns its `struct takeover`.
- * Errors:    with place and reason in *where_out. The old process then goes on.
+ * Errors:    with place and reason in *where_out. The old process then keeps serving.
  */
 #ifndef TWINRING_PROXY_PROCESS_TAKEOVER_H
 #define TWINRING_PROXY_PROCESS_TAKEOVER_H
@@ -14,7 +14,7 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out);
 /* True if a new process has been started to take the place of this one. It may have read the file
  * too early, so it is told to reload. If it fails, this process reloads. */
 bool takeover_passes_reload(struct proxy *p);
-/* We are told to stop: so is the new process, if there is one. */
+/* This process was told to stop: stop the new process too, if there is one. */
 void takeover_stop_both(struct proxy *p);
 /* MAIN_MOVED: send a client over. Takes it. */
 void takeover_client(struct proxy *p, struct moved_client *m);
@@ -23,16 +23,16 @@ void takeover_client(struct proxy *p, struct moved_client *m);
  * gets the old one's sockets, and appends its searches_memory() to `primaries`. false: *where_out
  * says why not. */
 bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out);
-/* The old process still serves: wait for the agent to confirm what is in force, and for how long we
- * may act on a transition. */
+/* While the old process still serves: wait for the agent to confirm the topology, and to grant a
+ * lease for transitions. */
 void takeover_await_agent(struct proxy *p);
-/* We serve: the old process may send its clients. `alone` is called when it has ended, and `stop`
- * when it passes on a SIGTERM. */
+/* The new process is serving, so the old process may send its clients. `alone` is called when the
+ * old process has exited, and `stop` when it passes on a SIGTERM. */
 void takeover_ready(struct proxy *p, int channel, void (*stop)(struct proxy *p),
 		    void (*alone)(void *ctx), void *ctx);
 /* Returns the channel to a new process that serves, which stays open; or -1. */
 int takeover_end(struct proxy *p);
-/* Pass on the notes of missed changes. False: there are none, or that has failed. */
+/* Pass on the pending deletes. False: there are none, or that has failed. */
 bool takeover_send_notes(const struct proxy *p, int channel);
 
 #endif

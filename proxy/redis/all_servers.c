@@ -34,8 +34,8 @@ static bool changes_info(const struct op_info *info)
 	       info->id == RESP_CONFIG_SET || info->id == RESP_CONFIG_RESETSTAT;
 }
 
-/* After an error, too, some servers may have changed. The proxy's own figures begin anew once the
- * servers' have. */
+/* After an error, too, some servers may have changed. The proxy's own figures are reset after those
+ * of the servers. */
 static void on_info_changed(struct frame *f, struct request *req, const struct answer *a)
 {
 	if (req->info->id == RESP_CONFIG_RESETSTAT && !a->err && a->kind != REPLY_ERROR)

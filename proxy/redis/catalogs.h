@@ -5,7 +5,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: the state is worker.catalogs. A catalog that nobody uses is freed after a minute.
- * Errors:    if no server tells its commands, the last catalog stays, or there is none.
+ * Errors:    if no server returns its commands, the last catalog stays, or there is none.
  */
 #ifndef TWINRING_PROXY_REDIS_CATALOGS_H
 #define TWINRING_PROXY_REDIS_CATALOGS_H
@@ -16,7 +16,7 @@
 /* For any command that is about to start. True: it needs the catalog, and servers are being asked.
  * Pause the client; it is looked at again. */
 bool catalog_must_wait(struct client_conn *c, const struct command *cmd);
-/* Of the client's listener. NULL: no server has told its commands. */
+/* Of the client's listener. NULL: no server has returned its commands. */
 const struct resp_catalog *catalog_of(const struct client_conn *c);
 
 void catalogs_on_second(struct worker *w);

@@ -53,7 +53,7 @@ static enum resp3_verdict survey(const struct client_conn *c, const struct comma
 
 struct version_survey {
 	const struct snapshot_view *view;
-	uint32_t oldest; /* 0: no server has told */
+	uint32_t oldest; /* 0: no server has reported one */
 	bool is_awaited;
 };
 

@@ -13,7 +13,7 @@
 
 #define INFO_ALL_DATABASES UINT32_MAX /* for one server: each under its own name */
 
-/* `replies`: whole and legal, one behind the other. An integer behind a reply is the number of that
+/* `replies`: complete and valid, concatenated. An integer after a reply is the number of that
  * server's keys without our own. The section Keyspace gets the servers' database number `db`, under
  * the name db0. Appends nothing without a reply. */
 void info_sums_put(struct slice replies, uint32_t db, struct scratch *out);

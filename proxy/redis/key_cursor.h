@@ -2,10 +2,10 @@
  *
  * A cursor is a place in the hash table of one process. At another one it skips elements. So the
  * cursor that a client gets also has the tag of the server that answered: dest_scan_tag(). If the
- * next answer comes from another server, the client gets no elements, and a cursor that begins
- * anew. It may see an element twice, but misses none that was there all the time.
+ * next answer comes from another server, the client gets no elements, and a cursor that restarts
+ * the scan. It may see an element twice, but misses none that was there all the time.
  *
- * The proxy keeps nothing, so any proxy can go on with a scan. Cursors stay below 10^14: they are
+ * The proxy keeps nothing, so any proxy can continue a scan. Cursors stay below 10^14: they are
  * exact as doubles, also when Lua or PHP print them. The server's cursor is in the low bits, and
  * Redis ignores the others, so they also work in a script or at a proxy of release 0.2.0.
  *
@@ -14,8 +14,8 @@
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept; texts are appended to the caller's buffer.
- * Errors:    a scan that has to begin anew again and again ends with an error reply. So does a
- *            large cursor that this proxy does not know.
+ * Errors:    a scan that has to restart repeatedly ends with an error reply. So does a large cursor
+ *            that this proxy does not know.
  */
 #ifndef TWINRING_PROXY_REDIS_KEY_CURSOR_H
 #define TWINRING_PROXY_REDIS_KEY_CURSOR_H

@@ -1,4 +1,4 @@
-/* learning.h - asks the servers about a command that the proxy's table lacks.
+/* learning.h - asks the servers about a command that is not in the proxy's table.
  *
  * Threads:   the worker's own.
  */
@@ -7,8 +7,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Redis: ask the servers of the pool what this command is, which our table lacks; the client is
- * looked at again when it is known: resp_learnt.h. `entry`: NULL: there is no pool. */
+/* Redis: ask the pool's servers about a command that is not in our table. The client resumes when
+ * the answer is known: resp_learnt.h. `entry` is NULL if there is no pool. */
 void client_learn(struct client_conn *c, const struct route *entry,
 		  const struct codec_limits *limits, const struct command *cmd);
 

@@ -17,7 +17,8 @@ struct scan_leaves {
 
 void scan_leaf(const struct route *leaf, void *ctx);
 
-/* The server `leaf` has listed `key` for `req`. Is that a copy which only waits for the sweep? */
+/* The server `leaf` has listed `key` for `req`. True if that is a leftover of a moved key, which
+ * the sweep will delete. */
 bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key);
 
 /* True if the server is up, and can have keys. */

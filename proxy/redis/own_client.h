@@ -21,9 +21,9 @@ void answer_client_trackinginfo(struct local_reply *a);
 void answer_client_getredir(struct local_reply *a);
 void answer_client_caching(struct local_reply *a);
 
-/* CLIENT SETNAME, HELLO SETNAME: false when the name is no good, with the error written. */
+/* CLIENT SETNAME, HELLO SETNAME: false when the name is invalid, with the error written. */
 bool check_client_name(struct local_reply *a, struct slice name);
-/* An empty one takes the name away. */
+/* An empty name clears the name. */
 void session_set_name(struct session *s, struct slice name);
 /* A line of CLIENT LIST. `command`: its last one. */
 void session_describe(const struct local_env *env, const char *command, struct scratch *line);

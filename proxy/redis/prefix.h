@@ -1,7 +1,7 @@
 /* prefix.h - clients whose database is a key prefix: the option `databases`.
  *
  * Their requests have got the prefix when they come here: resp_prefix.h. What is left to do is to
- * take it out of replies. A client may SELECT another database while a reply is under way, so the
+ * take it out of replies. A client may SELECT another database while a reply is in flight, so the
  * request remembers how long the prefix is.
  *
  * Threads:   the worker's own.
@@ -14,8 +14,8 @@
 /* Its requests are read with these limits, and by codec_resp_prefixed. `limits`: the pool's. */
 struct codec_limits client_prefix_limits(const struct client_conn *c,
 					 const struct codec_limits *limits);
-/* Answer a command that is another one in such a database, or whose reply may tell keys. False: it
- * is answered as always. */
+/* Answer a command that must be rewritten for such a database, or whose reply may contain keys.
+ * False: the command takes the usual path. */
 bool client_answer_prefixed(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
 /* Give the client this answer to the command `id`, with the keys as the client knows them. */

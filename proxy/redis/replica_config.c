@@ -69,7 +69,7 @@ static void list_add(struct target_list *list, const struct pool_spec *pool,
 }
 
 /* The primary is among them: it takes the command a second time without harm. So a promotion in
- * between leaves out no copy. */
+ * between leaves out no instance. */
 static void add_copies(struct target_list *list, const struct pool_spec *pool,
 		       const struct server_spec *server)
 {

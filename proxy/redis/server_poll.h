@@ -10,7 +10,8 @@
 #include "proxy/session/client_state.h"
 
 struct poll_ops {
-	/* `reply`: whole, legal RESP2, and perhaps an error. True: no more replies are needed. */
+	/* `reply`: complete, valid RESP2, and perhaps an error. True: no more replies are
+	 * needed. */
 	bool (*on_reply)(void *owner, struct slice reply);
 	/* Called once. Paused clients are then looked at again. */
 	void (*on_end)(void *owner);

@@ -1,11 +1,12 @@
-/* slots_wait.h - hold back a client's command until a Redis Cluster has told its slots.
+/* slots_wait.h - hold back a client's command until a Redis Cluster has reported its slots.
  *
  * A request with keys waits in the queue of its slot: retry/slot_policy.h. WATCH and the commands
  * for all shards have no such queue, so their client is paused instead, and for as long.
  *
  * Threads:   the worker's own.
  * Ownership: a wait ends with its command or its client.
- * Errors:    none. When the time is over the command goes on, and fails for lack of slots.
+ * Errors:    none. When the time is over the command continues, and fails because there is no slot
+ *            map.
  */
 #ifndef TWINRING_PROXY_REDIS_SLOTS_WAIT_H
 #define TWINRING_PROXY_REDIS_SLOTS_WAIT_H

@@ -167,7 +167,7 @@ static struct dest *locate(struct retry_entry *base, enum err *why_out)
 	struct failover_queue *q = queue_of(e);
 	const bool has_server = queue_follow(q);
 	const struct pool_server *server = q->primary->server;
-	/* A request that has only waited at the gate goes on as if a connection had it. */
+	/* A request that has only waited at the gate continues as if a connection had it. */
 	const bool is_on_its_way =
 	    base->err == ERR_NONE && q->primary == e->first && q->primary->detour != DETOUR_DEPOSED;
 	*why_out = is_on_its_way ? ERR_NONE : entry_route_error(e);

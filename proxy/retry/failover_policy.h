@@ -21,7 +21,8 @@ enum stray_fate {
 	STRAY_CONFIRMED,  /* every later primary has the pop */
 	STRAY_AT_PRIMARY, /* only `primary_id` is known to have it */
 	STRAY_UNPROVEN,	  /* the queue ends, but a later write check may still find it */
-	STRAY_IN_DOUBT,	  /* the primary may lack it, and would then have the elements twice */
+	/* The primary may not have the pop, and would then get the elements twice. */
+	STRAY_IN_DOUBT,
 };
 
 /* A pop whose reply no client gets: core.retry.on_stray_pop. Valid during that call. */

@@ -26,7 +26,8 @@ uint64_t retry_wait_us(const struct server_pool *pool)
 static void queues_on_turn_end(struct frame *f, struct request *req, const struct answer *a);
 
 /* Answers come in the middle of a connection's work, and sending can close connections. So queues
- * act at the end of the turn. A deferred request is the hook: other turns test nothing more. */
+ * act at the end of the loop iteration. A deferred request is the hook: other turns test nothing
+ * more. */
 static void queues_await_turn_end(struct core *core)
 {
 	if (core->retry.awaits_turn_end) return;
@@ -543,7 +544,7 @@ static void late_write_on_end(struct frame *f, struct request *try, const struct
 	request_drop(try->view->core, try);
 }
 
-/* The client hears of a timeout, and may write anew on another connection. That write must wait
+/* The client hears of a timeout, and may write again on another connection. That write must wait
  * until the server has answered this one, or its connection has ended. NULL: it is no such write.
  */
 static struct pending_write *entry_claim_late(struct retry_entry *e, const struct request *try)
@@ -598,7 +599,7 @@ static struct request *child_new(const struct retry_entry *e, const struct op_in
 	child->via.kind = via.kind;
 	child->is_retry = true;
 	if (timeout_us == 0) return child;
-	/* A try that left too late would time out for certain, and be in doubt. */
+	/* A try that left too late would time out for certain, and have an unknown outcome. */
 	child->deadline_us = child->start_us + timeout_us / 2;
 	if (child->deadline_us < entry_deadline_us(e))
 		child->deadline_us = entry_deadline_us(e) < child->start_us + timeout_us

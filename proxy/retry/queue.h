@@ -1,4 +1,4 @@
-/* queue.h - the retry queue: the open requests of one client for one server, or for one slot.
+/* queue.h - the retry queue: the unanswered requests of one client for one server, or for one slot.
  *
  * README.md has the rules. The queue owns the bytes, the order, the deadlines and the pauses. It
  * sends a *try* in the place of each request. A policy says where a try goes, and judges its
@@ -30,7 +30,7 @@ struct retry_entry {
 	struct retry_queue *queue;
 	struct buf *memory;  /* this struct lies in it */
 	struct request *req; /* NULL: it has been answered */
-	struct request *try; /* under way; or NULL */
+	struct request *try; /* in flight; or NULL */
 	enum retry_state state;
 	enum err err;		  /* why its last try has failed; ERR_NONE: it has met no trouble */
 	uint64_t until_us;	  /* its time is over then */
@@ -65,12 +65,12 @@ struct retry_queue {
 	uint32_t counts[RETRY_STATES];
 	struct dest *dest; /* of the open tries, or of the last one; one reference */
 	bool is_cautious;  /* one try at a time, until the first request is served */
-	bool is_busy;	   /* the policy has a request of its own under way */
+	bool is_busy;	   /* the policy has a request of its own in flight */
 	bool open_asks;	   /* of the open tries */
 
 	/* queue.c's own */
 	const struct conn *conn;    /* of the open tries; only compared. NULL: not known */
-	struct request *ping;	    /* GATE_PING: under way; or NULL */
+	struct request *ping;	    /* GATE_PING: in flight; or NULL */
 	struct retry_entry *unsent; /* queue_send(): the next one */
 	uint32_t troubled_count;    /* waiting entries with `err` */
 	uint32_t wide_count;	    /* sent entries with `is_wide` */
@@ -102,7 +102,7 @@ struct retry_policy {
 	void (*prepare)(struct retry_entry *e, struct request *try);
 	/* Ends in retry_entry_done(), retry_entry_again(), or another state of the entry. */
 	void (*judge)(struct retry_entry *e, struct request *try, const struct answer *a);
-	/* Looks after the held and the stray entries. Only for a policy that makes some. */
+	/* Processes the held and the stray entries. Only for a policy that creates them. */
 	void (*tend)(struct retry_queue *q);
 	/* A request has had to wait for the first time. */
 	void (*count_wait)(const struct retry_queue *q);
@@ -135,7 +135,8 @@ struct retry_entry *retry_queue_add(const struct retry_policy *policy, struct re
 struct request *retry_entry_new_try(struct retry_entry *e);
 /* Keeps a copy of the answer for retry_entry_early_answer(). */
 void retry_entry_hold(struct retry_entry *e, const struct answer *a);
-/* Frees the entry, and gives its try up. Returns its request; NULL: nobody awaits that. */
+/* Frees the entry, and abandons its try. Returns its request; NULL: nothing waits for the
+ * request. */
 struct request *retry_entry_take(struct retry_entry *e);
 
 /* --- for policies -------------------------------------------------------------------------- */
@@ -146,7 +147,7 @@ enum retry_pace { RETRY_AT_ONCE, RETRY_AFTER_PAUSE };
 void retry_entry_done(struct retry_entry *e, const struct answer *a);
 /* The request has not run, for the reason `why`. It fails if it may not wait. */
 void retry_entry_again(struct retry_entry *e, enum err why, enum retry_pace pace);
-/* The request has run, or may have: earlier requests that it has passed are not sent any more. */
+/* The request has run, or may have. Earlier requests that it has overtaken are no longer sent. */
 void retry_entry_note_run(struct retry_entry *e);
 /* Answers the request, if that has not been done, and keeps the entry. */
 void retry_entry_answer(struct retry_entry *e, const struct answer *a);
@@ -158,7 +159,7 @@ struct answer retry_entry_early_answer(const struct retry_entry *e);
 /* True if the order of the two requests matters. */
 bool retry_entries_conflict(struct retry_entry *a, struct retry_entry *b);
 
-/* Review all entries at the end of this turn. */
+/* Review all entries at the end of this loop iteration. */
 void retry_queue_wake(struct retry_queue *q);
 /* The next try waits: twice as long as the last one, up to a limit. */
 void retry_queue_pause(struct retry_queue *q);
@@ -173,7 +174,7 @@ uint64_t retry_wait_us(const struct server_pool *pool);
 void retry_queues_on_departure(struct core *core);
 /* core.view is that of a newer snapshot now. */
 void retry_queues_adopt(struct core *core);
-/* The worker ends: fail what waits, and send nothing more. */
+/* The worker exits: fail what waits, and send nothing more. */
 void retry_queues_close(struct core *core);
 
 #endif

@@ -25,7 +25,7 @@ void replica_readers_note_watch(struct core *core, uint32_t client, bool is_watc
 /* A replica has answered `command`, because the primary has failed. The reply is passed on next. */
 typedef void replica_answer_fn(struct core *core, uint32_t client, const struct server_pool *pool,
 			       struct slice command);
-/* The client begins a read that it may cache. NULL: it does not track keys any more. */
+/* The client begins a read that it may cache. NULL: the client no longer tracks keys. */
 void replica_readers_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn);
 
 struct reading_client {

@@ -106,7 +106,7 @@ static void pin_to_primary(struct read_entry *e)
 	else send_try(e, e->preferred);
 }
 
-/* The client writes: its open reads must run before that. Other servers have other keys, but
+/* The client writes: its reads in flight must run before that. Other servers have other keys, but
  * in a Cluster they may get this one. */
 static void pin_before_write(const struct dest *d, const struct request *write)
 {

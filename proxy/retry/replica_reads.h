@@ -14,15 +14,16 @@
  * answer waits for a primary.
  *
  * Threads:   the worker's own.
- * Ownership: while copies are asked, a retry queue holds the client's request.
- * Errors:    if all copies fail, the read gets the last error.
+ * Ownership: while instances are asked, a retry queue holds the client's request.
+ * Errors:    if all instances fail, the read gets the last error.
  */
 #ifndef TWINRING_PROXY_RETRY_REPLICA_READS_H
 #define TWINRING_PROXY_RETRY_REPLICA_READS_H
 
 #include "proxy/server/destination.h"
 
-/* `req` is on its way to the primary `d`. True: it is taken, and exactly one answer comes later. */
+/* `req` is about to be sent to the primary `d`. True: it is taken, and exactly one answer comes
+ * later. */
 bool replica_reads_take(struct dest *d, struct request *req);
 
 #endif

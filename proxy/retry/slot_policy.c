@@ -13,7 +13,7 @@ enum {
 	TARGET_US = 1000000,
 };
 
-/* A script has been turned away, or it has run and has returned the same words. */
+/* A script has been redirected, or it has run and has returned the same words. */
 struct doubt {
 	struct scratch reply, check;
 	uint64_t node; /* pool_server.id */

@@ -1,11 +1,11 @@
 /* write_check.h - ask the primary whether it has a write whose check has failed.
  *
  * The write check sends INFO replication and GET twinring:label, and a check confirms both replies
- * (conn_confirm.h). So all that this primary has is counted and on enough copies. It has the write
- * if it is
+ * (conn_confirm.h). So all that this primary has is counted and on enough instances. It has the
+ * write if it is
  *
  *   - the process that ran the write, and has followed no other primary since; or
- *   - the heir of that process, by a planned promotion: common/model/pool/label.h.
+ *   - the successor of that process, by a planned promotion: common/model/pool/label.h.
  *
  * With `distribution: single` it also reads how far a connection has come. That tells for any
  * primary whether it has a write of that connection: conn/conn_position.h.

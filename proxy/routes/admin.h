@@ -5,7 +5,7 @@
  *
  * Threads:   any; the handle never changes once it is built.
  * Ownership: part of a snapshot.
- * Errors:    requests are answered with them.
+ * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_ADMIN_H
 #define TWINRING_PROXY_ROUTES_ADMIN_H

@@ -30,7 +30,8 @@ static __attribute__((noinline)) void send_with_care(struct dest *d, struct requ
 	if (d->cache == NULL || req->info->access != OP_READ) {
 		dest_send(d, req);
 	} else if (pool_slot_is_moving(d->pool->slots, req->slot - 1U)) {
-		req->prefers_primary = true; /* a replica may lack what the cache has shown */
+		/* A replica may not have what the cache has returned. */
+		req->prefers_primary = true;
 		dest_send(d, req);
 	} else if (!d->cache->take_read(d->cache, req)) {
 		dest_send(d, req);

@@ -6,7 +6,7 @@
  *
  * Threads:   any; a route never changes once it is built.
  * Ownership: part of a snapshot.
- * Errors:    requests are answered with them.
+ * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_CLUSTER_H
 #define TWINRING_PROXY_ROUTES_CLUSTER_H

@@ -1,4 +1,4 @@
-/* dialect.h - counts requests and words their errors as mcrouter does.
+/* dialect.h - counts requests and formats their errors as mcrouter does.
  *
  * Some errors become misses. The others get the texts of mcrouter of July 2023.
  *

@@ -2,7 +2,7 @@
  *
  * A job queue writes a job's data and pushes its name in one transaction. If the two keys are on
  * different servers, a waiting worker could take the name before the data exists. So a part that
- * gives other clients something to take or to hear is late.
+ * gives other clients an element to pop or a message is sent late.
  *
  * Threads:   any.
  */
@@ -11,7 +11,7 @@
 
 #include "proxy/core/route.h"
 
-/* True for a push, XADD, ZADD, PUBLISH and their like. `info` is a Redis command. */
+/* True for a push, XADD, ZADD, PUBLISH and similar commands. `info` is a Redis command. */
 bool late_parts_announces(const struct op_info *info);
 
 /* `cmd` is RESP_TRANSACTION_PARTS, and was read for `req`. Its command i belongs to part

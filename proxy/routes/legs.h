@@ -1,4 +1,4 @@
-/* legs.h - splits a request with several keys among the ways through a tree.
+/* legs.h - splits a request with several keys among the paths (legs) through a route tree.
  *
  * Above Redis a pool's own route knows best how its servers share such a request: it may be a
  * transaction, or keys may be moving. So these requests are only split by the handle or pool that
@@ -7,8 +7,8 @@
  * request may have more slots than there are legs.
  *
  * Threads:   the worker's own.
- * Ownership: the worker owns the legs. They are good while one request is being split.
- * Errors:    requests are answered with them.
+ * Ownership: the worker owns the legs. They are valid while one request is being split.
+ * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_LEGS_H
 #define TWINRING_PROXY_ROUTES_LEGS_H

@@ -59,7 +59,7 @@ static bool may_delete_keys(enum all_effect effect)
 	return effect == EFFECT_DELETES_KEYS || effect == EFFECT_RUNS_SCRIPT;
 }
 
-/* The option that the pool lacks for such a command, or NULL. */
+/* The option that such a command needs and the pool does not have, or NULL. */
 static const char *missing_option(const struct server_pool *pool, enum all_effect effect)
 {
 	const struct pool_spec *spec = pool->spec;
@@ -157,7 +157,7 @@ static bool share_a_server(const struct server_pool *a, const struct server_pool
 
 /* Would the command, sent to `pool`, delete what `other` protects? All databases of a server have
  * the same functions. Two pools in one database have the same keys: they may differ in allow_flush
- * on purpose, so there only a store is protected. */
+ * on purpose, so there only a storage pool is protected. */
 static bool harms(const struct server_pool *pool, const struct server_pool *other,
 		  enum all_effect effect)
 {
@@ -217,15 +217,15 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 		plan->err = ERR_SLOT_UNSERVED;
 		return;
 	}
-	/* A key could move from a node that is not emptied yet to one that is. Between two slots
-	 * of a rebalance, none is seen to move. */
+	/* A key could move from a node that is not flushed yet to one that is. Between two slots of
+	 * a rebalance, none is seen to move. */
 	if (pool->slots && pool->slots->is_rebalancing && may_delete_keys(effect))
 		plan->err = ERR_SLOT_MOVING;
 	const char *out =
 	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
 	if (!out) return;
 	plan->ejected = out;
-	/* It is better for a cache to lose the old values on the other servers than to keep them.
+	/* It is better for a cache to lose the stale values on the other servers than to keep them.
 	 * In all other cases nothing is changed, so that the servers stay alike. */
 	const bool may_be_store =
 	    pool->codec->protocol == PROTOCOL_REDIS && pool->spec->failover == FAILOVER_ERROR;
@@ -349,8 +349,8 @@ static void put_flush(const struct server_pool *pool, enum resp_id id, struct sl
 {
 	/* In other pools, the server's other databases are not the clients'. */
 	const bool is_all = id == RESP_FLUSHALL && pool_is_single(pool->spec);
-	/* Only stores have labels, and a store always has `failover: error`. The servers of other
-	 * pools need not allow scripts for a flush. */
+	/* Only storage pools have labels, and they always have `failover: error`. The servers of
+	 * other pools need not allow scripts for a flush. */
 	if (all_has_own_keys(pool) && pool->spec->failover == FAILOVER_ERROR) {
 		resp_put_head(out, '*', mode.n > 0 ? 5 : 4);
 		resp_put_bulk(out, SLICE("EVAL"));

@@ -5,14 +5,14 @@
  * route, of both rings while a ring changes, and of the pools that `failover` names. An ejected
  * server gets no requests, so such a command fails until the server is back.
  *
- * While memcached's keys move, a value may be on its way from a server that is not emptied yet to
- * one that is. So all servers get `flush_all` twice. A copy is stored under a lease that was taken
+ * While memcached's keys move, a value may be moving from a server that is not flushed yet to one
+ * that is. So all servers get `flush_all` twice. A copy is stored under a lease that was taken
  * before its source was read: the second round removes the copy or the lease. That does not work
  * for a flush with a delay, nor for Redis, whose flush would delete the marks.
  *
  * A script without keys (`broadcast_scripts`) has the rules of a Redis flush, because it may delete
- * any key. It cannot find the gutter's copies by their names, so a second script deletes all of
- * them. -NOSCRIPT promises that nothing has run, so all servers are asked before an EVALSHA.
+ * any key. It cannot find gutter values by their keys, so a second script deletes all of them.
+ * -NOSCRIPT promises that nothing has run, so all servers are asked before an EVALSHA.
  *
  * Other commands (DBSIZE, SCRIPT LOAD, `stats items`) go to the servers that answer for keys now.
  *
@@ -41,34 +41,36 @@ struct all_plan {
 void all_plan_init(struct all_plan *plan, const struct route *entry,
 		   const struct snapshot_view *view, const struct op_info *info, struct slice head);
 void all_plan_fini(struct all_plan *plan);
-/* If the plan forbids the command, answer `req` at the end of the turn and return true. */
+/* If the plan forbids the command, answer `req` at the end of the loop iteration and return
+ * true. */
 bool all_plan_refuses(const struct all_plan *plan, struct request *req);
 
 /* The name of an ejected server whose keys a listing of the pool would leave out, or NULL. */
 const char *all_unlisted_server(const struct server_pool *pool);
 
 /* True for a primary of a Cluster that has no slots and gets none. A new replica is listed as such
- * a node for some seconds, and would tell the keys of its primary. */
+ * a node for some seconds, and would report the keys of its primary. */
 bool all_leaf_is_keyless(const struct route *leaf);
 /* True if the pool's servers may hold keys of Twinring itself, which clients must not count. */
 bool all_has_own_keys(const struct server_pool *pool);
 
-/* Append what a server of `pool` gets for the command. FLUSHALL empties only the pool's database.
- * A flush keeps the label of a store, and DBSIZE and RANDOMKEY leave it out. */
+/* Append what a server of `pool` gets for the command. FLUSHALL flushes only the pool's database. A
+ * flush keeps the label of a storage pool, and DBSIZE and RANDOMKEY leave it out. */
 void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,
 		     struct scratch *out);
-/* The same for a node's own store, which may have the notes of heal/. False: nothing is appended.
+/* Like all_put_command(), for a node's local server, which may hold the hints of heal/. False:
+ * nothing is appended.
  */
 bool all_put_beside_notes(const struct core *core, const struct server_pool *pool,
 			  const struct op_info *info, struct scratch *out);
 
 /* Append the question whether a server has the script of the EVALSHA `head`. */
 const struct op_info *all_put_question(struct slice head, struct scratch *out);
-/* `parts` have the answers to that question. True: a server lacks the script, and its part now has
- * the error that says so. */
+/* `parts` have the answers to that question. True: a server does not have the script, and its part
+ * now has the error that says so. */
 bool all_find_noscript(struct merge_part *parts, uint32_t count);
 
-/* Must each server of the pool delete the gutter's copies before it runs the command? */
+/* Must each server of the pool delete its gutter values before it runs the command? */
 bool all_drops_copies(const struct server_pool *pool, const struct op_info *info);
 /* Append the request for that. Its reply is nil. */
 const struct op_info *all_put_drop_copies(const struct server_pool *pool, struct scratch *out);

@@ -1,4 +1,4 @@
-/* tree_trace.h - tells people where a request would go, without sending it.
+/* tree_trace.h - shows where a request would go, without sending it.
  *
  * Threads:   any.
  * Ownership: each result is a new reference.

@@ -12,7 +12,7 @@
 /* DEST_META_UNASKED: ask it, or find that it cannot be reached. core.servers.on_meta tells when the
  * answer is there. */
 void dest_ask_meta(struct dest *d);
-/* Ask for the server's label, if it has not told it: core.servers.labels_awaited. */
+/* Ask for the server's label, if it has not reported it: core.servers.labels_awaited. */
 void dest_ask_first(struct dest *d);
 /* Asks the server if there is no recent answer. */
 enum resp3_verdict dest_resp3_verdict(struct dest *d);

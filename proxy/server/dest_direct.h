@@ -2,7 +2,8 @@
  *
  * Threads:   its worker's own.
  * Ownership: as for dest_send().
- * Errors:    a request that fails goes to the gutter, or is answered at the end of the turn.
+ * Errors:    a request that fails goes to the gutter, or is answered at the end of the loop
+ *            iteration.
  */
 #ifndef TWINRING_PROXY_SERVER_DEST_DIRECT_H
 #define TWINRING_PROXY_SERVER_DEST_DIRECT_H
@@ -12,7 +13,8 @@
 /* As dest_send(), but past the client's retry queue and past the replicas. If `req->err` is set
  * afterwards, the request has reached no connection. */
 void dest_send_direct(struct dest *d, struct request *req);
-/* With a gutter. True: the request has failed, as the server is away or may have a stale value. */
+/* With a gutter. True: the request has failed, as the server is unavailable or may have a stale
+ * value. */
 bool dest_keeps_away(struct dest *d, struct request *req);
 /* The server is held after its ejection, and must get nothing. The gutter may take `req`. */
 void dest_fail_held(struct dest *d, struct request *req);

@@ -1,4 +1,5 @@
-/* dest_health.h - tells a server's health what happens, and does what follows: health/health.h.
+/* dest_health.h - feeds events to a server's health state machine, and carries out the results:
+ * health/health.h.
  *
  * It counts, logs, tells the other threads, and sends the probes. Connections of a server that goes
  * down take no new requests, but stay open while they owe replies (quarantine): what was sent on
@@ -28,7 +29,7 @@ void dest_on_news(struct dest *d, enum err why);
 void dest_probe(struct dest *d);
 /* The request of a probe. `bottom` gets the answer. */
 struct request *dest_probe_request(struct dest *d, struct frame bottom);
-/* The connection of the probe has got a reply to its greeting: the probe's time begins anew. */
+/* The probe's connection has got a handshake reply, so the probe's timeout restarts. */
 void dest_renew_probe(struct dest *d);
 /* Open the first lane, if it is closed. */
 void dest_preconnect(struct dest *d);

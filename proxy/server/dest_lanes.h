@@ -27,7 +27,8 @@ void dest_close_own_lanes(struct dest *d, uint32_t first);
  * the bytes that wait to be sent, and for replies. Nobody needs these figures for each request. */
 void dests_on_second(struct core *core);
 
-/* The server has another name now, and other counters: move what is open and in flight to them. */
+/* The server has another name now, and other counters: move the gauges of connections and requests
+ * to them. */
 void dest_move_gauges(struct dest *d, struct server_slot *to);
 
 uint32_t dest_choose_lane(const struct dest *d, uint32_t client, struct lane_choice via);

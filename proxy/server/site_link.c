@@ -13,8 +13,8 @@
 #include "proxy/server/dest_lanes.h"
 
 enum {
-	LOOK_US = 2000,	     /* between two looks while the way changes */
-	CHANGE_US = 3000000, /* for the greeting, and for the answers to straight writes */
+	LOOK_US = 2000,	     /* between two checks while the path changes */
+	CHANGE_US = 3000000, /* for the handshake, and for the answers to straight writes */
 	SETTLE_US = 200000,  /* for a forwarder that is lost to finish the writes that it has */
 	BUSY_US = 100000,    /* until the next try, if no node could be asked */
 	FAILED_US = 1000000, /* the same after a failure */
@@ -54,7 +54,7 @@ struct site_link {
 	enum site_link_state state;
 	enum consent consent;
 	struct dest *forwarder; /* one reference; NULL while LINK_STRAIGHT */
-	uint32_t skip;		/* nodes to pass over, from the first forwarder on */
+	uint32_t skip;		/* nodes to skip, from the first forwarder on */
 	uint32_t forwarded;	/* writes without an answer */
 	uint64_t until_us;    /* LINK_STRAIGHT: the next try; LINK_GREETING: the end of this one */
 	uint64_t lost_us;     /* when it last stopped forwarding */
@@ -143,7 +143,7 @@ static uint64_t oldest_straight_us(const struct site_link *l)
 	return oldest_us;
 }
 
-/* A new connection in the same lane would lead to the node's store alone. */
+/* A new connection in the same lane would lead to the node's local server alone. */
 static bool has_connection(const struct site_link *l)
 {
 	const struct conn *c = dest_own_conn(l->forwarder, link_lane());

@@ -9,11 +9,11 @@
  * If no node agrees to forward, the requests go straight to their racks. A node refuses if it is
  * too old, or if it knows other racks or tokens than we do.
  *
- * Order:     all writes for a site take one way. Before the way changes, the link holds new writes
- *            until those on the old way are answered.
+ * Order:     all writes for a site take one path. Before the path changes, the link holds new
+ *            writes until those on the old path are answered.
  * Threads:   the worker's own.
  * Ownership: the links are in core.sites. A link holds requests as a connection does.
- * Errors:    if the forwarder fails, its writes fail for all racks, in doubt.
+ * Errors:    if the forwarder fails, its writes fail for all racks, with an unknown outcome.
  */
 #ifndef TWINRING_PROXY_SERVER_SITE_LINK_H
 #define TWINRING_PROXY_SERVER_SITE_LINK_H

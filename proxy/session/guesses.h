@@ -1,7 +1,8 @@
 /* guesses.h - slows down clients that guess passwords.
  *
  * Each wrong password counts for a second. While many do, the next ones are answered only when a
- * second is over: each connection can try one a second. Who knows his password never waits.
+ * second is over: each connection can try one a second. A client with the right password never
+ * waits.
  *
  * Threads:   the worker's own.
  */

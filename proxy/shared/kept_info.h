@@ -40,7 +40,7 @@ void kept_info_put(struct kept_info *table, const struct info_claim *claim, uint
 /* The client has left, so the next one asks the servers. */
 void kept_info_give_up(struct kept_info *table, const struct info_claim *claim);
 
-/* A client has changed the servers. Drop all answers, also those that are still on their way. This
+/* A client has changed the servers. Drop all answers, also those that are still in flight. This
  * covers all pools, because pools can share servers. */
 void kept_info_forget(struct kept_info *table);
 

@@ -1,6 +1,6 @@
 /* pending_writes.h - writes that no client waits for any more, and that may still run.
  *
- * The application may already have gone on, on a connection of another worker. So a write of the
+ * The application may already have continued on a connection of another worker. So a write of the
  * same key that came later must wait until the listed one has ended.
  *
  * Threads:   any. One lock guards the table; pending_writes_exist() takes none.
@@ -22,7 +22,7 @@ struct write_ticket {
 	uint32_t key_count;
 	uint64_t client;  /* unique in the process */
 	uint64_t came_us; /* by the monotonic clock */
-	uint64_t server;  /* pool_server.id of the one that has it, or is to get it */
+	uint64_t server;  /* pool_server.id of the write's server */
 	/* Its client has left, and it ends if it waits for long. So two such writes do not wait for
 	 * each other. */
 	bool may_be_dropped;

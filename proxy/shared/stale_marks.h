@@ -17,8 +17,8 @@ void stale_mark_set(uint64_t key_hash, uint64_t now_us);
 void stale_mark_clear(uint64_t key_hash);
 /* 0: the key has no mark. */
 uint64_t stale_mark_read(uint64_t key_hash, uint64_t now_us);
-/* The server has told the item's cas token after stale_mark_read() gave `mark`. The mark keeps the
- * first token, and ends at any other. */
+/* The server has returned the item's cas token after stale_mark_read() gave `mark`. The mark keeps
+ * the first token, and ends at any other. */
 void stale_mark_see_token(uint64_t key_hash, uint64_t mark, uint64_t token);
 
 #endif

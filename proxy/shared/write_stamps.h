@@ -1,8 +1,9 @@
 /* write_stamps.h - how the local caches of all workers learn of this proxy's own writes.
  *
- * A stamp counts the writes that have begun in its upper half, and those that are under way in its
- * lower half. A reply may be kept if its key's stamp was at rest before the read, and may be served
- * while the stamp is the same. Keys share stamps by their hash, which only costs a few more misses.
+ * A stamp counts the writes that have begun in its upper half, and those that are in flight in its
+ * lower half. A reply may be kept if its key's stamp had no write in flight before the read, and
+ * may be served while the stamp is the same. Keys share stamps by their hash, which only costs a
+ * few more misses.
  *
  * Threads:   any; stamps are atomic.
  * Ownership: static memory, 2 MiB. It is not touched until a pool has a local cache.

@@ -16,7 +16,7 @@ struct cluster_plan;
 struct shared_ring;
 
 struct built_pool {
-	struct server_pool rings[2]; /* the one in force; in a transition also the next one */
+	struct server_pool rings[2]; /* the current ring; in a transition also the next one */
 	uint32_t ring_count;
 	uint32_t dest_base, dest_count; /* the numbers of the destinations of both */
 	enum err fence;			/* why nothing of it is served; ERR_NONE: it is served */

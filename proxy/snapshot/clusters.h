@@ -24,7 +24,7 @@ void clusters_want(struct clusters *all, const struct topology *t);
  */
 void clusters_mark(const struct clusters *all, struct topology *t);
 
-/* NULL: the pool is no Cluster. */
+/* NULL: the pool is not a Cluster. */
 const struct cluster_watch *clusters_find(const struct clusters *all, const char *pool);
 struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool);
 
@@ -34,7 +34,7 @@ char *clusters_environment_entry(const struct clusters *all);
 
 /* For MAIN_DOUBT. */
 void clusters_doubt(const struct clusters *all, uint64_t node_number);
-/* True when each Cluster has told its slots, or has failed to. */
+/* True when each Cluster has reported its slots, or has failed to. */
 bool clusters_are_settled(const struct clusters *all);
 
 /* Sets *all to NULL; does nothing for NULL. */

@@ -1,14 +1,14 @@
-/* labelled.h - the stores whose servers have all been given their label
- *(common/model/pool/label.h).
+/* labelled.h - the storage pools whose servers have all been given their label
+ * (common/model/pool/label.h).
  *
- * Until the agent has confirmed the topology, the proxy refuses a server of such a store that has
- * no label: the label that is gone may have named a newer ring.
+ * Until the agent has confirmed the topology, the proxy refuses a server of such a pool that has no
+ * label: the label that is gone may have named a newer ring.
  *
  * The agent sends the names as the member "labelled" of a topology. Older proxies refuse a topology
  * with a member that they do not know. So the agent sends it only to a proxy that asks for it in
  * `hello`, and the proxy saves it in a file of its own beside the saved topology, PATH.labelled:
  *
- *	{"format": 1, "lineage": LINEAGE, "pools": ["store"]}
+ * 	{"format": 1, "lineage": LINEAGE, "pools": ["store"]}
  *
  * Threads:   main.
  * Ownership: the struct owns its document until labelled_fini(). A zeroed struct names no pool.

@@ -24,7 +24,7 @@ struct search_state {
  * looked up every `refresh_ms`. `memory`: searches_memory() of the process before, or NULL. */
 struct searches *searches_new(struct io_loop *loop, uint32_t refresh_ms, const json_t *memory,
 			      void (*on_change)(void *ctx), void *ctx);
-/* Search for all servers of `t` that need it. `before`: the topology in force, or NULL. */
+/* Search for all servers of `t` that need it. `before`: the current topology, or NULL. */
 void searches_want(struct searches *all, const struct topology *t, const struct topology *before);
 /* End the searches that the last searches_want() did not name. */
 void searches_prune(struct searches *all);
@@ -39,7 +39,7 @@ bool searches_have_news(const struct searches *all, const char *pool, uint64_t s
 void searches_doubt(struct searches *all, uint64_t id);
 /* For primary_search_suspect(). `terms`: {POOL: {SERVER: TERM}}, or anything else for none. */
 void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms);
-/* True when every search has settled, and `on_change` has told so. */
+/* True when every search has settled, and `on_change` has been called. */
 bool searches_are_settled(const struct searches *all);
 
 /* A list with one object for each search: a new reference. */

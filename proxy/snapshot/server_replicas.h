@@ -1,4 +1,4 @@
-/* server_replicas.h - put what the search has found of a server's copies into a snapshot.
+/* server_replicas.h - put what the search has found about a server's instances into a snapshot.
  *
  * Threads:   main only.
  * Ownership: the server owns its `copy` and its replicas until server_replicas_fini().

@@ -17,8 +17,8 @@ struct labelled;
 struct searches;
 
 struct snapshot_input {
-	/* The snapshot in force, or NULL. Its pools stay where the topology shares their specs. So
-	 * a caller that changes `proxy` or `dialect` must pass a deep copy of the topology. */
+	/* The current snapshot, or NULL. Its pools stay where the topology shares their specs. So a
+	 * caller that changes `proxy` or `dialect` must pass a deep copy of the topology. */
 	const struct snapshot *before;
 	struct stats *stats;
 	struct identities *identities;

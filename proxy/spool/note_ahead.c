@@ -25,8 +25,8 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 	request_drop(core, req);
 }
 
-/* Two connections of a process that get one number have the same worker, and lanes that are 65,536
- * apart. No pool has so many. */
+/* Two connections get the same number only if they have the same worker, and lanes that are 65,536
+ * apart. No pool has that many lanes. */
 static uint32_t carrier_of(const struct dest *d, const struct request *req)
 {
 	return 1 + (d->core->index << 16 | (dest_lane_of(d, req) & 0xffff));

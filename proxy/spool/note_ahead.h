@@ -1,10 +1,11 @@
-/* note_ahead.h - sends the delete of a noted key in front of a request for that key.
+/* note_ahead.h - sends a key's pending delete ahead of a request for that key.
  *
- * So a server can take all requests as soon as it is back, however many notes still wait.
+ * This lets a server take all requests as soon as it returns, however many deletes are still
+ * pending.
  *
  * Threads:   the worker's own.
  * Ownership: the delete keeps the request's view until it is answered.
- * Errors:    a delete that fails leaves its note.
+ * Errors:    a delete that fails stays pending.
  */
 #ifndef TWINRING_PROXY_SPOOL_NOTE_AHEAD_H
 #define TWINRING_PROXY_SPOOL_NOTE_AHEAD_H
@@ -13,7 +14,7 @@
 #include "proxy/spool/note_record.h"
 
 /* `req` is about to go to `d`, which is the only server of `pool` that can have `name`. False: the
- * server may answer with an old value, so `req` must not be sent. */
+ * server may answer with a stale value, so `req` must not be sent. */
 bool note_send_ahead(struct dest *d, const struct server_pool *pool, const struct request *req,
 		     struct note_name name);
 

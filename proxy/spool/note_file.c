@@ -29,7 +29,7 @@ static bool tell(struct note_file *f, const char *path)
 	return false;
 }
 
-/* All of it or nothing: a part of a record would hide those behind it. */
+/* Write all or nothing: a partial record would hide the records after it. */
 static bool put(struct note_file *f, struct slice bytes)
 {
 	const ssize_t n = pwrite(f->fd, bytes.p, bytes.n, (off_t)f->bytes);

@@ -1,4 +1,4 @@
-/* note_record.h - one note of a missed change as bytes, for a file or for the next process.
+/* note_record.h - serializes one pending delete, for a file or for the next process.
  *
  * A file has NOTE_FILE_HEAD, and then records. A record has five numbers in little-endian order:
  * the kind, the port, and the lengths of pool and host in 16 bits each, and the length of the key
@@ -20,8 +20,8 @@ enum note_subject {
 	NOTE_KEY,
 	NOTE_FLUSH,
 	NOTE_WATCH, /* missed_flush.h; its key is the ring's epoch */
-	NOTE_LOSS,  /* only in records: notes for this server are lost */
-	NOTE_COPY,  /* the gutter's copy of the key */
+	NOTE_LOSS,  /* only in records: pending deletes for this server are lost */
+	NOTE_COPY,  /* the key's gutter value */
 };
 
 struct note_name {

@@ -3,7 +3,7 @@
 /* NULL: the ring has no server. */
 static struct note_list *notes_of_owner(const struct server_pool *pool, struct slice key)
 {
-	uint64_t rng = 1; /* no ring with a gutter draws lots */
+	uint64_t rng = 1; /* a ring with a gutter is never random */
 	const uint32_t i = ring_lookup(pool->ring, key, &rng);
 	return i != RING_NONE ? pool->servers[i].notes : NULL;
 }

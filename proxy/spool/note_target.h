@@ -1,7 +1,7 @@
-/* note_target.h - a key that moves has a note at its new server, too.
+/* note_target.h - records a moving key's pending delete for its new server too.
  *
- * The old value may be there already. If the notes are lost, the coordinator empties only the
- * servers that had notes.
+ * The stale value may be there already. If the pending deletes are lost, the coordinator flushes
+ * only the servers that had pending deletes.
  *
  * Threads:   any worker.
  * Ownership: all is borrowed.
@@ -12,13 +12,13 @@
 
 #include "proxy/spool/notes.h"
 
-/* For a key that has a note in `list`. `pool` is the ring in force. Does nothing if no change is
- * under way, or if the key goes to the server of that list. */
+/* For a key that has a pending delete in `list`. `pool` is the current ring. Does nothing if no
+ * ring change is in progress, or if the key goes to the server of that list. */
 void note_target_add(const struct server_pool *pool, const struct note_list *list,
 		     struct slice key);
-/* True if `list` is the new server's, and the key's old server has its note, too. That note's
- * delete serves both. Until it gets through, each try at the new server would remove what other
- * hosts have written. */
+/* True if `list` belongs to the key's new server, and the old server has a pending delete for the
+ * key too. That delete serves both servers. Until it succeeds, each attempt at the new server would
+ * remove what other hosts have written. */
 bool note_target_waits(const struct server_pool *pool, const struct note_list *list,
 		       struct slice key);
 

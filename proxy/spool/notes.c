@@ -15,7 +15,7 @@
 
 enum {
 	/* The table never grows, because that would stall the workers. A full one has about three
-	 * notes in each bucket. */
+	 * pending deletes in each bucket. */
 	BUCKETS = 1 << 18,
 	BUCKETS_PER_LOCK = 4096,
 	MALLOC_BYTES = 16,
@@ -30,7 +30,7 @@ struct kept_note {
 	struct note_list *list;
 	struct note_list *copy_at; /* one reference; or NULL */
 	uint32_t version;
-	uint32_t carrier; /* of the delete that is under way; 0: none is */
+	uint32_t carrier; /* of the delete that is in flight; 0: none is */
 	uint32_t key_bytes;
 	uint8_t kind; /* enum note_subject */
 	bool is_refused;
@@ -50,8 +50,8 @@ struct note_list {
 	bool is_busy;
 	LIST_ENTRY(note_list) busy;
 	UT_hash_handle hh;
-	/* A pass sends each note once. */
-	struct spool_batch *batch; /* on its way, or NULL */
+	/* A pass sends each pending delete once. */
+	struct spool_batch *batch; /* in flight, or NULL */
 	uint32_t pass_left;
 	bool pass_has_failed;
 	uint64_t pass_serial, again_us;
@@ -63,13 +63,13 @@ struct note_book {
 	char *folder; /* or NULL */
 	struct note_file file;
 	struct scratch record;
-	struct kept_note **buckets; /* [BUCKETS]; NULL while there is no note */
+	struct kept_note **buckets; /* [BUCKETS]; NULL while there is no pending delete */
 	uint64_t seed, bytes;
-	uint64_t record_bytes; /* a new file would need no more */
+	uint64_t record_bytes; /* an upper bound for the size of a new file */
 	uint32_t version;
 	struct note_list *by_name;
 	LIST_HEAD(, note_list)
-	busy; /* those with notes, and those that notes_tidy() has not seen */
+	busy; /* lists with entries, or that notes_tidy() has not seen */
 };
 
 /* --- lists; the caller has the lock -------------------------------------------------------- */
@@ -142,7 +142,7 @@ static size_t record_bytes_of(const struct note_list *list, struct note_name nam
 	return with_copy * (sizeof(struct kept_note) + list->hh.keylen + name.key.n);
 }
 
-/* The link that leads to the note, or the end of its bucket. There must be buckets. */
+/* The link that leads to the pending delete, or the end of its bucket. There must be buckets. */
 static struct kept_note **link_to(const struct note_list *list, struct note_name name)
 {
 	const struct note_book *all = list->all;
@@ -159,7 +159,8 @@ static struct kept_note *find(const struct note_list *list, struct note_name nam
 	return list->count > 0 ? *link_to(list, name) : NULL;
 }
 
-/* A copy ends by itself, so the notes of copies leave half of the room to those of keys. */
+/* A gutter value expires anyway, so deletes of gutter values leave half of the memory to deletes of
+ * keys. */
 static bool has_room(const struct note_book *all, struct note_name name)
 {
 	const size_t most = name.kind == NOTE_COPY ? NOTES_BYTES_MAX / 2 : NOTES_BYTES_MAX;
@@ -200,14 +201,14 @@ static void renew(struct kept_note *n)
 	n->carrier = 0;
 }
 
-/* The note takes the place of one that ends, so it needs no room. */
+/* The entry replaces one that is removed, so the memory limit does not apply. */
 static void replace(struct note_list *list, struct note_name name)
 {
 	struct kept_note *n = find(list, name);
 	renew(n ? n : insert(list, name));
 }
 
-/* The note's copy is not needed any more, and gets a note itself. */
+/* The entry's gutter value is no longer needed, so record a pending delete for it. */
 static void end_copy(struct kept_note *n)
 {
 	if (n->copy_at) replace(n->copy_at, (struct note_name){ NOTE_COPY, name_of(n).key });
@@ -244,7 +245,8 @@ static void refuse(struct kept_note *n)
 	if (!n->list->refused_us) n->list->refused_us = clock_now_us();
 }
 
-/* A server that stays dead must not use up the room of all others. Its notes are lost anyway. */
+/* A server that stays dead must not use up the memory of all others. Its pending deletes are lost
+ * anyway. */
 static void take_room_from_longest(struct note_list *list, struct note_name name)
 {
 	struct note_list *longest = list, *other = NULL;
@@ -255,13 +257,14 @@ static void take_room_from_longest(struct note_list *list, struct note_name name
 		next = TAILQ_NEXT(n, in_list);
 		if (n->kind == NOTE_FLUSH || n->kind == NOTE_WATCH) continue;
 		if (n->kind == NOTE_KEY) list_overflow(longest);
-		list_unref(n->copy_at); /* a note for its copy would take the room again */
+		/* A delete for its gutter value would use the memory again. */
+		list_unref(n->copy_at);
 		n->copy_at = NULL;
 		drop(n);
 	}
 }
 
-/* --- one note ------------------------------------------------------------------------------ */
+/* --- one pending delete -------------------------------------------------------------------- */
 
 enum note_result note_add(struct note_list *list, struct note_name name, struct note_list *copy_at)
 {
@@ -367,7 +370,7 @@ static bool list_is_due(struct note_list *list, uint64_t serial)
 	return true;
 }
 
-/* The notes of the batch go to the end of the list. */
+/* The pending deletes of the batch go to the end of the list. */
 static struct spool_batch *batch_new(struct note_list *list)
 {
 	struct spool_batch *b = list->batch = xcalloc(1, sizeof(*b));
@@ -485,7 +488,7 @@ bool notes_write(struct note_book *all, int fd)
 	return is_good;
 }
 
-/* New notes go to the new file from the start, and the old file goes when the new one has all. */
+/* New entries go to the new file at once. The old file is deleted when the new one is complete. */
 static void write_file_anew(struct note_book *all)
 {
 	struct note_file old = all->file;
@@ -543,7 +546,7 @@ void notes_adopt(struct note_book *all, const struct note_record *record)
 	pthread_mutex_unlock(&all->lock);
 }
 
-/* --- life ---------------------------------------------------------------------------------- */
+/* --- setup and teardown -------------------------------------------------------------------- */
 
 struct note_list *note_list_get(struct note_book *all, const char *pool,
 				const struct endpoint *server)

@@ -1,5 +1,5 @@
-/* spool_batch.h - deletes of one file, or of one list of notes, that are sent together. Private to
- * this folder.
+/* spool_batch.h - deletes of one file, or of one list of pending deletes, that are sent together.
+ * Private to this folder.
  *
  * Threads:   main fills a batch, a worker sends it, and main reads the results. One at a time.
  * Ownership: the batch belongs to its file or list.
@@ -24,23 +24,23 @@ enum key_state {
 };
 
 enum spool_verdict {
-	SPOOL_SETTLED,	 /* the server has no old value of the key */
+	SPOOL_SETTLED,	 /* the server has no stale value of the key */
 	SPOOL_DELETE,	 /* nobody knows: the key is to be deleted */
-	SPOOL_NO_ANSWER, /* the server is still away, or the copies to compare it with */
+	SPOOL_NO_ANSWER, /* the server, or the replicas to compare with, are still unreachable */
 };
 
 struct batch_key;
 typedef void spool_verdict_fn(struct batch_key *k, enum spool_verdict verdict);
 
-/* What the server has for a key, while spool_compare() asks the other copies. */
+/* The server's item for a key, while spool_compare() asks the other replicas. */
 struct seen_item {
 	spool_verdict_fn *fn;
 	struct dest *witness; /* the server that is being asked */
 	uint64_t digest, cas;
 	int64_t ttl;
 	uint32_t next_copy, tries;
-	bool is_confirmed; /* some other copy has the same */
-	bool must_wait;	   /* some other copy has not answered */
+	bool is_confirmed; /* another replica has the same item */
+	bool must_wait;	   /* another replica has not answered */
 };
 
 struct batch_key {
@@ -48,7 +48,7 @@ struct batch_key {
 	struct slice line; /* in batch->text, with its newline */
 	uint32_t key_at;   /* in batch->keys_text              */
 	uint32_t key_bytes;
-	uint32_t version; /* of its note */
+	uint32_t version; /* of its pending delete */
 	uint8_t kind;	  /* enum note_subject */
 	uint8_t state;	  /* enum key_state */
 	bool is_old;	  /* kept for more than FORGET_S */
@@ -57,10 +57,10 @@ struct batch_key {
 
 struct spool_batch {
 	struct spool_file *file;  /* or ... */
-	struct note_list *list;	  /* ... it has notes of this list */
+	struct note_list *list;	  /* ... the batch has pending deletes of this list */
 	struct kept_delete first; /* all have its pool and server */
 	bool forwards;		  /* no pool has the server: only to the keys' present servers */
-	bool is_late;		  /* of spool_keep_late() */
+	bool is_late;		  /* from spool_keep_late() */
 	char text[BATCH_BYTES + 1];
 	uint32_t bytes; /* of `text` that the batch stands for */
 	struct scratch keys_text;

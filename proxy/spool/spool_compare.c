@@ -7,7 +7,7 @@
 #include "proxy/spool/spool.h"
 
 enum {
-	TRIES_MAX = 3,	  /* a counter that never rests must not keep its wrong value */
+	TRIES_MAX = 3,	  /* a counter that changes all the time must not keep its wrong value */
 	LIFE_SLACK_S = 2, /* the clocks of servers tick once a second, each at its own time */
 };
 
@@ -86,7 +86,7 @@ static void delete_own_item(struct batch_key *k)
 	ask(k, k->batch->dest, &mc_ops[MC_MD], "", k->seen.cas, on_deleted);
 }
 
-/* The server that has the key in another copy. NULL: it may have missed the write, too. */
+/* The key's server in another replica pool. NULL: that server may have missed the write too. */
 static struct dest *witness_in(const struct batch_key *k, const struct server_pool *pool)
 {
 	const struct spool_batch *b = k->batch;
@@ -132,7 +132,8 @@ static void on_other_item(struct frame *frame, struct request *req, const struct
 	const bool outlives =
 	    item.ttl >= 0 && (k->seen.ttl < 0 || k->seen.ttl > item.ttl + LIFE_SLACK_S);
 	if (item.won) {
-		/* We have got the right to fill a stale item. A client must get it. */
+		/* Our read has won the lease of a stale item. Give it back, because a client must
+		 * get it. */
 		ask(k, k->seen.witness, &mc_ops[MC_MD], "I", item.cas, on_given_back);
 	} else if (is_plain_value(&item) && digest == k->seen.digest && !outlives) {
 		k->seen.is_confirmed = true;

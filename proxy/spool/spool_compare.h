@@ -1,11 +1,11 @@
-/* spool_compare.h - spares a write that came after a kept delete. Private to this folder.
+/* spool_compare.h - keeps a spooled delete from removing a newer write. Private to this folder.
  *
- * A server that holds a copy has missed a write. If it has the same item as the other copies by
- * now, a later write has reached it, and the item stays. Else it is deleted by its cas token, so
- * that a write which comes meanwhile stays too. In any doubt the key is deleted.
+ * One replica has missed a write. If it now has the same item as the other replicas, a later write
+ * has reached it, and the item stays. Otherwise the item is deleted by its cas token, so that a
+ * concurrent write survives too. If the result is unclear, the key is deleted.
  *
  * A server that has run a write late has missed nothing. Its item is deleted only if it differs
- * from a copy that has missed nothing either.
+ * from a replica that has missed nothing either.
  *
  * Threads:   the worker that sends the batch.
  * Ownership: the batch must live until `fn` is called.

@@ -1,4 +1,4 @@
-/* spool_delete.h - the request that does a kept delete, and the names of the gutter's copies.
+/* spool_delete.h - builds the request for a queued delete, and the keys of gutter values.
  *
  * Threads:   any; the functions are pure.
  * Ownership: text is appended to the caller's buffer.
@@ -10,14 +10,14 @@
 #include "proxy/core/request.h"
 #include "proxy/spool/note_record.h"
 
-/* Append the name of the key's copy at a gutter server. It has no blank or control character, and
- * memcached takes it in base64, too. */
+/* Append the key under which a gutter server stores `key`. It has no blank or control character,
+ * and memcached also accepts it in base64. */
 void copy_name_put(const struct pool_spec *pool, struct slice key, struct scratch *out);
 
-/* Append the delete of a key or of its copy, or the flush. */
+/* Append the delete of a key or of its gutter value, or the flush. */
 const struct op_info *spool_put_delete(const struct pool_spec *pool, struct note_name name,
 				       struct scratch *out);
-/* Is this answer an error that may be gone at the next try? */
+/* True if the answer is an error that a retry may fix. */
 bool spool_is_refusal(const struct server_pool *pool, enum note_subject kind,
 		      const struct answer *a);
 

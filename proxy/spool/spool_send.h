@@ -1,4 +1,4 @@
-/* spool_send.h - a worker sends a batch of kept deletes to their server.
+/* spool_send.h - a worker sends a batch of queued deletes to their server.
  *
  * Threads:   the worker whose core it gets.
  * Ownership: borrows the batch until it posts MAIN_REPLAYED.
@@ -10,7 +10,7 @@
 #include "proxy/spool/spool.h"
 
 /* Send each delete to its server, and then to the key's present server, if that is another one: the
- * old value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
+ * stale value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
 void spool_send(struct core *core, struct spool_batch *b, const struct server_pool *const *copies,
 		size_t copy_count);
 /* True if it came from notes_next_batch(). */

@@ -1,10 +1,10 @@
 /* command_times.h - the calls of each command of a pool in the last minute, and their time.
  *
- * Workers count both. Every 10 s the main thread notes the counters; the last minute is what they
- * have gained since the oldest note.
+ * Workers count both. Every 10 s the main thread samples the counters; the last minute is what they
+ * have gained since the oldest sample.
  *
  * Threads:   main only.
- * Ownership: a struct stats_pool owns its notes. The caller frees the list.
+ * Ownership: a struct stats_pool owns its samples. The caller frees the list.
  * Errors:    none; out of memory aborts.
  */
 #ifndef TWINRING_PROXY_STATS_COMMAND_TIMES_H

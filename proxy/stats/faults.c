@@ -1,7 +1,7 @@
 #include "proxy/stats/faults.h"
 
 enum {
-	SECOND_FAILURE_US = 5000000, /* two looks with failures are close together */
+	SECOND_FAILURE_US = 5000000, /* two checks with failures are close together */
 	RENAME_US = 5000000, /* a fault keeps its reason so long, so that reports change rarely */
 	BURST_FAILURES = 5,  /* in one look; fewer may be chance */
 	WRITES_AS_PROOF = 3, /* for each server, since the pool does not count whose they are */
@@ -63,8 +63,8 @@ static bool ends_connections(enum fault f)
 
 void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e)
 {
-	/* A refused greeting or probe leads to the first two errors. A server that turns
-	 * connections away seems closed, or is marked down. The refusal says more. */
+	/* A refused handshake or probe leads to the first two errors. A server that rejects
+	 * connections seems closed, or is marked down. The refusal says more. */
 	const enum fault f = fault_of_error(e), refusal = faults_last_refusal(s);
 	const bool is_cause =
 	    e == ERR_CONNECT || e == ERR_UNFIT ||
@@ -128,7 +128,7 @@ void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us
 {
 	const uint64_t failed = growth(s->last.failed, now.failed);
 	const uint64_t worked = growth(s->last.worked, now.worked);
-	/* A reason stays noted until a request has failed for it. */
+	/* A reason stays recorded until a request has failed for it. */
 	const enum fault reason = failed > 0 ? take_reason(s) : FAULT_NONE;
 	const bool is_failing = fault_is_refusal(reason) || (failed > 0 && failed * 99 >= worked);
 	s->last = now;
@@ -148,7 +148,7 @@ void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us
 	if (s->fault == FAULT_NONE && !is_again) s->since_ms = wall_ms;
 	if (reason != FAULT_NONE && (fault_is_refusal(reason) || is_again || is_burst))
 		set_fault(s, reason, now_us);
-	/* A pool's requests may go on failing because of a server, which has a fault of its own. */
+	/* A pool's requests may keep failing because of a server, which has a fault of its own. */
 	if (reason == FAULT_NONE && now_us - s->named_us > 2ull * RENAME_US) s->fault = FAULT_NONE;
 	s->failed_us = now_us;
 	s->at_failure = now;

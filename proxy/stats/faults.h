@@ -1,13 +1,13 @@
 /* faults.h - decides whether a server or a pool has a fault, from the requests that fail.
  *
- * Workers count a failed request, and note its reason. The main thread looks once a second:
+ * Workers count a failed request, and record its reason. The main thread checks once a second:
  *
- * - A refusal, such as -READONLY, begins a fault at once. Other failures begin one when they hit
- *   1 % of the requests in two looks that are close together, or most requests in one look.
+ * - A refusal, such as -READONLY, begins a fault at once. Other failures begin one when they hit 1
+ *   % of the requests in two checks that are close together, or most requests in one check.
  * - A fault ends when requests of the kind that failed have worked for a few seconds. Without such
  *   requests it ends a little later, as no client gets errors any more.
  *
- * Threads:   a worker calls the functions that count and note. The rest is for the main thread.
+ * Threads:   a worker calls the functions that count and record. The rest is for the main thread.
  * Ownership: nothing is allocated.
  * Errors:    none.
  */
@@ -30,7 +30,7 @@ enum fault faults_note_reply(struct stats_server *s, struct slice error);
 void faults_note_no_right(struct stats_server *s);
 /* A connection to the server has ended with `e`. A server that has gone silent refuses nothing. */
 void faults_note_close(struct stats_server *s, enum err e);
-/* What the latest such error has shown, until the server works again. */
+/* The fault that the latest refusal has shown, until the server works again. */
 enum fault faults_last_refusal(const struct stats_server *s);
 /* A client's request for this server has failed. Does nothing for FAULT_NONE. */
 void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f);
@@ -44,7 +44,7 @@ void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f);
 bool faults_has_unanswered(const struct stats_pool *p);
 void faults_forget_unanswered(struct stats_pool *p);
 
-/* Decide, from what has been counted and noted since the last look. `now_us`: monotonic. */
+/* Decide, from what has been counted and recorded since the last check. `now_us`: monotonic. */
 void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms);
 /* Forget the fault and all failures so far. */
 void faults_reset(struct fault_state *s, struct fault_counts now);

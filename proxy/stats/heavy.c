@@ -21,7 +21,7 @@ struct client_tally {
 	struct noted_client clients[TALLY_PLACES];
 };
 
-/* A client that connects anew for each request is found only by its address. */
+/* A client that reconnects for each request is found only by its address. */
 struct client_tallies {
 	struct client_tally single, by_address;
 };

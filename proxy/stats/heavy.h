@@ -1,4 +1,4 @@
-/* heavy.h - what has weighed most on a pool in the last minute: its busiest clients, its largest
+/* heavy.h - the heaviest load on a pool in the last minute: its busiest clients, its largest
  * values, and the slowest request of each command.
  *
  * Threads:   any. A mutex guards each pool's. Only requests that are sampled, slow, or among the

@@ -1,6 +1,6 @@
-/* hit_watch.h - notices when a pool's share of hits falls far below the usual.
+/* hit_watch.h - notices when a pool's hit rate falls far below the usual.
  *
- * A sample lasts from one look to the first later one that has seen 50 keys read. The usual share
+ * A sample lasts from one check to the first later one that has seen 50 keys read. The usual rate
  * is that of about the last five minutes. A collapse begins after five samples in a row below half
  * of it. A pool that usually finds less than 40 % of its keys has none.
  *

@@ -1,11 +1,11 @@
 /* refusals.h - notices requests that the proxy itself refuses again and again, because of an option
- * or a limit. Some clients hide such errors, so nobody else would tell the operator.
+ * or a limit. Some clients hide such errors, so the operator would not see them otherwise.
  *
  * A kind of refusal is a fault once it has hit REFUSALS_LEAST requests, in REFUSALS_LOOKS different
  * seconds. It is forgotten after REFUSALS_QUIET_US without one. A refused client is a fault at
  * once, for REFUSED_CLIENT_US.
  *
- * Threads:   workers call the functions that note. The rest is for the main thread.
+ * Threads:   workers call the functions that record a refusal. The rest is for the main thread.
  * Ownership: struct stats_pool owns one struct refusals. Zeros mean that there are none.
  * Errors:    none.
  */
@@ -21,7 +21,7 @@ struct refusal_run {
 	uint64_t noted;	   /* atomic: requests since the last look */
 	uint64_t requests; /* of this run */
 	uint64_t looks;	   /* that found some */
-	uint64_t since_ms; /* Unix time of the first of these looks */
+	uint64_t since_ms; /* Unix time of the first of these checks */
 	uint64_t last_us;  /* monotonic time of the last one */
 };
 

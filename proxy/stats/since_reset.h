@@ -1,6 +1,6 @@
 /* since_reset.h - a pool's counters since CONFIG RESETSTAT, for INFO.
  *
- * The metrics must never fall, so a reset only notes where they stand.
+ * The metrics must never fall, so a reset only records their current values.
  *
  * Threads:   any.
  * Ownership: stats_pool.at_reset has the pool's metrics, then its commands.

@@ -7,7 +7,7 @@
 
 #include "proxy/session/client_state.h"
 
-/* A client without a request under way. */
+/* A client without a request in flight. */
 struct moved_client {
 	int fd;
 	uint16_t listener;
@@ -18,10 +18,10 @@ struct moved_client {
 	char bytes[];
 };
 
-/* For the end of a turn: every client that can go is closed here and posted to main (MAIN_MOVED).
- * From the others no new requests are read. */
+/* For the end of a loop iteration: every client that can go is closed here and posted to main
+ * (MAIN_MOVED). From the others no new requests are read. */
 void clients_leave(struct worker *w);
-/* Such a client goes on here. Takes it. */
+/* Resume a client from the old process. Takes ownership of `m`. */
 void client_arrive(struct worker *w, struct moved_client *m);
 /* Also closes its socket. Sets *m to NULL. */
 void moved_client_free(struct moved_client **m);

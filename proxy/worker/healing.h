@@ -12,7 +12,7 @@
 
 /* For each new view, while the one before still exists. */
 void healing_adopt(struct worker *w);
-/* Send kept deletes. They spare the keys that are the same as in the other copies. */
+/* Send queued deletes. They skip keys that are equal in the other replicas. */
 void healing_replay(struct worker *w, struct spool_batch *b);
 
 #endif

@@ -1,7 +1,7 @@
 /* login.h - who a client is, and whether it may do what it asks for.
  *
  * session.user points into the newest snapshot. When another one comes, the client stays the same
- * user, by the rules of then.
+ * user, with the new snapshot's permissions.
  *
  * Threads:   the worker's own.
  */
@@ -12,15 +12,15 @@
 
 /* May the client do this? If not, it is told so. */
 bool client_may(struct client_conn *c, const struct route *entry, const struct command *cmd);
-/* It is the user `name` of its pool. False: there is none any more. */
+/* Keep the client logged in as the user `name` of its pool. False: that user no longer exists. */
 bool client_stay_user(struct client_conn *c, struct slice name);
 /* The snapshot has changed, and `old` is still there. Closes clients whose user is gone, and those
  * whose listener leads to another pool now that has a password. */
 void clients_stay_users(struct worker *w, const struct snapshot *old);
-/* Is `is` another pool than the one called `was`, and has a password? */
+/* True if `is` has a password, and is not the pool named `was`. */
 bool pool_asks_anew(const struct pool_spec *is, const char *was);
-/* It is nobody, and the snapshot has changed, or the client comes from another process: must it log
- * in? */
+/* For a client that is not logged in, after a new snapshot or a handover: decide whether it must
+ * log in. */
 void client_stay_nobody(struct client_conn *c);
 
 #endif

@@ -1,9 +1,9 @@
 /* memory.h - decides which clients are read while memory_max is reached.
  *
  * Small requests that are complete pass as long as a quarter of memory_max is free; those of a
- * client with nothing else under way, also when a quarter too much is in use. A large request that
- * is still coming in must not use the last quarter: its client is paused. While a client is paused
- * for this reason, shortage_watch() looks every 10 ms, and
+ * client with nothing else in flight, even when memory_max is exceeded by a quarter. A large
+ * request that is still coming in must not use the last quarter: its client is paused. While a
+ * client is paused for this reason, shortage_watch() checks every 10 ms, and
  *
  *   - resumes clients whose requests fit into the free memory; a request that has begun goes
  *     first;

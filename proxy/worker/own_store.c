@@ -4,7 +4,7 @@
 #include "proxy/core/route.h"
 #include "proxy/session/replies.h"
 
-/* NULL: the proxy has no store of its own. */
+/* NULL: the proxy has no local server. */
 static const struct route *store_of(const struct worker *w)
 {
 	const struct snapshot *s = w->core.view != NULL ? w->core.view->snapshot : NULL;
@@ -31,7 +31,7 @@ static void echo_on_pong(struct frame *f, struct request *req, const struct answ
 bool own_store_ping(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	const struct route *store = store_of(c->worker);
-	/* Other nodes probe this node, and not its store. */
+	/* Other nodes probe this node, and not its local server. */
 	if (store == NULL || store == entry || cmd->argc > 2) return false;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->head = SLICE(RESP_REQUEST_PING);

@@ -15,12 +15,12 @@
 /* For a command that the codec has refused. True: it is DYNO_CONFIG:CONN_CONSISTENCY, and has its
  * reply. */
 bool side_route_take_level(struct client_conn *c, const struct command *cmd);
-/* The same for another node's question whether this one heals. */
+/* Answer another node's question whether this node heals. */
 bool side_route_take_question(struct client_conn *c, const struct command *cmd);
-/* Call it for each script. Another node reads our store's keys with one, to heal them: that script
- * gets the lane of lane_look(). */
+/* Call it for each script. Another node reads our local server's keys with one, to heal them: that
+ * script gets the lane of lane_look(). */
 void side_route_mark_look(const struct client_conn *c, struct request *req);
-/* `input`: all that the client has sent and that is not parsed yet. True: it is the greeting of a
+/* `input`: all that the client has sent and that is not parsed yet. True: it is the handshake of a
  * site link, and has its reply. */
 bool side_route_take_site(struct client_conn *c, struct slice input);
 /* True if a node of another site has reset this link. It has counted the unread writes as missed,

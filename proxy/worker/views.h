@@ -14,7 +14,7 @@
 struct snapshot_view *worker_new_view(struct worker *w, struct snapshot *s);
 /* dest_depose() each primary and replica of `old` that has lost this role in `newest`. */
 void view_depose_old_copies(const struct snapshot_view *old, const struct snapshot *newest);
-/* The worker ends: drop its reference to its newest view. */
+/* The worker exits: drop its reference to its newest view. */
 void view_close(struct snapshot_view *v);
 
 #endif

@@ -148,7 +148,7 @@ static void log_less(const struct visit *v)
 
 static void page_help(const struct visit *v);
 
-/* The first row that fits counts. A path that ends in '/' fits all that begin with it. */
+/* The first matching row wins. A path that ends in '/' matches as a prefix. */
 static const struct row {
 	const char *path;
 	void (*make)(const struct visit *v); /* NULL: we do not have it */
@@ -169,7 +169,7 @@ static const struct row {
 	{ "/state/get_state", page_state, "", false },
 	{ "/state/", set_state, "<standby|writes_only|resuming|normal>", true },
 	{ "/get_timeout_factor", page_timeout_factor, "", false },
-	/* These two ask for what is so already. */
+	/* These two request settings that are already active. */
 	{ "/set_timeout_factor/1", page_ok, "", false },
 	{ "/read_repairs/disable", page_ok, "", false },
 	{ "/set_timeout_factor/", NULL, "change 'timeout' in the file, and send SIGHUP", false },

@@ -13,9 +13,10 @@
 /* Their `ctx` is the proxy. */
 extern const struct control_ops control_methods;
 
-/* Nothing routed by an older topology is in flight any more: tell who asked. */
+/* No request routed by an older topology is still in flight: notify the callers that wait for
+ * this. */
 void proxy_control_drained(struct proxy *p);
-/* Tell subscribers how the servers are: once a second, and at once when one goes down or comes
+/* Send the servers' health to subscribers: once a second, and at once when one goes down or comes
  * back. */
 void proxy_control_health(struct proxy *p);
 

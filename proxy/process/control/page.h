@@ -9,7 +9,8 @@
 
 #include <jansson.h>
 
-/* `ctx`: the proxy. What the web page of a lone proxy shows: see exporter_describe_fn. */
+/* `ctx` is the proxy. Returns the web page's data for a standalone proxy: see
+ * exporter_describe_fn. */
 json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last);
 
 #endif

@@ -1,4 +1,4 @@
-/* blocking.h - commands that wait for an element: BLPOP and its like, XREAD with BLOCK.
+/* blocking.h - commands that wait for an element: BLPOP and similar commands, XREAD with BLOCK.
  *
  * A connection that blocks could not be shared. So clients wait in the proxy, and servers get the
  * same pops without blocking, when they have reported a change of the key. Keys may be on different
@@ -22,18 +22,19 @@
 
 #include "proxy/session/client_state.h"
 
-/* BLPOP and its like: the client gets one answer, later, and is not read until then. */
+/* BLPOP and similar commands: the client gets one answer, later, and is not read until then. */
 void client_wait(struct client_conn *c, const struct route *entry, const struct command *cmd);
-/* It is to get no element any more, only what it asked for before. Does nothing for one that does
- * not wait. */
+/* The client gets no further element, only the replies to its earlier requests. Does nothing if the
+ * client is not waiting. */
 void client_end_wait(struct client_conn *c);
 /* CLIENT UNBLOCK: as if its time were over, or with an error. False: it does not wait. */
 bool client_unblock(struct client_conn *c, bool with_error);
 /* The worker has a new view, and the old one still exists. */
 void waits_adopt(struct worker *w);
-/* The worker ends: elements that are still on their way back to their servers are lost. */
+/* The worker is exiting: elements that are still being returned to their servers are lost. */
 void waits_close(struct worker *w);
-/* Can it begin to wait anew elsewhere, without losing an element or its place in its replies? */
+/* True if the client can restart its wait elsewhere, without losing an element or the order of its
+ * replies. */
 bool client_may_stop_waiting(const struct client_conn *c);
 /* Then append its command to `out`, with the time that is left, and forget it. */
 void client_stop_waiting(struct client_conn *c, struct scratch *out);

@@ -1,14 +1,14 @@
-/* element_file.h - elements that an ending proxy could not put back, kept for the next process.
+/* element_file.h - elements that an exiting proxy could not put back, kept for the next process.
  *
  * Each worker writes one file of JSON into a folder beside the saved topology. The next process
  * removes the file before it sends anything, so no element is put back twice.
  *
  * Elements of other databases than 0 go into a second file, of format 7. Older proxies would put
- * them into database 0, so its name has an ending at which they do not look.
+ * them into database 0, so its name has a suffix that they ignore.
  *
  * Threads:   any; the calls block until the disk is done.
  * Ownership: lists are JSON arrays, which only this module reads.
- * Errors:    are logged. A file that cannot be read gets the ending ".damaged".
+ * Errors:    are logged. A file that cannot be read gets the suffix ".damaged".
  */
 #ifndef TWINRING_PROXY_REDIS_BLOCKING_ELEMENT_FILE_H
 #define TWINRING_PROXY_REDIS_BLOCKING_ELEMENT_FILE_H

@@ -23,7 +23,7 @@ static int key_shown(struct slice key)
 	return key.n < KEY_SHOWN_MAX ? (int)key.n : KEY_SHOWN_MAX;
 }
 
-/* Elements on their way back. */
+/* Elements that are being put back. */
 struct put_back {
 	struct write_check check; /* must be first */
 	LIST_ENTRY(put_back) entry;
@@ -175,7 +175,7 @@ static void put_back_send(struct put_back *b)
 		put_back_lose(b, b->primary_id ? "its pool is gone" : "so has its pool");
 }
 
-/* It has waited for its timer, or for the end of the turn. */
+/* It has waited for its timer, or for the end of the loop iteration. */
 static void put_back_resume(struct put_back *b)
 {
 	struct worker *w = b->by.worker;
@@ -199,7 +199,7 @@ void put_backs_send(struct worker *w)
 	struct put_back *b, *next;
 	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		if (!b->is_new) break;
-		/* A worker that ends reads no more replies. */
+		/* An exiting worker reads no more replies. */
 		if (!w->stopping || (w->core.view && !b->unproven_at)) put_back_resume(b);
 	}
 }

@@ -1,7 +1,8 @@
-/* put_back.h - elements that a pop took, and that no client can get, return to their key.
+/* put_back.h - returns popped elements to their key if no client can receive them.
  *
- * While keys move, or the server is away, the push is tried again: for a minute, and in a pool with
- * replicas until it is done. What is left when the worker ends goes into a file: element_file.h.
+ * While keys move, or the server is unreachable, the push is tried again: for a minute, and in a
+ * pool with replicas until it is done. What is left when the worker exits goes into a file:
+ * element_file.h.
  *
  * Threads:   the worker's own.
  * Ownership: the elements are copied into a list of the worker.
@@ -28,12 +29,12 @@ void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *
 /* For core.retry.on_stray_pop: any plain pop, at a server with replicas. */
 void put_back_stray(struct core *core, const struct stray_pop *stray);
 
-/* At the end of the turn. The element that was taken last leaves first, so a list gets its order
- * back. */
+/* At the end of the loop iteration. The element that was taken last leaves first, so a list gets
+ * its order back. */
 void put_backs_send(struct worker *w);
 /* Put back what an earlier process has left. `list` is of element_file_take(). */
 void put_backs_adopt(struct worker *w, const json_t *list);
-/* The worker ends. */
+/* The worker exits. */
 void put_backs_close(struct worker *w);
 
 #endif

@@ -1,4 +1,5 @@
-/* wait_command.h - a client's blocking command, and what servers are asked in its place.
+/* wait_command.h - a client's blocking command, and the nonblocking commands that servers get
+ * instead.
  *
  * Threads:   the worker's own.
  * Ownership: a struct wait_command has a copy of the arguments. The caller frees it with free().
@@ -20,7 +21,7 @@ enum wait_form {
 struct wait_kind {
 	uint16_t id;	 /* the client's command */
 	uint16_t takes;	 /* what servers get instead */
-	uint16_t counts; /* what tells the number of elements */
+	uint16_t counts; /* the command that counts the elements */
 	uint8_t form;	 /* enum wait_form */
 };
 
@@ -28,7 +29,7 @@ struct wait_command {
 	const struct wait_kind *kind;
 	uint64_t timeout_us;	       /* 0: for ever */
 	uint32_t first_key, key_count; /* argv[first_key] and those behind it */
-	/* XREAD: one key has got another type, so each stream is read by itself. */
+	/* XREAD: one key has changed its type, so each stream is read separately. */
 	bool reads_singly;
 	uint32_t argc;
 	struct slice argv[]; /* without the name and the timeout */

@@ -19,7 +19,7 @@ enum {
 	UNUSED_KEY_MAX_BYTES = 1024,
 };
 
-/* A count under way. */
+/* A count in flight. */
 struct line_count {
 	struct wait_line *line;
 	uint64_t sent_at;
@@ -36,7 +36,7 @@ static void line_add_metric(const struct wait_line *l, enum pool_metric m)
 	if (slot) metric_add(&slot->m[m], 1);
 }
 
-/* --- the end of the turn ------------------------------------------------------------------- */
+/* --- the end of the loop iteration --------------------------------------------------------- */
 
 static void lines_on_turn_end(struct frame *f, struct request *req, const struct answer *a)
 {
@@ -176,7 +176,7 @@ static void line_on_count(struct frame *f, struct request *req, const struct ans
 		if (count->sent_at > l->checked_at) l->backlog = (uint64_t)elements;
 		line_on_change(l, count->sent_at);
 	} else {
-		l->can_count = false; /* the proxy's user may lack the command */
+		l->can_count = false; /* the proxy's user may not be allowed the command */
 		line_on_change_now(l);
 	}
 	wait_request_drop(l->all->worker, req);
@@ -244,7 +244,7 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 		break;
 	case TRACK_LOST:
 		/* The shared connection may have been closed too, unnoticed so far. A pop on it
-		 * would be in doubt, so the line waits for its poll. */
+		 * would have an unknown outcome, so the line waits for its poll. */
 		l->poll_us = POLL_MIN_US;
 		/* While a slot moves, its nodes refuse to track a key as often as they are asked.
 		 */
@@ -279,7 +279,7 @@ void wait_line_rest(struct wait_line *l)
 		io_timer_set(&l->poll, l->poll_us);
 }
 
-/* A count is better than a pop here: if its server stalls, no element is in doubt. */
+/* A count is better than a pop here: if its server stalls, no element can be lost. */
 static void line_ask_again(struct wait_line *l)
 {
 	if (wait_line_may_have(l) || l->pops + l->counts > 0) return;

@@ -38,7 +38,7 @@ struct wait_place {
 	TAILQ_ENTRY(wait_place) entry;
 	struct wait_line *line;
 	struct waiter *waiter;
-	bool needs_own_pop; /* what was found for other clients does not count for this one */
+	bool needs_own_pop; /* results found for other clients do not apply to this client */
 };
 
 struct wait_line {
@@ -59,7 +59,7 @@ struct wait_line {
 	bool is_polled;
 
 	uint64_t backlog;      /* so many more pops will probably bring an element */
-	uint32_t pops, counts; /* requests under way */
+	uint32_t pops, counts; /* requests in flight */
 
 	/* wait_line.c's own */
 	UT_hash_handle hh;
@@ -83,7 +83,7 @@ TAILQ_HEAD(line_queue, wait_line);
 /* All lines of a worker. */
 struct wait_lines {
 	struct worker *worker;
-	/* Is called at the end of a turn. It empties wait_lines_next_due(). */
+	/* Called at the end of a loop iteration. It drains wait_lines_next_due(). */
 	void (*run)(struct wait_lines *all);
 	bool is_scheduled, is_running;
 	uint64_t clock;
@@ -108,7 +108,7 @@ static inline uint64_t wait_lines_tick(struct wait_lines *all)
 	return ++all->clock;
 }
 
-/* Have all->run called at the end of this turn; once more, if it is running. */
+/* Have all->run called at the end of this loop iteration; once more, if it is running. */
 void wait_lines_schedule(struct wait_lines *all);
 /* The next line that something has happened to, with a reference; or NULL. */
 struct wait_line *wait_lines_next_due(struct wait_lines *all);
@@ -130,7 +130,7 @@ static inline bool wait_line_may_have(const struct wait_line *l)
 bool wait_line_is_quiet(const struct wait_line *l);
 /* For a line with clients whose key has no element: have the key tracked, or polled. */
 void wait_line_rest(struct wait_line *l);
-/* Send a count, unless one is under way that was sent after `since`. False: the key cannot be
+/* Send a count, unless one is in flight that was sent after `since`. False: the key cannot be
  * counted, and needs a pop. */
 bool wait_line_count(struct wait_line *l, uint64_t since);
 

@@ -5,7 +5,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: the request's bottom frame gets the answer, and calls wait_request_drop(). A worker
- *            that is told to end waits for that.
+ *            that is told to stop waits for that.
  * Errors:    are answers. A pop for a key in owed_pops.h fails without being sent.
  */
 #ifndef TWINRING_PROXY_REDIS_BLOCKING_WAIT_REQUEST_H
@@ -23,7 +23,7 @@ struct wait_sender {
 	uint16_t database; /* lane_choice.database */
 };
 
-/* The answer comes later. False: the listener leads to no Redis pool any more; nothing is sent. */
+/* The answer comes later. False: the listener no longer leads to a Redis pool; nothing is sent. */
 bool wait_request_send(const struct wait_sender *by, const struct wait_question *q,
 		       struct frame bottom);
 /* The same for the pool whose root is `entry`. Accepts NULL. */
@@ -32,9 +32,10 @@ bool wait_request_send_to(const struct wait_sender *by, const struct route *entr
 void wait_request_drop(struct worker *w, struct request *req);
 
 /* The request for the server, if the server may have run it without an answer; else NULL. While
- * keys move it is a flow's copy of `req`. A failure to move the key leaves nothing in doubt. */
+ * keys move it is a flow's copy of `req`. A failure to move the key leaves no unknown outcome. */
 struct request *wait_request_in_doubt(const struct request *req, const struct answer *a);
-/* Has this request in doubt timed out, while its connection is still open? Accepts NULL. */
+/* True if this request, whose outcome is unknown, has timed out while its connection is still open.
+ * Accepts NULL. */
 bool wait_request_may_come_late(const struct request *doubt);
 /* `frame` gets the reply to `doubt`, or an error when its connection closes, and calls
  * wait_request_drop(). Ends the caller's hold on `req`. */

@@ -316,8 +316,8 @@ static void pop_on_doubt(struct waiter_request *pop, struct request *req, const 
 				(struct frame){ .reply = pop_on_late, .owner = pop });
 }
 
-/* An error reply is for the client whose command has caused it. But a client that has waited goes
- * on when its key gets another type. */
+/* An error reply is for the client whose command has caused it. But a client that has waited keeps
+ * waiting when its key gets another type. */
 static void pop_on_error_reply(const struct waiter_request *pop, const struct request *req,
 			       const struct answer *a)
 {
@@ -439,7 +439,7 @@ static void line_serve(struct wait_line *l)
 	if (has_idle_waiters && l->backlog == 0 && wait_line_may_have(l)) wait_line_count(l, 0);
 }
 
-/* --- the end of the turn ------------------------------------------------------------------- */
+/* --- the end of the loop iteration --------------------------------------------------------- */
 
 /* None of its keys has an element. */
 static void waiter_settle(struct waiter *x)

@@ -1,14 +1,14 @@
 /* waiter.h - a client that waits for an element, and the pops that are sent for it.
  *
- * A waiter stands in the line of each of its keys (wait_line.h). At most one pop is under way for
- * it, so no element is taken that nobody wants. Pops of many waiters leave together at the end of
- * the turn, oldest waiter first.
+ * A waiter is queued in the line of each of its keys (wait_line.h). At most one pop is in flight
+ * for it, so no element is taken that nobody wants. Pops of many waiters leave together at the end
+ * of the loop iteration, oldest waiter first.
  *
  * A new waiter takes from the first of its keys that has an element. When all have been found
  * empty it is *blocked*, and takes from the key that gets an element first, as in Redis.
  *
  * Threads:   the worker's own.
- * Ownership: the client has its waiter until it is answered or leaves. Requests under way keep the
+ * Ownership: the client has its waiter until it is answered or leaves. Requests in flight keep the
  *            waiter longer: an element that they bring goes to another waiter, or is put back.
  * Errors:    a pop without an answer may have taken an element, so its client gets the error. Any
  *            other failure reaches a client only when all its keys have failed.
@@ -38,11 +38,12 @@ struct waiter {
 	bool is_pending;   /* it is looked at in each run, until it is blocked or has a pop */
 	bool has_popped;
 	bool is_blocked;
-	bool has_waited; /* all its keys have been empty: it does not mind another type any more */
+	/* All its keys have been empty, so a change of type is no longer an error. */
+	bool has_waited;
 	bool is_overdue;
 	bool holds_departure;  /* of its client: core/departures.h */
 	bool is_at_last_try;   /* it is overdue, and its pops wait for a primary */
-	bool follows_requests; /* earlier requests of its client were under way when it came */
+	bool follows_requests; /* earlier requests of its client were in flight when it came */
 	uint32_t place_count;  /* 0: it has not joined its lines yet */
 	struct wait_place places[];
 };
@@ -50,7 +51,7 @@ struct waiter {
 /* The client begins to wait, and is not read until it is answered. Takes `command`. */
 void waiter_new(struct client_conn *c, const struct route *entry, const struct command *cmd,
 		struct wait_command *command);
-/* Answer the client. Frees the waiter, unless a request is under way. */
+/* Answer the client. Frees the waiter, unless a request is in flight. */
 void waiter_tell(struct waiter *x, const struct answer *a);
 /* The same with nil. */
 void waiter_give_up(struct waiter *x);

@@ -2,7 +2,7 @@
  * PAUSE.
  *
  * The clients are spread over the workers, and only a client's own worker may look at it. So the
- * question goes round: from worker to worker, and back to where it came from.
+ * command is passed from worker to worker, and then returns to the first.
  *
  * Threads:   the worker's own.
  */

@@ -14,7 +14,7 @@
 struct monitor_line;
 
 void client_begin_monitor(struct client_conn *c, const struct command *cmd);
-/* Does nothing for a client that is no monitor. */
+/* Does nothing for a client that is not a monitor. */
 void client_end_monitor(struct client_conn *c);
 
 static inline bool monitors_exist(const struct worker *w)

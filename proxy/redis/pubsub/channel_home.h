@@ -6,7 +6,7 @@
  * the owner of its own slot. Keyspace notifications do not leave their node, and come from all of
  * them.
  *
- * When the last slot moves, the old owner goes on to bring the messages of the channels that it
+ * When the last slot moves, the old owner keeps delivering the messages of the channels that it
  * has.
  *
  * Threads:   any; the functions are pure.
@@ -24,10 +24,10 @@ static inline uint32_t channel_slot(const struct pool_slots *slots, struct slice
 	return is_shard_channel ? slot_of_key(name) : slots->channels_slot;
 }
 
-/* The id of no server: the Cluster has not told its slots yet. */
+/* The id of no server: the Cluster has not reported its slots yet. */
 #define CHANNEL_HOME_UNKNOWN UINT64_MAX
 
-/* Its pool_server.id. 0: the pool is no Cluster, and has messages at every server. */
+/* Returns the node's pool_server.id. 0: the pool is not a Cluster, so every server has messages. */
 static inline uint64_t channel_home(const struct server_pool *pool, struct slice name,
 				    bool is_shard_channel)
 {

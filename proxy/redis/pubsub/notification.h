@@ -5,7 +5,7 @@
  *
  * Threads:   any.
  * Ownership: a struct notification borrows from the message.
- * Errors:    none; a message of another form is no notification.
+ * Errors:    none; a message of another form is not a notification.
  */
 #ifndef TWINRING_PROXY_REDIS_PUBSUB_NOTIFICATION_H
 #define TWINRING_PROXY_REDIS_PUBSUB_NOTIFICATION_H
@@ -18,12 +18,12 @@
 
 struct notification {
 	struct slice channel, text;
-	struct slice key, event; /* inside those two; both may go on behind the name */
+	struct slice key, event; /* inside those two; both may continue after the name */
 	struct slice digits;	 /* of the database, inside the channel */
 	uint64_t database;
 };
 
-/* False: the message is no notification. Those about a hash's fields came with Redis 8.8. */
+/* False: the message is not a notification. Those about a hash's fields came with Redis 8.8. */
 bool notification_read(struct slice channel, struct slice text, struct notification *out);
 
 /* True if clients of this pool know some notification in another form than servers send it. */

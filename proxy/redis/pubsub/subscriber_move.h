@@ -51,7 +51,7 @@ bool subscriber_move_is_cut(const struct subscriber_move *m, uint64_t feed);
 void subscriber_move_on_word(struct subscriber_move *m, uint64_t feed, struct slice text);
 /* A message for the subscriber has come. Keeps it if it is this process's. False: too much. */
 bool subscriber_move_keep(struct subscriber_move *m, uint64_t feed, struct slice message);
-/* Old process: publish REST at `d`. A worker that is told to end waits for the answer. */
+/* Old process: publish REST at `d`. A worker that is told to stop waits for the answer. */
 void subscriber_move_send_rest(const struct subscriber_move *m, struct dest *d);
 /* New process: publish CUT at `d`. `on_failure` is called if the old process has not heard it. */
 typedef void move_failure_fn(struct worker *w, const char *channel);

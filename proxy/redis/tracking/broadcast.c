@@ -77,8 +77,9 @@ static void on_up(struct report_link *l)
 	for (uint32_t i = 0; i < b->prefixes.count; i++) ask_for_prefix(b, b->prefixes.items[i]);
 }
 
-/* The local cache has another link, which may be behind. It must not give the old value to a client
- * that has just been told. Without a key, hits of that server wait for the cache's own reports. */
+/* The local cache has another link, which may be behind. It must not give the stale value to a
+ * client that has just been told. Without a key, hits of that server wait for the cache's own
+ * reports. */
 static void outdate_local_cache(const struct broadcast *b, struct slice key)
 {
 	if (b->link.dest->pool->has_local_cache)
@@ -318,7 +319,7 @@ void broadcast_join(struct tracking *t)
 	const uintptr_t before = sum_of_links(t);
 	broadcast_leave(t);
 	client_each_database(t->client, visit_database, &walk);
-	/* Reports may still be under way on a link that it has left. */
+	/* Reports may still be in flight on a link that it has left. */
 	if (before != 0 && before != sum_of_links(t)) notice_all(t, NOTICE_REPORTED);
 }
 

@@ -5,7 +5,7 @@
  * fit in uses the other link, which reports all keys. As in Redis, a client hears of all its
  * databases.
  *
- * The replicas that a pool may read get links, too. Another connection can read an old value there
+ * The replicas that a pool may read get links, too. Another connection can read a stale value there
  * after the primary's report. The replica's own report then invalidates that value.
  *
  * Threads:   the worker's own.

@@ -1,4 +1,4 @@
-/* notices.h - invalidations on their way to a client.
+/* notices.h - queues invalidations (notices) for a client.
  *
  * A server's report can overtake the reply to the read that it is about. So a notice waits until
  * the client has the replies to the commands that it has begun. If those take long, the client also
@@ -22,7 +22,8 @@ enum notice_cause {
 	NOTICE_OF_WAIT,	   /* the same for a blocking command, whenever that ends */
 };
 
-/* These two only take note, so any callback may call them. `key`: as the client names it. */
+/* These two only queue the invalidation, so any callback may call them. `key`: as the client names
+ * it. */
 void notice_key(struct tracking *t, struct slice key, enum notice_cause cause);
 void notice_all(struct tracking *t, enum notice_cause cause);
 /* When the client's oldest request without a reply began; UINT64_MAX: there is none. */

@@ -1,11 +1,12 @@
-/* own_writes.h - NOLOOP: tells a client's own write from the writes of others.
+/* own_writes.h - NOLOOP: distinguishes a client's own write from the writes of others.
  *
  * A server's report does not say who has written, and may stand for several writes. So the proxy
  * reads the key when the report comes. It keeps silent only if the key is as the client has left
- * it. That is known after SET, MSET, DEL and their like; for other writes see foreseen_writes.h.
+ * it. That is known after SET, MSET, DEL and similar commands; for other writes see
+ * foreseen_writes.h.
  *
  * Threads:   the worker's own.
- * Errors:    in any doubt the client gets the invalidation.
+ * Errors:    whenever the proxy is unsure, the client gets the invalidation.
  */
 #ifndef TWINRING_PROXY_REDIS_TRACKING_OWN_WRITES_H
 #define TWINRING_PROXY_REDIS_TRACKING_OWN_WRITES_H

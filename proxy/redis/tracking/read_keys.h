@@ -1,9 +1,9 @@
-/* read_keys.h - the keys that tracking clients have read, but for BCAST.
+/* read_keys.h - the keys that tracking clients have read, except with BCAST.
  *
  * A key's server must track it before the read is sent. Only then does it report a change that
  * comes right behind the read. All keys here are named as the servers know them.
  *
- * Keys are invalidated by name wherever possible. node-redis keeps a reply that is under way when
+ * Keys are invalidated by name wherever possible. node-redis keeps a reply that is in flight when
  * "everything" is invalidated.
  *
  * Threads:   the worker's own.
@@ -25,12 +25,12 @@ void read_keys_on_read(struct tracking *t, struct slice key, bool by_script);
  */
 bool read_keys_has(const struct tracking *t, struct slice key, bool beside_scripts);
 void read_keys_forget(struct tracking *t, struct slice key);
-/* These three only take note, so any callback may call them. The first names the keys that the
- * client has read at `since_us` or later. */
+/* These three only queue the invalidations, so any callback may call them. The first names the keys
+ * that the client has read at `since_us` or later. */
 void read_keys_invalidate(struct tracking *t, uint64_t since_us, enum notice_cause cause);
 /* Names all keys, and then invalidates everything. */
 void read_keys_invalidate_all(struct tracking *t, enum notice_cause cause);
-/* Invalidates everything, as Redis does. Names only the keys whose replies are under way. */
+/* Invalidates everything, as Redis does. Names only the keys whose replies are in flight. */
 void read_keys_on_flush(struct tracking *t, enum notice_cause cause);
 /* The worker has a new view, and the old one still exists. Invalidates the keys whose server has
  * changed. */

@@ -1,4 +1,4 @@
-/* tracked_commands.h - looks at each command of a tracking client before it begins.
+/* tracked_commands.h - inspects each command of a tracking client before it begins.
  *
  * A read waits until its servers track its keys. Meanwhile they are also asked for the keys of the
  * reads behind it, so that a pipeline waits only once. The reads of a transaction wait at EXEC.

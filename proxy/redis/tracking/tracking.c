@@ -167,7 +167,7 @@ static void answer_tracking(struct local_reply *a, struct tracking *t, const str
 
 /* --- the other commands -------------------------------------------------------------------- */
 
-/* tracked_commands.c takes note of the choice, also inside a transaction. */
+/* tracked_commands.c records the choice, also inside a transaction. */
 static void answer_caching(struct local_reply *a, const struct tracking_mode *mode)
 {
 	const bool is_yes = resp_is(arg(a, 2), "yes");

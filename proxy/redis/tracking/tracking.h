@@ -1,10 +1,10 @@
-/* tracking.h - CLIENT TRACKING: switches it on and off, and tells its state.
+/* tracking.h - CLIENT TRACKING: switches it on and off, and reports its state.
  *
- * The promise: after a key has changed, a client that has read it gets an invalidation, or is
+ * The guarantee: after a key has changed, a client that has read it gets an invalidation, or is
  * closed.
  *
  * Threads:   the worker's own.
- * Errors:    where the promise cannot be kept, the command is refused with the reason.
+ * Errors:    where the guarantee cannot be kept, the command is refused with the reason.
  */
 #ifndef TWINRING_PROXY_REDIS_TRACKING_TRACKING_H
 #define TWINRING_PROXY_REDIS_TRACKING_TRACKING_H
@@ -23,14 +23,14 @@ void tracking_on_failed_write(struct client_conn *c);
 void tracking_switch_off(struct client_conn *c);
 /* The client closes. */
 void tracking_end(struct client_conn *c);
-/* True if the client cannot go on in another process, which has other keys and client ids. */
+/* True if the client cannot continue in another process, which has other keys and client ids. */
 bool tracking_binds(const struct client_conn *c);
 
 /* The worker has a new view, and the old one still exists. Call it before trackers_adopt(). */
 void tracking_adopt(struct worker *w);
 /* For a worker with `tracking`, before its clients are flushed. May close clients. */
 void tracking_end_turn(struct worker *w);
-/* The worker ends, and has no clients any more. */
+/* The worker is exiting, and has no clients left. */
 void tracking_close(struct worker *w);
 
 #endif

@@ -111,7 +111,7 @@ struct tracking *tracking_find(const struct worker *w, uint32_t client);
 void tracking_free(struct tracking *t);
 /* Moves the client's share of the gauges to these metrics; NULL: to none. */
 void tracking_count_at(struct tracking *t, uint64_t *metrics);
-/* The end of this turn looks at what the client is to be told. */
+/* Check this client's invalidations at the end of this loop iteration. */
 void tracking_mark_due(struct tracking *t);
 void worker_tracking_free(struct worker *w);
 

@@ -57,7 +57,7 @@ static bool compared_keys_refuses(const struct compared_keys *set, struct client
 	return true;
 }
 
-/* BLPOP and its like take from each key by itself, but not inside a transaction. */
+/* BLPOP and similar commands take from each key by itself, but not inside a transaction. */
 static bool needs_one_server(const struct client_conn *c, const struct op_info *info)
 {
 	if (info->route != OP_LOCAL) return info->route == OP_SAME;

@@ -2,9 +2,9 @@
  * WAIT.
  *
  * Most clients give a lane back within a few round trips, so 32 lanes serve many. A client that
- * finds none free waits in a queue. While the queue stands still or moves slowly, the worker adds
- * lanes, up to `watch_max`. It never takes a lane away. The connections of a lane stay open for the
- * next client, until the lane was not needed for a minute or two.
+ * finds none free waits in a queue. While the queue stalls or moves slowly, the worker adds lanes,
+ * up to `watch_max`. It never takes a lane away. The connections of a lane stay open for the next
+ * client, until the lane was not needed for a minute or two.
  *
  * Threads:   the worker's own.
  * Ownership: the state is worker.watches. Guards are borrowed.

@@ -136,7 +136,8 @@ static bool put_keys(struct slice result, size_t prefix_bytes, struct scratch *o
 	return true;
 }
 
-/* BLPOP and its like name the key first. BLMOVE gives only the element, which is no array. */
+/* BLPOP and similar commands name the key first. BLMOVE gives only the element, which is no
+ * array. */
 static bool put_popped(struct slice result, size_t prefix_bytes, struct scratch *out)
 {
 	struct resp_cursor rest;

@@ -2,14 +2,15 @@
  *
  * 1. Read the source key, and lock it against other renames. Writers do not wait.
  * 2. Write the target key, and remember what it had.
- * 3. Remove the source key if it has not changed. If it has, go on at 2 with its new value.
+ * 3. Remove the source key if it has not changed. If it has, repeat step 2 with its new value.
  *
- * If the source key goes or keeps changing, the target gets its old value back. That happens only
- * while the lock was held all the time, because otherwise the target may have the only copy. After
- * any other failure both keys stay. Each step takes the pool's route, so it follows keys that move.
+ * If the source key disappears or keeps changing, the target gets its previous value back. That
+ * happens only while the lock was held all the time, because otherwise the target may have the only
+ * copy. After any other failure both keys stay. Each step takes the pool's route, so it follows
+ * keys that move.
  *
  * Threads:   the worker's own.
- * Ownership: a rename frees itself. A step that is under way goes on without its client.
+ * Ownership: a rename frees itself. A step that is in flight continues without its client.
  * Errors:    are replies. Once the target is written, each failure is -UNCONFIRMED.
  */
 #ifndef TWINRING_PROXY_REDIS_TRANSACTION_RENAME_H

@@ -1,9 +1,9 @@
 /* results.h - the reply to EXEC, where servers have not run quite what the client queued.
  *
  * In a database that is a key prefix, the keys in the results lose that prefix. And a transaction
- * may be spread: MSET, MGET, DEL and their like become one command for each key, so that each can
- * run on its own server. Their results are joined again. Some commands run in another form, and the
- * proxy runs its own commands only now, when EXEC has succeeded: queued_forms.h.
+ * may be spread: MSET, MGET, DEL and similar commands become one command for each key, so that each
+ * can run on its own server. Their results are joined again. Some commands run in another form, and
+ * the proxy runs its own commands only now, when EXEC has succeeded: queued_forms.h.
  *
  * Threads:   the worker's own.
  */
@@ -12,8 +12,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Write the transaction `text` with one command for each key of MSET and its like. `out` stays
- * empty if the pool no longer allows one of the commands. */
+/* Write the transaction `text` with one command for each key of MSET and similar commands. `out`
+ * stays empty if the pool no longer allows one of the commands. */
 void client_spread_transaction(struct core *core, const struct codec_limits *limits,
 			       struct slice text, struct scratch *out);
 /* Before EXEC is sent. `text`: MULTI and the commands, as they were queued. */

@@ -35,24 +35,24 @@ struct guard_fetch {
 
 struct guard {
 	struct worker *worker;
-	struct client_conn *client; /* NULL: it has gone while requests were under way     */
+	struct client_conn *client; /* NULL: it has gone while requests were in flight */
 	uint32_t lane;		    /* its place in worker.watches.guards; NO_LANE: it has none */
 	struct lane_choice via;
 	bool broken;	   /* a key may have changed                             */
-	bool carries_wait; /* a WAIT of the client is under way on its lane */
+	bool carries_wait; /* a WAIT of the client is in flight on its lane */
 	bool lacks_keys;   /* the client has watched more keys than the guard could keep */
 	bool has_answered; /* a WATCH */
 	size_t key_bytes;  /* of the keys that it keeps */
 	uint32_t count;
 	struct guarded_server *servers;
-	struct guarded_exec *exec; /* under way; or NULL */
+	struct guarded_exec *exec; /* in flight; or NULL */
 	struct guard_fetch fetch;
 };
 
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* `client`: its client_conn.id. */
 bool client_is_watching(struct core *core, uint32_t client);
-/* It watches no keys any more. */
+/* The client stops watching keys. */
 void client_end_guard(struct client_conn *c);
 /* There is a new topology. A watched key that has another server now counts as changed. */
 void guards_adopt(struct worker *w);

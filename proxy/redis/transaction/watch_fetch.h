@@ -14,8 +14,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* `cmd` is WATCH or EXEC, and has not been started. True: keys are on their way, and the client is
- * looked at again when they have arrived. */
+/* `cmd` is WATCH or EXEC, and has not been started. True: keys are being moved, and the client
+ * resumes when they have arrived. */
 bool watch_fetch_must_wait(struct client_conn *c, const struct command *cmd);
 
 #endif

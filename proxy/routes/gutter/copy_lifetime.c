@@ -66,7 +66,7 @@ static void send_step(const struct request *like, struct lifetime_limit limit)
 	scratch_fini(&head);
 }
 
-/* `reply`: to STEP_ASK. */
+/* `reply` is the answer to STEP_ASK. */
 static bool lives_longer(const struct lifetime_limit *l, struct slice reply)
 {
 	int64_t ms = 0;

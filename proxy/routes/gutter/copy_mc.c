@@ -36,7 +36,7 @@ static bool prolongs(const struct op_info *info, struct slice flag)
 	       gutter_mc_lifetime_ms((struct slice){ flag.p + 1, flag.n - 1 }) > 0;
 }
 
-/* `head` with another key, and without the flags that only prolong the copy. */
+/* Append `head` with the gutter key, and without the flags that only extend the TTL. */
 static void put_renamed(const struct pool_spec *pool, const struct op_info *info, struct slice head,
 			const struct gutter_keys *keys, struct scratch *out)
 {
@@ -95,7 +95,7 @@ static void put_values(const struct pool_spec *pool, const struct gutter_keys *k
 	scratch_fini(&name);
 }
 
-/* memcached gives a key back in base64 or as it is, by how the item was stored. */
+/* memcached returns a key in base64 or plain, depending on how the item was stored. */
 static bool put_meta(const struct pool_spec *pool, const struct op_info *info, struct slice key,
 		     struct slice reply, struct scratch *out)
 {

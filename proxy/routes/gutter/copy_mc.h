@@ -1,7 +1,7 @@
-/* copy_mc.h - a memcached request as its gutter server gets it, and the reply as its client does.
+/* copy_mc.h - rewrites a memcached request for the gutter, and its reply for the client.
  *
- * Only a write of the whole value gives a copy a new lifetime, of `gutter_ms` at most. A command
- * that would only prolong a copy reads it instead; copy_lifetime.h shortens it.
+ * Only a write of the whole value gives a gutter value a new TTL, of at most `gutter_ms`. A command
+ * that would only extend the TTL becomes a read; copy_lifetime.h shortens the TTL.
  *
  * Threads:   any; the functions are pure.
  * Ownership: text is appended to the caller's buffer.
@@ -12,11 +12,12 @@
 
 #include "proxy/routes/gutter/gutter_keys.h"
 
-/* Append the head for the copies of `keys`, which are those of `head`. Returns its operation. */
+/* Append `head`, with its keys `keys` replaced by their gutter keys. Returns the new operation. */
 const struct op_info *copy_mc_put_request(const struct pool_spec *pool, const struct op_info *info,
 					  struct slice head, const struct gutter_keys *keys,
 					  struct scratch *out);
-/* Append the client's reply. `info`: of its request. False: `reply` is right as it is. */
+/* Append the reply for the client. `info` describes the client's request. False: `reply` needs no
+ * change. */
 bool copy_mc_put_reply(const struct pool_spec *pool, const struct op_info *info,
 		       const struct gutter_keys *keys, struct slice reply, struct scratch *out);
 

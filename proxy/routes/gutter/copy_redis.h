@@ -1,7 +1,7 @@
-/* copy_redis.h - a Redis request as its gutter server gets it.
+/* copy_redis.h - rewrites a Redis request for the gutter.
  *
- * A command that would only prolong a copy reads it instead. copy_lifetime.h shortens it, and gives
- * each copy that is written its lifetime.
+ * A command that would only extend the TTL of a gutter value becomes a read. copy_lifetime.h
+ * shortens the TTL, and sets it on each gutter value that is written.
  *
  * Threads:   the worker's own.
  * Ownership: text is appended to the caller's buffer.
@@ -12,11 +12,11 @@
 
 #include "proxy/core/request.h"
 
-/* Append `req` with the names of the copies. Its replies have the same types as before. */
+/* Append `req` with its keys replaced by their gutter keys. The reply types do not change. */
 void copy_redis_put_request(const struct pool_spec *pool, const struct request *req,
 			    struct scratch *out);
-/* A transaction has gone to several gutter servers, and `results` are theirs together. Append the
- * reply that one server would have sent for `request`. */
+/* A transaction was split over several gutter servers, and `results` has all their results. Append
+ * the reply that a single server would have sent for `request`. */
 void copy_redis_put_transaction_reply(struct slice request, struct slice results,
 				      struct scratch *out);
 

@@ -13,13 +13,14 @@
 
 /* One request at one pool. */
 struct gate_visit {
-	/* The ring in force in the request's view; NULL: no gutter. */
+	/* The current ring in the request's view; NULL: no gutter. */
 	const struct server_pool *pool;
 	const struct request *req;
 	struct gutter_keys keys;
 };
 
-/* `pool` may be of a newer snapshot, or be the next ring. Behind a route, `req` names another one.
+/* `pool` may belong to a newer snapshot, or be the next ring. Behind a route, `req` names a
+ * different pool.
  */
 static struct gate_visit visit_begin(const struct server_pool *pool, const struct request *req)
 {
@@ -35,7 +36,7 @@ static struct gate_visit visit_begin(const struct server_pool *pool, const struc
 
 /* --- what kind of request is it? ----------------------------------------------------------- */
 
-/* Does its answer go to a client, and not to a step of something that the proxy does itself? */
+/* True if the reply goes to a client, and not to an internal operation of the proxy. */
 static bool is_for_client(const struct request *req)
 {
 	return req->cmd || req->is_retry || req->stands_for_client || multi_parent(req) ||
@@ -49,7 +50,8 @@ static bool is_flush(const struct gate_visit *v)
 	return id == RESP_FLUSHALL || id == RESP_FLUSHDB;
 }
 
-/* A later flush has the same effect, unless this one was delayed, or keys move. */
+/* True if the flush can be replayed later with the same effect. That is not so for a delayed flush,
+ * or while keys move. */
 static bool is_flush_for_later(const struct gate_visit *v)
 {
 	const struct slice head = v->req->head;
@@ -58,7 +60,7 @@ static bool is_flush_for_later(const struct gate_visit *v)
 		slice_eq(head, SLICE("flush_all\r\n")) || slice_eq(head, SLICE("flush_all 0\r\n")));
 }
 
-/* The place of `d` in the pool if the key is at rest there; else RING_NONE. */
+/* The index of `d` in the pool if it owns the key and the key is not moving; else RING_NONE. */
 static uint32_t resting_place(const struct gate_visit *v, const struct dest *d, struct slice key)
 {
 	const struct route *leaf = route_locate(v->pool->root, key, &d->core->rng);
@@ -74,7 +76,7 @@ static bool has_resting_keys(const struct gate_visit *v, const struct dest *d)
 	return true;
 }
 
-/* A failover route, and the local cache, ask elsewhere by themselves. */
+/* A failover route and the local cache have their own fallback. */
 static bool has_other_way(const struct request *req)
 {
 	return req->retry_mode == RETRY_MODE_ONE_TRY;
@@ -87,9 +89,10 @@ static bool is_taken(const struct gate_visit *v, const struct dest *d)
 	return is_flush_for_later(v) || (!has_other_way(v->req) && has_resting_keys(v, d));
 }
 
-/* --- notes --------------------------------------------------------------------------------- */
+/* --- pending deletes ----------------------------------------------------------------------- */
 
-/* A note would not do: its delete may be sent twice, and then removes the next holder's lock. */
+/* A pending delete is not safe here: it may be sent twice, and would then remove the next holder's
+ * lock. */
 static void end_copy(const struct gate_visit *v, struct slice key)
 {
 	const struct gutter_way way = gutter_way_of(v->pool, key);
@@ -98,8 +101,8 @@ static void end_copy(const struct gate_visit *v, struct slice key)
 		copy_lifetime_end(v->pool, way.server, v->req, key);
 }
 
-/* A write that is refused has changed nothing, so a counter or a lock stays as it is. But if we
- * refuse a new value, the old one must go. */
+/* A write that the server refuses has changed nothing, so a counter or a lock stays. But if the
+ * proxy refuses a new value, the previous value must be deleted. */
 static void note_changes(const struct gate_visit *v, enum err e, struct slice error)
 {
 	const bool is_refused = e == ERR_NONE || answer_says_try_again(e, error);
@@ -130,7 +133,7 @@ static void on_missed(const struct server_pool *pool, const struct pool_server *
 
 /* --- the hooks ----------------------------------------------------------------------------- */
 
-/* False: a key of the request may have an old value at `d`. */
+/* False: a key of the request may have a stale value at `d`. */
 static bool delete_noted_keys(const struct gate_visit *v, struct dest *d)
 {
 	const bool is_away = gutter_is_away(d->server);
@@ -158,14 +161,14 @@ static bool keeps_away(struct dest *d, const struct request *req)
 
 static bool ends_early(const struct dest *d, const struct request *req)
 {
-	if (req->skips_gutter) return fan_is_child(req); /* it is for copies */
+	if (req->skips_gutter) return fan_is_child(req); /* the request is for gutter values */
 	struct gate_visit v = visit_begin(d->pool, req);
 	const bool ends = is_taken(&v, d) || (has_other_way(req) && has_resting_keys(&v, d));
 	gutter_keys_fini(&v.keys);
 	return ends;
 }
 
-/* With other errors the fault is the request's or ours, or the server has given its reason. */
+/* Other errors are the fault of the request or the proxy, or are replies from the server. */
 static bool is_lack_of_answer(const struct dest *d, enum err e)
 {
 	return e == ERR_TIMEOUT || e == ERR_CLOSED || e == ERR_LATE ||

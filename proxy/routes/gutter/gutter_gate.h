@@ -1,16 +1,17 @@
-/* gutter_gate.h - decides which requests the gutter takes from a server, and notes what it misses.
+/* gutter_gate.h - decides which requests go to the gutter, and records the writes that their server
+ * misses as pending deletes.
  *
- * A server is away while any worker has it marked down, has a late write to it
- * (server/conn/late_writes.h), or while it has missed a flush. Then clients' requests go to the
- * gutter at once. So does a request whose connection fails, also if its server is not away.
+ * A server is unavailable while any worker has marked it down or has a late write to it
+ * (server/conn/late_writes.h), or while it has missed a flush. Client requests then go straight to
+ * the gutter. So does a request whose connection fails, even if its server is available.
  *
- * The gutter leaves alone: commands that it does not know (gutter_keys.h), keys that move, the
- * proxy's own requests, and those whose route has another way. Such a request never reaches a key
- * with a note, unless the key's delete goes in front of it.
+ * The gutter does not handle unsupported commands (gutter_keys.h), moving keys, the proxy's own
+ * requests, or requests whose route has a fallback. If such a request uses a key with a pending
+ * delete, it reaches the server only behind that delete.
  *
  * Threads:   the worker's own.
- * Ownership: nothing is kept here; spool/notes.h has the notes.
- * Errors:    requests are answered with them.
+ * Ownership: nothing is kept here; spool/notes.h has the pending deletes.
+ * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_GUTTER_GUTTER_GATE_H
 #define TWINRING_PROXY_ROUTES_GUTTER_GUTTER_GATE_H

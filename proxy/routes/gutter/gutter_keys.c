@@ -25,7 +25,7 @@ uint64_t gutter_mc_lifetime_ms(struct slice exptime)
 	return left_s > 0 ? (uint64_t)left_s * 1000 : 0;
 }
 
-/* A lifetime that is over deletes the key. */
+/* A TTL in the past deletes the key. */
 static void set_lifetime(struct gutter_key *k, struct slice exptime)
 {
 	k->lifetime_ms = gutter_mc_lifetime_ms(exptime);
@@ -75,7 +75,7 @@ static void read_mc(struct gutter_keys *keys, const struct op_info *info, struct
 
 enum time_form { IN_SECONDS, IN_MS, AT_SECOND, AT_MS };
 
-/* 0 also for what is no number: the server answers that. */
+/* Also 0 if the argument is not a number: the server then returns the error. */
 static uint64_t lifetime_of(struct slice number, enum time_form form)
 {
 	uint64_t n = 0;
@@ -114,7 +114,7 @@ static bool replaces(const struct command *cmd)
 	return id == RESP_SETEX || id == RESP_PSETEX || id == RESP_MSET || id == RESP_GETSET;
 }
 
-/* False: the gutter does not take the command. */
+/* False: the gutter does not support the command. */
 static bool read_change(const struct command *cmd, struct gutter_key *k)
 {
 	k->lifetime_ms = gutter_redis_lifetime_ms(cmd);

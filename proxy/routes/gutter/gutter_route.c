@@ -21,8 +21,8 @@ struct gutter_route {
 struct gutter_try {
 	const struct server_pool *pool;
 	uint32_t server;
-	bool is_for_copies; /* else it was the keys' own server */
-	enum err err;	    /* the server has failed so, and the request has gone on */
+	bool is_for_copies; /* false: the request went to the keys' own server */
+	enum err err;	    /* the server's error, after which the request failed over */
 	bool was_down;
 	struct gutter_keys keys; /* they point into the fan */
 };
@@ -50,7 +50,7 @@ static struct fan *try_new(const struct server_pool *pool, uint32_t server, stru
 	return f;
 }
 
-/* --- the way back -------------------------------------------------------------------------- */
+/* --- replies ------------------------------------------------------------------------------- */
 
 static void fail(struct fan *f, enum err e)
 {
@@ -74,7 +74,7 @@ static void go_on(struct fan *f, const struct answer *a)
 	fan_route(t->pool->gutter, req);
 }
 
-/* A second connection that is closed makes its server away, so this has an end. */
+/* A second closed connection makes its server unavailable, so the retries are bounded. */
 static bool may_go_on(struct fan *f, enum err e)
 {
 	const struct gutter_try *t = fan_state(f);
@@ -94,7 +94,7 @@ static void answer_with(struct fan *f, const struct answer *a, const struct scra
 	fan_answer(f, &changed);
 }
 
-/* Whoever has split a transaction expects the replies to all of its commands. */
+/* The caller that split a transaction expects the replies to all of its commands. */
 static void pass_answer(struct fan *f, const struct answer *a)
 {
 	if (!a->chain || f->info != &resp_command_at(RESP_TRANSACTION_PARTS)->op) {
@@ -110,7 +110,7 @@ static void pass_answer(struct fan *f, const struct answer *a)
 	buf_unref(joined);
 }
 
-/* No server reports the changes of a copy, so a tracking client must not keep what it has read. */
+/* No server sends invalidations for a gutter value, so a tracking client must not cache it. */
 static void tell_tracking_client(struct fan *f)
 {
 	const struct gutter_try *t = fan_state(f);
@@ -156,9 +156,9 @@ static void on_answer(struct fan *f, const struct answer *a)
 	else fail(f, a->err);
 }
 
-/* --- the way down -------------------------------------------------------------------------- */
+/* --- requests ------------------------------------------------------------------------------ */
 
-/* `f` has asked no server, but is to hear that one has failed. */
+/* Deliver a server failure to `f`, although it has sent no request. */
 static void fail_later(struct fan *f, enum err e)
 {
 	struct request *req = fan_request(f, FAN_AWAITED, f->info, f->head, f->body, f->in);
@@ -175,7 +175,8 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
 	fail_later(try_new(pool, server, req), e);
 }
 
-/* False: one of its keys has another gutter server, or an old copy that cannot be deleted. */
+/* False: one of the keys has another gutter server, or a stale gutter value that cannot be
+ * deleted. */
 static bool prepare_copies(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
@@ -191,8 +192,8 @@ static bool prepare_copies(struct fan *f, struct dest *d)
 	return true;
 }
 
-/* A script for all servers deletes the copies. With this key it need not scan a server that has
- * none. The key goes behind the copy, so it lives at least as long. */
+/* Write a marker key, so that the script which deletes all gutter values can skip servers that have
+ * none. The marker is written after the gutter value, so it lives at least as long. */
 static void tell_of_copies(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
@@ -256,7 +257,7 @@ static void gutter_send(const struct route *r, struct request *req)
 		return;
 	}
 	struct fan *f = try_new(r->pool, ring_lookup(r->pool->ring, req->key, NULL), req);
-	((struct gutter_try *)fan_state(f))->err = ERR_TKO; /* it has nowhere to go on to */
+	((struct gutter_try *)fan_state(f))->err = ERR_TKO; /* there is no server to fail over to */
 	fail_later(f, ERR_TKO);
 }
 

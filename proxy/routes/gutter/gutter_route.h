@@ -1,8 +1,8 @@
-/* gutter_route.h - sends a request that its own server has failed to the gutter servers.
+/* gutter_route.h - sends a request to the gutter servers after its own server has failed.
  *
- * It is a failover with other names: each key goes to its gutter server under the name of its copy.
- * If that server turns out to be away too, the request goes on to the next one. It waits for one
- * more silence at most.
+ * This is a failover with renamed keys: each key goes to its gutter server under its gutter key. If
+ * that server is unavailable too, the request goes to the next one. It fails if a second server is
+ * silent too.
  *
  * Threads:   the worker's own; a route never changes once it is built.
  * Ownership: the route is part of a snapshot.
@@ -16,8 +16,8 @@
 /* For server_pool.gutter. */
 struct route *route_gutter_new(const struct server_pool *pool);
 
-/* `req` has its bytes and its first key, and has failed with `e` at this server of the pool. It
- * goes on at the end of the turn, behind the requests that have failed before it. */
+/* `req` still has its bytes and its first key, and has failed with `e` at this server of the pool.
+ * It is sent at the end of the loop iteration, after the requests that failed earlier. */
 void gutter_route_take(const struct server_pool *pool, uint32_t server, struct request *req,
 		       enum err e);
 

@@ -10,7 +10,7 @@ bool gutter_is_away(const struct pool_server *server)
 	return server->spec->ejected || (pool_server_alarms(server) & ALARMS_AWAY) != 0;
 }
 
-/* No ring with a gutter draws lots. */
+/* A ring with a gutter never picks servers at random. */
 static uint32_t home_of(const struct server_pool *pool, struct slice key)
 {
 	uint64_t rng = 1;
@@ -57,7 +57,7 @@ void gutter_note_key(const struct server_pool *pool, const struct core *core, st
 	note_at_home(pool, core, key, home_of(pool, key), NULL);
 }
 
-/* The copy is out of date as soon as any of those servers is back. */
+/* The gutter value is stale as soon as any skipped server returns. */
 void gutter_note_passed(const struct server_pool *pool, const struct core *core,
 			const struct gutter_key *k, const struct gutter_way *way)
 {
@@ -78,7 +78,8 @@ void gutter_note_failed(const struct server_pool *pool, const struct core *core,
 	if (way.server != RING_NONE) note_copy(pool, key, way.server, NULL);
 }
 
-/* If the key's note has ended meanwhile, the delete of the copy may have come too early. */
+/* If the key's pending delete has completed meanwhile, the gutter value may have been deleted
+ * before this write. */
 void gutter_note_written(const struct server_pool *pool, struct slice key, uint32_t server)
 {
 	const struct note_name name = { NOTE_KEY, key };

@@ -1,36 +1,38 @@
-/* gutter_way.h - which server answers for a key whose own is away, and who misses its changes.
+/* gutter_way.h - chooses a key's gutter server, and records pending deletes for the servers that
+ * miss a write.
  *
- * Threads:   any worker. Another one may find a server away or back at any moment.
- * Ownership: `pool` has a gutter, and is the ring in force.
- * Errors:    a note that is lost is counted.
+ * Threads:   any worker. Another worker may mark a server down or up at any moment.
+ * Ownership: `pool` has a gutter, and is the current ring.
+ * Errors:    a pending delete that is lost is counted.
  */
 #ifndef TWINRING_PROXY_ROUTES_GUTTER_GUTTER_WAY_H
 #define TWINRING_PROXY_ROUTES_GUTTER_GUTTER_WAY_H
 
 #include "proxy/routes/gutter/gutter_keys.h"
 
-enum { GUTTER_PASSED_MAX = 8 }; /* each of them gets a note for each change */
+enum { GUTTER_PASSED_MAX = 8 }; /* each skipped server gets a pending delete per write */
 
 struct gutter_way {
-	uint32_t passed[GUTTER_PASSED_MAX]; /* the key's own server, then those that are away */
+	uint32_t passed[GUTTER_PASSED_MAX]; /* the key's own server, then other unavailable ones */
 	uint32_t passed_count;
 	uint32_t server; /* the gutter server; RING_NONE: there is none */
 };
 
-/* It is down, has a late write or a missed flush, or is ejected. */
+/* True if the server is down or ejected, or has a late write or a missed flush. */
 bool gutter_is_away(const struct pool_server *server);
 struct gutter_way gutter_way_of(const struct server_pool *pool, struct slice key);
 
-/* Note the change for the key's own server. */
+/* Record a pending delete for the key's own server. */
 void gutter_note_key(const struct server_pool *pool, const struct core *core, struct slice key);
-/* The change is about to go to the gutter server: note it for all servers that were passed. */
+/* Before a write goes to the gutter server: record a pending delete for each skipped server. */
 void gutter_note_passed(const struct server_pool *pool, const struct core *core,
 			const struct gutter_key *k, const struct gutter_way *way);
-/* No server may have got the change. While the key's server is away, its copy has to go, too. */
+/* The write may have reached no server. While the key's server is unavailable, its gutter value
+ * must be deleted too. */
 void gutter_note_failed(const struct server_pool *pool, const struct core *core, struct slice key);
-/* The gutter server has written the copy. */
+/* Call it when the gutter server has written the value. */
 void gutter_note_written(const struct server_pool *pool, struct slice key, uint32_t server);
-/* `server` is of either ring of the pool. */
+/* `server` may belong to either ring of the pool. */
 void gutter_note_flush(const struct server_pool *pool, const struct core *core,
 		       const struct pool_server *server);
 

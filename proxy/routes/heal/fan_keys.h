@@ -1,8 +1,8 @@
-/* fan_keys.h - the keys of a fan's request, also when its client has its answer.
+/* fan_keys.h - the keys of a fan's request, even after the client has got its reply.
  *
  * Threads:   the worker's own.
- * Ownership: the keys lie in the fan. End with fan_keys_fini().
- * Errors:    a request that cannot be read again has only its first key.
+ * Ownership: the keys point into the fan. End with fan_keys_fini().
+ * Errors:    a request that cannot be parsed again has only its first key.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_FAN_KEYS_H
 #define TWINRING_PROXY_ROUTES_HEAL_FAN_KEYS_H

@@ -8,18 +8,19 @@
 #include "proxy/routes/heal/heal_lacks.h"
 
 enum {
-	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
+	REST_US = 1000000, /* a worker announces a write in flight within two ticks */
 	RUNNING_MAX = 4,   /* if a server is distant; else one */
 	DISTANT_US = 2000,
-	/* After a request, a server is left alone for as long as it has worked. A comparison only
-	 * reports, and all nodes may run one at once: it leaves so many times as much. */
+	/* After a request, healing pauses for as long as the server has worked. A comparison only
+	 * reports, and all nodes may run one at once, so its pause is this many times longer. */
 	COMPARE_PAUSES = 4,
 	/* Clients wait behind our scripts, and a script that times out does its work in vain. So a
 	 * step this slow halves the keys of a request, and any other step adds CALL_KEYS_MIN. */
 	SLOW_STEP_US = 250000,
 	CALL_KEYS_MIN = 16,
 	CALL_KEYS_MAX = 2 * HEAL_BATCH_KEYS, /* a scan may return more keys than it was asked for */
-	OUR_STATE = '!',   /* we have just written the copy, so its next state is no change */
+	/* We have just written the replica, so its next state does not count as a change. */
+	OUR_STATE = '!',
 	SUSPECTS_MAX = 64, /* of one rack in a second */
 };
 
@@ -39,7 +40,7 @@ struct heal_batch {
 	bool is_due;	    /* it waits for one of the RUNNING_MAX places */
 	uint32_t rests;
 	uint64_t asked_us, busy_us; /* the pending requests; the time of all earlier ones */
-	uint64_t rest_us;	    /* when the last rest began; 0: there was none */
+	uint64_t rest_us;	    /* when the last wait began; 0: there was none */
 	struct io_timer timer, pause_timer;
 	batch_done_fn *done;
 	void *ctx;
@@ -141,7 +142,7 @@ void batches_free(struct healer *h)
 	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
-/* True if filling must look at all racks before it copies the key: another rack may have a better
+/* True if filling must check all racks before it copies the key: another rack may have a better
  * value, or the source is being filled too. */
 static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
@@ -181,7 +182,8 @@ static void end_copy(struct looked_key *k)
 	scratch_fini(&k->dump);
 }
 
-/* `answer`: the elements of heal_look.lua for this key. `store`: what holds for all its keys. */
+/* `answer`: the elements of heal_look.lua for this key. `store`: the facts that apply to all keys
+ * of the server. */
 static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_copy *store,
 		      struct slice answer, enum key_step step)
 {
@@ -225,7 +227,7 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 	else end_copy(k);
 }
 
-/* False: the store has restarted since its last poll, and has no mark yet. */
+/* False: the server has restarted since its last poll, and has no mark yet. */
 static bool take_store(struct heal_server *s, struct slice *reply, struct looked_copy *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
@@ -242,7 +244,7 @@ static bool take_store(struct heal_server *s, struct slice *reply, struct looked
 	return true;
 }
 
-/* The keys behind the last answer are asked again. */
+/* Keys that the reply did not cover are requested again. */
 static void take_look(const struct batch_call *call, struct heal_server *s, struct slice reply)
 {
 	const struct heal_batch *b = call->batch;
@@ -290,7 +292,8 @@ static uint64_t later(uint64_t a_us, uint64_t b_us)
 	return a_us > b_us ? a_us : b_us;
 }
 
-/* The time on the network, and behind our earlier request, is not work for this one. */
+/* Time on the network, or queued behind our earlier request, does not count as the server's
+ * work. */
 static void spare_server(const struct heal_batch *b, struct heal_server *s)
 {
 	const uint64_t now_us = core_now(b->healer->core);
@@ -447,7 +450,7 @@ static enum key_step next_step(struct heal_batch *b)
 	return first;
 }
 
-/* True: the batch goes on later, and keeps its place. */
+/* True: the batch continues later, and keeps its place among the running batches. */
 static bool pauses(struct heal_batch *b, enum key_step step)
 {
 	const uint32_t target = rack_bit(b->order.target);

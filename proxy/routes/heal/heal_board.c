@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 
-/* For the list of entries, their references and their facts. */
+/* Guards the list of entries, their reference counts and their facts. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 void heal_facts_set_list(struct heal_facts *facts, struct heal_list *list)

@@ -65,7 +65,7 @@ void heal_warn(const struct heal_server *s, const char *what, struct slice said)
 
 static void send_script(struct heal_call *call);
 
-/* True: nothing has run, and the text is on its way. */
+/* True: the script has not run, and is being resent as text. */
 static bool sends_text(struct heal_call *call, struct slice error)
 {
 	const enum redis_digest_answer answer = redis_digest_read(error);
@@ -120,7 +120,8 @@ static void send_script(struct heal_call *call)
 	if (call->is_by_digest)
 		redis_digest_put(&by_digest, &call->server->healer->digests, scratch_slice(&text));
 	struct scratch *command = call->is_by_digest ? &by_digest : &text;
-	/* A node's proxy wants a key, and refuses ours. No script uses this one. */
+	/* A node's proxy needs a key to route by, and refuses our reserved keys. No script uses
+	 * this key. */
 	resp_put_bulk(command, SLICE("1"));
 	resp_put_bulk(command,
 		      slice_of(call->script == lua_heal_look ? HEAL_LOOK_KEY : "twinring"));
@@ -144,7 +145,7 @@ void heal_call(struct heal_server *s, const char *script, struct heal_args *args
 	struct heal_call *call = call_new(s, fn, ctx);
 	call->script = script;
 	call->args = *args;
-	/* The first poll must reach an empty store before the clients' writes do. */
+	/* The first poll must reach an empty server before the clients' writes do. */
 	call->is_by_digest = !s->refuses_digests && s->facts.run_id[0] != '\0';
 	*args = (struct heal_args){ 0 };
 	send_script(call);

@@ -1,7 +1,7 @@
 /* heal_call.h - run one of the scripts heal_*.lua at a server, and read its reply.
  *
- * A script goes by its digest, and as text only if the server lacks it. It passes a node's proxy of
- * any version.
+ * A script is sent by its digest, and as text only if the server does not have it. The call works
+ * through a node's proxy of any version.
  *
  * Threads:   the worker's own.
  * Ownership: a call is one of its server's `users`, and frees itself after its callback.
@@ -13,10 +13,10 @@
 #include "proxy/routes/heal/healer.h"
 
 /* A node that heals answers this command with +OK at its port for other nodes, and polls all
- * stores once. */
+ * servers once. */
 #define HEAL_QUESTION "twinring_heals"
 
-/* The key of heal_look.lua. By it, another node knows that the script belongs on LANE_LOOK. */
+/* The key of heal_look.lua. It tells another node to send the script on LANE_LOOK. */
 #define HEAL_LOOK_KEY "twinring-look"
 
 struct heal_args {
@@ -26,30 +26,31 @@ struct heal_args {
 
 void heal_arg(struct heal_args *args, struct slice word);
 void heal_arg_number(struct heal_args *args, uint64_t number);
-/* A text that no other call has. */
+/* Append a text that is unique to this call. */
 void heal_arg_unique(struct heal_args *args, struct healer *h);
 
 struct heal_reply {
 	struct heal_server *server;
-	struct slice bytes; /* good during the callback */
+	struct slice bytes; /* valid during the callback */
 	bool is_good;
 	bool is_refused; /* the server works, but answers with an error */
 };
 
 typedef void heal_reply_fn(void *ctx, const struct heal_reply *reply);
 
-/* Frees `args`. `s` has a destination. `fn` comes later, exactly once; it may be NULL. */
+/* Frees `args`. `s` must have a destination. `fn` is called later, exactly once; it may be NULL. */
 void heal_call(struct heal_server *s, const char *script, struct heal_args *args, heal_reply_fn *fn,
 	       void *ctx);
-/* The same for HEAL_QUESTION. */
+/* Like heal_call(), but sends HEAL_QUESTION. */
 void heal_ask_node(struct heal_server *s, heal_reply_fn *fn, void *ctx);
 /* Add one change to the arguments of heal_clear.lua. `rack` HEAL_RACKS_MAX: none. */
 void heal_arg_clear(struct heal_args *args, struct healer *h, const char *what, uint32_t rack,
 		    struct slice key, struct slice value);
-/* Warn of what a server has said, or of a key, but not more often than every 10 s. */
+/* Log a warning about a server's reply or a key, at most every 10 s. */
 void heal_warn(const struct heal_server *s, const char *what, struct slice said);
 
-/* The next of such elements. p is NULL, or the number 0, if it is missing or of another type. */
+/* Read the next element of a reply. If it is missing or has another type, the result is a NULL
+ * slice or 0. */
 struct slice heal_next_text(struct slice *elements);
 uint64_t heal_next_number(struct slice *elements);
 struct slice heal_next_elements(struct slice *elements);

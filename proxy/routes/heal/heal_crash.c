@@ -18,7 +18,7 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	struct healer *h = r->healer;
 	if (e->first_rack >= h->rack_count || ((e->asked | e->confirmed) & ~h->all) != 0) return;
 	r->keys++;
-	/* If no copy had confirmed the write, any of them will do. */
+	/* If no replica had confirmed the write, any of them will do. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
 	/* A write without an acknowledgement may be a pop, which must not spread. */
 	unsigned kinds = NOTE_DOUBT;

@@ -1,8 +1,9 @@
-/* heal_crash.h - make notes of the writes that a dead proxy had under way.
+/* heal_crash.h - creates hints for the writes that were in flight when a proxy crashed.
  *
- * The copies that had confirmed such a write are its sources. A node that does not heal may have
- * written the key since, and left no note for the dead node's store. So all other nodes are asked
- * first, and the notes are only doubts unless each that answers heals.
+ * The replicas that had confirmed such a write are its sources. But a node that does not heal may
+ * have written the key since, without a hint for the crashed node's server. So the proxy first asks
+ * all other nodes. Unless every node that answers heals, the hints only mark replicas as
+ * unverified.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the healer.

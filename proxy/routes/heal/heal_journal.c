@@ -42,7 +42,8 @@ static void read_boot(char boot_out[40])
 	disk_read_proc("/proc/sys/kernel/random/boot_id", boot_out, 40);
 }
 
-/* The disk has room for the new slots: a write to a hole would kill us if it were full. */
+/* Allocate disk space for the new slots: on a full disk, a write to a hole would kill the
+ * process. */
 static __attribute__((noinline)) bool grow(struct heal_journal *j)
 {
 	const uint32_t first = j->count;
@@ -165,7 +166,7 @@ void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
 	scratch_fini(&key);
 }
 
-/* The file, locked; -1: its worker lives, or it is none of ours. */
+/* Returns the locked file. -1: its worker is alive, or it is not one of our journals. */
 static int open_orphan(const struct heal_journal *j, int folder, const char *name,
 		       struct journal_header *header_out)
 {

@@ -1,10 +1,10 @@
-/* heal_journal.h - the keys of the writes under way, in a file that outlives a crash of the proxy.
+/* heal_journal.h - the keys of the writes in flight, in a file that outlives a crash of the proxy.
  *
- * A write also stays in it as long as one of its notes is not stored: heal_notes.c.
+ * A write also stays in it until all its hints are stored: heal_notes.c.
  *
- * The file is mapped, so a write costs no system call. Its worker locks it. Whoever finds a journal
- * of the same racks without a lock makes notes of its entries. A journal from before the host's
- * last start may be out of date, and is not used.
+ * The file is mapped, so a write costs no system call. Its worker locks it. A proxy that finds an
+ * unlocked journal of the same racks creates hints from its entries. A journal from before the
+ * host's last start may be out of date, and is not used.
  *
  * Threads:   the worker's own.
  * Ownership: healer.journal. The file is deleted with it, unless it still has entries.
@@ -17,19 +17,19 @@
 
 enum { JOURNAL_SLOT_BYTES = 128 };
 
-/* What the client was told. 0.4.0 takes each value but 0 for PROOF_WRITTEN. */
+/* What the client was told. Release 0.4.0 reads every nonzero value as PROOF_WRITTEN. */
 enum journal_proof {
 	PROOF_NONE, /* nothing yet, or that nothing has happened */
 	PROOF_WRITTEN,
 	PROOF_CREATED, /* written, by a command that does nothing to a key that exists */
 };
 
-/* A slot of the file. A long key goes on in the slot `more`, and so does the next key. */
+/* A slot of the file. The rest of a long key, and any further keys, continue in the slot `more`. */
 struct journal_entry {
 	uint64_t start_us;
 	uint32_t more;	    /* 0: none */
 	uint32_t next;	    /* in the list of free entries */
-	uint32_t asked;	    /* racks; not 0 only in the first slot of a write under way */
+	uint32_t asked;	    /* racks; not 0 only in the first slot of a write in flight */
 	uint32_t confirmed; /* racks */
 	uint8_t first_rack;
 	uint8_t proof; /* enum journal_proof, unless the file is damaged */
@@ -40,7 +40,8 @@ struct journal_entry {
 
 struct heal_journal;
 
-/* `racks`: a number that only proxies of the same racks have. NULL: the log says why. */
+/* `racks` identifies the set of racks, and is equal in all their proxies. NULL: the log says
+ * why. */
 struct heal_journal *journal_open(const char *folder, uint64_t racks, const char *worker);
 void journal_close(struct heal_journal *j);
 
@@ -53,8 +54,8 @@ typedef void journal_key_fn(void *ctx, const struct journal_entry *e, struct sli
 
 /* Call `fn` for each key in the bytes of a journal. They may be damaged. */
 void journal_read(struct slice file, journal_key_fn *fn, void *ctx);
-/* The same for all journals that dead proxies have left beside `j`, and delete them. With `fn` NULL
- * they stay. False: there is none. */
+/* Call journal_read() for all journals that dead proxies have left beside `j`, and delete them. If
+ * `fn` is NULL, they stay. False: there are none. */
 bool journal_read_orphans(const struct heal_journal *j, journal_key_fn *fn, void *ctx);
 
 #endif

@@ -8,8 +8,9 @@ void lacks_add(struct healer *h, struct slice key, uint64_t bits)
 	h->core->heal.is_wary = true;
 }
 
-/* A node's own store has missed the writes while its proxy did not run. What a store has missed in
- * a break is noted in the others, which were all polled at `polled_us` or later. */
+/* A node's local server has missed writes while its proxy was not running. Writes that a server
+ * missed in an outage have hints on the other servers, which were all polled at `polled_us` or
+ * later. */
 static bool is_unknown(const struct heal_server *s, uint64_t polled_us)
 {
 	if (!s->healer->is_informed && s == s->healer->own_store) return true;
@@ -56,7 +57,7 @@ uint32_t lacks_givers(const struct healer *h, const struct key_lacks *lacks)
 	const uint32_t undoubted = whole & ~lacks->doubted;
 	const uint32_t best = undoubted & ~lacks->restarted;
 	if (best != 0) return best;
-	/* A doubted copy is only better than an empty one. */
+	/* An unverified replica is used only if the alternative is an empty one. */
 	return undoubted == 0 && lacks->filling != 0 ? whole : undoubted;
 }
 

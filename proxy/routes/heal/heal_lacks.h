@@ -1,6 +1,7 @@
-/* heal_lacks.h - which racks lack a write of a key, as far as this worker knows.
+/* heal_lacks.h - which racks have missed a write of a key, as far as this worker knows.
  *
- * It learns that from the polls. Its own notes count for some seconds, until the polls have them.
+ * The worker learns this from the polls. It also remembers its own hints for some seconds, until
+ * the polls return them.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the healer.
@@ -16,17 +17,17 @@ void lacks_add(struct healer *h, struct slice key, uint64_t bits);
 
 /* Sets of racks. */
 struct key_lacks {
-	uint32_t lacking, doubted; /* a note or a flag names them */
-	uint32_t listed;	   /* they are lacking by a note of this very key */
+	uint32_t lacking, doubted; /* a hint or a flag names them */
+	uint32_t listed;	   /* a hint for this very key says that they missed a write */
 	uint32_t filling;
 	uint32_t restarted; /* with data, and they are not compared yet */
-	uint32_t unknown;   /* they were away, and no poll has told yet what they lack */
+	uint32_t unknown;   /* they were unreachable, and no poll has shown yet what they missed */
 	uint32_t down;
 };
 
-/* Add what is known of this key. */
+/* Add what is known about this key to `sum`. */
 void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *sum);
-/* The racks that may answer in place of one that lacks the key. */
+/* The racks that may answer in place of a rack that has missed a write of the key. */
 uint32_t lacks_givers(const struct healer *h, const struct key_lacks *lacks);
 
 void lacks_on_tick(struct healer *h);

@@ -11,7 +11,7 @@
 
 enum { FILE_BYTES_MAX = 16 << 20 };
 
-/* The file is a row of these. Its name has the number of this format. */
+/* The file is an array of these records. Its name includes the format version. */
 struct store_record {
 	uint64_t server;
 	char run_id[HEAL_TEXT_MAX];
@@ -25,7 +25,7 @@ static uint64_t number_of(const struct heal_server *s)
 	return key_table_digest(slice_of(s->name)) + s->rack;
 }
 
-/* A node that restarts with other tokens has sent its earlier writes to other stores. */
+/* A node that restarts with other tokens has sent its earlier writes to other servers. */
 static void take_records(struct heal_server *s, struct slice file)
 {
 	struct store_record r;

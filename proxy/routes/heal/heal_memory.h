@@ -1,7 +1,7 @@
-/* heal_memory.h - the run id of each store, in a file that outlives the proxy.
+/* heal_memory.h - the run id of each server, in a file that outlives the proxy.
  *
- * With it, a proxy that starts notices that a store has restarted meanwhile. A node also
- * notices which stores have other keys now.
+ * With it, a proxy that starts notices that a server has restarted meanwhile. A node also notices
+ * which servers now own different keys.
  *
  * Threads:   the first worker's own.
  * Ownership: healer.memory_path.
@@ -12,7 +12,7 @@
 
 #include "proxy/routes/heal/healer.h"
 
-/* Before the first poll. `racks`: a number that only proxies of the same racks have. */
+/* Call it before the first poll. `racks` identifies the set of racks, as for journal_open(). */
 void memory_load(struct healer *h, const char *folder, uint64_t racks);
 /* Write the file if healer.has_news. */
 void memory_save(struct healer *h);

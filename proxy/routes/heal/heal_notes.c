@@ -8,11 +8,11 @@
 #include "proxy/routes/heal/heal_lacks.h"
 
 enum {
-	GATHER_US = 100000, /* a script costs as much as 20 notes; a mend rests for a second */
+	GATHER_US = 100000, /* a script costs as much as 20 hints; a repair waits a second anyway */
 	CALL_NOTES = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
-	TELL_AGAIN_US = 3000000, /* a store forgets open writes after 10 s */
+	TELL_AGAIN_US = 3000000, /* a server forgets writes in flight after 10 s */
 };
 
 /* In heal_server.notes. Its key follows it. */
@@ -28,7 +28,7 @@ struct note_call {
 	size_t bytes; /* of the queue */
 	uint32_t awaited, dropped, spared, named;
 	uint64_t oldest_us;
-	bool is_full; /* more notes wait */
+	bool is_full; /* more hints wait */
 };
 
 static void take_from_queue(struct heal_server *s, size_t bytes)
@@ -116,7 +116,7 @@ static void put_queued_notes(const struct heal_server *s, struct heal_args *args
 	}
 }
 
-/* A rack stays awaited until the notes of its failed writes are stored. */
+/* A rack stays awaited until the hints of its failed writes are stored. */
 static void put_awaited(const struct heal_server *s, struct heal_args *args, struct note_call *call)
 {
 	const struct healer *h = s->healer;
@@ -141,7 +141,7 @@ static bool has_news(const struct heal_server *s)
 				   core_now(s->healer->core) - s->told_us >= TELL_AGAIN_US);
 }
 
-/* Notes wait until a poll has told whether the store has restarted. */
+/* Hints wait until a poll has shown whether the server has restarted. */
 static bool must_wait(const struct heal_server *s)
 {
 	return s->facts.polled_us == 0 || s->facts.is_away;
@@ -184,9 +184,10 @@ void notes_init(struct healer *h)
 	io_timer_init(&h->note_timer, &h->core->loop, on_timer, h);
 }
 
-/* Put the note into the journal, so that the next proxy can make it again: heal_crash.c. There it
- * looks like a write that this server has confirmed, and the named rack has not. A note that names
- * the server's own rack names all others there. NULL: no write made it, or the journal is full. */
+/* Add the hint to the journal, so that the next proxy can recreate it: heal_crash.c. It is recorded
+ * as a write that this server has confirmed and the named rack has not. A hint that names the
+ * server's own rack is recorded as naming all other racks. NULL: the hint is not from a write, or
+ * the journal is full. */
 static struct journal_entry *journal_note(const struct heal_server *s, const struct queued_note *q,
 					  struct slice key)
 {
@@ -203,7 +204,7 @@ static struct journal_entry *journal_note(const struct heal_server *s, const str
 	return e;
 }
 
-/* One server may take half of the room, as it may be dead. */
+/* One server may use only half of the memory, because it may be dead. */
 static void queue_note(struct heal_server *s, struct queued_note q, struct slice key)
 {
 	struct healer *h = s->healer;

@@ -21,7 +21,7 @@ static void make_late(struct healer *h, struct heal_write *w)
 	fan_keys_fini(&keys);
 }
 
-/* A client does not wait for a giver that has fallen silent. Its own rack answers after all. */
+/* A client does not wait for a stand-in rack that has gone silent. Its own rack answers instead. */
 static void pass_silent_givers(struct healer *h)
 {
 	struct heal_write *w, *next;

@@ -1,12 +1,13 @@
-/* heal_open.h - tell the stores of the writes that still wait for some rack.
+/* heal_open.h - tells the servers about writes that are still in flight to some rack.
  *
- * A write that one copy has run may reach another one half a minute later, or never. Until then no
- * note says that this copy lacks it, and a mend from there would undo the write. So a worker tells
- * the other stores of each write that is open for a tick. heal_batch.c leaves such racks alone.
+ * A write that one replica has run may reach another replica half a minute later, or never. Until
+ * then no hint says that the second replica has missed it, and a repair from that replica would
+ * undo the write. So a worker tells the other servers about each write that has been in flight for
+ * a tick, and heal_batch.c does not use those racks.
  *
  * Threads:   the worker's own.
  * Ownership: the writes belong to their requests.
- * Errors:    a store forgets what a dead worker has told it after 10 s.
+ * Errors:    a server forgets what a dead worker has told it after 10 s.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_OPEN_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_OPEN_H

@@ -8,30 +8,30 @@
 enum {
 	DIGEST_CHARS = 16,
 	LOOKS_MAX = 5,	 /* then a key counts as busy */
-	EQUAL_LOOKS = 3, /* one may be luck: a write under way can hide a missed one */
+	EQUAL_LOOKS = 3, /* one equal check may be luck: a write in flight can hide a missed one */
 	WAITS_MAX = 10,
-	DEADLINE_SLACK_MS = 60000, /* a late copy has a later deadline */
+	DEADLINE_SLACK_MS = 60000, /* a replica that was written late expires later */
 };
 
-/* One key after a look. */
+/* The state of one key after a check. */
 struct key_view {
 	struct healer *healer;
 	struct looked_key *key;
 	struct heal_evidence e;
 	uint32_t target;  /* a set */
-	uint32_t holders; /* they have a note that names the target ... */
-	uint32_t blamers; /* ... as lacking a write */
-	uint32_t equal;	  /* they have what the target has */
-	uint32_t exact;	  /* the same, and not only by their sizes */
+	uint32_t holders; /* they have a hint that names the target ... */
+	uint32_t blamers; /* ... as having missed a write */
+	uint32_t equal;	  /* their value equals the target's */
+	uint32_t exact;	  /* equal by contents, not only by size */
 	uint32_t alike;	  /* they are equal, or an eviction explains the difference */
 	uint32_t absent, large;
 	uint32_t younger;  /* they have restarted after the target, and are not compared yet */
 	uint32_t unused;   /* they have not read the key, as that would keep it from eviction */
-	bool has_replaced; /* the target has a note of a write of the whole key */
+	bool has_replaced; /* the target has a hint of a write of the whole key */
 	bool is_at_rest;
 };
 
-/* --- what the look has found ----------------------------------------------------------------- */
+/* --- what the check has found ---------------------------------------------------------------- */
 
 bool key_next_note(const struct healer *h, struct slice *notes, uint32_t *rack_out,
 		   struct slice *note_out)
@@ -51,7 +51,7 @@ static bool is_large(const struct looked_copy *c)
 	return c->state[0] == 'L';
 }
 
-/* A copy cannot have the very last deadlines, so these are all equal. */
+/* A copied key cannot have the largest expiry times, so they all count as equal. */
 static int64_t deadline_ms(const struct looked_copy *c)
 {
 	const int64_t ms =
@@ -64,7 +64,8 @@ static bool have_same_dump(const struct looked_copy *a, const struct looked_copy
 	return strncmp(a->state, b->state, DIGEST_CHARS) == 0;
 }
 
-/* With several writers, copies that have all writes of a list have them in different orders. */
+/* With several writers, replicas that have all writes of a list may have them in different
+ * orders. */
 static bool have_same_writes(const struct looked_copy *a, const struct looked_copy *b)
 {
 	const int64_t x = deadline_ms(a), y = deadline_ms(b);
@@ -77,7 +78,7 @@ static bool are_equal(const struct looked_copy *a, const struct looked_copy *b)
 	return have_same_writes(a, b) && (have_same_dump(a, b) || a->contents == b->contents);
 }
 
-/* A restart resets the count of evictions, so either store's count will do. */
+/* A restart resets the count of evictions, so either server's count will do. */
 static bool may_be_evicted(const struct looked_copy *a, const struct looked_copy *b)
 {
 	const uint8_t evicts = a->evicts > b->evicts ? a->evicts : b->evicts;
@@ -122,7 +123,7 @@ static void add_copy(struct key_view *v, uint32_t rack)
 	if (v->equal & bit || may_be_evicted(c, target)) v->alike |= bit;
 }
 
-/* A rack for which a write is still open counts as not seen. */
+/* A rack with a write still in flight counts as not seen. */
 static void view_init(struct key_view *v, struct healer *h, uint32_t target, struct looked_key *k)
 {
 	*v = (struct key_view){ .healer = h,
@@ -135,7 +136,7 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 	}
 	RACKS_FOREACH (rack, v->e.seen) add_copy(v, rack);
 	RACKS_FOREACH (rack, k->seen) add_notes(v, rack);
-	/* The target may have evicted its notes, which would bar a source. */
+	/* The target may have evicted hints that would rule out a source. */
 	if (k->copies[target].evicts == 2 && !(v->e.filling & v->target) &&
 	    exists(&k->copies[target]))
 		v->e.evicting |= v->e.seen;
@@ -194,7 +195,7 @@ static bool has_taken(const struct key_view *v)
 	return k->is_written && v->e.seen & rack_bit(k->source);
 }
 
-/* The target learns what its source knows, as it may be the only one left to tell. */
+/* The target inherits the source's hints, because it may become the only server that has them. */
 static void inherit_notes(const struct key_view *v, uint32_t source)
 {
 	const struct looked_copy *c = &v->key->copies[source];
@@ -209,12 +210,12 @@ static void inherit_notes(const struct key_view *v, uint32_t source)
 
 /* --- JOB_NOTES and JOB_REPORTS --------------------------------------------------------------- */
 
-/* A note ends when the target has what its holder has. A rack's doubt of itself ends when all
- * racks have the same. */
+/* A hint is resolved when the target has the same value as the hint's holder. A hint by which a
+ * rack marks itself as unverified is resolved when all racks are equal. */
 static uint32_t settled_by_comparison(const struct key_view *v)
 {
 	const bool is_sure = v->is_at_rest || v->key->equal_looks >= EQUAL_LOOKS;
-	/* A holder that has evicted the key says nothing of what another rack still has. */
+	/* A holder that has evicted the key proves nothing about another rack's value. */
 	const uint32_t mute =
 	    v->absent != v->e.seen ? v->absent & v->e.evicting & ~v->e.deleters : 0;
 	const uint32_t others = (v->alike & ~v->blamers) | (is_sure ? v->exact & ~mute : 0);
@@ -222,7 +223,7 @@ static uint32_t settled_by_comparison(const struct key_view *v)
 	return v->holders & ((others & ~v->target) | (all_are_alike ? v->target : 0));
 }
 
-/* The racks with a note that names this one. */
+/* The racks that hold a hint for `rack`. */
 static uint32_t doubters_of(const struct key_view *v, uint32_t rack)
 {
 	uint32_t holders = 0;
@@ -234,8 +235,8 @@ static uint32_t doubters_of(const struct key_view *v, uint32_t rack)
 	return holders;
 }
 
-/* If racks without a note differ, one of them lacks something. They must stay no sources when only
- * one of them answers. */
+/* If racks that no hint names differ, one of them has missed something. They must not become
+ * sources later, when only one of them answers. */
 static void doubt_divided_sources(const struct key_view *v, uint32_t behind)
 {
 	const struct heal_evidence *e = &v->e;
@@ -254,16 +255,18 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 {
 	struct looked_key *k = v->key;
 	if (v->holders == 0 || !(v->e.seen & v->target)) return;
-	/* A rack that has not answered may be alone in knowing that the source has missed a write.
+	/* A rack that has not answered may be the only one to know that the source has missed a
+	 * write.
 	 */
 	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
 	const bool may_mend = v->e.seen == v->healer->all && !v->healer->has_strays;
 	const uint32_t source = may_mend ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
-	/* The length of a large key does not prove that it is at rest. */
+	/* An unchanged length does not prove that a large key is idle. */
 	if (source != HEAL_NO_SOURCE && v->is_at_rest && !(v->large & rack_bit(source))) {
 		if (has_taken(v) ||
 		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
-			/* The target is now a copy of the source, so doubts of that hold for it. */
+			/* The target now equals the source, so hints against the source apply to it
+			 * too. */
 			const uint32_t kept = v->holders & doubters_of(v, source) & ~v->equal;
 			k->settled = v->holders & v->e.seen & ~kept;
 			k->reported = job == JOB_NOTES ? kept : 0;
@@ -300,14 +303,14 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 			  (struct heal_note){ v->target, v->target, NOTE_DOUBT, PLACE_NOTE, 0 });
 	} else if (!(e->seen & v->target) || (named | e->barred) & v->target ||
 		   v->unused & ~v->target) {
-		return; /* its notes or its flag decide, or a cache has not used the key for long */
+		return; /* its hints or its flag decide, or a cache has not used the key for long */
 	} else if (peers & ~v->alike) {
-		/* A store has missed the writes of a range while that was not its own. */
+		/* A server has missed the writes to a range while it did not own that range. */
 		const char *mark = v->key->copies[e->target].server->facts.mark;
 		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
 			report(v, v->target, strstr(mark, HEAL_MARK_RANGE) ? NOTE_OLD : NOTE_DOUBT);
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
-		/* No rack confirms its value. So its notes prove nothing, also when its mark is
+		/* No rack confirms its value. So its hints prove nothing, also when its mark is
 		 * gone. */
 		notes_add(v->healer, name_of(v->key),
 			  (struct heal_note){ v->target, e->lacking & ~v->equal, NOTE_OLD,
@@ -328,20 +331,22 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	bool is_majority;
 	if (proven != HEAL_NO_SOURCE) return proven;
 	if (has_own) voters &= ~e->spared & ~e->filling;
-	/* The target's own value is no fragment if another rack has it too. One that an earlier
-	 * walk has brought must not give way to a worse one. */
+	/* The target's own value is complete if another rack has it too. A value that an earlier
+	 * scan copied must not be replaced by a worse one. */
 	if (e->digests[e->target] != 0 && !v->key->is_ours) {
 		const uint32_t same = v->equal & e->seen & ~v->target & ~e->filling & ~e->lacking;
 		if (same != 0) return (uint32_t)__builtin_ctz(same);
 		if (is_repeat) voters &= ~(unsure | e->evicting);
 	}
-	/* A younger store may have lost the writes that made this value, also if we have just
-	 * copied it from there. */
+	/* A server that restarted later may have lost the writes that made this value, even if we
+	 * have just copied the value from it. */
 	if (e->digests[e->target] != 0) voters &= ~v->younger;
-	/* What we have copied is gone since. If it was evicted, it may as well go here. */
+	/* The key that we copied has since disappeared from its source. If it was evicted there,
+	 * the target may lose it too. */
 	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
 		return (uint32_t)__builtin_ctz(voters);
-	/* A store that may have lost the key deletes it only for a noted delete. */
+	/* A server that may have lost the key causes a delete only if it has a hint for a
+	 * delete. */
 	voters &= ~(v->absent & unsure & ~e->deleters);
 	return heal_likely_source(e, voters, &is_majority);
 }
@@ -356,7 +361,8 @@ static void end_fill(const struct key_view *v, uint32_t source)
 				  : !(e->lacking & v->target) && v->has_replaced;
 	RACKS_FOREACH (rack, source != HEAL_NO_SOURCE ? rack_bit(source) : v->equal & ~v->target)
 		inherit_notes(v, rack);
-	/* A source that may hold a fragment must not get a copy that counts as whole. */
+	/* A value copied from a source that may hold only part of the key must not count as
+	 * complete. */
 	const uint32_t unsure = e->restarted | e->doubted | e->evicting;
 	const bool is_sure = is_whole && (source == HEAL_NO_SOURCE || !(unsure & rack_bit(source)));
 	if (e->seen & ~v->alike & ~(is_sure ? behind : 0) & ~(e->filling & v->absent))
@@ -365,15 +371,15 @@ static void end_fill(const struct key_view *v, uint32_t source)
 
 static void plan_fill(const struct key_view *v, const struct batch_order *order)
 {
-	/* The rack that has listed the key, and the one from which the target may have got it. */
+	/* The rack that listed the key, and the rack from which the target may have got it. */
 	const uint32_t needed = (order->source != HEAL_NO_SOURCE ? rack_bit(order->source) : 0) |
 				(order->known != HEAL_NO_SOURCE ? rack_bit(order->known) : 0);
 	struct looked_key *k = v->key;
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
 	const bool is_plain = (e->lacking | e->failed | e->doubted) == 0;
-	/* The target has restarted during this walk, so we can no longer tell which sources have
-	 * restarted since it was emptied. The next walk takes the key. */
+	/* The target has restarted during this scan, so we can no longer tell which sources have
+	 * restarted since it lost its data. The next scan handles the key. */
 	if (strcmp(order->mark, k->copies[e->target].server->facts.mark) != 0) {
 		k->is_gap = true;
 		return;
@@ -383,14 +389,15 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 		return;
 	}
 	if (v->holders & v->target & ~v->absent) return; /* an earlier walk has reported it */
-	/* The target has listed it, and has a note that the others lack it. */
+	/* The target listed the key, and has a hint that the other racks have missed it. */
 	if (order->source == HEAL_NO_SOURCE && order->known != HEAL_NO_SOURCE && e->spared) return;
-	/* A delete may have passed the copy. So a rack that was asked just now must confirm it. */
+	/* A delete may have overtaken the copy. So a rack that was asked just now must confirm the
+	 * value. */
 	const bool is_confirmed =
 	    (v->equal | (v->absent & v->target ? v->alike : 0)) & others & ~k->unasked;
 	if (is_plain && is_confirmed && (k->is_written ? v->alike : v->equal) == e->seen) return;
 	if (k->is_written && v->large & v->target && is_confirmed && v->equal == e->seen) {
-		k->settled = v->holders; /* no later look can tell more */
+		k->settled = v->holders; /* another check would show nothing new */
 		inherit_notes(v, k->source);
 		return;
 	}
@@ -404,7 +411,7 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	} else if (!k->was_copied) {
 		copy_from(v, source);
 	} else {
-		/* It is busy, or the target does not take it. The notes go on from here. */
+		/* The key is busy, or the target refuses it. Leave the repair to hints. */
 		const uint32_t holders = others & ~e->filling ? others & ~e->filling : others;
 		notes_add(v->healer, name_of(k),
 			  (struct heal_note){ holders, v->target, NOTE_MISSED, PLACE_NOTE, 0 });
@@ -420,8 +427,8 @@ void plan_key(struct healer *h, const struct batch_order *order, struct looked_k
 	if (order->job == JOB_FILL) plan_fill(&v, order);
 	else if (order->job <= JOB_REPORTS) plan_mend(&v, order->job);
 	else plan_comparison(&v, order->job);
-	/* We have copied the key from a store that is being filled too. Note a doubt, so that
-	 * filling does not replace it by the next rack's fragment. */
+	/* We have copied the key from a server that is being filled too. Mark it as unverified, so
+	 * that filling does not replace it with the next rack's partial value. */
 	if (order->job == JOB_FILL && k->step == STEP_DONE && k->is_ours &&
 	    v.e.filling & rack_bit(k->source))
 		notes_add(h, name_of(k),

@@ -38,7 +38,7 @@ static bool names_racks(const struct heal_server *s)
 	return (s->facts.noted | s->facts.reported | s->facts.flagged) != 0;
 }
 
-/* --- what a store answers -------------------------------------------------------------------- */
+/* --- what a server answers ------------------------------------------------------------------- */
 
 static void forget_list(struct heal_server *s)
 {
@@ -47,15 +47,16 @@ static void forget_list(struct heal_server *s)
 	s->version[0] = '\0';
 }
 
-/* A flag or the report of a busy key may stand for days. Clients must not wait for another site for
- * so long. */
+/* A flag, or the report of a busy key, may last for days. Clients must not be sent to another site
+ * for that long. */
 static bool is_in_site(const struct heal_server *s, uint32_t rack)
 {
 	return (heal_site_of(s->healer, rack) & rack_bit(s->rack)) != 0;
 }
 
-/* For a flag, or a list that is too long: the rack may differ in any key. It yields only if it has
- * missed writes. A store that evicts lacks the keys that only the other rack's clients read. */
+/* With a flag, or a list that is too long, the rack may differ in any key. Another rack answers for
+ * it only if it has missed writes. A server that evicts is missing the keys that only the other
+ * rack's clients read. */
 static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint32_t rack,
 				 bool has_missed)
 {
@@ -63,7 +64,7 @@ static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint3
 	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
 }
 
-/* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
+/* `pairs` are all hints of one hash, or a sample. Returns the bits that apply to all other keys. */
 static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum note_place place,
 			  uint64_t count, struct slice pairs)
 {
@@ -78,7 +79,8 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enu
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
 		}
-		/* The holder may have evicted the key before the write, and have a fragment. */
+		/* The holder may have evicted the key before the write, and so have only part of
+		 * it. */
 		const bool is_whole = !evicts || kinds & (NOTE_REPLACED | NOTE_OLD | NOTE_CREATED);
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
 			      heal_bits(rack_bit(rack), kinds) |
@@ -113,16 +115,17 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		    take_list(s, evicts, rack, PLACE_NOTE, notes, note_pairs) |
 		    take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
 		if (flag.n == 0) continue;
-		/* A rack does not yield all its keys to a store that may have lost writes since. */
+		/* A server that may have lost writes since must not answer for all keys of another
+		 * rack. */
 		const unsigned kinds = heal_note_kinds(flag, slice_of(facts->run_id));
 		facts->of_all_keys |=
 		    bits_of_all_keys(s, evicts, rack, (kinds & (NOTE_MISSED | NOTE_CREATED)) != 0);
 	}
 }
 
-/* Nobody has seen the restart of a store if all proxies have restarted too. A store that was found
- * empty before the others answered is filled only if it still is, or if they have loaded their keys
- * from disk. Else they may have got their first keys since. */
+/* If all proxies have restarted too, none has seen a server's restart. A server that was found
+ * empty before the others answered is filled only if it is still empty, or if the others loaded
+ * their keys from disk. Otherwise they may have got their first keys since. */
 static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 {
 	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
@@ -135,7 +138,8 @@ static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 	}
 }
 
-/* A node that does not heal has left no notes of what our store missed while we were away. */
+/* A node that does not heal has left no hints for the writes that our server missed while we were
+ * down. */
 static void on_other_node(void *ctx, const struct heal_reply *reply)
 {
 	struct healer *h = ctx;
@@ -156,7 +160,7 @@ static void log_mark(const struct heal_server *s, struct slice mark)
 						: "is compared");
 }
 
-/* If the store has evicted the hash with its flags, each rack that it has named gets a new one. */
+/* If the server has evicted the hash with its flags, each rack that it has named gets a new one. */
 static void take_birth(struct heal_server *s, struct slice birth, bool is_same_run)
 {
 	const uint32_t named = __atomic_exchange_n(&s->entry->named, 0, __ATOMIC_RELAXED);
@@ -177,13 +181,13 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	take_birth(s, heal_next_text(&reply), slice_eq(run_id, slice_of(facts->run_id)));
 	const struct slice mark = heal_next_text(&reply);
 	if (!slice_eq(run_id, slice_of(facts->run_id))) {
-		/* What began after the last broken connection has reached the new process. Behind
-		 * another node no connection breaks. */
+		/* Requests that began after the last broken connection have reached the new
+		 * process. If the server is behind another node, no connection breaks. */
 		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
 		s->saw_restart = s->has_answered;
-		/* The store may have loaded a snapshot with its old mark. Assume that filling has
+		/* The server may have loaded a snapshot with its old mark. Assume that filling has
 		 * already copied keys under that mark. */
 		slice_number_after(slice_of(facts->mark), " ", &s->walked_ms);
 		s->settled = s->has_answered ? ~(facts->noted | facts->reported) : 0;
@@ -203,7 +207,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	const bool is_first = !s->has_answered && s->is_of_start;
 	if (is_first && h->own_store != NULL && s != h->own_store)
 		heal_ask_node(s, on_other_node, h);
-	/* No note tells what the store has missed before its node began to heal. */
+	/* No hint records what the server missed before its node began to heal. */
 	if (s == h->own_store && is_new_to_healing && keys > 0 && mark.n == 0)
 		polls_wish(s, WISH_COMPARE);
 	s->has_answered = true;
@@ -276,7 +280,7 @@ static uint32_t racks_to_list(const struct heal_server *s)
 	return racks;
 }
 
-/* A node works only for its own store. */
+/* A node works only for its local server. */
 static const char *lease_wish(const struct heal_server *s)
 {
 	const struct healer *h = s->healer;
@@ -288,9 +292,10 @@ static const char *lease_wish(const struct heal_server *s)
 	return "1";
 }
 
-/* A store that was away at our start has started since, if it is younger than we are. Clients may
- * have written to it before this poll. Uptimes are in whole seconds, and in doubt only the own
- * store counts: another one is also away while its node starts. */
+/* A server that was unreachable when we started has restarted if its uptime is shorter than ours.
+ * Clients may have written to it before this poll. Uptimes are in whole seconds. In a close case
+ * only the local server counts, because a remote server is also unreachable while its node
+ * starts. */
 static void put_known_run(const struct heal_server *s, struct heal_args *args)
 {
 	const struct healer *h = s->healer;

@@ -1,11 +1,12 @@
-/* heal_poll.h - ask the stores for their notes, and find out whether they have restarted.
+/* heal_poll.h - polls the servers for their hints, and detects restarts.
  *
- * Only the first worker polls. A node of healthy racks asks only its own store. When that store has
- * notes or a mark, the node sends HEAL_QUESTION to the other nodes, which then poll all stores.
+ * Only the first worker polls. A node of healthy racks asks only its local server. When that server
+ * has hints or a mark, the node sends HEAL_QUESTION to the other nodes, which then poll all
+ * servers.
  *
- * Threads:   each worker's own; the results go to the others by heal_board.h.
+ * Threads:   each worker's own; the results reach the other workers through heal_board.h.
  * Ownership: the results are in struct heal_server. The first worker sets the gauges.
- * Errors:    a server that fails, or is silent for 2 s, counts as away.
+ * Errors:    a server that fails, or is silent for 2 s, counts as unreachable.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_POLL_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_POLL_H
@@ -13,7 +14,7 @@
 #include "proxy/routes/heal/healer.h"
 
 void polls_on_tick(struct healer *h);
-/* The next poll gives the store a mark. Only the first worker follows a wish. */
+/* Make the next poll set a mark on the server. It has an effect only in the first worker. */
 void polls_wish(struct heal_server *s, enum heal_wish wish);
 
 #endif

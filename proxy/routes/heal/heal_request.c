@@ -38,7 +38,7 @@ uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan 
 	return copies_in(copies, lacks.filling);
 }
 
-/* Copies can have different orders, so it is always the first whole one that answers. */
+/* Replicas can differ in order, so the first complete replica always answers. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
 			      uint32_t *giver_out)
 {
@@ -55,7 +55,7 @@ uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f
 	return copies_in(copies, lacks_givers(copies->healer, &lacks));
 }
 
-/* h->rack_count: the route is none of its racks. */
+/* Returns h->rack_count if the route is not one of the healer's racks. */
 static uint32_t rack_of(const struct healer *h, const struct route *r)
 {
 	uint32_t rack = 0;
@@ -149,7 +149,7 @@ void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how)
 	if (how == HEAL_IN_DOUBT) w->doubt |= rack;
 }
 
-/* --- its notes ------------------------------------------------------------------------------- */
+/* --- its hints ------------------------------------------------------------------------------- */
 
 static enum resp_effect effect_on(const struct heal_write *w, const struct fan_keys *keys,
 				  uint32_t i)
@@ -167,7 +167,7 @@ static enum resp_effect effect_on(const struct heal_write *w, const struct fan_k
 
 typedef bool command_test_fn(const struct op_info *info, struct slice sent, uint32_t key_count);
 
-/* Of a transaction: does one of its commands pass the test? */
+/* True if the command, or any command of a transaction, passes the test. */
 static bool has_command(const struct fan *f, command_test_fn *passes)
 {
 	if (f->info->id != RESP_TRANSACTION) return passes(f->info, f->head, f->key_count);
@@ -277,7 +277,7 @@ static void note_keys(const struct heal_write *w, struct heal_note note, bool ha
 	fan_keys_fini(&keys);
 }
 
-/* Each of these racks gets a doubt of itself. That ends only when all racks are equal. */
+/* Each of these racks marks its own value as unverified, until all racks are equal. */
 static void doubt_racks(const struct heal_write *w, uint32_t racks)
 {
 	RACKS_FOREACH (rack, racks)
@@ -307,8 +307,8 @@ void heal_write_note(struct heal_write *w)
 	w->missed = w->failed;
 }
 
-/* The client has got an error, so the copies may become equal either way. But a pop must not
- * spread: the client will ask again, and needs the element. */
+/* The client got an error, so the replicas may converge on either value. But a pop must not spread:
+ * the client will retry, and needs the element. */
 static void note_failed_write(const struct heal_write *w)
 {
 	const uint32_t holders = w->good != 0 ? w->good : w->doubt & -w->doubt;
@@ -320,7 +320,8 @@ static void note_failed_write(const struct heal_write *w)
 		    w->good != 0);
 }
 
-/* An old value can make a command fail in one copy only, or get into another key, as by RENAME. */
+/* A stale value can make a command fail in only one replica, or spread to another key, as with
+ * RENAME. */
 static void note_misled(const struct heal_write *w)
 {
 	const uint32_t answered = w->good | w->refused;
@@ -336,7 +337,7 @@ static void note_misled(const struct heal_write *w)
 			   (whole & w->good ? whole & w->refused : 0));
 }
 
-/* Some copies have granted a lock, and others have refused it. */
+/* Some replicas have granted a lock, and others have refused it. */
 static void note_divided_grant(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
@@ -346,18 +347,21 @@ static void note_divided_grant(const struct heal_write *w)
 	/* A forwarder gives one reply for all racks of its site. */
 	const uint32_t granters = w->good & ~w->idle & heal_site_of(h, w->copies->racks[0]);
 	const uint32_t emptied = granters & (lacks.filling | lacks.unknown);
-	/* If only emptied stores grant it, a whole rack that refuses may have the real holder. */
+	/* If only servers that lost their data grant the lock, a complete rack that refuses it may
+	 * have the real holder. */
 	const bool has_winner = emptied != granters || (w->idle & ~lacks.filling) == 0;
-	if (w->blanks != 0) /* The client was refused, so those granters lack the lock. */
+	if (w->blanks != 0) /* The client was refused, so the racks that granted the lock have
+			       missed the real one. */
 		notes_add(h, f->key,
 			  (struct heal_note){ w->idle & ~lacks.filling,
 					      granters & (lacks.lacking | lacks.filling),
 					      NOTE_MISSED, PLACE_NOTE, w->start_us });
-	else if (w->is_acknowledged && has_winner) /* Filling must leave the winner. */
+	else if (w->is_acknowledged &&
+		 has_winner) /* Filling must not overwrite the winner's lock. */
 		doubt_racks(w, emptied);
 }
 
-/* A late copy may have run the write after the key had expired, or behind a newer write of another
+/* A slow replica may have run the write after the key expired, or after a newer write of another
  * worker. */
 static void note_late_copies(const struct heal_write *w)
 {
@@ -366,8 +370,8 @@ static void note_late_copies(const struct heal_write *w)
 		  false);
 }
 
-/* All copies have run the write. One that had missed earlier writes of the key needs no other rack
- * to answer for it, even if the key never rests. */
+/* All replicas have run the write. A replica that missed earlier writes of the key can answer for
+ * it again, even if the key is never idle. */
 static __attribute__((noinline)) void note_overwritten(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;

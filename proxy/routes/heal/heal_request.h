@@ -1,9 +1,9 @@
-/* heal_request.h - what healing does on the way of a client's request.
+/* heal_request.h - the part of healing that runs on the request path.
  *
- * Sets of copies have a bit for each copy of the route, in its order.
+ * A set of replicas has a bit for each replica of the route, in its order.
  *
  * Threads:   the worker's own.
- * Ownership: a struct heal_write lies in the request's fan.
+ * Ownership: a struct heal_write is part of the request's fan.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
@@ -18,22 +18,24 @@
 
 /* --- while core.heal.is_wary ------------------------------------------------------------------ */
 
-/* The copies that are being filled. They have no vote in a quorum. `*may_side_out`: nothing
- * speaks against the other copies. If those differ, the request has raced with a write, and a copy
- * that is being filled must break the tie: else two clients could get a lock, or a read would fail.
- * That does not hold for a read of several keys, as such a copy may lack some of them. */
+/* The replicas that are being filled. They have no vote in a quorum. `*may_side_out` is true if
+ * nothing is known against the other replicas. If those differ, the request has raced with a write,
+ * and a replica that is being filled must break the tie. Otherwise two clients could get a lock, or
+ * a read would fail. This does not apply to a multi-key read, because such a replica may be missing
+ * some of the keys. */
 uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
 			     bool *may_side_out);
-/* Without a quorum: the copies that lack a key of the request, if the copy `*giver_out` has all
- * keys and can answer in their place. Else 0. */
+/* For requests without a quorum. Returns the replicas that have missed a write of a requested key,
+ * if the replica `*giver_out` has all keys and can answer in their place. Otherwise 0. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
 			      uint32_t *giver_out);
-/* The copies that are up to date for all keys of the request, and may acknowledge a write. */
+/* The replicas that are up to date for all keys of the request, and may acknowledge a write. */
 uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f);
-/* Should a read pass this child of its route by, as a later one is up and has what it lacks? */
+/* True if a read should skip this child of its route, because a later child is up and has writes
+ * that this child has missed. */
 bool heal_passes_child(const struct fan *f, uint32_t child);
 
-/* A quorum read has found that these copies have something else for its key number `key`. */
+/* A quorum read has found that these replicas have a different value for its key number `key`. */
 void heal_outvoted(const struct heal_copies *copies, const struct fan *f, uint32_t key,
 		   uint32_t outvoted);
 
@@ -48,20 +50,21 @@ struct heal_write {
 	bool is_acknowledged;
 	uint64_t start_us;
 	uint32_t good, refused, failed, doubt;	/* racks, by their answers so far */
-	uint32_t holders, missed;		/* racks, as far as notes are made */
+	uint32_t holders, missed;		/* racks, for the hints created so far */
 	uint32_t idle;				/* those of `good` whose reply was blank */
 	uint32_t on_time;			/* `good` after COPY_LATE_US */
 	uint64_t blanks;			/* of the client's reply: resp_effects.h */
 	uint32_t giver;				/* a rack */
-	void (*on_silent_giver)(struct fan *f); /* NULL: no giver is awaited */
+	void (*on_silent_giver)(struct fan *f); /* NULL: no stand-in is awaited */
 };
 
-/* Before any copy is asked. */
+/* Call it before the write is sent to any replica. */
 void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f);
-/* The client waits for this copy in place of its own. `fn` comes if the copy falls silent. */
+/* The client waits for this replica in place of its own. `fn` is called if the replica goes
+ * silent. */
 void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f));
 
-/* The copy has run the write. */
+/* The replica has run the write. */
 static inline void heal_write_confirm(struct heal_write *w, uint32_t copy, struct slice reply)
 {
 	if (resp_reply_is_blank(reply)) w->idle |= rack_bit(w->copies->racks[copy]);
@@ -78,12 +81,12 @@ enum heal_miss {
 
 void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how);
 
-/* Before the client gets a copy's reply. */
+/* Call it before the client gets a replica's reply. */
 void heal_write_acknowledge(struct heal_write *w, struct slice reply);
 
-/* The client has its answer, and some copy has failed: make the notes that are known so far. */
+/* The client has its reply, and a replica has failed: create the hints that are known so far. */
 void heal_write_note(struct heal_write *w);
-/* All copies have answered. */
+/* All replicas have answered. */
 void heal_write_end(struct heal_write *w);
 
 #endif

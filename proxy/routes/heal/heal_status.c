@@ -2,7 +2,7 @@
 
 enum { CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S };
 
-/* Several racks hold the same note, so the rack with the most counts. */
+/* Several racks hold the same hint, so the rack with the most counts. */
 void status_set_gauges(const struct healer *h, uint32_t rack)
 {
 	uint64_t notes[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
@@ -28,9 +28,9 @@ void status_begin_catch_up(struct healer *h)
 	h->catch_up_until = h->ticks + CATCH_UP_TICKS;
 }
 
-/* A rolling restart waits for this. If the next node stopped sooner, two copies would lack writes,
- * or no copy would be a source. The node waits only while another rack can serve its clients; a
- * store with data only for a rack of its own site that has missed nothing. */
+/* A rolling restart waits for this. If the next node stopped sooner, two replicas would miss
+ * writes, or no replica would be a source. The node waits only while another rack can serve its
+ * clients. If its server has data, that rack must be in the same site and have missed nothing. */
 static bool own_store_is_behind(struct healer *h)
 {
 	const struct heal_server *own = h->own_store;

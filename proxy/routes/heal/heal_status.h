@@ -1,4 +1,4 @@
-/* heal_status.h - what operators see of the polls: the gauges, and whether the node is ready.
+/* heal_status.h - publishes the poll results as gauges, and as the node's readiness.
  *
  * Threads:   the first worker.
  * Ownership: the state is part of the healer.
@@ -11,8 +11,8 @@
 
 void status_set_gauges(const struct healer *h, uint32_t rack);
 
-/* The node or its store has started. For a minute at most, the node is not ready while its store is
- * mended and compared. */
+/* The node or its server has started. For a minute at most, the node is not ready while its server
+ * is repaired and compared. */
 void status_begin_catch_up(struct healer *h);
 void status_set_readiness(struct healer *h);
 

@@ -8,15 +8,15 @@
 #include "proxy/routes/heal/heal_notes.h"
 
 enum {
-	/* A batch rests for one or two seconds, so these settle the pace: 16,000 keys a second. */
+	/* A batch waits for one or two seconds, so this sets the rate: 16,000 keys a second. */
 	BATCHES_MAX = 64,
 	SCAN_FAILURES_MAX = 10 * HEAL_TICKS_PER_S,
-	/* A walk that settles nothing rests twice as long each time, and longer after much work. */
+	/* After a scan that resolves nothing, the pause doubles. It is longer after much work. */
 	REST_TICKS_MAX = 20 * HEAL_TICKS_PER_S,
 	REST_PER_WORK = 20,
 	OLD_MARK_MS = 2000,
 	SCAN_US = 5000, /* what a scan counts as */
-	PART_KEYS = 0,	/* then, for each rack, its notes and its reports */
+	PART_KEYS = 0,	/* then, for each rack, its hints and its reports */
 };
 
 static void go_on(struct heal_walk *w);
@@ -40,8 +40,8 @@ static bool has_reports(uint32_t part)
 	return part % 2 == 0;
 }
 
-/* A store that is filled must also get the notes of deleted keys. And a write may have made a key
- * there that it has not made in the whole racks, so its own keys are checked too. */
+/* A server that is being filled must also get the hints of deleted keys. A write may also have
+ * created a key there but not in the complete racks, so its own keys are checked too. */
 static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t part)
 {
 	if (!heal_server_is_ready(s)) return false;
@@ -74,8 +74,9 @@ static struct heal_server *next_server(const struct heal_walk *w, const struct h
 	return s;
 }
 
-/* Go to the first place to scan, from this server and part on. Another rack lists the same keys,
- * and so do the notes that filling reads. These wait for the batches so far. */
+/* Advance to the next place to scan, starting at this server and part. Another rack lists the same
+ * keys again, and so do the hints that filling reads, so those scans wait for the running
+ * batches. */
 static void seek(struct heal_walk *w, struct heal_server *s, uint32_t part)
 {
 	const uint32_t parts = 1 + 2 * w->target->healer->rack_count;
@@ -105,7 +106,7 @@ static void on_batch(void *ctx, struct batch_result result)
 	go_on(w);
 }
 
-/* A ring change leaves notes at a key's old server, where no look finds them. */
+/* A ring change leaves hints at a key's old server, where no check finds them. */
 static void move_note(const struct heal_walk *w, struct slice key, struct slice note,
 		      struct heal_args *clears)
 {
@@ -124,7 +125,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	const bool has_keys = w->part == PART_KEYS;
 	const struct batch_order order = {
 		.job = w->job,
-		.is_repeat = w->is_repeat || !has_keys, /* notes come after their keys */
+		.is_repeat = w->is_repeat || !has_keys, /* hints come after their keys */
 		.mark = w->mark,
 		.target = w->target->rack,
 		.source = has_keys && w->job == JOB_FILL && w->at != w->target ? w->at->rack
@@ -156,7 +157,7 @@ static void on_scan(void *ctx, const struct heal_reply *reply)
 	struct slice elements = reply->is_good ? resp_elements(reply->bytes) : SLICE("");
 	const struct slice cursor = heal_next_text(&elements);
 	w->is_scanning = false;
-	/* A cursor means nothing to a store that has restarted. */
+	/* A cursor means nothing to a server that has restarted. */
 	w->has_gap |= w->era != w->target->healer->era || w->at->facts.run_us > w->began_us;
 	if (w->has_gap || cursor.n == 0) return; /* the next tick tries again */
 	struct heal_batch *b = batch_of(w, heal_next_elements(&elements));
@@ -218,7 +219,7 @@ static bool flag_names_only(const struct heal_server *holder, const struct heal_
 	return true;
 }
 
-/* The filled store needs no repair, and learns which other racks do. */
+/* The filled server needs no repair, and inherits the flags for the racks that do. */
 static void settle_flags(struct heal_server *target)
 {
 	struct healer *h = target->healer;
@@ -254,8 +255,8 @@ static bool has_full_source(const struct heal_walk *w)
 	return full != 0;
 }
 
-/* A store that one full rack has filled answers again. It is compared when all racks are there.
- * False: too few racks have taken part. */
+/* A server that was filled from one complete rack answers again. It is compared once all racks are
+ * up. False: too few racks have taken part. */
 static bool end_mark(const struct heal_walk *w)
 {
 	struct heal_args args = { 0 };
@@ -287,8 +288,8 @@ static void end_strays(struct healer *h, uint32_t era)
 	RACKS_FOREACH (rack, racks) h->racks[rack].tidy_ring = h->racks[rack].ring;
 }
 
-/* A server that does not answer may be alone in knowing that a key which has left it has a write
- * that the other racks lack. */
+/* An unreachable server may be the only one to know that other racks have missed a write of a key
+ * that has since moved. */
 static bool has_strays(const struct healer *h)
 {
 	if (h->own_store != NULL) return false;
@@ -331,7 +332,7 @@ static uint32_t first_rack(const struct heal_walk *w)
 	return near != 0 ? near & -near : w->full & -w->full;
 }
 
-/* A store that is being filled confirms no value, so a comparison waits for it. */
+/* A server that is being filled confirms no value, so a comparison waits for it. */
 static bool has_empty_peer(const struct heal_server *target)
 {
 	for (const struct heal_server *s = target->healer->servers; s != NULL; s = s->next)
@@ -358,8 +359,8 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 	}
 	uint64_t marked_ms = 0;
 	slice_number_after(slice_of(target->facts.mark), " ", &marked_ms);
-	/* If a mark is from before our start, or has come back with the store's snapshot, we do not
-	 * know how far filling has got, nor which store has restarted since. */
+	/* If a mark is from before our start, or has come back with the server's snapshot, we do
+	 * not know how far filling has got, nor which server has restarted since. */
 	const uint64_t known_us =
 	    h->began_us > target->facts.run_us ? h->began_us : target->facts.run_us;
 	w->is_repeat =
@@ -376,7 +377,7 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 static void walk_on_tick(struct healer *h, enum heal_job kind)
 {
 	struct heal_walk *w = &h->walks[kind];
-	/* The notes of a crashed proxy, and those of moved keys, may speak against a source. */
+	/* The hints of a crashed proxy, and those of moved keys, may rule out a source. */
 	const bool is_tidy = h->own_store != NULL || h->tidy_era == h->era + 1;
 	const bool may_begin =
 	    h->is_informed && h->peers_asked == 0 && is_tidy != (kind == JOB_STRAYS);
@@ -391,7 +392,7 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 	go_on(w);
 	if (w->batches > 0 || w->is_scanning) return;
 	if (w->at == NULL && w->done_us == 0) w->done_us = core_now(h->core);
-	/* The stores get a moment to take the notes of the walk, before the mark goes. */
+	/* The servers get a moment to accept the scan's hints before the mark is removed. */
 	const bool waits =
 	    kind >= JOB_FILL && (notes_are_under_way(h) ||
 				 (w->job == JOB_FILL && w->whole != h->all && awaits_polls(w)));
@@ -399,7 +400,7 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 		end(w, kind);
 }
 
-/* A server that has become ready, or has been filled, ends all rests. */
+/* All pauses end when a server becomes ready, or has been filled. */
 void walks_on_tick(struct healer *h)
 {
 	bool has_work = false, is_back = false;

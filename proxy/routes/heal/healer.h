@@ -1,9 +1,9 @@
-/* healer.h - one worker's knowledge of racks that are copies of each other, and of their servers.
+/* healer.h - one worker's knowledge of racks that are replicas of each other, and of their servers.
  *
  * Threads:   the worker's own.
  * Ownership: healers.c makes and frees all of it. A healer lives until its worker ends. A server
  *            lives while its pool has it, or `users` is not 0.
- * Errors:    none; this header has only types and questions.
+ * Errors:    none; this header has only types and predicates.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEALER_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEALER_H
@@ -21,12 +21,12 @@ enum {
 	HEAL_BATCH_KEYS = 512,
 };
 
-/* What is done for one store. */
+/* What is done for one server. */
 enum heal_job {
-	JOB_NOTES,    /* settle the notes that name it */
+	JOB_NOTES,    /* resolve the hints that name it */
 	JOB_REPORTS,  /* try its reported keys again */
 	JOB_FILL,     /* the walk of this job also does JOB_COMPARE */
-	JOB_STRAYS,   /* move the notes of all stores whose keys have moved */
+	JOB_STRAYS,   /* move the hints of all servers whose keys have moved */
 	JOB_COMPARE,  /* report the keys that differ after a restart */
 	JOB_SUSPECTS, /* report the keys that a quorum has outvoted, if they still differ */
 };
@@ -48,17 +48,17 @@ struct heal_server {
 
 	/* heal_poll.c, in the first worker */
 	char version[HEAL_TEXT_MAX]; /* of facts.list */
-	uint64_t sent_us;	     /* the open poll; 0: there is none */
+	uint64_t sent_us;	     /* of the poll in flight; 0: there is none */
 	uint32_t sent_tick;
 	uint64_t answered_us;
 	uint64_t fastest_poll_us; /* the time on the network; 0: not known */
 	uint64_t flushes;	  /* calls of FLUSHALL and FLUSHDB, as of its last answer */
 	char birth[HEAL_TEXT_MAX];
-	/* It had no notes for these racks before its restart. So those in its snapshot are old. */
+	/* It had no hints for these racks before its restart, so any in its snapshot are stale. */
 	uint32_t settled;
 	enum heal_wish wish, sent_wish;
 	bool is_due;  /* after an alarm */
-	bool is_told; /* its node knows that our store has notes or a mark */
+	bool is_told; /* its node knows that our server has hints or a mark */
 	bool leads;   /* this worker has its lease */
 	bool is_of_start, has_answered;
 	bool saw_restart; /* it has answered this process before its last restart, too */
@@ -69,16 +69,16 @@ struct heal_server {
 
 	/* heal_notes.c */
 	struct scratch notes;
-	size_t notes_sent; /* the bytes before this place are stored */
-	uint32_t dropped;  /* the racks whose notes found no room in this proxy */
+	size_t notes_sent; /* the bytes before this offset are stored */
+	uint32_t dropped;  /* racks whose hints did not fit in this proxy's queue */
 	bool is_noting, refuses_notes;
 
-	/* heal_open.c. Its store is to know that writes wait for the racks `awaited`. */
+	/* heal_open.c. The server must be told that writes are in flight to the racks `awaited`. */
 	uint64_t late_us[HEAL_RACKS_MAX]; /* when the newest such write began */
 	uint32_t awaited, told_awaited;
 	uint64_t told_oldest_us, told_us;
 
-	/* heal_batch.c: its last reply, and until when it serves only its clients */
+	/* heal_batch.c: when it last replied, and until when healing leaves it alone */
 	uint64_t worked_us, spared_us;
 
 	/* heal_walk.c */
@@ -95,7 +95,7 @@ struct heal_rack {
 	const struct route *root;     /* of its pool, in the newest view */
 	struct heal_server **servers; /* as the servers of the pool */
 	uint64_t ring;		      /* a digest of where its keys belong; 0: none yet */
-	uint64_t tidy_ring;	      /* the last ring for which it has moved all notes */
+	uint64_t tidy_ring;	      /* the last ring for which it has moved all hints */
 	bool was_moving;	      /* in the view before */
 };
 
@@ -106,7 +106,7 @@ struct heal_walk {
 	enum heal_job job;
 	uint32_t part;	/* of that server: its keys, or one of its hashes */
 	uint32_t first; /* a set: the rack that is scanned before the others, or none */
-	uint32_t whole; /* the racks that take part with all servers that matter */
+	uint32_t whole; /* the racks whose relevant servers all take part */
 	uint32_t full;	/* those of them that have all keys */
 	char cursor[24], mark[HEAL_TEXT_MAX];
 	uint32_t era, batches;
@@ -128,27 +128,27 @@ struct healer {
 	uint32_t own;	 /* the rack that this proxy asks first */
 	bool is_in_use;	 /* the newest view has these racks */
 	bool was_in_use; /* the view before had them */
-	bool is_whole;	 /* the pools are racks, and so hold nothing but copies */
+	bool is_whole;	 /* the pools are racks, so they hold only replicas */
 	bool has_quorum_writes;
 	bool is_informed; /* the first polls are over */
 	struct heal_server *servers;
 	struct heal_server *own_store; /* of a node; else NULL */
 	struct heal_copies *plans;
-	char worker[20]; /* its name in the stores */
-	uint64_t calls;	 /* for unique texts */
+	char worker[20]; /* its name in the servers */
+	uint64_t calls;	 /* a counter for heal_arg_unique() */
 	struct redis_digests digests;
-	uint64_t began_us; /* when it has come into use */
+	uint64_t began_us; /* when it came into use */
 	uint32_t ticks;	   /* since then */
-	uint32_t era;	   /* grows when keys may have other owners; older work is given up */
+	uint32_t era;	   /* grows when keys may have new owners; older work is abandoned */
 	uint64_t log_after_us;
 
 	/* heal_poll.c */
-	uint32_t alarms; /* of the board, as far as they are followed */
+	uint32_t alarms; /* the board's count, as far as it is handled */
 
 	uint32_t
-	    catch_up_until; /* heal_status.c: /readyz waits for the own store until this tick */
+	    catch_up_until; /* heal_status.c: /readyz waits for the local server until this tick */
 
-	struct key_table noted[2]; /* heal_lacks.c: this worker's own notes; the newer ones first */
+	struct key_table noted[2]; /* heal_lacks.c: this worker's own hints; the newer ones first */
 
 	/* heal_notes.c */
 	struct io_timer note_timer;
@@ -157,18 +157,18 @@ struct healer {
 	/* heal_open.c; each in the order of their starts */
 	struct heal_writes young_writes, late_writes;
 	uint64_t oldest_late_us; /* at the last tick; 0: no write was late */
-	uint32_t given_writes;	 /* they wait for a giver */
+	uint32_t given_writes;	 /* writes that wait for a stand-in */
 
 	/* heal_walk.c */
 	struct heal_walk walks[WALK_COUNT];
 	uint32_t tidy_era; /* 1 + the era in which JOB_STRAYS has ended; or 0 */
 	bool had_work;	   /* at the last tick */
-	bool has_strays;   /* a note may still lie at the former server of its key */
+	bool has_strays;   /* a hint may still be on the former server of its key */
 
 	/* heal_batch.c */
 	TAILQ_HEAD(, heal_batch) batches;
 	uint32_t running;	/* batches that wait for a server */
-	uint32_t call_keys_max; /* in a request of a batch; 0: the stores are fast */
+	uint32_t call_keys_max; /* in a request of a batch; 0: the servers are fast */
 	struct heal_batch *suspects[HEAL_RACKS_MAX]; /* they start at the next second */
 
 	struct heal_journal *journal; /* or NULL */
@@ -182,7 +182,7 @@ struct healer {
 	bool has_older_peer;
 };
 
-/* The copies of one route, as racks of a healer. */
+/* Maps the replicas of one route to the racks of a healer. */
 struct heal_copies {
 	struct heal_copies *next;
 	struct healer *healer;
@@ -190,8 +190,8 @@ struct heal_copies {
 	uint8_t racks[HEAL_RACKS_MAX];
 };
 
-/* The racks that lack an acknowledged write of a key are in the lower half, and those that may
- * differ otherwise in the upper. */
+/* The lower half has the racks that missed an acknowledged write of a key. The upper half has the
+ * racks that may differ for other reasons. */
 static inline uint64_t heal_bits(uint32_t racks, unsigned kinds)
 {
 	if (kinds & NOTE_OVERWRITTEN) kinds = NOTE_DOUBT;
@@ -208,7 +208,7 @@ static inline struct heal_server *heal_owner(const struct healer *h, uint32_t ra
 	return i == RING_NONE ? NULL : h->racks[rack].servers[i];
 }
 
-/* The racks in the site of this one. */
+/* The racks in the same site as `rack`. */
 static inline uint32_t heal_site_of(const struct healer *h, uint32_t rack)
 {
 	const char *site = h->racks[rack].root->pool->spec->site;
@@ -220,7 +220,7 @@ static inline uint32_t heal_site_of(const struct healer *h, uint32_t rack)
 	return racks;
 }
 
-/* Of heal_server.range; `before` 0: it had none. */
+/* Both arguments are values of heal_server.range. `before` is 0 if the server had no range. */
 static inline bool heal_range_has_grown(uint64_t before, uint64_t now)
 {
 	return before >> 32 != now >> 32 || (uint32_t)now > (uint32_t)before;
@@ -245,22 +245,22 @@ static inline bool heal_server_is_up(const struct heal_server *s)
 	       dest_state(s->dest) == DEST_READY && !s->dest->server->spec->ejected;
 }
 
-/* May keys be read and written there? Not while its ring changes, and not until old connections
- * have delivered what they still had. */
+/* True if healing may read and write keys there. It may not while the ring changes, or while old
+ * connections may still deliver requests. */
 static inline bool heal_server_is_ready(const struct heal_server *s)
 {
 	return heal_server_is_up(s) && s->facts.polled_us != 0 && !s->facts.refuses_polls &&
 	       LIST_EMPTY(&s->dest->quarantine) && route_is_hash(s->healer->racks[s->rack].root);
 }
 
-/* By its mark, or by an operator's word. */
+/* True if the server's mark or an operator says so. */
 static inline bool heal_server_is_filling(const struct heal_server *s)
 {
 	return s->facts.is_filling || s->dest->pool->spec->filling ||
 	       (s->healer->core->heal.own_store_fills && s == s->healer->own_store);
 }
 
-/* A connection has broken since the last poll, so the store may have restarted. */
+/* A connection has broken since the last poll, so the server may have restarted. */
 static inline bool heal_server_has_broken(const struct heal_server *s)
 {
 	return s->dest->broken_us > s->facts.polled_us;

@@ -50,7 +50,7 @@ static void healer_on_tick(struct healer *h)
 	h->ticks++;
 }
 
-/* The writes that wait for silent servers fail, while there is time to store their notes. */
+/* Fail the writes that wait for silent servers, while there is still time to save their hints. */
 static void stop_waiting(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
@@ -86,8 +86,8 @@ static uint32_t count_shared(const struct heal_route *a, const struct heal_route
 	return count;
 }
 
-/* Does it have all pools of each route with which it shares one? Else a pool holds copies of
- * different sets of keys, and a note would not say of which. */
+/* True if `r` has all pools of each route with which it shares a pool. Otherwise a pool holds
+ * replicas of different key sets, and a hint would be ambiguous. */
 static bool is_widest(const struct heal_route *r, const struct core_heal *heal)
 {
 	for (const struct heal_route *o = heal->routes; o < heal->routes + heal->route_count; o++)
@@ -149,7 +149,7 @@ static uint64_t board_id(const struct healer *h, uint32_t rack, const char *name
 	return id;
 }
 
-/* A server keeps its state under its name, so another store in its place counts as a restart. */
+/* State is kept by server name, so a replacement under the same name counts as a restart. */
 static struct heal_server *server_of(struct healer *h, uint32_t rack, struct dest *d,
 				     const char *name)
 {
@@ -179,7 +179,7 @@ static uint64_t ring_of(const struct pool_spec *spec)
 	return sum;
 }
 
-/* With tokens, only its own and the next lower one say which keys a server has. */
+/* With tokens, a server's range depends only on its own token and the next lower one. */
 static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t ring)
 {
 	const uint32_t token = spec->servers[server].token.value;
@@ -191,7 +191,7 @@ static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t
 	return (uint64_t)token << 32 | gap;
 }
 
-/* No keys move if a reload changes a ring, or if a dead server is given up. So a server with a new
+/* No keys move if a reload changes a ring, or if a dead server is removed. So a server with a new
  * range is filled, like an empty one. A proxy that follows an agent may only have missed the move.
  */
 static void notice_new_ring(struct healer *h, uint32_t index)
@@ -203,14 +203,14 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 	const uint64_t ring = ring_of(pool->spec);
 	const bool has_changed = rack->ring != 0 && ring != rack->ring;
 	enum heal_wish wish = has_moved ? WISH_NONE : pool->cluster[0] ? WISH_COMPARE : WISH_RANGE;
-	uint32_t lost = 0; /* the racks whose notes leave with a server */
+	uint32_t lost = 0; /* the racks whose hints leave with a server */
 	rack->ring = ring;
 	rack->was_moving = is_moving;
 	h->era += has_changed || has_moved;
 	if (h->core->index != 0) return;
 	for (const struct heal_server *s = h->servers; has_changed && s != NULL; s = s->next) {
 		if (s->rack != index) continue;
-		/* Keys that have moved are only as whole as their old server. */
+		/* Moved keys are only as complete as their old server was. */
 		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away)) wish = WISH_RANGE;
 		else if (s->facts.mark[0] != '\0' && wish == WISH_NONE) wish = WISH_COMPARE;
 		if (s->dest == NULL && !s->facts.is_away)
@@ -261,7 +261,7 @@ static uint32_t racks_of_last_view(const struct healer *h)
 	return racks;
 }
 
-/* A rack that joins has none of this worker's earlier writes, whoever has filled it. */
+/* A rack that joins has none of this worker's earlier writes, however it was filled. */
 static void notice_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
@@ -286,7 +286,7 @@ static uint64_t identity_of(const struct healer *h)
 	return digest;
 }
 
-/* Requests of older views still use theirs, so equal ones are shared and all are kept. */
+/* Requests of older views still use their mappings, so none is freed, and equal ones are shared. */
 static const struct heal_copies *copies_of(struct healer *h, const struct heal_route *r)
 {
 	struct heal_copies wanted = { .next = h->plans, .healer = h, .count = r->count };
@@ -382,7 +382,7 @@ bool heal_has_notes(const struct core *core)
 void heal_on_drain(struct core *core, uint32_t timeout_ms)
 {
 	core->heal.wait_until_us = core_now(core) + timeout_ms * UINT64_C(1000) / 2;
-	/* Only a poll finds a server silent, and a calm node polls no other node. */
+	/* Only a poll detects a silent server, and a node without work polls no other node. */
 	if (core->heal.healers != NULL) board_alarm(core->heal.board);
 }
 
@@ -401,7 +401,7 @@ static void healer_free(struct healer *h)
 	io_timer_stop(&h->note_timer);
 	batches_free(h);
 	journal_close(h->journal);
-	h->journal = NULL; /* the next process gets the notes that are not stored */
+	h->journal = NULL; /* the next process gets the hints that are not stored */
 	key_table_fini(&h->noted[0]);
 	key_table_fini(&h->noted[1]);
 	free(h->memory_path);

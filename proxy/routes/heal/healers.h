@@ -1,4 +1,4 @@
-/* healers.h - the healers of a worker: which racks they have, and their clock.
+/* healers.h - creates a worker's healers, assigns racks to them, and runs their timer.
  *
  * Threads:   the worker's own.
  * Ownership: all is in core.heal.
@@ -9,16 +9,16 @@
 
 #include "proxy/routes/heal/healer.h"
 
-/* A route of the newest view whose children are copies in Redis pools. */
+/* A route of the newest view whose children are replicas in Redis pools. */
 struct heal_route {
 	const void *route;
 	const struct route *pools[HEAL_RACKS_MAX];
 	uint32_t count;
-	bool is_quorum_write;		  /* a listener's writes take it, and need a quorum */
+	bool is_quorum_write;		  /* a listener's writes use it, and need a quorum */
 	const struct heal_copies *copies; /* set by heal_adopt(); NULL: it is not healed */
 };
 
-/* For each new view. Takes `routes`. `folder`: for journals, or NULL. */
+/* Call it for each new view. Takes ownership of `routes`. `folder` is for journals, or NULL. */
 void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, const char *folder);
 
 /* NULL: the route is not healed, or belongs to an older view. */
@@ -29,9 +29,9 @@ static inline const struct heal_copies *heal_copies_of(const struct core *core, 
 	return NULL;
 }
 
-/* True while notes are on their way to the stores. */
+/* True while hints are being sent to the servers. */
 bool heal_has_notes(const struct core *core);
-/* The worker has so long to finish. After half of it, no write waits for a silent server. */
+/* The worker has `timeout_ms` to finish. After half of that, no write waits for a silent server. */
 void heal_on_drain(struct core *core, uint32_t timeout_ms);
 /* Before the connections close: nothing more is sent. */
 void heal_stop(struct core *core);

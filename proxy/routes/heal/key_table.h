@@ -1,4 +1,4 @@
-/* key_table.h - a set of bits for each of many keys, which are known by their digests alone.
+/* key_table.h - a hash table from key digests to sets of bits.
  *
  * Threads:   one writer, or any number of readers.
  * Ownership: a zeroed table is empty; key_table_fini() frees its memory.

@@ -9,7 +9,7 @@
 
 #include "proxy/routes/moving/dual_mc.h"
 
-/* Start this action. When its answer has come, the flow goes on or ends. */
+/* Start this action. When its answer has come, the flow continues or ends. */
 void mc_act(struct mc_flow *f, enum mc_act act);
 
 #endif

@@ -2,7 +2,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: a request belongs to its flow until it is answered.
- * Errors:    requests are answered with them.
+ * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_MOVING_DUAL_REDIS_H
 #define TWINRING_PROXY_ROUTES_MOVING_DUAL_REDIS_H
@@ -40,7 +40,7 @@ bool dual_redis_is_retagged(const struct server_pool *pool, const struct request
 /* Send such a request with one key. False: the phase has no rules for it. */
 bool dual_redis_send_retagged(const struct route *r, struct request *req);
 
-/* Do all its keys belong to one server, whichever ring is in force when it runs? While the hash tag
+/* Do all its keys belong to one server, whichever ring is active when it runs? While the hash tag
  * changes, the present owner counts. */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd);

@@ -1,8 +1,8 @@
 /* import_batch.h - bring several Redis keys to their owner with the mover's scripts.
  *
  * The steps are those of import_key.h. A key with any answer but the usual one leaves its batch,
- * and begins again by itself: each step may be repeated. Short strings need no script for their
- * dump, and form a batch also when there is only one: redis_text_read.h.
+ * and starts again alone: each step may be repeated. Short strings need no script for their dump,
+ * and form a batch also when there is only one: redis_text_read.h.
  *
  * Threads:   the worker's own.
  * Ownership: the flows lead their imports. The first of a batch sends its requests.

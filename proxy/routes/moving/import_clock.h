@@ -1,4 +1,4 @@
-/* import_clock.h - tell the owner of a key when its lifetime was read: see redis_clock.h.
+/* import_clock.h - tell the owner of a key when its TTL was read: see redis_clock.h.
  *
  * Threads:   the worker's own.
  * Ownership: the owner's `struct dest` has the clock.
@@ -9,7 +9,7 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* `turn` leads an import, and has just read a value with a lifetime. True: the value may go to the
+/* `turn` leads an import, and has just read a value with a TTL. True: the value may go to the
  * owner, with the flow's `read_ms`. False: the owner is asked for its time, and then `read_again`
  * is called. */
 bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redis_flow *f));

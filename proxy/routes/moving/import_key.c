@@ -208,13 +208,13 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
 	import_script_run(f, f->base.owner, IMPORT_RESTORE, dump->value, from, on_restore);
 }
 
-/* The source does not have the key: must the owner be told so? A source of a store that crashes may
- * come back with an old snapshot, and so with a key that it did not have any more. Any source may
- * have evicted the key while its dump is on the way. Before such a key is written to at the owner,
- * the owner records it as moved: else the old value would return once the key is deleted there. On
- * the way forward reads need no record. On the way back it is the owner that may have an old value,
- * or a copy of what the source has lost. Only those cases get a record for a read: records of all
- * the keys that have never left would fill the owner. */
+/* The source does not have the key: must the owner be told so? In a storage pool, a source that
+ * crashes may load an old snapshot, and so get a deleted key back. Any source may have evicted the
+ * key while its dump is in flight. So before such a key is written at the owner, the owner records
+ * it as moved. Otherwise the stale value would return once the key is deleted there. In a forward
+ * move, reads need no record. In a rollback, the owner may have a stale value, or a copy of what
+ * the source has lost. Only those cases get a record for a read, because records of all keys that
+ * never moved would fill the owner. */
 static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
 {
 	return dump->given || import_key_recalls(f, key_of(f)) || imports_has_writer(&f->key.turn);

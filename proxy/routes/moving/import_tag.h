@@ -13,7 +13,7 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* As import_key(). After IMPORT_UNFINISHED the next call for this tag goes on where it stopped, and
+/* As import_key(). After IMPORT_UNFINISHED the next call for this tag resumes where it stopped, and
  * may call `done` before it returns. */
 void import_tag(struct redis_flow *f, const struct redis_key *tag, import_done_fn done);
 /* Before another tag, and at the end of the flow. */

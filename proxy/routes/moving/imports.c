@@ -105,7 +105,7 @@ void imports_remember(const struct redis_flow *f, const struct redis_key *key, b
 		remember(f, key, is_recorded, f->run.owner_breaks);
 }
 
-/* --- under way ----------------------------------------------------------------------------- */
+/* --- in flight ----------------------------------------------------------------------------- */
 
 /* Do both bring the same key the same way under the same mark? */
 static bool is_same_import(const struct import_turn *a, const struct import_turn *b)

@@ -1,4 +1,4 @@
-/* imports.h - the imports of one worker: which are under way, and some that are done.
+/* imports.h - the imports of one worker: those in progress, and some completed ones.
  *
  * Threads:   the worker's own.
  * Ownership: core.flows.imports, made with the first import.
@@ -25,9 +25,9 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 		  import_done_fn done);
 /* Does the leader or one of its followers do more than read? */
 bool imports_has_writer(const struct import_turn *turn);
-/* After the source has let the flow's key go, and ahead of the client's command. A cache may have
- * lost the key's record since the restore, and somebody else may have dumped the key under the new
- * id of the records. This also releases the key. Nobody waits for the answer. */
+/* Call it after the source has deleted the flow's key, and before the client's command. A cache may
+ * have lost the key's record since the restore, and another process may have dumped the key under
+ * the new id of the records. This also releases the key. The reply is ignored. */
 void imports_record_again(struct redis_flow *f);
 /* The leader and its followers may be gone afterwards. */
 void imports_end(struct import_turn *turn, const struct import_end *end);
@@ -47,8 +47,8 @@ bool imports_yield(struct import_turn *turn);
 /* The worker's digests of import scripts. Only after imports_join(). */
 struct redis_digests *imports_digests(struct core *core);
 
-/* Where import_record.c notes the flow that is about to ask `owner`. Several servers may share the
- * place. Only after imports_join(). */
+/* Where import_record.c records the flow that is about to ask `owner`. Several servers may share
+ * the place. Only after imports_join(). */
 struct redis_flow **imports_open_question(struct core *core, const struct dest *owner);
 
 /* Once a second: forget which keys have moved, if no ring changes any more. */

@@ -1,8 +1,8 @@
 /* joined_parts.h - send the parts of a split Redis command to their owner as one command.
  *
- * MSET, MGET, DEL and their like are split key by key, so that their keys move side by side. At
- * rest a server runs its share at one moment. So the parts whose keys have arrived at one owner are
- * joined again, and each part gets its share of the reply.
+ * MSET, MGET, DEL and similar commands are split key by key, so that their keys move side by side.
+ * Outside a transition, a server runs its share atomically. So the parts whose keys have arrived at
+ * one owner are joined again, and each part gets its share of the reply.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flows.

@@ -90,7 +90,8 @@ void new_scripts_offer(struct snapshot_view *view, const struct server_pool *poo
 	if (!pool->next || spec->protocol != PROTOCOL_REDIS || !spec->allow_scripts) return;
 	const bool goes_back = has_slice_in(&spec->transition->rules, PHASE_HOLD_R);
 	if (!goes_back && !has_slice_in(&spec->transition->rules, PHASE_HOLD)) return;
-	/* On the way back, any old server may lack a script that EVAL has given to a new one. */
+	/* On the way back, any old server may be missing a script that EVAL has given to a new
+	 * one. */
 	const struct server_pool *ring = goes_back ? pool : pool->next;
 	struct scratch digests = { 0 };
 	scripts_list_named(view->core->scripts, &digests);

@@ -2,7 +2,7 @@
  *
  * A client may load a script at one proxy and run it by its digest at another, which has never seen
  * the text. Redis does not give the text back. So in HOLD each proxy asks the new servers which of
- * its scripts they lack, and sends those. In HOLD-R it asks the old servers.
+ * its scripts they are missing, and sends those. In HOLD-R it asks the old servers.
  *
  * Threads:   a worker's own; one worker does it for all.
  * Ownership: a question keeps its view until it is answered.

@@ -540,7 +540,7 @@ static void take_from_source(struct run_call call, const struct answer *a, struc
 	CALL_FOREACH(f, call)
 	{
 		if (f->rule != REDIS_IMPORT) continue;
-		/* A source that has restarted may have loaded an old value. */
+		/* A source that has restarted may have loaded a stale value. */
 		const bool is_ours = slice_eq(mark, slice_of(f->transition->rules.mark)) &&
 				     f->run.source_breaks == f->keys->source->breaks;
 		if (!is_ours || (goes_with_mark(f) && values.left < open_count(f))) {
@@ -592,7 +592,8 @@ static void on_way_back(struct frame *frame, struct request *req, const struct a
 
 /* --- keys that the source seems to lack ------------------------------------------------------ */
 
-/* It may have another type than a string. A store may keep a copy that the owner has lost. */
+/* It may have another type than a string. A storage pool may keep a copy that the owner has
+ * lost. */
 static void put_for_absent(struct scratch *out, struct run_call call)
 {
 	const struct redis_import im = redis_flow_import(call.first, call.first->keys);

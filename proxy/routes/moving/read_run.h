@@ -3,21 +3,21 @@
  * A *run* is the reads that follow each other in one client's chain. In DUAL it takes up to three
  * trips, each with one request for each server (tests/model/transition_storage.pml, PEEKS):
  *
- *   1. The owners get the reads, behind a look at their records. A key that is there, or is
+ *   1. The owners get the reads, after a check of their records. A key that is there, or is
  *      released, has its answer.
  *   2. Keys with neither value nor record are read at their sources, and then the source's mark.
  *      Nobody writes there, so such a value was current in the first trip.
- *   3. Keys that the source lacks are read at the owners again, and the sources are asked for kept
- *      copies. If nothing is found, the key was absent in the first trip.
+ *   3. Keys that the source does not have are read at the owners again, and the sources are asked
+ *      for kept copies. If nothing is found, the key was absent in the first trip.
  *
- * In DUAL-R an owner may have loaded old values. So the sources are asked first, also whether they
- * were given the keys. The owners' trip follows as above. A key without a record has its answer if
- * just one server has it, unless that is the owner and the source was given the key.
+ * In DUAL-R an owner may have loaded stale values. So the sources are asked first, also whether
+ * they were given the keys. The owners' trip follows as above. A key without a record has its
+ * answer if just one server has it, unless that is the owner and the source was given the key.
  *
  * So all answers are of the owners' first trip, in the client's order. A read that gets no answer
  * in this way imports its key, or is repeated. The reads behind it are then repeated, too, and so
- * are all parts of its MGET. In HOLD the sources are asked without the owners' word, and without a
- * mark.
+ * are all parts of its MGET. In HOLD the sources are asked without consulting the owners, and
+ * without a mark.
  *
  * An MGET has a flow for each moving key. In DUAL its keys with the same source and owner form a
  * *group* instead, which is one flow. A group never imports: it is routed again, key by key.

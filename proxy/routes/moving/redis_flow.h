@@ -24,12 +24,12 @@ struct redis_key {
 	bool is_open;	  /* in a run: it has no answer yet */
 };
 
-/* How an import ended. Good only during the call. */
+/* How an import ended. Valid only during the call. */
 struct import_end {
 	enum import_how {
 		IMPORT_MOVED,	   /* the source does not have the key (any more)              */
 		IMPORT_STAYS,	   /* the key is at the source, and its value there counts     */
-		IMPORT_UNFINISHED, /* this takes long: start the flow again, and go on         */
+		IMPORT_UNFINISHED, /* this takes long: restart the flow, and continue */
 		IMPORT_UNLISTED,   /* the keys of the tag are not known yet: ask again soon    */
 		IMPORT_UNMARKED,   /* a cache has evicted its mark: ask again soon             */
 		IMPORT_OTHER_MARK, /* a server has the mark of another step: wait for that step */
@@ -39,15 +39,14 @@ struct import_end {
 	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
 	const char *server; /* ... and at whom; ring name                                     */
 	bool brought;	    /* MOVED: the source had the key until now                        */
-	bool unrecorded;    /* MOVED: the owner lacks the record that a write would need      */
+	bool unrecorded;    /* MOVED: the owner is missing the record that a write would need */
 	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
 };
 
 enum redis_rule {
 	REDIS_AT_A,   /* the authority has it                                        */
-	REDIS_HELD,   /* a read while nobody writes: at the source; what the source has not, at the
-			 owner      */
-	REDIS_PARK,   /* a write, and nobody may                                     */
+	REDIS_HELD,   /* a read while writes are paused: at the source, then at the owner */
+	REDIS_PARK,   /* a write while writes are paused */
 	REDIS_IMPORT, /* first bring it to the owner                                         */
 	REDIS_REFUSE, /* this proxy has lost touch                                   */
 	REDIS_RULES
@@ -82,15 +81,14 @@ struct key_import {
 /* The state of import_tag.c. It lasts from one start of the flow to the next. */
 struct tag_import {
 	struct import_turn turn;
-	uint8_t step;	      /* enum redis_tags_step: under way                        */
+	uint8_t step;	      /* enum redis_tags_step: in flight */
 	struct scratch names; /* of the batch, as bulk strings                          */
 	uint64_t name_count;
-	bool one_by_one;      /* the batch goes key by key ...                          */
-	size_t names_done;    /* ... and is done up to this byte                        */
-	struct redis_key one; /* ... and this key is on its way                         */
-	bool scans_records;   /* on the way back, after the scan of the keys            */
-	char
-	    cursor[REDIS_CURSOR_MAX]; /* nobody lists the keys, so we scan the source; "": not so */
+	bool one_by_one;	       /* the batch goes key by key ...                          */
+	size_t names_done;	       /* ... and is done up to this byte                        */
+	struct redis_key one;	       /* ... and this key is being moved */
+	bool scans_records;	       /* on the way back, after the scan of the keys            */
+	char cursor[REDIS_CURSOR_MAX]; /* no list of keys exists, so we scan the source; else "" */
 };
 
 typedef void (*record_done_fn)(struct redis_flow *f, enum redis_record record);

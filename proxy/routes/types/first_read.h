@@ -1,8 +1,8 @@
 /* first_read.h - reads many keys together from a route's first child.
  *
- * Some routes have more to do for a key only if the first child lacks it, or has a special value.
- * Their keys go to that child in one request for each server. Each key that needs more then gets a
- * fan of its own, whose on_answer() sees the first child's answer for that key.
+ * Some routes have more to do for a key only if the first child does not have it, or has a special
+ * value. Their keys go to that child in one request for each server. Each key that needs more then
+ * gets a fan of its own, whose on_answer() sees the first child's answer for that key.
  *
  * Threads:   the worker's own.
  * Ownership: as for any fan.

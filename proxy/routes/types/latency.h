@@ -11,7 +11,7 @@
 
 extern const struct handle_type latency_handle;
 
-/* For the worker, when its clients are gone: give all answers that wait, and hold back no more. */
+/* Call it when the worker's clients are gone: deliver all delayed answers, and stop delaying. */
 void latency_close(struct core *core);
 
 #endif

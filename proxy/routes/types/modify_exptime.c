@@ -1,4 +1,4 @@
-/* modify_exptime.c - ModifyExptimeRoute: writes get another lifetime. */
+/* modify_exptime.c - ModifyExptimeRoute: writes get another TTL. */
 #include "proxy/routes/types/lifetime.h"
 
 static struct lifetime lifetime_of(const struct tree_route *t)

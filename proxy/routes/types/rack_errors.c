@@ -38,7 +38,7 @@ static void put_error_text(struct slice error, struct scratch *out)
 	scratch_put(out, error.p + from, to - from);
 }
 
-/* Append where and why a copy has failed: "pool r2, server b: Connection refused". */
+/* Append where and why a replica has failed: "pool r2, server b: Connection refused". */
 static void put_cause(const struct fan *f, const struct rack_votes *v, uint32_t copy,
 		      const struct snapshot_view *view, struct scratch *out)
 {
@@ -99,7 +99,8 @@ void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_out
 	const struct rack_error_tally t = tally_of(v);
 	const bool is_write = f->info->access != OP_READ;
 	const bool may_have_run = is_write && (t.good + t.in_doubt > 0 || multi_parent(f->parent));
-	/* A FailoverRoute above goes on after ERR_NO_SERVER, and does not after the other. */
+	/* A FailoverRoute above tries its next child after ERR_NO_SERVER, but not after the other
+	 * error. */
 	struct answer a = { .kind = REPLY_ERROR,
 			    .part_err = may_have_run ? ERR_UNCONFIRMED_PART : ERR_NO_SERVER };
 	struct scratch text = { 0 };

@@ -1,4 +1,4 @@
-/* rack_errors.h - tells clients and operators which copies have failed.
+/* rack_errors.h - tells clients and operators which replicas have failed.
  *
  * Threads:   the worker's own; the times of the log are atomic.
  * Ownership: all arguments are borrowed.
@@ -10,11 +10,11 @@
 #include "proxy/routes/types/rack_votes.h"
 
 /* Answer the client with an error. `outcome` is RACK_TOO_FEW or RACK_MISMATCH. The error of a write
- * says how many copies have it, so all copies that were asked must have answered. */
+ * says how many replicas have it, so all replicas that were asked must have answered. */
 void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_outcome outcome);
 
-/* Count and log the copies that lack a write which another copy has, or may have. Call it once,
- * with the view of the handle. log_after_us[copy]: when the next line may be written.
+/* Count and log the replicas that have missed a write which another replica has, or may have. Call
+ * it once, with the view of the handle. log_after_us[replica]: when the next line may be written.
  */
 void rack_errors_count_missed(const struct fan *f, const struct rack_votes *v,
 			      const struct snapshot_view *view, uint64_t *log_after_us);

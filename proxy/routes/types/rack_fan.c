@@ -1,11 +1,11 @@
-/* A request goes to all copies at once, and the plan says when their answers are enough.
+/* A request goes to all replicas at once, and the plan says when their answers are enough.
  *
- * Each copy may divide the keys among its servers in another way. So a request with several keys is
- * first split into groups of keys that share a server in every copy. A server that fails then fails
- * for all keys of a group, and the copies are counted for each group.
+ * Each replica may divide the keys among its servers in another way. So a request with several keys
+ * is first split into groups of keys that share a server in every replica. A server that fails then
+ * fails for all keys of a group, and the replicas are counted for each group.
  *
- * A memcached request with a cas token goes to one copy after the other, until one has the key. If
- * the token fits there, the other copies get the request without it. */
+ * A memcached request with a cas token goes to one replica after the other, until one has the key.
+ * If the token fits there, the other replicas get the request without it. */
 #include "proxy/routes/types/rack_fan.h"
 
 #include <stdlib.h>
@@ -34,23 +34,23 @@ struct rack_fan_state {
 /* The memory of the votes follows it. */
 struct rack_fan_request {
 	struct rack_votes votes;
-	/* One reference; it keeps the handle and its plan. A copy's request does not, because it
-	 * goes on in a newer view if it has waited for a key that moves. */
+	/* One reference; it keeps the handle and its plan. A replica's request does not, because it
+	 * continues in a newer view if it has waited for a key that moves. */
 	struct snapshot_view *view;
-	uint32_t *winners;   /* [votes.key_count]: the copy whose answer counts ... */
+	uint32_t *winners;   /* [votes.key_count]: the replica whose answer counts ... */
 	uint32_t judged;     /* ... for so many keys so far */
-	uint32_t open;	     /* copies that were asked, and have not answered */
-	uint32_t yielding;   /* a bit for each copy that lacks a write of the keys ... */
-	uint32_t giver;	     /* ... and the copy that answers for them */
+	uint32_t open;	     /* replicas that were asked, and have not answered */
+	uint32_t yielding;   /* a bit for each replica that has missed a write of the keys ... */
+	uint32_t giver;	     /* ... and the replica that answers for them */
 	uint32_t abstaining; /* see rack_ballot */
 	uint32_t stand_ins;  /* see rack_ballot */
-	uint32_t adders;     /* a bit for each copy that has stored an `add` */
+	uint32_t adders;     /* a bit for each replica that has stored an `add` */
 	struct heal_write heal;
 	uint16_t write_number; /* for site_mark_write() */
 	bool may_side;	       /* see rack_ballot */
 	bool keeps_order;      /* see rack_ballot */
-	bool awaits_giver;     /* the client would have waited for a copy that yields */
-	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
+	bool awaits_giver;     /* the client would have waited for a replica that has a stand-in */
+	bool seeks_token_copy; /* the request has a cas token, and no replica has judged that yet */
 };
 
 static const struct rack_plan *plan_of(const struct tree_route *t)
@@ -66,7 +66,7 @@ static struct rack_fan_request *request_of(struct fan *f)
 
 /* --- which keys travel together -------------------------------------------------------------- */
 
-/* Equal for keys that share a server in every copy. */
+/* Equal for keys that share a server in every replica. */
 static uint64_t owners_of(const struct rack_plan *plan, const struct ask *ask)
 {
 	uint64_t owners = 0;
@@ -77,14 +77,14 @@ static uint64_t owners_of(const struct rack_plan *plan, const struct ask *ask)
 
 static uint32_t rack_fan_leg_group(const struct tree_route *t, const struct ask *ask)
 {
-	/* A sum, as of DEL or EXISTS, does not say which of the keys a copy has. */
+	/* A sum, as of DEL or EXISTS, does not say which of the keys a replica has. */
 	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
 	/* A SpoolRoute keeps one key of a request. */
 	if (t->keeps && mc_reads_and_writes(ask->info, SLICE(""))) return LEG_ALONE;
 	return tree_group_of(owners_of(plan_of(t), ask));
 }
 
-/* --- what is refused before any copy has it -------------------------------------------------- */
+/* --- what is refused before any replica has it ----------------------------------------------- */
 
 static bool share_servers(const struct tree_route *t, const struct request *req)
 {
@@ -103,7 +103,7 @@ static bool share_servers(const struct tree_route *t, const struct request *req)
 	return share;
 }
 
-/* If a command of the request would make the copies differ, answer with an error. */
+/* If a command of the request would make the replicas differ, answer with an error. */
 static bool refuse_differing(struct request *req)
 {
 	struct parser p = { .learnt = req->view->core->parser.learnt };
@@ -151,7 +151,7 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	*frame = (struct frame){ .next = req->top, .reply = on_copy, .owner = f };
 	req->top = frame;
 	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
-	req->retry_mode = RETRY_MODE_NONE; /* the other copies answer for this one */
+	req->retry_mode = RETRY_MODE_NONE; /* the other replicas answer for this one */
 	/* A forwarder writes to all racks of its site, so no rack there may get the write apart. */
 	const bool giver_is_remote = r->awaits_giver && r->votes.plan->copies[r->giver].is_remote;
 	if (copy->is_remote && (is_awaited || copy->is_compared || giver_is_remote))
@@ -159,7 +159,8 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	else if (copy->is_remote) site_mark_write(req, r->write_number);
 	r->open++;
 	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
-	/* A SpoolRoute keeps each write that its copy misses, also when the client hears of that.
+	/* A SpoolRoute keeps each write that its replica misses, also when the client hears of
+	 * that.
 	 */
 	const struct tree_route *below = tree_of(copy->route);
 	if (below && below->type->keeps &&
@@ -217,7 +218,7 @@ static void rack_fan_send(const struct tree_route *t, struct request *req)
 					       : NULL;
 	if (copies) begin_healing(f, copies);
 	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
-	/* A token fits only one copy. That one would leave the value out, and seem to differ. */
+	/* A token fits only one replica. That one would leave the value out, and seem to differ. */
 	struct scratch plain = { 0 };
 	if (!is_redis && mc_reads_if_changed(f->info, f->head))
 		mc_put_without_token(f->info, f->head, &plain);
@@ -235,8 +236,8 @@ static void rack_fan_send_leg(const struct tree_route *t, struct request *req, u
 
 /* --- the client's answer --------------------------------------------------------------------- */
 
-/* Has an earlier copy another value of this key? The client's `cas` will go there, and the winner's
- * token may fit there by chance. */
+/* Has an earlier replica another value of this key? The client's `cas` will go there, and the
+ * winner's token may fit there by chance. */
 static bool is_token_misleading(const struct rack_votes *v, uint32_t key, uint32_t winner)
 {
 	for (uint32_t i = 0; i < winner; i++) {
@@ -298,7 +299,7 @@ static void answer_by_keys(struct fan *f)
 	scratch_fini(&text);
 }
 
-/* All keys have a winner. `a` is the answer of the copy `latest`. */
+/* All keys have a winner. `a` is the answer of the replica `latest`. */
 static void answer_client(struct fan *f, uint32_t latest, const struct answer *a)
 {
 	const struct rack_fan_request *r = request_of(f);
@@ -313,8 +314,8 @@ static void answer_client(struct fan *f, uint32_t latest, const struct answer *a
 	else answer_as_copy(f, r->winners[0], false);
 }
 
-/* A copy that lacks a write of the key counts, but with the giver's answer. If the giver is down,
- * it has its own. */
+/* A replica that has missed a write of the key votes with its stand-in's answer. If the stand-in is
+ * down, it votes with its own. */
 static __attribute__((noinline)) struct rack_verdict
 judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 {
@@ -362,7 +363,7 @@ static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer
 						     ? a->bytes
 						     : r->votes.answers[r->winners[0]].bytes);
 	if (outcome == RACK_ANSWERS) answer_client(f, latest, a);
-	/* The error of a write counts the copies that have it, so it waits for all of them. */
+	/* The error of a write counts the replicas that have it, so it waits for all of them. */
 	else if (outcome != RACK_OPEN && (f->info->access == OP_READ || r->open == 0))
 		rack_errors_answer(f, &r->votes, outcome);
 }
@@ -383,7 +384,7 @@ static void ask_others_without_token(struct fan *f, uint32_t fitting)
 	scratch_fini(&head);
 }
 
-/* No copy has judged the token. Those that lack the key have not been written to. */
+/* No replica has judged the token. Those that lack the key have not been written to. */
 static void fail_token(struct fan *f)
 {
 	struct rack_votes *v = &request_of(f)->votes;
@@ -408,7 +409,7 @@ static void on_token_answer(struct fan *f, uint32_t copy, const struct answer *a
 		return;
 	}
 	const enum rack_outcome outcome = judge_keys(f);
-	/* If the token may have fitted in this copy, the next one must not judge it again. */
+	/* If the token may have fitted in this replica, the next one must not judge it again. */
 	const bool may_go_on =
 	    !v->answers[copy].is_in_doubt && copy + 1 < v->copy_count && a->err != ERR_SHUTDOWN;
 	if (outcome == RACK_ANSWERS) answer_client(f, copy, a);
@@ -447,7 +448,7 @@ static void count_outcome(struct fan *f, const struct request *last)
 {
 	const struct rack_fan_request *r = request_of(f);
 	const struct rack_fan_state *state = f->by->state;
-	if (r->seeks_token_copy) return; /* no copy is known to have changed */
+	if (r->seeks_token_copy) return; /* no replica is known to have changed */
 	if (state->plan.compares && rack_votes_differ(&r->votes)) {
 		metric_add(&last->pool->stats->slots[f->core->index].m[POOL_quorum_mismatches], 1);
 		tell_outvoted(f);
@@ -456,7 +457,7 @@ static void count_outcome(struct fan *f, const struct request *last)
 		rack_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
 }
 
-/* A copy whose reply to `add` differs from the client's now has another value than the one that
+/* A replica whose reply to `add` differs from the client's now has another value than the one that
  * counts. Delete the key there. */
 static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struct request *last)
 {
@@ -483,7 +484,7 @@ static void tell_healing(struct rack_fan_request *r, uint32_t copy, struct slice
 {
 	const enum vote_state state = rack_votes_state(&r->votes, copy);
 	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, copy, reply);
-	/* A missing right says nothing of the copy's value. */
+	/* A permission error says nothing about the replica's value. */
 	else if (state == VOTE_ERROR && !slice_begins(reply, SLICE("-NOPERM ")))
 		heal_write_miss(&r->heal, copy, HEAL_REFUSED);
 	else
@@ -501,7 +502,7 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	r->open--;
 	rack_votes_take(&r->votes, f, copy, req, &whole);
 	if (r->heal.copies) tell_healing(r, copy, whole.bytes);
-	/* A copy that is being filled cannot confirm that a key is absent. */
+	/* A replica that is being filled cannot confirm that a key is absent. */
 	else if (r->may_side && r->abstaining & rack_bit(copy) && resp_reply_is_blank(whole.bytes))
 		r->may_side = false;
 	if (f->parent) {
@@ -539,7 +540,7 @@ static void rack_fan_fini(struct tree_route *t)
 	free(state->log_after_us);
 }
 
-/* What neither reads nor writes keys, such as OBJECT HELP, needs one copy only. */
+/* What neither reads nor writes keys, such as OBJECT HELP, needs one replica only. */
 static uint32_t rack_fan_choose(const struct tree_route *t, const struct ask *ask)
 {
 	(void)t;
@@ -552,7 +553,7 @@ static void rack_fan_request_fini(struct fan *f)
 	view_unref(request_of(f)->view);
 }
 
-/* False: some copy is more than a pool, or is there twice. */
+/* False: some replica is more than a pool, or is there twice. */
 static bool list_pools(const struct tree_route *t, struct heal_route *route_out)
 {
 	const struct rack_plan *plan = plan_of(t);
@@ -577,7 +578,7 @@ void rack_fan_list_routes(const struct route *entry, struct scratch *routes)
 	else if (list_pools(t, &route)) scratch_put(routes, &route, sizeof(route));
 }
 
-/* NULL: the copy is not a pool right below a SpoolRoute. */
+/* NULL: the replica is not a pool right below a SpoolRoute. */
 static const struct server_pool *spooled_pool(const struct rack_plan_place *copy)
 {
 	const struct tree_route *t = tree_of(copy->route);

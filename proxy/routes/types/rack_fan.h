@@ -1,8 +1,8 @@
-/* rack_fan.h - the handle of routes whose children are copies of the same keys: rack_plan.h.
+/* rack_fan.h - the handle of routes whose children are replicas of the same keys: rack_plan.h.
  *
  * Threads:   any; see handle.h.
  * Ownership: part of a snapshot.
- * Errors:    requests are answered with them: rack_errors.h.
+ * Errors:    become the reply to the request: rack_errors.h.
  */
 #ifndef TWINRING_PROXY_ROUTES_TYPES_RACK_FAN_H
 #define TWINRING_PROXY_ROUTES_TYPES_RACK_FAN_H
@@ -14,7 +14,7 @@ extern const struct handle_type rack_fan_handle;
 
 /* Append a struct heal_route for each such route from `entry` on that can be healed. */
 void rack_fan_list_routes(const struct route *entry, struct scratch *routes);
-/* Append a `const struct server_pool *` for each other copy of the memcached pool `name` whose
+/* Append a `const struct server_pool *` for each other replica of the memcached pool `name` whose
  * missed writes this proxy keeps as deletes, unless `pools` has it. */
 void rack_fan_list_others(const struct route *entry, const char *name, struct scratch *pools);
 /* The route that the writes from `entry` take, if they need a quorum there; else NULL. */

@@ -4,7 +4,7 @@
 
 #include "common/base/memory.h"
 
-/* Lifetimes that are so close agree at once. Others agree only when no closer ones can come. */
+/* TTLs that are so close agree at once. Others agree only when no closer ones can come. */
 enum { LIFETIME_SLACK_MS = 2000 };
 
 enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_ANY, RULE_OF_EACH, RULE_OF_MAJORITY };
@@ -111,7 +111,7 @@ static struct rack_verdict judge_first(const struct plan_rule *rule, const struc
 	{
 		if (child != rule + 1 && !may_stand_in(child, b)) continue;
 		const struct rack_verdict v = judge(child, b);
-		/* Another copy can stand in for one copy, but not for a majority. */
+		/* Another replica can stand in for one replica, but not for a majority. */
 		if (v.outcome != RACK_TOO_FEW || child->kind != RULE_OF_COPY) return v;
 		if (!b->is_read && b->votes[child->copy].still_serves) break;
 	}
@@ -221,7 +221,7 @@ static struct rack_verdict judge_votes(const struct plan_rule *rule, const struc
 	if (v.outcome == RACK_ANSWERS) return v;
 	const bool takes_first =
 	    rule->on_mismatch == MISMATCH_FIRST || (e.has_few_voters && b->is_read);
-	/* A write that most copies have refused must not be acknowledged. */
+	/* A write that most replicas have refused must not be acknowledged. */
 	return takes_first && good >= e.needed ? first_good : verdict_of(RACK_MISMATCH);
 }
 

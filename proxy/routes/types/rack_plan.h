@@ -1,12 +1,12 @@
-/* rack_plan.h - the copies below a route, and which of their answers counts.
+/* rack_plan.h - the replicas below a route, and which of their answers counts.
  *
  * AllInitialRoute, AllFastestRoute and AllSyncRoute with `copies`, and AllMajorityRoute with
- * `compare: bytes`, may stand below each other. The topmost asks all copies itself, so that it can
- * count them. Its plan has the copies in the order of the configuration, and the routes in between
- * as rules.
+ * `compare: bytes`, may stand below each other. The topmost asks all replicas itself, so that it
+ * can count them. Its plan has the replicas in the order of the configuration, and the routes in
+ * between as rules.
  *
  * Threads:   any; a plan never changes once it is made.
- * Ownership: part of a handle. The routes of the copies are borrowed.
+ * Ownership: part of a handle. The routes of the replicas are borrowed.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_ROUTES_TYPES_RACK_PLAN_H
@@ -25,40 +25,40 @@ struct rack_plan {
 	struct rack_plan_place *copies;
 	struct plan_rule *rules; /* a tree in preorder */
 	uint32_t copy_count, rule_count;
-	bool compares; /* some copy is compared */
+	bool compares; /* some replica is compared */
 };
 
-/* True if the route treats its children as copies. */
+/* True if the route treats its children as replicas. */
 bool route_has_copies(const struct route_spec *s);
 
 void rack_plan_init(struct rack_plan *plan, const struct tree_route *t);
 void rack_plan_fini(struct rack_plan *plan);
 
 enum vote_state {
-	VOTE_OPEN,   /* the copy has not answered yet */
-	VOTE_FAILED, /* the copy cannot answer: its server is down, or too slow */
+	VOTE_OPEN,   /* the replica has not answered yet */
+	VOTE_FAILED, /* the replica cannot answer: its server is down, or too slow */
 	VOTE_ERROR,  /* it has answered that the request is wrong, such as WRONGTYPE */
 	VOTE_GOOD,
 };
 
-/* What one copy says of one key. */
+/* What one replica says of one key. */
 struct rack_vote {
 	uint64_t digest;    /* equal for answers that agree */
-	int64_t ms;	    /* the answer, if it is a lifetime; else 0 */
-	uint32_t at, bytes; /* where the key's value lies in the copy's reply */
+	int64_t ms;	    /* the answer, if it is a TTL; else 0 */
+	uint32_t at, bytes; /* where the key's value lies in the replica's reply */
 	enum vote_state state;
-	/* With VOTE_FAILED: the copy has refused this write, but answers the next read or pop. That
-	 * answer would lack the write, so no other copy may acknowledge it in this one's place. */
+	/* With VOTE_FAILED: the replica has refused this write, but will answer the next read or
+	 * pop without it. So no other replica may acknowledge the write in its place. */
 	bool still_serves;
 };
 
 struct rack_ballot {
 	const struct rack_vote *votes; /* [copy_count] */
-	bool is_read;		       /* AllInitialRoute goes on when its first child fails */
-	uint32_t stand_ins;	       /* ... and for a write to these copies: a bit for each */
-	uint32_t abstaining;	       /* a bit for each copy that has no vote in a majority */
-	bool may_side;	  /* those copies count where they agree with one that has a vote */
-	bool keeps_order; /* the answer has a token or a cursor, so earlier copies are awaited */
+	bool is_read;	     /* AllInitialRoute tries the next child when its first fails */
+	uint32_t stand_ins;  /* ... and for a write to these replicas: a bit for each */
+	uint32_t abstaining; /* a bit for each replica that has no vote in a majority */
+	bool may_side;	     /* those replicas count where they agree with one that has a vote */
+	bool keeps_order; /* the answer has a token or a cursor, so earlier replicas are awaited */
 };
 
 enum rack_outcome { RACK_OPEN, RACK_ANSWERS, RACK_TOO_FEW, RACK_MISMATCH };

@@ -17,7 +17,7 @@ struct script_check {
 	bool is_found, is_sent;
 };
 
-/* A copy that fails has no say: it misses the write, with or without the script. */
+/* A replica that fails has no say: it misses the write, with or without the script. */
 static void check_on_answer(struct fan *f, const struct answer *a)
 {
 	struct script_check *check = fan_state(f);
@@ -50,7 +50,7 @@ static bool is_checked(const struct request *req)
 	       ((const struct fan *)req->bottom.owner)->type == &check_type;
 }
 
-/* Another hash after each SCRIPT FLUSH, and whenever a server has lacked a script. */
+/* Another hash after each SCRIPT FLUSH, and whenever a server was missing a script. */
 static uint64_t hash_of(const struct rack_plan *plan, const struct request *req,
 			const struct script_digest *digest)
 {

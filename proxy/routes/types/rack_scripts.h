@@ -1,8 +1,8 @@
-/* rack_scripts.h - lets EVALSHA run only if every copy has the script.
+/* rack_scripts.h - lets EVALSHA run only if every replica has the script.
  *
  * The proxy loads a script that it knows on each server that needs it. Another script may be in
- * some copies only; they would run it twice when the client tries again with EVAL. So the proxy
- * first asks the key's server in each copy, and remembers when none has lacked the script.
+ * some replicas only; they would run it twice when the client tries again with EVAL. So the proxy
+ * first asks the key's server in each replica, and remembers when all of them have the script.
  *
  * Threads:   any; what is remembered is atomic.
  * Ownership: part of a handle.

@@ -58,14 +58,14 @@ void rack_votes_reopen(struct rack_votes *v, uint32_t copy)
 		rack_votes_of_key(v, key)[copy] = (struct rack_vote){ .state = VOTE_OPEN };
 }
 
-/* --- has the copy failed? -------------------------------------------------------------------- */
+/* --- has the replica failed? ----------------------------------------------------------------- */
 
 static bool has_text(struct slice reply, const char *text)
 {
 	return memmem(reply.p, reply.n, text, strlen(text)) != NULL;
 }
 
-/* The copy may be behind another proxy, which reports the failures of its own server as text. */
+/* The replica may be behind another proxy, which reports the failures of its own server as text. */
 static bool error_is_in_doubt(struct slice error)
 {
 	return slice_begins(error, SLICE("-UNCONFIRMED ")) ||
@@ -142,7 +142,7 @@ static enum vote_state state_of(const struct fan *f, const struct answer *a, str
 	if (a->err || (a->part_err && a->kind == REPLY_ERROR)) return VOTE_FAILED;
 	if (!(tree_is_redis(f->by) ? resp_is_error(result) : a->kind == REPLY_ERROR))
 		return VOTE_GOOD;
-	/* NOSCRIPT promises that nothing has run, but other copies may have the script. */
+	/* NOSCRIPT promises that nothing has run, but other replicas may have the script. */
 	if (f->info->access == OP_WRITE && slice_begins(result, SLICE("-NOSCRIPT ")))
 		return VOTE_FAILED;
 	return error_is_failure(f->by->base.pool->codec, result) ? VOTE_FAILED : VOTE_ERROR;

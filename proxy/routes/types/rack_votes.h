@@ -1,8 +1,9 @@
-/* rack_votes.h - the answers of all copies to one request, as votes for each key.
+/* rack_votes.h - the answers of all replicas to one request, as votes for each key.
  *
  * Threads:   the worker's own.
- * Ownership: the votes lie in the state of the request's fan, and keep the replies that they need.
- * Errors:    a failed copy is a vote, too.
+ * Ownership: the votes are part of the state of the request's fan, and keep the replies that they
+ *            need.
+ * Errors:    a failed replica is a vote, too.
  */
 #ifndef TWINRING_PROXY_ROUTES_TYPES_RACK_VOTES_H
 #define TWINRING_PROXY_ROUTES_TYPES_RACK_VOTES_H
@@ -10,19 +11,20 @@
 #include "proxy/routes/fan.h"
 #include "proxy/routes/types/rack_plan.h"
 
-/* One copy's answer as a whole. */
+/* One replica's answer as a whole. */
 struct rack_answer {
 	struct frame frame; /* must be first; its owner is the fan */
-	struct slice bytes; /* the reply; of a failed copy only its error, or nothing */
+	struct slice bytes; /* the reply; of a failed replica only its error, or nothing */
 	struct buf *buf;    /* the reply lies in it; NULL: it is borrowed, or gone */
 	enum reply_kind kind;
 	enum err err;
 	uint16_t tag;
-	bool is_in_doubt; /* the copy has failed, but it may have run the request, or still may */
+	/* The replica has failed, but it may have run the request, or still may. */
+	bool is_in_doubt;
 };
 
 struct rack_votes {
-	const struct rack_plan *plan; /* good as long as a request to a copy is not dropped */
+	const struct rack_plan *plan; /* valid as long as a request to a replica is not dropped */
 	uint32_t copy_count;
 	uint32_t key_count;	     /* that are judged apart; 1: the reply is judged as a whole */
 	struct rack_answer *answers; /* [copy_count] */
@@ -49,16 +51,16 @@ static inline enum vote_state rack_votes_state(const struct rack_votes *v, uint3
 	return v->votes[copy].state;
 }
 
-/* Take the answer of a copy to `req`, which is in one piece. An error is kept. Any other reply is
- * only borrowed until rack_votes_keep(). */
+/* Take the answer of a replica to `req`, which is in one piece. An error is kept. Any other reply
+ * is only borrowed until rack_votes_keep(). */
 void rack_votes_take(struct rack_votes *v, const struct fan *f, uint32_t copy,
 		     const struct request *req, const struct answer *a);
 void rack_votes_keep(struct rack_votes *v, const struct fan *f, uint32_t copy,
 		     const struct answer *a);
-/* Forget a copy's answer, because it is asked again. */
+/* Forget a replica's answer, because it is asked again. */
 void rack_votes_reopen(struct rack_votes *v, uint32_t copy);
 
-/* Have copies that are compared given different answers? */
+/* Have replicas that are compared given different answers? */
 bool rack_votes_differ(const struct rack_votes *v);
 
 #endif

@@ -1,9 +1,9 @@
-/* database_lanes.h - the lanes for a server's other databases than 0: `distribution: single`.
+/* database_lanes.h - the lanes for a server's databases other than 0: `distribution: single`.
  *
  * A shared connection selects its database once, in its handshake. A later SELECT could be refused,
  * as with -BUSY, while the requests behind it run. So each database in use has a group of lanes:
  * the shared ones and the bypass, for both dialects. A group without connections is used again, so
- * numbers that the server refuses take no room.
+ * numbers that the server refuses use no memory.
  *
  * Threads:   its worker's own.
  * Ownership: the state is dest.databases.

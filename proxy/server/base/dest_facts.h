@@ -1,4 +1,4 @@
-/* dest_facts.h - what a server has told of itself: its label, its version, and its dialects.
+/* dest_facts.h - what a server has reported about itself: its label, its version, and its dialects.
  *
  * Each connection for RESP3 begins with HELLO 3. Its answer holds while that connection is open,
  * and at least for a second: another program may take the server's place.
@@ -25,7 +25,7 @@ void dest_tell_label(const struct dest *d);
 bool label_is_of_next_step(const struct label *l, const struct server_pool *pool);
 /* Clients wait for its label until dest_on_label(). False: it is known, or awaited already. */
 bool dest_await_label(struct dest *d);
-/* It has told its label, or cannot. */
+/* The server has reported its label, or cannot. */
 void dest_on_label(struct dest *d);
 /* Another server may have the address now. */
 void dest_forget_label(struct dest *d);
@@ -62,7 +62,7 @@ void dest_resp3_on_info(struct dest *d, struct slice reply);
 enum { DEST_SCAN_TAG_MAX = 60000 };
 
 /* Redis: a number from 1 to DEST_SCAN_TAG_MAX for the process at this destination, the same at
- * every proxy. It comes from the run id of a copy, and else from the address. */
+ * every proxy. It comes from the run id of an instance, or else from the address. */
 uint16_t dest_scan_tag(const struct dest *d);
 
 #endif

@@ -58,7 +58,8 @@ bool dial_has_more(const struct dial *dial)
 
 void dial_on_failure(struct dial *dial, enum err e)
 {
-	/* ERR_CONNECT, as for a network that this host lacks, says less than any other reason. */
+	/* ERR_CONNECT, as for a network that this host does not have, says less than any other
+	 * reason. */
 	if (dial->tried == 0 || e != ERR_CONNECT) dial->error = e;
 	dial->has_timed_out |= e == ERR_CONNECT_TIMEOUT;
 	dial->tried++;

@@ -19,7 +19,7 @@
 #include "proxy/core/server_pool.h"
 
 struct dial {
-	struct net_addr addr;	   /* the one that is tried, or connected */
+	struct net_addr addr;	   /* the address being tried, or connected */
 	struct address_list *list; /* of a name, as it was at the first try; or NULL */
 	uint64_t began_us;
 	uint64_t since_us; /* it needs a lookup that began then or later */
@@ -32,7 +32,7 @@ struct dial {
 void dial_begin(struct dial *dial);
 void dial_fini(struct dial *dial);
 
-/* Returns until when to wait for a lookup; 0: go on. `timeout_us` is the connect timeout. */
+/* Returns until when to wait for a lookup; 0: do not wait. `timeout_us` is the connect timeout. */
 uint64_t dial_wait(const struct dial *dial, const struct pool_server *server, uint64_t timeout_us);
 
 /* Set dial->addr to the next address. The first try begins so many places into the list as `skip`

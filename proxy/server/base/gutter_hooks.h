@@ -1,7 +1,7 @@
 /* gutter_hooks.h - what destinations and connections ask the gutter, which lies above them.
  *
- * The hooks are called only for servers with `notes`, and for requests with a view. The request's
- * `head` and `body` are valid during the call.
+ * The hooks are called only for servers with a list of pending deletes (`notes`), and for requests
+ * with a view. The request's `head` and `body` are valid during the call.
  *
  * Threads:   the worker's own.
  * Ownership: core.routes.gutter points to a constant table.
@@ -13,15 +13,18 @@
 #include "proxy/core/request.h"
 
 struct gutter_hooks {
-	/* The server is away, or has notes. True: `req` must fail, and not be sent to it. */
+	/* The server is unavailable, or has pending deletes. True: `req` must fail, and not be sent
+	 * to it. */
 	bool (*keeps_away)(struct dest *d, const struct request *req);
-	/* Can this open request do better than wait for a server that is away? */
+	/* True if this request in flight has a better option than to wait for an unavailable
+	 * server. */
 	bool (*ends_early)(const struct dest *d, const struct request *req);
-	/* `req` has failed, and is in no queue. Its changes are noted. True: the gutter has taken
-	 * it, and it is answered later. */
+	/* `req` has failed, and is in no queue. Its writes get pending deletes. True: the gutter
+	 * has taken it, and it is answered later. */
 	bool (*on_failure)(struct dest *d, struct request *req, enum err e);
-	/* Only note its changes. With ERR_NONE the server has answered with `error`. `server` is
-	 * NULL if the request has failed above the servers of the pool. */
+	/* Only record pending deletes for the request's writes. With ERR_NONE the server has
+	 * answered with `error`. `server` is NULL if the request has failed above the servers of
+	 * the pool. */
 	void (*on_missed)(const struct server_pool *pool, const struct pool_server *server,
 			  const struct request *req, enum err e, struct slice error);
 };

@@ -1,4 +1,4 @@
-/* open_writes.h - stamps the writes of one connection while they are under way.
+/* open_writes.h - stamps the writes of one connection while they are in flight.
  *
  * Only for pools with a local cache: shared/write_stamps.h. Every write passes a connection,
  * whichever command, route or retry has made it.
@@ -14,7 +14,7 @@
 
 struct open_writes;
 
-/* True if the request may change a key or its lifetime. */
+/* True if the request may change a key or its TTL. */
 bool request_may_write(const struct request *req, enum protocol protocol);
 /* `req` has got its `queued_at`. Allocates *writes at the first write. */
 void open_writes_add(struct open_writes **writes, struct core *core, const struct server_pool *pool,

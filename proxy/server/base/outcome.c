@@ -28,7 +28,7 @@ static enum effect effect_of_command(const struct op_info *info)
 									: EFFECT_OTHER;
 }
 
-/* NULL: the table lacks the command. */
+/* NULL: the command is not in the table. */
 static const struct resp_command *command_of_text(struct slice request)
 {
 	struct resp_cursor words;
@@ -39,7 +39,7 @@ static const struct resp_command *command_of_text(struct slice request)
 	return row;
 }
 
-/* A command that the table lacks counts as a write. */
+/* A command that is not in the table counts as a write. */
 static enum effect effect_of_text(struct slice request)
 {
 	const struct resp_command *row = command_of_text(request);

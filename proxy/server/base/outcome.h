@@ -21,8 +21,8 @@ enum effect {
 	EFFECT_WRITE, /* it may change data */
 };
 
-/* A transaction has the strongest effect of its commands. The request must be on its way to a
- * connection, or have been queued on one. */
+/* A transaction has the strongest effect of its commands. The request must be about to be queued on
+ * a connection, or have been queued. */
 enum effect outcome_effect(const struct request *req);
 
 /* True if the request needs little more time and memory than its own size. Unlike a script, a
@@ -42,7 +42,7 @@ bool outcome_may_be_refusal(const struct request *req, struct slice reply, enum 
 /* The error that replaces `reply` if the server refused the request because of its role or its
  * replicas. ERR_NONE: `reply` is something else. */
 enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts);
-/* The same for the error of a Cluster's node that is no redirection. */
+/* The same for the error of a Cluster's node that is not a redirection. */
 enum err outcome_of_node_refusal(const struct request *req, struct slice reply);
 /* True if `reply` proves that the request has changed nothing: the error of a plain command, or a
  * transaction that was discarded. A script can write first and fail later. */

@@ -1,7 +1,7 @@
 /* progress.h - how a worker raises the progress counter of one primary: redis_progress.h.
  *
- * After a refusal the next way is used for a while. Then INCR is tried again, because the server
- * may have room again, or its user may have got the right.
+ * After a refusal the next method is used for a while. Then INCR is tried again, because the server
+ * may have free memory again, or its user may have been given the permission.
  *
  * Threads:   the worker's own.
  * Ownership: the state is dest.counter.

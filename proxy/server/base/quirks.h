@@ -1,7 +1,8 @@
-/* quirks.h - what a server shows of itself by hanging up or by its errors.
+/* quirks.h - peculiarities that a server reveals by closing connections, or by its errors.
  *
- * It may close connections on a greeting that it does not know (common/proto/greeting.h), need no
- * password, have become a replica, or be a node of a Redis Cluster. Each gets a line in the log.
+ * It may close connections on a handshake command that it does not know (common/proto/greeting.h),
+ * need no password, have become a replica, or be a node of a Redis Cluster. Each gets a line in the
+ * log.
  *
  * Threads:   the worker's own.
  * Ownership: the state is dest.quirks. stats_server.is_cluster_node is shared by all workers.
@@ -31,7 +32,7 @@ struct quirks {
 bool quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
 		      const struct pool_server *server, struct greeting_trial *trial,
 		      enum greeting_step step);
-/* True if the greeting may go on after this error reply to the request `info`. */
+/* True if the handshake may continue after this error reply to the request `info`. */
 bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 			  const struct pool_server *server, const struct op_info *info,
 			  struct slice error);
@@ -55,7 +56,7 @@ enum err quirks_refusal_of(struct slice reply);
 /* Another program may have taken the server's place. */
 void quirks_forget(struct quirks *q, const struct pool_server *server);
 
-/* True if the server has closed connections on a command that it lacks, as twemproxy does. */
+/* True if the server has closed connections on an unsupported command, as twemproxy does. */
 static inline bool quirks_hangs_up(const struct quirks *q)
 {
 	return q->greeting.left_out != 0;

@@ -64,7 +64,7 @@ static bool may_be_of_script(const struct request *req, const struct redirection
 		"-CLUSTERDOWN Hash slot not served\r\n",
 	};
 	if (!is_script(req)) return false;
-	/* No node turns away a script without keys. */
+	/* No node redirects a script without keys. */
 	if (req->info->id != RESP_LEARNT && resp_is(resp_text(resp_element(req->sent, 2)), "0"))
 		return true;
 	if (r->kind <= REDIRECTION_ASK) return r->slot + 1 != req->slot;

@@ -1,4 +1,5 @@
-/* redirection.h - read the replies with which a node of a Redis Cluster turns a request away.
+/* redirection.h - read the replies with which a node of a Redis Cluster redirects or refuses a
+ * request.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the result points into the reply.
@@ -32,7 +33,7 @@ struct redirection redirection_read(struct slice reply);
  * no part of the request has run. Only a script can fake one: redirection_put_check(). */
 struct redirection redirection_of_request(const struct request *req, struct slice reply);
 /* `reply` is a redirection of `req`. True: a script may have run and returned these very words.
- * `out` then has an EXISTS, which the node turns away if it has turned the script away. */
+ * `out` then has an EXISTS, which the node redirects only if it has redirected the script. */
 bool redirection_put_check(const struct request *req, struct slice reply, struct scratch *out);
 /* The primary of the pool that `teller` means; NULL: the pool has none at that address. */
 const struct pool_server *redirection_target(const struct redirection *r,

@@ -40,12 +40,12 @@ enum wait_progress {
 };
 
 struct retry_hooks {
-	/* `req` is on its way to `d`. True: it is taken, and is answered later. */
+	/* `req` is about to be sent to `d`. True: it is taken, and is answered later. */
 	bool (*take)(struct dest *d, struct request *req);
 	/* Requests in the queue of `c` may fail now. The hook may put others in their places. */
 	void (*on_trouble)(struct conn *c);
-	/* A node has turned `req` away, which has just left the queue of `c`. Returns the request
-	 * that gets the reply; that may be `req`. */
+	/* A node has redirected or refused `req`, which has just left the queue of `c`. Returns the
+	 * request that gets the reply; that may be `req`. */
 	struct request *(*on_refusal)(struct conn *c, struct request *req);
 	/* A WAIT at `d` has been reached, or has ended. */
 	void (*on_wait)(struct dest *d, enum wait_progress progress);

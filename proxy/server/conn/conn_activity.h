@@ -16,7 +16,7 @@ enum { SWEEP_US = 10000 }; /* how exact timeouts are */
 #define CONNS_FOREACH_ACTIVE(c, core, next) \
 	LIST_FOREACH_SAFE (c, &(core)->conns.active, activity.link, next)
 
-/* Have conn_flush() called at the end of this turn. */
+/* Have conn_flush() called at the end of this loop iteration. */
 static inline void conn_mark_dirty(struct conn *c)
 {
 	if (c->activity.is_dirty) return;
@@ -56,7 +56,7 @@ static inline void conn_set_active(struct conn *c, bool active)
 	if (!io_timer_armed(&c->core->conns.sweep)) conns_schedule_sweep(c->core);
 }
 
-/* The server has made progress without a reply, so its silence begins anew. */
+/* The server has made progress without a reply, so its silence is timed from now. */
 static inline void conn_note_progress(struct conn *c, uint64_t now_us)
 {
 	c->activity.owed_us = now_us;

@@ -51,9 +51,9 @@ struct conn_confirm {
 	uint64_t wait_ms;	    /* its timeout */
 	bool has_work_behind_wait;  /* a request of a client was queued behind it */
 	bool is_lagging;	    /* it counts in pool_server.lag_count */
-	uint64_t recheck_until_us;  /* it goes on lagging after failed WAITs until then */
+	uint64_t recheck_until_us;  /* it keeps lagging after failed WAITs until then */
 	uint64_t wait_left_ms;	    /* how long the held replies may wait after the open WAIT */
-	bool waits_again;	    /* the next WAIT goes on with that time */
+	bool waits_again;	    /* the next WAIT continues with that time */
 	bool has_unchecked_queue;   /* a request that needs a check was queued since the last one */
 	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
 	 * connection for long, so the next check is sent only when a reply needs it. */
@@ -184,7 +184,7 @@ bool conn_confirm_is_dismissed(const struct conn *c)
 
 /* --- which requests need a check ----------------------------------------------------------- */
 
-/* Every step counts. A source that loses its UNLINK would offer the old value again, and the dump
+/* Every step counts. A source that loses its UNLINK would offer the stale value again, and the dump
  * may have found no key only because of such an UNLINK. */
 static bool is_import(const struct op_info *info)
 {

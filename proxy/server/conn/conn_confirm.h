@@ -21,9 +21,9 @@
  * its connection, like any other request. Replies that need no check pass the held ones.
  *
  * A connection *lags* while its WAIT is slow. Then no worker sends writes to that server
- * (retry/gate.h): they would run, and their clients might give up and send them again. After a
- * WAIT has failed, a coordinator will soon give the replica up. Until then the connection lags, and
- * goes on checking by itself.
+ * (retry/gate.h): they would run, and their clients might give up and send them again. After a WAIT
+ * has failed, a coordinator will soon drop the replica. Until then the connection lags, and keeps
+ * sending checks.
  *
  * Threads:   the worker's own.
  * Ownership: the connection owns the state. Held replies lie in the worker's buffers, and count

@@ -46,7 +46,7 @@ static void conn_note_error(struct conn *c, const struct request *req, struct sl
 	conn_retire(c, CONN_OWED_US);
 }
 
-/* A redirection is no error of a Cluster's node. */
+/* A redirection does not count as an error of a Cluster's node. */
 struct request *conn_on_error_reply(struct conn *c, struct request *req, struct slice *reply)
 {
 	struct dest *d = c->dest;

@@ -1,4 +1,4 @@
-/* conn_expiry.h - requests that are given up, but keep their place in the queue.
+/* conn_expiry.h - requests that are abandoned, but keep their place in the queue.
  *
  * Threads:   a worker's own.
  * Ownership: the reply to such a request may still come, and is dropped then.
@@ -11,7 +11,7 @@
 
 /* Count `req` as timed out. */
 void conn_time_out(struct conn *c, struct request *req);
-/* One that had timed out cannot be executed any more. */
+/* A request that had timed out can no longer be executed. */
 void conn_count_resolved(struct conn *c);
 /* `other` takes the place of the request at `link`, whose `dest_next` it has. */
 void conn_replace(struct conn *c, struct request **link, struct request *other);

@@ -1,12 +1,13 @@
-/* conn_gutter.h - a connection in a pool with a gutter: it notices silence, and can give its open
- * requests back.
+/* conn_gutter.h - a connection in a pool with a gutter: it notices silence, and can give its
+ * unanswered requests back.
  *
  * For that it keeps what it has sent until the replies have come. That costs a few instructions
  * for each write to the socket, and nothing for each request.
  *
  * Threads:   the worker's own.
  * Ownership: the state is conn.gutter, which the connection frees.
- * Errors:    requests that are given back are answered at the end of the turn, never inline.
+ * Errors:    requests that are given back are answered at the end of the loop iteration, never
+ *            inline.
  */
 #ifndef TWINRING_PROXY_SERVER_CONN_CONN_GUTTER_H
 #define TWINRING_PROXY_SERVER_CONN_CONN_GUTTER_H
@@ -37,13 +38,13 @@ void sent_reader_fini(struct sent_reader *r);
 bool sent_reader_restore(struct sent_reader *r, const struct conn *c, struct request *req);
 
 /* `req` has its bytes, and fails with `e`. True: it is to leave the queue, and to be given to
- * conn_give_back(). False: it fails as without a gutter, and its changes are noted. */
+ * conn_give_back(). False: it fails as without a gutter, and its writes get pending deletes. */
 bool conn_offer(const struct conn *c, const struct request *req, enum err e);
 void conn_give_back(const struct conn *c, struct request *req, enum err e);
 /* The server has answered `req` with this error. */
 void conn_note_refused(const struct conn *c, struct request *req, struct slice error);
 
-/* Give back the open requests that need not wait for a server that is away. */
+/* Give back the unanswered requests that need not wait for an unavailable server. */
 void conn_give_back_open(struct conn *c);
 /* True if the server has owed this connection something for too long, and has sent nothing. */
 bool conn_is_silent(const struct conn *c, uint64_t now_us);

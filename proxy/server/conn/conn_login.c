@@ -47,7 +47,7 @@ void conn_login_before(struct conn *c, const struct request *req)
 	if (c->is_site_link || (d->quirks.greeting.left_out & GREETING_AUTH)) return;
 	struct scratch head = { 0 };
 	const struct pool_spec login = pool_spec_for_server(d->pool->spec, d->server->spec);
-	/* With a password, the first request of a greeting in RESP2 is AUTH. */
+	/* With a password, the first request of a handshake in RESP2 is AUTH. */
 	const struct op_info *info = d->pool->codec->handshake(&login, NULL, 2, 0, &head);
 	const struct frame bottom = { .reply = on_answer, .owner = d };
 	conn_queue_own(c, info, bottom, scratch_slice(&head), req->deadline_us);

@@ -6,7 +6,7 @@
 #include "proxy/server/base/open_writes.h"
 #include "proxy/server/conn/conn_queue.h"
 
-enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a store that gets its first label */
+enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a storage pool that gets its first label */
 
 struct request *conn_queue_own(struct conn *c, const struct op_info *info, struct frame bottom,
 			       struct slice head, uint64_t deadline_us)

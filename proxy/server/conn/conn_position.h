@@ -1,11 +1,11 @@
-/* conn_position.h - let the next primary tell whether it has a write that was under way.
+/* conn_position.h - let the next primary tell whether it has a write that was in flight.
  *
  * In a pool with `distribution: single`, a *marker* goes in front of each batch of writes, and
  * another one behind it. A marker stores its own offset in the connection's stream, in a field of
  * twinring:positions. A replica has a prefix of what its primary has run. So if the field is
  *
  *   - above the offset of a write, the server has that write;
- *   - below the offset of the marker in front of a write, the server lacks that write.
+ *   - below the offset of the marker in front of a write, the server does not have that write.
  *
  * A missing field proves nothing. The second rule needs a marker to run whenever the write behind
  * it does. A full server takes markers too, and a refusal that we hear of voids the marker.

@@ -54,7 +54,7 @@ static void witness_open(struct conn *c)
 
 /* --- what the kernel knows ------------------------------------------------------------------ */
 
-/* Writes to racks outlast a break, and a ring change waits for what was sent. */
+/* Writes to racks survive a network outage, and a ring change waits for what was sent. */
 static bool may_be_given_up(const struct conn *c)
 {
 	return c->state == CONN_READY && c->head->deadline_us != 0 &&
@@ -72,7 +72,7 @@ static bool has_lost_oldest(const struct conn *c)
 	return lost == open || (lost > open && io_awaits_ack(conn_fd(c)));
 }
 
-/* Only what arrives between two looks counts: even a stalled server takes what fits its buffer. */
+/* Only what arrives between two checks counts: even a stalled server takes what fits its buffer. */
 static void follow_request(struct conn *c, uint64_t delivered, uint64_t now_us)
 {
 	const struct request *req = conn_next_answered(c);

@@ -1,4 +1,4 @@
-/* conn_progress.h - tell a slow connection from one that is stalled, or dead.
+/* conn_progress.h - distinguishes slow, stalled and dead connections.
  *
  * The sweep asks here about connections whose oldest request has waited for a while.
  *

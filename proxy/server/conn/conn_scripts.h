@@ -1,5 +1,5 @@
-/* conn_scripts.h - send a Redis server the scripts that it may lack, before the request that needs
- * them.
+/* conn_scripts.h - send a Redis server the scripts that it may not have, before the request that
+ * needs them.
  *
  * EVALSHA names a script by its digest. A server that has joined or restarted since the client
  * loaded the script does not have it. So the first EVALSHA of each script on each connection goes
@@ -16,10 +16,10 @@
 #include "proxy/server/conn/conn_state.h"
 
 /* For requests with op_info.scripts, before they are queued: remember the scripts that they bring,
- * and queue those that the server may lack. */
+ * and queue those that the server may not have. */
 void conn_look_for_scripts(struct conn *c, const struct request *req);
-/* The server has refused such a request. After NOSCRIPT it gets all scripts again: somebody has
- * emptied its cache. */
+/* The server has refused such a request. After NOSCRIPT it gets all scripts again: its script cache
+ * was flushed. */
 void conn_on_script_error(struct conn *c, struct slice error);
 
 #endif

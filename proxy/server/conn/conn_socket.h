@@ -1,4 +1,4 @@
-/* conn_socket.h - the socket of a connection, and how the kernel treats it in a break.
+/* conn_socket.h - the socket of a connection, and how the kernel treats it in a network outage.
  *
  * Threads:   a worker's own.
  * Ownership: the state is conn.socket.

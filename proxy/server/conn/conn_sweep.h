@@ -1,4 +1,4 @@
-/* conn_sweep.h - looks at all connections that wait for something, and finds what is overdue.
+/* conn_sweep.h - checks all connections that wait for something, and finds what is overdue.
  *
  * Threads:   a worker's own.
  * Ownership: the timer is in core.conns.
@@ -12,7 +12,7 @@
 /* For the worker: before the first connection, and after the last. */
 void conns_init(struct core *core, const struct conn_events *events);
 void conns_fini(struct core *core);
-/* A name has been looked up: connections that waited for it go on. */
+/* A name has been looked up: connections that waited for it continue. */
 void conns_on_lookup(struct core *core);
 /* Is a request that no client waits for neither answered nor timed out? */
 bool conns_have_unheard(const struct core *core);

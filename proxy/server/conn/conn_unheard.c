@@ -8,7 +8,7 @@ enum {
 	/* Requests that no client waits for are dropped only when the oldest has waited so long. */
 	UNHEARD_BURST_US = 10000,
 	UNHEARD_SPARED = 1024 * 1024, /* bytes of them that are kept even when memory is short */
-	UNHEARD_SLOW_FACTOR = 8,      /* so many times `unheard_max` may wait for a slow copy */
+	UNHEARD_SLOW_FACTOR = 8,      /* so many times `unheard_max` may wait for a slow replica */
 	UNHEARD_LOG_US = 10000000,
 	/* Bytes of replies that nobody awaits, and that are read all the same: while all replies
 	 * come too late, and while they are in time. */
@@ -16,9 +16,9 @@ enum {
 	UNWANTED_MAX = 64 * 1024 * 1024,
 };
 
-/* In a rack a dropped write leaves the copy different. So there `unheard_max` counts what has come
- * since the server's last answer: it holds for a hung server, and spares a slow one. The largest
- * request does not count, because a good server needs a while to answer it, too. */
+/* In a rack a dropped write leaves the replica inconsistent. So there `unheard_max` counts what has
+ * come since the server's last answer: it holds for a hung server, and spares a slow one. The
+ * largest request does not count, because a good server needs a while to answer it, too. */
 static bool conn_is_at_unheard_max(const struct conn *c)
 {
 	const struct server_pool *pool = c->dest->pool;
@@ -32,7 +32,7 @@ static bool conn_is_at_unheard_max(const struct conn *c)
 static const char *conn_unheard_limit(const struct conn *c, uint32_t more)
 {
 	if (conn_is_at_unheard_max(c)) return "unheard_max";
-	/* Many servers may stand still at once. Half of the memory is left to clients that wait. */
+	/* Many servers may stall at once. Half of the memory is left to clients that wait. */
 	return c->unheard.bytes >= UNHEARD_SPARED && core_is_short(c->core, more, 2)
 		   ? "half of memory_max"
 		   : NULL;
@@ -57,8 +57,9 @@ bool conn_takes_unheard(struct conn *c, const struct request *req)
 		c->unheard.sum = c->unheard.largest = 0;
 	}
 	const char *limit = conn_unheard_limit(c, req->unheard_bytes);
-	/* Replies do not count down, which would cost every request something. So the sum is made
-	 * anew when it seems too large, unless the queue has stood still since the last time. */
+	/* Replies do not count down, which would cost every request something. So the sum is
+	 * recomputed when it seems too large, unless the queue has not moved since the last
+	 * time. */
 	if (limit && c->unheard.from != oldest_at) {
 		c->unheard.from = oldest_at;
 		c->unheard.bytes = 0;

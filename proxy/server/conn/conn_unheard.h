@@ -1,4 +1,5 @@
-/* conn_unheard.h - bounds the requests and replies on a connection that no client waits for.
+/* conn_unheard.h - limits a connection's asynchronous requests and replies, for which no client
+ * waits.
  *
  * Threads:   the worker's own.
  * Ownership: the state is conn.unheard.

@@ -1,8 +1,8 @@
-/* late_writes.h - keep a write that was given up from running after a newer one.
+/* late_writes.h - keeps an abandoned write from running after a newer one.
  *
  * A write that has timed out is late: its server may still run it. A server keeps the order only
  * within one connection. So while a connection has a late write, all other connections to that
- * server, of all workers, take no writes. Reads go on.
+ * server, of all workers, take no writes. Reads continue.
  *
  * A late write ends with its reply, or when the server closes the connection. If the proxy closes
  * it, the kernel drops what is unsent, but the server may have the write already. That write is
@@ -11,7 +11,7 @@
  *
  * These rules hold for policies with `blocks_late_writes`: core/failure_policy.h.
  *
- * Threads:   the worker's own, but for the atomic pool_server.alarms.
+ * Threads:   the worker's own, except for the atomic pool_server.alarms.
  * Ownership: the state is part of struct conn and struct dest.
  * Errors:    none.
  */
@@ -26,7 +26,7 @@ static inline bool conn_has_late_write(const struct conn *c)
 {
 	return c->late_write.since_us != 0;
 }
-/* The server cannot answer it yet, so its time begins anew. */
+/* The server cannot answer the write yet, so its timer restarts. */
 void late_writes_renew(struct conn *c, uint64_t now_us);
 /* The queue moves to another connection. */
 void late_writes_move(struct conn *from, struct conn *to);

@@ -23,7 +23,7 @@ struct health {
 	uint8_t state;	   /* enum dest_state */
 	bool takes_writes; /* TKO: in a short break */
 	bool heard_up;	   /* TKO: the other workers know that it answers again */
-	bool probes_often; /* TKO, with a gutter: this worker looks for the server for all */
+	bool probes_often; /* TKO, with a gutter: this worker probes for all workers */
 	bool is_near;	   /* a connection has opened well within the time between such probes */
 	enum err last_error;
 	uint32_t failures; /* in a row */
@@ -107,7 +107,7 @@ struct health_step health_plan_probe(struct health *h, struct health_input in);
 /* It is answered, and must stay so for `wait_us`. HEALTH_KEEP_TIMER: that time is over. */
 struct health_step health_on_answered_probe(struct health *h, struct health_input in,
 					    uint64_t wait_us);
-/* After that. Unless `is_clear`, an old request may still run, and it looks again soon. */
+/* After that. Unless `is_clear`, an old request may still run, and it checks again soon. */
 struct health_step health_end_probes(struct health *h, struct health_input in, bool is_clear);
 
 /* True if a request may wait behind a probe. The server has refused a moment ago, so a try costs

@@ -31,7 +31,7 @@ static void link_on_unsent(void *ctx)
 	l->core->conns.dirty_links = l;
 }
 
-/* The link counts as fresh only by PINGs whose times it still has. So few may be under way. */
+/* The link counts as fresh only by PINGs whose times it still has. So few may be in flight. */
 static bool link_owes_ping(const struct report_link *l)
 {
 	return l->is_ready && l->awaited_ping > l->ping_count &&

@@ -4,7 +4,7 @@
  * it wants. It closes a few seconds after the owner has no more use for it, unless it `keeps_id`.
  *
  * Threads:   the worker's own.
- * Ownership: part of its owner, whose memory must stay until the end of the turn.
+ * Ownership: part of its owner, whose memory must stay until the end of the loop iteration.
  * Errors:    a server that cannot report is logged once, and tried again after growing pauses. No
  *            failure here counts as a failure of the server.
  */
@@ -77,7 +77,7 @@ void report_link_fini(struct report_link *l);
 
 /* Opens the link, unless it pauses after a failure. True: it is open. */
 bool report_link_use(struct report_link *l);
-/* Closes the link after this turn. The next use opens a new connection. */
+/* Closes the link after this loop iteration. The next use opens a new connection. */
 void report_link_renew(struct report_link *l);
 /* These three are for a link whose connection is up. The first sends a CLIENT TRACKING command. */
 void report_link_track(struct report_link *l, const struct slice *words, size_t count);
@@ -92,9 +92,9 @@ void report_link_await(struct report_link *l, struct report_wait *wait, uint64_t
 void report_wait_cancel(struct report_wait *wait);
 /* For an answer's callback. An error closes the link. False: it is closed, or is about to be. */
 bool report_link_accepts(struct report_link *l, const struct server_answer *a);
-/* At the end of the turn: sends the questions of the links that guard caches. */
+/* At the end of the loop iteration: sends the questions of the links that guard caches. */
 void report_links_flush(struct core *core);
-/* The worker has a new view. False: that view lacks the link's server. */
+/* The worker has a new view. False: that view does not have the link's server. */
 bool report_link_adopt(struct report_link *l, const struct snapshot_view *view);
 
 /* As report_link_ping(), but it sends nothing. */

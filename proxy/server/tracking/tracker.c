@@ -83,7 +83,7 @@ static void users_tell(const struct key_users *users, enum track_event event)
 static void tracker_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct tracker *t = ctx;
-	/* The pool's user may lack the right to this key alone. */
+	/* The pool's user may be denied access to this key alone. */
 	const bool is_forbidden =
 	    t->link.guards_caches && t->link.is_open && slice_begins(a->bytes, SLICE("-NOPERM "));
 	/* Or a node of a Cluster does not serve this key. */
@@ -115,7 +115,8 @@ static void tracker_ask(struct tracker *t, struct tracked_key *key)
 	report_link_ask(&t->link, tracker_on_answer, RESP_WORDS(verb, key->name));
 }
 
-/* The pool's user may lack the right to the key of this question, but not to its command. */
+/* The pool's user may be denied access to the key of this question, although the command is
+ * allowed. */
 static void tracker_on_trial(void *ctx, const struct server_answer *a)
 {
 	if (!a->why &&

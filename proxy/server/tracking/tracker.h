@@ -46,7 +46,7 @@ struct tracked_key {
 	TAILQ_ENTRY(tracked_key) asked;
 	union {
 		uint64_t command_number; /* TRACK_ASKED: of its question */
-		int64_t lifetime_ms;	 /* TRACK_ON, with guard_caches: as PTTL has told it */
+		int64_t lifetime_ms;	 /* TRACK_ON, with guard_caches: the reply to PTTL */
 	};
 };
 

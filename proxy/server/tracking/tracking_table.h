@@ -9,7 +9,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: part of a tracker.
- * Errors:    a table whose size the server does not tell counts as full.
+ * Errors:    a table whose size the server does not report counts as full.
  */
 #ifndef TWINRING_PROXY_SERVER_TRACKING_TRACKING_TABLE_H
 #define TWINRING_PROXY_SERVER_TRACKING_TRACKING_TABLE_H
