@@ -102,7 +102,7 @@ static void take_lifetime(const struct cache_fetch *f, int64_t lifetime_ms)
 		shorten(f->entry, f->began_us + (uint64_t)lifetime_ms * 1000);
 }
 
-static void on_field_lifetime(void *ctx, int64_t lifetime_ms, bool lacks_field)
+static void on_field_ttl(void *ctx, int64_t lifetime_ms, bool lacks_field)
 {
 	struct cache_fetch *f = ctx;
 	f->fields = NULL;
@@ -123,8 +123,7 @@ static void on_event(struct tracked_key *key, enum track_event event)
 	struct cache_fetch *f = e->fetch;
 	take_lifetime(f, key->lifetime_ms);
 	if (event == TRACK_FOUND_PRESENT)
-		f->fields =
-		    field_lifetimes_ask(tracked_key_link(key), &e->read, on_field_lifetime, f);
+		f->fields = field_ttls_ask(tracked_key_link(key), &e->read, on_field_ttl, f);
 	if (!f->fields) send_read(f);
 }
 

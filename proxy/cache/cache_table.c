@@ -97,7 +97,7 @@ static void abandon_fetch(struct cache_fetch *f)
 {
 	f->entry = NULL;
 	if (f->is_sent) return;
-	if (f->fields) field_lifetimes_cancel(f->fields);
+	if (f->fields) field_ttls_cancel(f->fields);
 	io_timer_stop(&f->timer);
 	read_group_release(&f->waiting);
 	free(f);

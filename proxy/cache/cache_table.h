@@ -11,7 +11,7 @@
 #define TWINRING_PROXY_CACHE_CACHE_TABLE_H
 
 #include "proxy/cache/admission.h"
-#include "proxy/cache/field_lifetimes.h"
+#include "proxy/cache/field_ttls.h"
 #include "proxy/cache/waiting_reads.h"
 #include "proxy/server/tracking/tracker.h"
 
@@ -47,9 +47,9 @@ struct cache_fetch {
 	struct cache_entry *entry; /* NULL: it has gone, and only the waiting reads get the reply */
 	uint64_t began_us;
 	uint32_t lane;
-	bool is_sent;			  /* else it waits until the server tracks the key */
-	struct lifetime_question *fields; /* in flight; or NULL */
-	bool expects_miss;		  /* any other reply is not kept */
+	bool is_sent;		     /* else it waits until the server tracks the key */
+	struct ttl_question *fields; /* in flight; or NULL */
+	bool expects_miss;	     /* any other reply is not kept */
 	struct io_timer timer;
 	size_t key_bytes;
 	char key[];

@@ -19,7 +19,7 @@
 
 struct dest;
 struct host_name;
-struct note_list;
+struct pending_list;
 struct pool_dests;
 struct route;
 struct snapshot;
@@ -85,7 +85,7 @@ enum server_alarm {
 	ALARM_LATE = 1,		/* a count: server/conn/late_writes.h */
 	ALARM_MARKED = 1 << 18, /* a count: workers that have it marked down */
 	ALARM_FLUSH = 1 << 29,	/* it has missed a flush */
-	ALARM_NOTES = 1 << 30,	/* spool/notes.h */
+	ALARM_NOTES = 1 << 30,	/* spool/pending_deletes.h */
 	ALARMS_LATE = ALARM_MARKED - 1,
 	ALARMS_DOWN = ALARM_FLUSH - 1, /* a late write, or marked down */
 	ALARMS_AWAY = ALARM_NOTES - 1, /* the same, or a missed flush */
@@ -100,7 +100,7 @@ struct pool_server {
 	uint32_t *alarms; /* atomic, the same while `id` is: enum server_alarm; or NULL */
 	uint32_t
 	    *lag_count; /* the same: connections whose WAIT is slow, server/conn/conn_confirm.h */
-	struct note_list *notes; /* one reference; NULL: its pool has no gutter */
+	struct pending_list *notes; /* one reference; NULL: its pool has no gutter */
 	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
 	 * NULL. */
 	struct server_copy *copy;

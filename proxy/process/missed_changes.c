@@ -6,19 +6,20 @@
 
 #include "common/base/log.h"
 #include "proxy/process/life.h"
-#include "proxy/spool/note_file.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_file.h"
+#include "proxy/spool/pending_deletes.h"
 
 void missed_changes_send(struct proxy *p)
 {
 	if (!life_allows(p, ACT_FOLLOW)) return;
-	for (struct spool_batch *b; (b = notes_next_batch(p->notes, p->snapshot->serial));)
+	for (struct spool_batch *b;
+	     (b = pending_deletes_next_batch(p->notes, p->snapshot->serial));)
 		mailbox_post(&p->workers[0]->mail, &(struct mail){ .kind = WORKER_REPLAY, .p = b });
 }
 
 /* --- statistics; only main writes these gauges, in the slot of worker 0 -------------------- */
 
-static const struct pool_server *find_server(const struct proxy *p, const struct note_report *r)
+static const struct pool_server *find_server(const struct proxy *p, const struct pending_report *r)
 {
 	const struct route *root = snapshot_pool_route(p->snapshot, r->pool);
 	for (const struct server_pool *ring = root ? root->pool : NULL; ring; ring = ring->next)
@@ -30,7 +31,7 @@ static const struct pool_server *find_server(const struct proxy *p, const struct
 
 /* An ejected server is flushed before it returns. Without an agent that does not happen, and only
  * the counter `lost_deletes` still shows the loss. */
-static void show_notes(void *ctx, struct note_report *r)
+static void show_pending_deletes(void *ctx, struct pending_report *r)
 {
 	struct proxy *p = ctx;
 	const struct pool_server *server = find_server(p, r);
@@ -49,7 +50,7 @@ void missed_changes_to_stats(struct proxy *p)
 	bool may_have_changed = p->shows_notes;
 	if (!p->snapshot) return;
 	p->shows_notes = false;
-	notes_report(p->notes, show_notes, p);
+	pending_deletes_report(p->notes, show_pending_deletes, p);
 	for (uint32_t w = 0; w < p->worker_count; w++)
 		may_have_changed |= metric_get(&p->workers[w]->core.servers.down) > 0;
 	if (!may_have_changed && !p->shows_notes) return;
@@ -66,7 +67,7 @@ void missed_changes_to_stats(struct proxy *p)
 	}
 }
 
-static void forget_overflow(void *ctx, struct note_report *r)
+static void forget_overflow(void *ctx, struct pending_report *r)
 {
 	(void)ctx;
 	if (r->count == 0) r->has_overflowed = false;
@@ -74,31 +75,31 @@ static void forget_overflow(void *ctx, struct note_report *r)
 
 void missed_changes_on_told(struct proxy *p)
 {
-	if (p->shows_notes) notes_report(p->notes, forget_overflow, NULL);
+	if (p->shows_notes) pending_deletes_report(p->notes, forget_overflow, NULL);
 }
 
 /* --- other processes ----------------------------------------------------------------------- */
 
-bool missed_changes_take(void *proxy, const struct note_record *record)
+bool missed_changes_take(void *proxy, const struct pending_record *record)
 {
 	const struct proxy *p = proxy;
 	if (!p->snapshot || !snapshot_pool_route(p->snapshot, record->pool)) return false;
-	notes_adopt(p->notes, record);
+	pending_deletes_adopt(p->notes, record);
 	return true;
 }
 
 void missed_changes_adopt(struct proxy *p)
 {
 	const char *folder = p->shared.spool ? p->config->proxy.spool : NULL;
-	const uint32_t count = folder ? note_files_adopt(folder, missed_changes_take, p) : 0;
+	const uint32_t count = folder ? pending_files_adopt(folder, missed_changes_take, p) : 0;
 	if (count > 0) log_notice("took over %u pending deletes from another proxy", count);
 }
 
 int missed_changes_pack(const struct proxy *p)
 {
-	if (notes_are_empty(p->notes)) return -1;
+	if (pending_deletes_are_empty(p->notes)) return -1;
 	const int fd = memfd_create("twinring-notes", MFD_CLOEXEC);
-	if (fd >= 0 && notes_write(p->notes, fd)) return fd;
+	if (fd >= 0 && pending_deletes_write(p->notes, fd)) return fd;
 	log_error("the pending deletes cannot be passed to the next process: %s", strerror(errno));
 	if (fd >= 0) close(fd);
 	return -1;
@@ -106,6 +107,6 @@ int missed_changes_pack(const struct proxy *p)
 
 void missed_changes_unpack(struct proxy *p, int fd)
 {
-	note_file_read(fd, missed_changes_take, p);
+	pending_file_read(fd, missed_changes_take, p);
 	close(fd);
 }

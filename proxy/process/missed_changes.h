@@ -1,5 +1,6 @@
-/* missed_changes.h - the main thread's work on the gutter's pending deletes (spool/notes.h). It has
- * them sent, shows them in the statistics, and takes over those of an earlier process.
+/* missed_changes.h - the main thread's work on the gutter's pending deletes
+ * (spool/pending_deletes.h). It has them sent, shows them in the statistics, and takes over those
+ * of an earlier process.
  *
  * Threads:   main only.
  * Ownership: struct proxy owns the pending deletes.
@@ -9,7 +10,7 @@
 #define TWINRING_PROXY_PROCESS_MISSED_CHANGES_H
 
 #include "proxy/process/state.h"
-#include "proxy/spool/note_record.h"
+#include "proxy/spool/pending_record.h"
 
 /* Give a worker the batches that are due. */
 void missed_changes_send(struct proxy *p);
@@ -19,7 +20,7 @@ void missed_changes_to_stats(struct proxy *p);
  * pending deletes. */
 void missed_changes_on_told(struct proxy *p);
 /* Take one pending delete of another process. False: this proxy does not have its pool. */
-bool missed_changes_take(void *proxy, const struct note_record *record);
+bool missed_changes_take(void *proxy, const struct pending_record *record);
 /* Take over the pending deletes that earlier processes have left in the spool's folder. */
 void missed_changes_adopt(struct proxy *p);
 

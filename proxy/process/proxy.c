@@ -38,7 +38,7 @@
 #include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/searches.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_deletes.h"
 #include "proxy/spool/spool.h"
 #include "proxy/spool/spool_send.h"
 #include "proxy/stats/refusals.h"
@@ -248,7 +248,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		if (follows) proxy_on_fill(p, m->number != 0);
 		break;
 	case MAIN_REPLAYED:
-		if (spool_batch_has_notes(m->p)) notes_on_batch(m->p);
+		if (spool_batch_has_pending_deletes(m->p)) pending_deletes_on_batch(m->p);
 		else spool_finished(m->p);
 		proxy_replay(p);
 		break;
@@ -257,7 +257,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		if (follows && m->number != 0 && p->control) p->hooks->health(p);
 		break;
 	case MAIN_BACK:
-		notes_hurry(p->notes);
+		pending_deletes_hurry(p->notes);
 		missed_changes_send(p);
 		break;
 	}
@@ -304,7 +304,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (life_allows(p, ACT_RESEND)) proxy_adopt_deletes(p);
 	proxy_replay(p);
 	missed_changes_to_stats(p);
-	notes_tidy(p->notes);
+	pending_deletes_tidy(p->notes);
 	proxy_trim(p);
 	proxy_adopt_elements(p);
 	replica_report_to_stats(p, 0);
@@ -473,7 +473,7 @@ static enum err proxy_start_workers(struct proxy *p)
 		p->shared.history = mcrouter_history_new(clock_now_us());
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
-	p->notes = notes_new(&p->mail, p->shared.spool ? spool : NULL);
+	p->notes = pending_deletes_new(&p->mail, p->shared.spool ? spool : NULL);
 	p->shared.element_folder = proxy_element_folder(&p->config->proxy);
 	p->shared.journal_folder = proxy_journal_folder(&p->config->proxy);
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));
@@ -666,7 +666,7 @@ void proxy_fini(struct proxy *p)
 	ejections_fini(&p->ejections);
 	labels_clear(&p->labels);
 	labelled_fini(&p->labelled);
-	const uint32_t left = notes_free(&p->notes);
+	const uint32_t left = pending_deletes_free(&p->notes);
 	if (left > 0 && !has_passed_notes && !p->shared.spool)
 		log_error("%u pending deletes are lost: their servers keep stale values", left);
 	spool_free(&p->shared.spool);

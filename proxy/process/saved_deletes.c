@@ -12,13 +12,14 @@
 #include "common/net/ctlmsg.h"
 #include "proxy/process/missed_changes.h"
 #include "proxy/process/saved_topology.h"
-#include "proxy/spool/note_file.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_file.h"
+#include "proxy/spool/pending_deletes.h"
 
 enum {
 	FILE_FORMAT = 7,
 	FILE_MODE = 0600,
-	FILE_BYTES_MAX = 16 * NOTES_BYTES_MAX, /* each record repeats the pool and the host */
+	FILE_BYTES_MAX =
+	    16 * PENDING_DELETES_BYTES_MAX, /* each record repeats the pool and the host */
 	PREDECESSORS_MAX = 8,
 };
 
@@ -47,7 +48,8 @@ static void put_header(const struct proxy *p, struct scratch *out)
 
 bool saved_deletes_write(struct proxy *p)
 {
-	if (!p->notes || notes_are_empty(p->notes) || !saved_deletes_are_coming(p)) return false;
+	if (!p->notes || pending_deletes_are_empty(p->notes) || !saved_deletes_are_coming(p))
+		return false;
 	saved_deletes_take(p); /* or this file would replace that of another process */
 	const int fd = missed_changes_pack(p);
 	if (fd < 0) return false;
@@ -67,7 +69,7 @@ bool saved_deletes_write(struct proxy *p)
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-static bool take_record(void *ctx, const struct note_record *record)
+static bool take_record(void *ctx, const struct pending_record *record)
 {
 	struct taking *t = ctx;
 	const bool is_taken = missed_changes_take(t->proxy, record);
@@ -93,7 +95,7 @@ static void take_file(struct proxy *p, const char *path, struct slice text)
 	json_t *processes = json_object_get(header, "processes");
 	struct slice rest = { text.p + header_bytes, text.n - header_bytes };
 	struct taking t = { p, json_is_array(processes) };
-	const uint32_t count = t.is_complete ? note_file_parse(&rest, take_record, &t) : 0;
+	const uint32_t count = t.is_complete ? pending_file_parse(&rest, take_record, &t) : 0;
 	if (t.is_complete && rest.n == 0) {
 		add_predecessors(p, processes);
 		log_notice("took %u pending deletes from %s", count, path);

@@ -4,8 +4,8 @@
  * deletes that file, and tells the agent whose deletes it has taken: agent/follow/host_notes.h.
  *
  * The file begins with one line of JSON, {"format": 7, "processes": [CLIENT_NAME...]}. The rest is
- * what an upgrade passes on: spool/note_record.h. The list has the writer, and then the processes
- * whose deletes the writer had taken.
+ * what an upgrade passes on: spool/pending_record.h. The list has the writer, and then the
+ * processes whose deletes the writer had taken.
  *
  * Threads:   main only.
  * Ownership: the state is p->predecessors.

@@ -79,7 +79,7 @@ struct proxy {
 	uint32_t worker_count;
 	struct listeners listeners;
 	struct identities *identities;
-	struct note_book *notes;
+	struct pending_deletes *notes;
 	json_t
 	    *predecessors; /* client names of the processes whose saved deletes it has; or NULL */
 	bool shows_notes;  /* some gauge of missed_changes_to_stats() is not 0 */

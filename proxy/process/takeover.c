@@ -12,7 +12,7 @@
  *	     server with replicas; {"begin": true}
  *	new: {"ready": PID}
  *	old: {"client": ADDRESS, ...} with a descriptor, for each; or {"stop": true}
- *	old, first and last: {"notes": true} with a file of spool/note_record.h, if it has notes
+ *	old, first and last: {"notes": true} with a file of spool/pending_record.h, if it has notes
  *	old, at any time after "begin": {"reload": true}
  * The channel lasts as long as the old process.
  */
@@ -409,7 +409,7 @@ static bool takeover_is_stranger(const struct proxy *p, const char *address, con
 		const struct route *entry =
 		    i < p->snapshot->entry_count ? p->snapshot->entries[i] : NULL;
 		if (l && entry && strcmp(l->address->text, address) == 0)
-			return pool_asks_anew(entry->pool->spec, pool);
+			return pool_needs_new_login(entry->pool->spec, pool);
 	}
 	return false;
 }

@@ -249,7 +249,7 @@ static void multi_finish(struct multi *m, uint32_t last, struct buf *last_buf, c
 		return;
 	}
 	const struct server_pool *pool = parent->pool;
-	if (m->key_count == 0 && all_pass_over_failures(parent, m->parts, m->part_count))
+	if (m->key_count == 0 && all_ignore_failures(parent, m->parts, m->part_count))
 		m->err = ERR_NONE;
 	if ((m->err || pool->has_replicas || pool->in_transition) &&
 	    parent->info->access != OP_READ)
@@ -459,18 +459,18 @@ static void multi_send_planned(struct core *core, const struct all_plan *plan, s
 {
 	uint32_t count = plan->leaf_count + (plan->ejected != NULL);
 	for (uint32_t p = 0; p < plan->leaf_count; p++)
-		count += all_drops_copies(plan->leaves[p]->pool, req->info);
+		count += all_drops_gutter_values(plan->leaves[p]->pool, req->info);
 	struct multi *m = multi_new(core, req, 0, count);
 	struct scratch head = { 0 };
 	for (uint32_t p = 0; p < plan->leaf_count; p++) {
 		const struct route *leaf = plan->leaves[p];
 		scratch_clear(&head);
-		if (all_drops_copies(leaf->pool, req->info))
+		if (all_drops_gutter_values(leaf->pool, req->info))
 			multi_send_beside(m, --count, leaf, all_put_drop_copies(leaf->pool, &head),
 					  &head);
 		struct request *child = multi_child(m, p);
 		scratch_clear(&head);
-		if (!all_put_beside_notes(core, leaf->pool, req->info, &head))
+		if (!all_put_beside_hints(core, leaf->pool, req->info, &head))
 			all_put_command(leaf->pool, req->info, req->head, &head);
 		child->head = scratch_slice(&head);
 		child->body = req->body;

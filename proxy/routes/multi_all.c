@@ -391,7 +391,7 @@ void all_put_command(const struct server_pool *pool, const struct op_info *info,
 	else scratch_puts(out, head);
 }
 
-bool all_put_beside_notes(const struct core *core, const struct server_pool *pool,
+bool all_put_beside_hints(const struct core *core, const struct server_pool *pool,
 			  const struct op_info *info, struct scratch *out)
 {
 	if (core->heal.route_count == 0 || !pool->spec->store_access ||
@@ -409,7 +409,7 @@ const struct op_info *all_put_question(struct slice head, struct scratch *out)
 	return &resp_command_at(RESP_SCRIPT_EXISTS)->op;
 }
 
-bool all_drops_copies(const struct server_pool *pool, const struct op_info *info)
+bool all_drops_gutter_values(const struct server_pool *pool, const struct op_info *info)
 {
 	return pool->gutter && resp_is_broadcast(info) && info->access == OP_WRITE;
 }
@@ -438,7 +438,7 @@ static bool part_has_failed(const struct codec *codec, const struct merge_part *
 	return p->err || (resp_is_error(p->reply) && codec->is_servers_fault(p->reply));
 }
 
-bool all_pass_over_failures(const struct request *req, struct merge_part *parts, uint32_t count)
+bool all_ignore_failures(const struct request *req, struct merge_part *parts, uint32_t count)
 {
 	const struct codec *codec = req->pool->codec;
 	const uint16_t id = req->info->id;

@@ -61,7 +61,7 @@ void all_put_command(const struct server_pool *pool, const struct op_info *info,
 /* Like all_put_command(), for a node's local server, which may hold the hints of heal/. False:
  * nothing is appended.
  */
-bool all_put_beside_notes(const struct core *core, const struct server_pool *pool,
+bool all_put_beside_hints(const struct core *core, const struct server_pool *pool,
 			  const struct op_info *info, struct scratch *out);
 
 /* Append the question whether a server has the script of the EVALSHA `head`. */
@@ -71,13 +71,13 @@ const struct op_info *all_put_question(struct slice head, struct scratch *out);
 bool all_find_noscript(struct merge_part *parts, uint32_t count);
 
 /* Must each server of the pool delete its gutter values before it runs the command? */
-bool all_drops_copies(const struct server_pool *pool, const struct op_info *info);
+bool all_drops_gutter_values(const struct server_pool *pool, const struct op_info *info);
 /* Append the request for that. Its reply is nil. */
 const struct op_info *all_put_drop_copies(const struct server_pool *pool, struct scratch *out);
 
 /* SCRIPT LOAD and SCRIPT EXISTS work while a server is down: it gets the script before the first
  * EVALSHA that needs it. For these two, give each failed part the reply of a server that has
  * answered. True: no part has failed any more. */
-bool all_pass_over_failures(const struct request *req, struct merge_part *parts, uint32_t count);
+bool all_ignore_failures(const struct request *req, struct merge_part *parts, uint32_t count);
 
 #endif

@@ -26,8 +26,8 @@ enum {
 
 enum site_link_state {
 	LINK_STRAIGHT,
-	LINK_GREETING, /* holds writes until the forwarder agrees, and straight writes are answered
-			*/
+	LINK_HANDSHAKE, /* holds writes until the forwarder agrees, and straight writes are answered
+			 */
 	LINK_FORWARDS,
 	LINK_DRAINING, /* holds writes until the forwarded ones are answered */
 };
@@ -56,7 +56,7 @@ struct site_link {
 	struct dest *forwarder; /* one reference; NULL while LINK_STRAIGHT */
 	uint32_t skip;		/* nodes to skip, from the first forwarder on */
 	uint32_t forwarded;	/* writes without an answer */
-	uint64_t until_us;    /* LINK_STRAIGHT: the next try; LINK_GREETING: the end of this one */
+	uint64_t until_us;    /* LINK_STRAIGHT: the next try; LINK_HANDSHAKE: the end of this one */
 	uint64_t lost_us;     /* when it last stopped forwarding */
 	uint64_t straight_us; /* no forwarding until then */
 	TAILQ_HEAD(, site_write) held;
@@ -317,7 +317,7 @@ static bool begin_greeting(struct site_link *l)
 	l->forwarder = d;
 	l->consent = CONSENT_OPEN;
 	l->until_us = now_us + CHANGE_US;
-	link_set_state(l, LINK_GREETING);
+	link_set_state(l, LINK_HANDSHAKE);
 	dest_send_direct(d, req);
 	struct conn *c = dest_own_conn(d, link_lane());
 	if (c != NULL) c->is_site_link = true;
@@ -352,7 +352,7 @@ static void link_on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct site_link *l = owner;
-	if (l->state == LINK_GREETING) look_at_greeting(l);
+	if (l->state == LINK_HANDSHAKE) look_at_greeting(l);
 	else if (l->state == LINK_DRAINING) look_at_drain(l);
 }
 

@@ -22,7 +22,7 @@
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
 #include "proxy/snapshot/server_replicas.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_deletes.h"
 
 /* Most steps of a transition change no ring, and a ring is the dearest part of a pool. */
 struct shared_ring {
@@ -220,9 +220,9 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		b->has_names |= server->name != NULL;
 		if (b->spec.gutter_ms > 0 && in->notes)
 			server->notes =
-			    note_list_get(in->notes, b->spec.name, &server->spec->endpoint);
+			    pending_list_get(in->notes, b->spec.name, &server->spec->endpoint);
 		server->id = identity_of(in->identities, p, server, b->cluster);
-		server->alarms = server->notes ? note_list_alarms(server->notes)
+		server->alarms = server->notes ? pending_list_alarms(server->notes)
 					       : identity_late_count(in->identities, server->id);
 		server->lag_count = identity_lag_count(in->identities, server->id);
 		server->stats = is_in_force ? stats_server_get(p->stats, server->spec->ring_name)
@@ -413,7 +413,7 @@ static void server_pool_fini(struct server_pool *p, struct identities *identitie
 	for (uint32_t k = 0; k < p->spec->server_count; k++) {
 		stats_server_unref(p->servers[k].stats);
 		host_name_unref(p->servers[k].name);
-		note_list_unref(p->servers[k].notes);
+		pending_list_unref(p->servers[k].notes);
 		identity_release(identities, p->servers[k].id);
 		server_replicas_fini(&p->servers[k], identities);
 	}

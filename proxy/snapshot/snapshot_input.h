@@ -22,7 +22,7 @@ struct snapshot_input {
 	const struct snapshot *before;
 	struct stats *stats;
 	struct identities *identities;
-	struct note_book *notes; /* NULL: no pool has a gutter */
+	struct pending_deletes *notes; /* NULL: no pool has a gutter */
 	const struct proxy_spec *proxy;
 	struct dialect dialect;
 	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */

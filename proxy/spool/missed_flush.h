@@ -11,11 +11,12 @@
 #ifndef TWINRING_PROXY_SPOOL_MISSED_FLUSH_H
 #define TWINRING_PROXY_SPOOL_MISSED_FLUSH_H
 
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_deletes.h"
 
-enum note_result missed_flush_note(const struct server_pool *pool,
-				   const struct pool_server *server);
-/* Check the NOTE_WATCH entry of `list` whose key is `epoch`. True: the entry is done. */
-bool missed_flush_watch(const struct server_pool *pool, struct note_list *list, struct slice epoch);
+enum pending_result missed_flush_record(const struct server_pool *pool,
+					const struct pool_server *server);
+/* Check the PENDING_WATCH entry of `list` whose key is `epoch`. True: the entry is done. */
+bool missed_flush_watch(const struct server_pool *pool, struct pending_list *list,
+			struct slice epoch);
 
 #endif

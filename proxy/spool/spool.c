@@ -327,7 +327,7 @@ static void notes_fini(struct notes *n)
 }
 
 /* If nobody has the file locked, its process has died: keep what was on its way. */
-static void notes_adopt(struct spool *s, const char *path)
+static void pending_deletes_adopt(struct spool *s, const char *path)
 {
 	struct kept_delete d;
 	uint32_t count = 0;
@@ -528,7 +528,7 @@ static void spool_look(struct spool *s, const char *folder)
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		char *path = xasprintf("%s/%s", folder, e->d_name);
 		if (is_top && name_is(e->d_name, "*" DELETES)) spool_add(s, path, false);
-		else if (is_top && name_is(e->d_name, "*" PENDING)) notes_adopt(s, path);
+		else if (is_top && name_is(e->d_name, "*" PENDING)) pending_deletes_adopt(s, path);
 		else if (is_top && name_is(e->d_name, MCROUTER_NAME)) spool_look(s, path);
 		else if (name_is(e->d_name, MCROUTER_NAME)) spool_add(s, path, true);
 		free(path);

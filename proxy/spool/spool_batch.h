@@ -8,7 +8,7 @@
 #ifndef TWINRING_PROXY_SPOOL_SPOOL_BATCH_H
 #define TWINRING_PROXY_SPOOL_SPOOL_BATCH_H
 
-#include "proxy/spool/note_record.h"
+#include "proxy/spool/pending_record.h"
 #include "proxy/spool/spool_line.h"
 
 enum {
@@ -49,18 +49,18 @@ struct batch_key {
 	uint32_t key_at;   /* in batch->keys_text              */
 	uint32_t key_bytes;
 	uint32_t version; /* of its pending delete */
-	uint8_t kind;	  /* enum note_subject */
+	uint8_t kind;	  /* enum pending_kind */
 	uint8_t state;	  /* enum key_state */
 	bool is_old;	  /* kept for more than FORGET_S */
 	struct seen_item seen;
 };
 
 struct spool_batch {
-	struct spool_file *file;  /* or ... */
-	struct note_list *list;	  /* ... the batch has pending deletes of this list */
-	struct kept_delete first; /* all have its pool and server */
-	bool forwards;		  /* no pool has the server: only to the keys' present servers */
-	bool is_late;		  /* from spool_keep_late() */
+	struct spool_file *file;   /* or ... */
+	struct pending_list *list; /* ... the batch has pending deletes of this list */
+	struct kept_delete first;  /* all have its pool and server */
+	bool forwards;		   /* no pool has the server: only to the keys' present servers */
+	bool is_late;		   /* from spool_keep_late() */
 	char text[BATCH_BYTES + 1];
 	uint32_t bytes; /* of `text` that the batch stands for */
 	struct scratch keys_text;
@@ -76,7 +76,7 @@ struct spool_batch {
 	bool is_outdated;				    /* a newer topology has ended it */
 	const struct server_pool *copies[SPOOL_COPIES_MAX]; /* other pools with the same keys */
 	uint32_t copy_count;
-	bool lacks_witness; /* one of their servers has not answered */
+	bool has_silent_witness; /* one of their servers has not answered */
 };
 
 static inline struct slice batch_key_text(const struct batch_key *k)

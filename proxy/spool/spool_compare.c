@@ -106,7 +106,7 @@ static void read_next_copy(struct batch_key *k)
 	k->seen.witness = NULL;
 	while (!k->seen.witness && k->seen.next_copy < b->copy_count)
 		k->seen.witness = witness_in(k, b->copies[k->seen.next_copy++]);
-	if (k->seen.witness && (b->is_late || !b->lacks_witness))
+	if (k->seen.witness && (b->is_late || !b->has_silent_witness))
 		ask(k, k->seen.witness, &mc_ops[MC_MG], READ_FLAGS, 0, on_other_item);
 	else if (!k->seen.witness && k->seen.is_confirmed) k->seen.fn(k, SPOOL_SETTLED);
 	else if (b->is_late) k->seen.fn(k, k->seen.must_wait ? SPOOL_NO_ANSWER : SPOOL_SETTLED);
@@ -126,7 +126,7 @@ static void on_other_item(struct frame *frame, struct request *req, const struct
 	struct batch_key *k = frame->owner;
 	struct mc_item item;
 	/* The other keys of the batch need not wait for the same timeout. */
-	k->batch->lacks_witness |= a->err != ERR_NONE;
+	k->batch->has_silent_witness |= a->err != ERR_NONE;
 	const bool is_silent = is_away(a);
 	const uint64_t digest = take_item(k->batch->core, req, a, &item);
 	const bool outlives =

@@ -7,7 +7,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/spool/spool_line.h"
 
-void copy_name_put(const struct pool_spec *pool, struct slice key, struct scratch *out)
+void gutter_name_put(const struct pool_spec *pool, struct slice key, struct scratch *out)
 {
 	const size_t begin = out->n;
 	scratch_printf(out, OWN_GUTTER_PREFIX "%s:%" PRIu64 ":", pool->name, pool->ring_epoch);
@@ -47,14 +47,15 @@ static const struct op_info *put_flush(const struct pool_spec *pool, struct scra
 	return &resp_command_at(RESP_FLUSHDB)->op;
 }
 
-const struct op_info *spool_put_delete(const struct pool_spec *pool, struct note_name name,
+const struct op_info *spool_put_delete(const struct pool_spec *pool, struct pending_name name,
 				       struct scratch *out)
 {
-	if (name.kind == NOTE_FLUSH) return put_flush(pool, out);
+	if (name.kind == PENDING_FLUSH) return put_flush(pool, out);
 	const struct op_info *info = &resp_command_at(RESP_DEL)->op;
 	struct scratch copy = { 0 };
-	if (name.kind == NOTE_COPY) copy_name_put(pool, name.key, &copy);
-	const struct slice key = name.kind == NOTE_COPY ? scratch_slice(&copy) : name.key;
+	if (name.kind == PENDING_GUTTER_VALUE) gutter_name_put(pool, name.key, &copy);
+	const struct slice key =
+	    name.kind == PENDING_GUTTER_VALUE ? scratch_slice(&copy) : name.key;
 	if (pool->protocol == PROTOCOL_MEMCACHED) info = put_mc_delete(key, out);
 	else resp_put_command(out, RESP_WORDS(SLICE("DEL"), key));
 	scratch_fini(&copy);
@@ -63,11 +64,11 @@ const struct op_info *spool_put_delete(const struct pool_spec *pool, struct note
 
 /* memcached's other errors are about the key itself. A Redis that refuses DEL keeps the value,
  * whatever its reason is. */
-bool spool_is_refusal(const struct server_pool *pool, enum note_subject kind,
+bool spool_is_refusal(const struct server_pool *pool, enum pending_kind kind,
 		      const struct answer *a)
 {
 	if (a->err != ERR_NONE || a->kind != REPLY_ERROR) return false;
 	if (pool->spec->protocol == PROTOCOL_MEMCACHED)
 		return slice_begins(a->bytes, SLICE("SERVER_ERROR"));
-	return kind == NOTE_KEY || pool->codec->is_servers_fault(a->bytes);
+	return kind == PENDING_KEY || pool->codec->is_servers_fault(a->bytes);
 }

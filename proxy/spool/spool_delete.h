@@ -8,17 +8,17 @@
 #define TWINRING_PROXY_SPOOL_SPOOL_DELETE_H
 
 #include "proxy/core/request.h"
-#include "proxy/spool/note_record.h"
+#include "proxy/spool/pending_record.h"
 
 /* Append the key under which a gutter server stores `key`. It has no blank or control character,
  * and memcached also accepts it in base64. */
-void copy_name_put(const struct pool_spec *pool, struct slice key, struct scratch *out);
+void gutter_name_put(const struct pool_spec *pool, struct slice key, struct scratch *out);
 
 /* Append the delete of a key or of its gutter value, or the flush. */
-const struct op_info *spool_put_delete(const struct pool_spec *pool, struct note_name name,
+const struct op_info *spool_put_delete(const struct pool_spec *pool, struct pending_name name,
 				       struct scratch *out);
 /* True if the answer is an error that a retry may fix. */
-bool spool_is_refusal(const struct server_pool *pool, enum note_subject kind,
+bool spool_is_refusal(const struct server_pool *pool, enum pending_kind kind,
 		      const struct answer *a);
 
 #endif

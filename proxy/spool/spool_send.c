@@ -5,7 +5,7 @@
 #include "proxy/server/destination.h"
 #include "proxy/server/site_link.h"
 #include "proxy/spool/missed_flush.h"
-#include "proxy/spool/note_target.h"
+#include "proxy/spool/pending_target.h"
 #include "proxy/spool/spool_compare.h"
 #include "proxy/spool/spool_delete.h"
 
@@ -31,14 +31,14 @@ static void batch_find_server(struct spool_batch *b)
 	if (!b->pool) b->pool = other;
 }
 
-static struct note_name name_of(const struct batch_key *k)
+static struct pending_name name_of(const struct batch_key *k)
 {
-	return (struct note_name){ k->kind, batch_key_text(k) };
+	return (struct pending_name){ k->kind, batch_key_text(k) };
 }
 
-static void key_settle(const struct batch_key *k, enum note_outcome outcome)
+static void key_settle(const struct batch_key *k, enum pending_outcome outcome)
 {
-	if (k->batch->list) note_settle(k->batch->list, name_of(k), k->version, outcome);
+	if (k->batch->list) pending_delete_settle(k->batch->list, name_of(k), k->version, outcome);
 }
 
 static void on_server_answer(struct frame *frame, struct request *req, const struct answer *a);
@@ -85,27 +85,29 @@ static bool note_is_void(const struct batch_key *k)
 {
 	const struct spool_batch *b = k->batch;
 	if (!b->pool) return true;
-	if (k->kind == NOTE_WATCH) return missed_flush_watch(b->pool, b->list, batch_key_text(k));
-	return k->kind != NOTE_KEY && server_is_gone(b);
+	if (k->kind == PENDING_WATCH)
+		return missed_flush_watch(b->pool, b->list, batch_key_text(k));
+	return k->kind != PENDING_KEY && server_is_gone(b);
 }
 
 /* A note is for a key, so it follows the key also while its server is away. */
 static void note_begin(struct batch_key *k)
 {
 	const struct spool_batch *b = k->batch;
-	if (note_claim(b->list, name_of(k), CARRIER_BATCH, &k->version) != CLAIM_GRANTED) return;
-	const bool is_key = b->pool && k->kind == NOTE_KEY;
-	if (is_key) note_target_add(b->pool, b->list, batch_key_text(k));
-	const bool waits = is_key && note_target_waits(b->pool, b->list, batch_key_text(k));
+	if (pending_delete_claim(b->list, name_of(k), CARRIER_BATCH, &k->version) != CLAIM_GRANTED)
+		return;
+	const bool is_key = b->pool && k->kind == PENDING_KEY;
+	if (is_key) pending_target_add(b->pool, b->list, batch_key_text(k));
+	const bool waits = is_key && pending_target_waits(b->pool, b->list, batch_key_text(k));
 	if (note_is_void(k)) {
 		k->state = KEY_DONE;
-		key_settle(k, NOTE_DONE);
-	} else if (!waits && k->kind != NOTE_WATCH && server_is_reachable(b)) {
+		key_settle(k, PENDING_DONE);
+	} else if (!waits && k->kind != PENDING_WATCH && server_is_reachable(b)) {
 		key_send(k, TO_SERVER);
 	} else if (!waits && key_has_moved(k)) {
 		key_send(k, TO_POOL);
 	} else {
-		key_settle(k, NOTE_FAILED);
+		key_settle(k, PENDING_FAILED);
 	}
 }
 
@@ -140,7 +142,7 @@ static void key_answered(struct batch_key *k, struct request *req, enum key_stat
 {
 	struct spool_batch *b = k->batch;
 	k->state = (uint8_t)state;
-	if (state == KEY_DONE && k->kind != NOTE_COPY)
+	if (state == KEY_DONE && k->kind != PENDING_GUTTER_VALUE)
 		metric_add(&req->pool->stats->slots[b->core->index].m[POOL_replayed], 1);
 	request_drop(b->core, req);
 	b->pending--;
@@ -166,7 +168,7 @@ static void on_compared(struct batch_key *k, enum spool_verdict verdict)
 static bool key_has_moved(const struct batch_key *k)
 {
 	const struct spool_batch *b = k->batch;
-	if (!b->pool || k->kind != NOTE_KEY) return false;
+	if (!b->pool || k->kind != PENDING_KEY) return false;
 	const uint32_t i = ring_lookup(b->pool->ring, batch_key_text(k), &b->core->rng);
 	return b->pool->in_transition || (b->list && b->pool->serves_nothing) ||
 	       (i != RING_NONE && !kept_delete_is_for(&b->first, &b->pool->spec->servers[i]));
@@ -182,7 +184,10 @@ static void on_server_answer(struct frame *frame, struct request *req, const str
 	const bool goes_on = is_deleted && key_has_moved(k);
 	b->stops |= a->err != ERR_NONE;
 	if (goes_on) key_send(k, TO_POOL);
-	else key_settle(k, is_deleted ? NOTE_DONE : is_refused ? NOTE_REFUSED : NOTE_FAILED);
+	else
+		key_settle(k, is_deleted   ? PENDING_DONE
+			      : is_refused ? PENDING_REFUSED
+					   : PENDING_FAILED);
 	key_answered(k, req,
 		     is_refused		      ? KEY_REFUSED
 		     : is_deleted && !goes_on ? KEY_DONE
@@ -199,7 +204,8 @@ static bool key_pass_on(const struct batch_key *k, const struct server_spec *ser
 		return spool_keep(b->core->spool, &d);
 	}
 	if (b->pool->in_transition || !b->pool->gutter) return false;
-	note_pass_on(b->list, name_of(k), b->pool->servers[server - b->pool->spec->servers].notes);
+	pending_delete_pass_on(b->list, name_of(k),
+			       b->pool->servers[server - b->pool->spec->servers].notes);
 	return true;
 }
 
@@ -213,7 +219,7 @@ static void on_pool_answer(struct frame *frame, struct request *req, const struc
 	const bool is_others = server && !kept_delete_is_for(&b->first, server);
 	if (!is_done && is_others && (a->err != ERR_NONE || b->list))
 		is_done = key_pass_on(k, server);
-	key_settle(k, is_done ? NOTE_DONE : NOTE_FAILED);
+	key_settle(k, is_done ? PENDING_DONE : PENDING_FAILED);
 	b->stops |= a->err == ERR_SHUTDOWN || (b->forwards && !is_done);
 	key_answered(k, req, is_done ? KEY_DONE : KEY_REFUSED);
 }
@@ -233,7 +239,7 @@ static bool batch_add_remote_copies(struct spool_batch *b)
 	return true;
 }
 
-bool spool_batch_has_notes(const struct spool_batch *b)
+bool spool_batch_has_pending_deletes(const struct spool_batch *b)
 {
 	return b->list != NULL;
 }

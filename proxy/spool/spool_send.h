@@ -13,8 +13,8 @@
  * stale value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
 void spool_send(struct core *core, struct spool_batch *b, const struct server_pool *const *copies,
 		size_t copy_count);
-/* True if it came from notes_next_batch(). */
-bool spool_batch_has_notes(const struct spool_batch *b);
+/* True if it came from pending_deletes_next_batch(). */
+bool spool_batch_has_pending_deletes(const struct spool_batch *b);
 /* The name of the pool that the deletes were for. `copies` are the other pools with its keys. */
 const char *spool_pool_of(const struct spool_batch *b);
 

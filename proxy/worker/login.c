@@ -69,7 +69,7 @@ static bool needs_login(const struct pool_spec *p)
 	return p->auth_password || p->users.count > 0;
 }
 
-bool pool_asks_anew(const struct pool_spec *is, const char *was)
+bool pool_needs_new_login(const struct pool_spec *is, const char *was)
 {
 	return strcmp(is->name, was) != 0 && needs_login(is);
 }
@@ -81,7 +81,7 @@ static bool must_come_anew(const struct worker *w, const struct client_conn *c,
 			   *is = worker_entry(w, c->home);
 	/* Nobody knows which pool comes next. */
 	if (was && !is) return needs_login(was->pool->spec);
-	return was && pool_asks_anew(is->pool->spec, was->pool->spec->name);
+	return was && pool_needs_new_login(is->pool->spec, was->pool->spec->name);
 }
 
 void clients_stay_users(struct worker *w, const struct snapshot *old)

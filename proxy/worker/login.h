@@ -18,7 +18,7 @@ bool client_stay_user(struct client_conn *c, struct slice name);
  * whose listener leads to another pool now that has a password. */
 void clients_stay_users(struct worker *w, const struct snapshot *old);
 /* True if `is` has a password, and is not the pool named `was`. */
-bool pool_asks_anew(const struct pool_spec *is, const char *was);
+bool pool_needs_new_login(const struct pool_spec *is, const char *was);
 /* For a client that is not logged in, after a new snapshot or a handover: decide whether it must
  * log in. */
 void client_stay_nobody(struct client_conn *c);

@@ -11,7 +11,7 @@
 #include "common/import/load.h"
 #include "common/model/topology_message.h"
 #include "proxy/snapshot/identities.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_deletes.h"
 #include "proxy/snapshot/server_replicas.h"
 
 struct sim sim;
@@ -118,10 +118,10 @@ static void sim_on_main_mail(void *owner, const struct mail *m)
 {
 	(void)owner;
 	if (m->kind == MAIN_LABEL) labels_take(&sim.labels, m->p);
-	if (m->kind == MAIN_REPLAYED) notes_on_batch(m->p);
-	if (m->kind == MAIN_BACK) notes_hurry(sim.notes);
+	if (m->kind == MAIN_REPLAYED) pending_deletes_on_batch(m->p);
+	if (m->kind == MAIN_BACK) pending_deletes_hurry(sim.notes);
 	for (struct spool_batch *b;
-	     sim.w && (b = notes_next_batch(sim.notes, sim.snapshot->serial));)
+	     sim.w && (b = pending_deletes_next_batch(sim.notes, sim.snapshot->serial));)
 		mailbox_post(&sim.w->mail, &(struct mail){ .kind = WORKER_REPLAY, .p = b });
 	if (m->kind != MAIN_DEST) return;
 	sim.dest_mails++;
@@ -177,7 +177,7 @@ static void sim_start_worker(void)
 	sim.stats = stats_new(1);
 	sim.identities = identities_new();
 	mailbox_init(&sim.main, &sim.main_loop, sim_on_main_mail, NULL);
-	sim.notes = notes_new(&sim.main, NULL);
+	sim.notes = pending_deletes_new(&sim.main, NULL);
 	sim.shared = (struct worker_shared){
 		.threads = 1, .workers = &sim.w, .stats = sim.stats, .main = &sim.main
 	};
@@ -278,7 +278,7 @@ void sim_stop(void)
 	mailbox_fini(&sim.main);
 	labels_clear(&sim.labels);
 	identities_free(&sim.identities);
-	notes_free(&sim.notes);
+	pending_deletes_free(&sim.notes);
 	free(sim.shared.listener_clients);
 	stats_free(&sim.stats);
 	fake_free();

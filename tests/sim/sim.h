@@ -25,7 +25,8 @@ struct sim {
 	struct worker_shared shared;
 	struct stats *stats;
 	struct identities *identities;
-	struct note_book *notes; /* they are sent as main does it, but not again each second */
+	struct pending_deletes
+	    *notes; /* they are sent as main does it, but not again each second */
 	struct mailbox main;
 	struct io_loop main_loop;
 	struct snapshot *snapshot; /* newest */

@@ -3,13 +3,13 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/fan.h"
-#include "proxy/routes/gutter/copy_lifetime.h"
+#include "proxy/routes/gutter/gutter_ttl.h"
 #include "proxy/routes/gutter/gutter_route.h"
 #include "proxy/routes/gutter/gutter_way.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/pool.h"
-#include "proxy/spool/note_ahead.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/delete_ahead.h"
+#include "proxy/spool/pending_deletes.h"
 
 /* One request at one pool. */
 struct gate_visit {
@@ -77,7 +77,7 @@ static bool has_resting_keys(const struct gate_visit *v, const struct dest *d)
 }
 
 /* A failover route and the local cache have their own fallback. */
-static bool has_other_way(const struct request *req)
+static bool has_fallback(const struct request *req)
 {
 	return req->retry_mode == RETRY_MODE_ONE_TRY;
 }
@@ -86,38 +86,38 @@ static bool is_taken(const struct gate_visit *v, const struct dest *d)
 {
 	if (!v->pool || !is_for_client(v->req) || v->req->wants_late || v->req->keeps_dest)
 		return false;
-	return is_flush_for_later(v) || (!has_other_way(v->req) && has_resting_keys(v, d));
+	return is_flush_for_later(v) || (!has_fallback(v->req) && has_resting_keys(v, d));
 }
 
 /* --- pending deletes ----------------------------------------------------------------------- */
 
 /* A pending delete is not safe here: it may be sent twice, and would then remove the next holder's
  * lock. */
-static void end_copy(const struct gate_visit *v, struct slice key)
+static void end_gutter_value(const struct gate_visit *v, struct slice key)
 {
 	const struct gutter_way way = gutter_way_of(v->pool, key);
 	if (way.server != RING_NONE && !v->pool->in_transition &&
-	    gutter_is_away(&v->pool->servers[way.passed[0]]))
-		copy_lifetime_end(v->pool, way.server, v->req, key);
+	    gutter_is_unavailable(&v->pool->servers[way.skipped[0]]))
+		gutter_ttl_expire(v->pool, way.server, v->req, key);
 }
 
 /* A write that the server refuses has changed nothing, so a counter or a lock stays. But if the
  * proxy refuses a new value, the previous value must be deleted. */
-static void note_changes(const struct gate_visit *v, enum err e, struct slice error)
+static void record_changes(const struct gate_visit *v, enum err e, struct slice error)
 {
 	const bool is_refused = e == ERR_NONE || answer_says_try_again(e, error);
 	if (!v->pool || !is_for_client(v->req)) return;
 	if (e == ERR_NONE && !v->pool->codec->is_servers_fault(error)) return;
 	for (const struct gutter_key *k = v->keys.at; k < v->keys.at + v->keys.count; k++) {
-		if (k->spoils_copy) end_copy(v, k->key);
+		if (k->invalidates_value) end_gutter_value(v, k->key);
 		if (k->change == CHANGE_NONE) continue;
 		if (k->change == CHANGE_WRITE && is_refused && !(k->replaces && e != ERR_NONE))
 			continue;
-		gutter_note_failed(v->pool, v->req->view->core, k->key);
+		gutter_record_failed(v->pool, v->req->view->core, k->key);
 		const uint32_t home = ring_lookup(v->pool->ring, k->key, NULL);
 		if (e == ERR_NONE && home != RING_NONE)
-			note_on_refusal(v->pool->servers[home].notes,
-					(struct note_name){ NOTE_KEY, k->key });
+			pending_delete_on_refusal(v->pool->servers[home].notes,
+						  (struct pending_name){ PENDING_KEY, k->key });
 	}
 }
 
@@ -126,23 +126,23 @@ static void on_missed(const struct server_pool *pool, const struct pool_server *
 {
 	struct gate_visit v = visit_begin(pool, req);
 	if (v.pool && server && is_flush(&v) && (e || v.pool->codec->is_servers_fault(error)))
-		gutter_note_flush(v.pool, req->view->core, server);
-	note_changes(&v, e, error);
+		gutter_record_flush(v.pool, req->view->core, server);
+	record_changes(&v, e, error);
 	gutter_keys_fini(&v.keys);
 }
 
 /* --- the hooks ----------------------------------------------------------------------------- */
 
 /* False: a key of the request may have a stale value at `d`. */
-static bool delete_noted_keys(const struct gate_visit *v, struct dest *d)
+static bool send_pending_deletes(const struct gate_visit *v, struct dest *d)
 {
-	const bool is_away = gutter_is_away(d->server);
+	const bool is_away = gutter_is_unavailable(d->server);
 	if (pool_server_alarms(d->server) & ALARM_FLUSH && v->keys.count > 0) return false;
 	for (const struct gutter_key *k = v->keys.at; k < v->keys.at + v->keys.count; k++) {
-		const struct note_name name = { NOTE_KEY, k->key };
+		const struct pending_name name = { PENDING_KEY, k->key };
 		if (resting_place(v, d, k->key) == RING_NONE) continue;
-		if (is_away ? note_exists(d->server->notes, name)
-			    : !note_send_ahead(d, v->pool, v->req, name))
+		if (is_away ? pending_delete_exists(d->server->notes, name)
+			    : !delete_ahead_send(d, v->pool, v->req, name))
 			return false;
 	}
 	return true;
@@ -152,9 +152,9 @@ static bool keeps_away(struct dest *d, const struct request *req)
 {
 	struct gate_visit v = visit_begin(d->pool, req);
 	const bool goes_elsewhere =
-	    gutter_is_away(d->server) &&
-	    (is_taken(&v, d) || (has_other_way(req) && has_resting_keys(&v, d)));
-	const bool is_kept_away = goes_elsewhere || (v.pool && !delete_noted_keys(&v, d));
+	    gutter_is_unavailable(d->server) &&
+	    (is_taken(&v, d) || (has_fallback(req) && has_resting_keys(&v, d)));
+	const bool is_kept_away = goes_elsewhere || (v.pool && !send_pending_deletes(&v, d));
 	gutter_keys_fini(&v.keys);
 	return is_kept_away;
 }
@@ -163,23 +163,23 @@ static bool ends_early(const struct dest *d, const struct request *req)
 {
 	if (req->skips_gutter) return fan_is_child(req); /* the request is for gutter values */
 	struct gate_visit v = visit_begin(d->pool, req);
-	const bool ends = is_taken(&v, d) || (has_other_way(req) && has_resting_keys(&v, d));
+	const bool ends = is_taken(&v, d) || (has_fallback(req) && has_resting_keys(&v, d));
 	gutter_keys_fini(&v.keys);
 	return ends;
 }
 
 /* Other errors are the fault of the request or the proxy, or are replies from the server. */
-static bool is_lack_of_answer(const struct dest *d, enum err e)
+static bool is_no_answer(const struct dest *d, enum err e)
 {
 	return e == ERR_TIMEOUT || e == ERR_CLOSED || e == ERR_LATE ||
-	       (gutter_is_away(d->server) && !err_is_final(e) && e != ERR_SHUTDOWN);
+	       (gutter_is_unavailable(d->server) && !err_is_final(e) && e != ERR_SHUTDOWN);
 }
 
 static void take(struct gate_visit *v, const struct dest *d, struct request *req, enum err e)
 {
 	struct core *core = d->core;
 	if (is_flush(v)) {
-		gutter_note_flush(v->pool, core, d->server);
+		gutter_record_flush(v->pool, core, d->server);
 		request_say_later(core, req, REPLY_HIT,
 				  v->pool->spec->protocol == PROTOCOL_REDIS ? SLICE("+OK\r\n")
 									    : SLICE("OK\r\n"));
@@ -187,7 +187,7 @@ static void take(struct gate_visit *v, const struct dest *d, struct request *req
 	}
 	for (uint32_t i = 0; i < v->keys.count; i++)
 		if (v->keys.at[i].change != CHANGE_NONE)
-			gutter_note_key(v->pool, core, v->keys.at[i].key);
+			gutter_record_key(v->pool, core, v->keys.at[i].key);
 	req->key = v->keys.at[0].key;
 	gutter_route_take(v->pool, resting_place(v, d, req->key), req, e);
 }
@@ -195,7 +195,7 @@ static void take(struct gate_visit *v, const struct dest *d, struct request *req
 static bool on_failure(struct dest *d, struct request *req, enum err e)
 {
 	struct gate_visit v = visit_begin(d->pool, req);
-	const bool goes_on = is_lack_of_answer(d, e) && is_taken(&v, d);
+	const bool goes_on = is_no_answer(d, e) && is_taken(&v, d);
 	if (goes_on) take(&v, d, req, e);
 	else on_missed(d->pool, d->server, req, e, SLICE(""));
 	gutter_keys_fini(&v.keys);

@@ -10,7 +10,7 @@
  * delete, it reaches the server only behind that delete.
  *
  * Threads:   the worker's own.
- * Ownership: nothing is kept here; spool/notes.h has the pending deletes.
+ * Ownership: nothing is kept here; spool/pending_deletes.h has the pending deletes.
  * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_GUTTER_GUTTER_GATE_H

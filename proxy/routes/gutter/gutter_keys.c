@@ -16,7 +16,7 @@ static void add(struct gutter_keys *keys, struct gutter_key key)
 
 /* --- memcached ----------------------------------------------------------------------------- */
 
-uint64_t gutter_mc_lifetime_ms(struct slice exptime)
+uint64_t gutter_mc_ttl_ms(struct slice exptime)
 {
 	int32_t asked = 0;
 	bool is_plain = true;
@@ -26,10 +26,10 @@ uint64_t gutter_mc_lifetime_ms(struct slice exptime)
 }
 
 /* A TTL in the past deletes the key. */
-static void set_lifetime(struct gutter_key *k, struct slice exptime)
+static void set_ttl(struct gutter_key *k, struct slice exptime)
 {
-	k->lifetime_ms = gutter_mc_lifetime_ms(exptime);
-	if (k->lifetime_ms == 0) k->change = CHANGE_DELETE;
+	k->ttl_ms = gutter_mc_ttl_ms(exptime);
+	if (k->ttl_ms == 0) k->change = CHANGE_DELETE;
 }
 
 static void read_meta(struct gutter_keys *keys, const struct op_info *info, struct slice rest,
@@ -42,7 +42,7 @@ static void read_meta(struct gutter_keys *keys, const struct op_info *info, stru
 		if (flag.p[0] == 'C' || (flag.p[0] == 'M' && !slice_eq(flag, SLICE("MS"))))
 			k.replaces = false;
 		if (flag.p[0] == 'T' && (info->id == MC_MG || info->id == MC_MA))
-			set_lifetime(&k, (struct slice){ flag.p + 1, flag.n - 1 });
+			set_ttl(&k, (struct slice){ flag.p + 1, flag.n - 1 });
 	}
 	add(keys, k);
 }
@@ -62,11 +62,11 @@ static void read_mc(struct gutter_keys *keys, const struct op_info *info, struct
 	if (mc_shape_is_meta(info->shape)) {
 		read_meta(keys, info, rest, k);
 	} else if (mc_shape_is_values(info->shape)) {
-		if (mc_has_exptime(info)) set_lifetime(&k, mc_next_word(&rest));
+		if (mc_has_exptime(info)) set_ttl(&k, mc_next_word(&rest));
 		while ((k.key = mc_next_word(&rest)).n > 0) add(keys, k);
 	} else {
 		k.key = mc_next_word(&rest);
-		if (info->id == MC_TOUCH) set_lifetime(&k, mc_next_word(&rest));
+		if (info->id == MC_TOUCH) set_ttl(&k, mc_next_word(&rest));
 		add(keys, k);
 	}
 }
@@ -76,7 +76,7 @@ static void read_mc(struct gutter_keys *keys, const struct op_info *info, struct
 enum time_form { IN_SECONDS, IN_MS, AT_SECOND, AT_MS };
 
 /* Also 0 if the argument is not a number: the server then returns the error. */
-static uint64_t lifetime_of(struct slice number, enum time_form form)
+static uint64_t ttl_of(struct slice number, enum time_form form)
 {
 	uint64_t n = 0;
 	if (!resp_count(number, INT64_MAX, &n)) return 0;
@@ -85,24 +85,24 @@ static uint64_t lifetime_of(struct slice number, enum time_form form)
 	return n > now_ms ? n - now_ms : 0;
 }
 
-static uint64_t getex_lifetime_ms(const struct command *cmd)
+static uint64_t getex_ttl_ms(const struct command *cmd)
 {
 	static const char *const options[] = { "ex", "px", "exat", "pxat" };
 	if (cmd->argc == 2 || (cmd->argc == 3 && resp_is(cmd->argv[2], "persist"))) return FOR_EVER;
 	for (enum time_form form = IN_SECONDS; cmd->argc == 4 && form <= AT_MS; form++)
-		if (resp_is(cmd->argv[2], options[form])) return lifetime_of(cmd->argv[3], form);
+		if (resp_is(cmd->argv[2], options[form])) return ttl_of(cmd->argv[3], form);
 	return 0;
 }
 
-uint64_t gutter_redis_lifetime_ms(const struct command *cmd)
+uint64_t gutter_redis_ttl_ms(const struct command *cmd)
 {
 	switch (cmd->info->id) {
-	case RESP_EXPIRE: return lifetime_of(cmd->argv[2], IN_SECONDS);
-	case RESP_PEXPIRE: return lifetime_of(cmd->argv[2], IN_MS);
-	case RESP_EXPIREAT: return lifetime_of(cmd->argv[2], AT_SECOND);
-	case RESP_PEXPIREAT: return lifetime_of(cmd->argv[2], AT_MS);
+	case RESP_EXPIRE: return ttl_of(cmd->argv[2], IN_SECONDS);
+	case RESP_PEXPIRE: return ttl_of(cmd->argv[2], IN_MS);
+	case RESP_EXPIREAT: return ttl_of(cmd->argv[2], AT_SECOND);
+	case RESP_PEXPIREAT: return ttl_of(cmd->argv[2], AT_MS);
 	case RESP_PERSIST: return FOR_EVER;
-	case RESP_GETEX: return getex_lifetime_ms(cmd);
+	case RESP_GETEX: return getex_ttl_ms(cmd);
 	default: return 0;
 	}
 }
@@ -117,7 +117,7 @@ static bool replaces(const struct command *cmd)
 /* False: the gutter does not support the command. */
 static bool read_change(const struct command *cmd, struct gutter_key *k)
 {
-	k->lifetime_ms = gutter_redis_lifetime_ms(cmd);
+	k->ttl_ms = gutter_redis_ttl_ms(cmd);
 	switch (cmd->info->id) {
 	case RESP_MULTI:
 	case RESP_EXEC:
@@ -136,7 +136,7 @@ static bool read_change(const struct command *cmd, struct gutter_key *k)
 	case RESP_GETDEL:
 	case RESP_DEL:
 	case RESP_UNLINK:
-		if (k->lifetime_ms == 0) k->change = CHANGE_DELETE;
+		if (k->ttl_ms == 0) k->change = CHANGE_DELETE;
 		return true;
 	case RESP_DELEX: /* with a condition it may leave the gutter value, as a write does */
 		k->change = cmd->argc == 2 ? CHANGE_DELETE : CHANGE_WRITE;
@@ -159,7 +159,7 @@ static void read_redis(struct gutter_keys *keys, const struct request *req, stru
 		const bool is_known = cmd.info->route != OP_REFUSED;
 		const bool is_taken = is_known && read_change(&cmd, &k);
 		keys->is_taken &= is_taken;
-		k.spoils_copy = !is_taken && cmd.info->access == OP_WRITE;
+		k.invalidates_value = !is_taken && cmd.info->access == OP_WRITE;
 		for (uint32_t i = 0; is_known && i < cmd.key_count; i++) {
 			k.key = command_key(&cmd, i);
 			add(keys, k);

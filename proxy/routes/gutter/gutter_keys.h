@@ -19,8 +19,8 @@ struct gutter_key {
 	enum key_change change;
 	bool replaces; /* a write that does not depend on what the key holds */
 	/* A write that the gutter does not support, such as the release of a lock. */
-	bool spoils_copy;
-	uint64_t lifetime_ms; /* for a command that only sets a TTL; else 0 */
+	bool invalidates_value;
+	uint64_t ttl_ms; /* for a command that only sets a TTL; else 0 */
 };
 
 struct gutter_keys {
@@ -36,9 +36,9 @@ void gutter_keys_read(struct gutter_keys *keys, const struct request *req,
 void gutter_keys_fini(struct gutter_keys *keys);
 
 /* Convert a memcached exptime to a TTL. 0: it has already expired. */
-uint64_t gutter_mc_lifetime_ms(struct slice exptime);
+uint64_t gutter_mc_ttl_ms(struct slice exptime);
 /* The TTL of a Redis command that only sets a TTL. 0: it has expired, or this is another
  * command. */
-uint64_t gutter_redis_lifetime_ms(const struct command *cmd);
+uint64_t gutter_redis_ttl_ms(const struct command *cmd);
 
 #endif

@@ -6,11 +6,11 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/retry/replica_readers.h"
 #include "proxy/routes/fan.h"
-#include "proxy/routes/gutter/copy_lifetime.h"
-#include "proxy/routes/gutter/copy_mc.h"
-#include "proxy/routes/gutter/copy_redis.h"
+#include "proxy/routes/gutter/gutter_ttl.h"
+#include "proxy/routes/gutter/gutter_mc.h"
+#include "proxy/routes/gutter/gutter_redis.h"
 #include "proxy/routes/gutter/gutter_way.h"
-#include "proxy/spool/note_ahead.h"
+#include "proxy/spool/delete_ahead.h"
 
 struct gutter_route {
 	struct route base;
@@ -21,7 +21,7 @@ struct gutter_route {
 struct gutter_try {
 	const struct server_pool *pool;
 	uint32_t server;
-	bool is_for_copies; /* false: the request went to the keys' own server */
+	bool is_for_gutter; /* false: the request went to the keys' own server */
 	enum err err;	    /* the server's error, after which the request failed over */
 	bool was_down;
 	struct gutter_keys keys; /* they point into the fan */
@@ -57,7 +57,7 @@ static void fail(struct fan *f, enum err e)
 	const struct gutter_try *t = fan_state(f);
 	for (uint32_t i = 0; i < t->keys.count; i++)
 		if (t->keys.at[i].change != CHANGE_NONE)
-			gutter_note_failed(t->pool, f->core, t->keys.at[i].key);
+			gutter_record_failed(t->pool, f->core, t->keys.at[i].key);
 	fan_answer(f, &(struct answer){ .kind = REPLY_ERROR,
 					.err = e,
 					.was_down = t->was_down,
@@ -75,13 +75,13 @@ static void go_on(struct fan *f, const struct answer *a)
 }
 
 /* A second closed connection makes its server unavailable, so the retries are bounded. */
-static bool may_go_on(struct fan *f, enum err e)
+static bool may_fail_over(struct fan *f, enum err e)
 {
 	const struct gutter_try *t = fan_state(f);
 	const uint64_t waited_us = core_now(f->core) - f->parent->start_us;
 	if (e == ERR_SHUTDOWN) return false;
-	if (!t->is_for_copies) return true;
-	return (e == ERR_CLOSED || gutter_is_away(&t->pool->servers[t->server])) &&
+	if (!t->is_for_gutter) return true;
+	return (e == ERR_CLOSED || gutter_is_unavailable(&t->pool->servers[t->server])) &&
 	       waited_us < 2 * t->pool->policy.silence_us;
 }
 
@@ -104,7 +104,7 @@ static void pass_answer(struct fan *f, const struct answer *a)
 	struct answer whole = *a;
 	struct scratch text = { 0 };
 	struct buf *joined = answer_join(f->core, &whole);
-	copy_redis_put_transaction_reply(f->head, whole.bytes, &text);
+	gutter_redis_put_transaction_reply(f->head, whole.bytes, &text);
 	answer_with(f, a, &text);
 	scratch_fini(&text);
 	buf_unref(joined);
@@ -122,7 +122,7 @@ static void tell_tracking_client(struct fan *f)
 		reader->on_fallback(f->core, f->parent->lane, t->pool, f->head);
 }
 
-static void answer_from_copies(struct fan *f, const struct answer *a)
+static void answer_from_gutter(struct fan *f, const struct answer *a)
 {
 	const struct gutter_try *t = fan_state(f);
 	const struct pool_spec *spec = t->pool->spec;
@@ -136,11 +136,12 @@ static void answer_from_copies(struct fan *f, const struct answer *a)
 	const bool is_refused = is_error && t->pool->codec->is_servers_fault(a->bytes);
 	for (const struct gutter_key *k = t->keys.at; k < t->keys.at + t->keys.count; k++) {
 		if (is_refused && k->change != CHANGE_NONE)
-			gutter_note_failed(t->pool, f->core, k->key);
-		else if (k->change == CHANGE_WRITE) gutter_note_written(t->pool, k->key, t->server);
+			gutter_record_failed(t->pool, f->core, k->key);
+		else if (k->change == CHANGE_WRITE)
+			gutter_record_written(t->pool, k->key, t->server);
 	}
 	if (spec->protocol == PROTOCOL_REDIS) tell_tracking_client(f);
-	else if (copy_mc_put_reply(spec, f->info, &t->keys, a->bytes, &text))
+	else if (gutter_mc_put_reply(spec, f->info, &t->keys, a->bytes, &text))
 		answer_with(f, a, &text);
 	if (f->parent) fan_answer(f, a);
 	scratch_fini(&text);
@@ -151,8 +152,8 @@ static void on_answer(struct fan *f, const struct answer *a)
 	const struct gutter_try *t = fan_state(f);
 	if (t->err != ERR_NONE && a->err != ERR_NONE) fail(f, t->err);
 	else if (t->err != ERR_NONE) pass_answer(f, a);
-	else if (a->err == ERR_NONE) answer_from_copies(f, a);
-	else if (may_go_on(f, a->err)) go_on(f, a);
+	else if (a->err == ERR_NONE) answer_from_gutter(f, a);
+	else if (may_fail_over(f, a->err)) go_on(f, a);
 	else fail(f, a->err);
 }
 
@@ -177,16 +178,17 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
 
 /* False: one of the keys has another gutter server, or a stale gutter value that cannot be
  * deleted. */
-static bool prepare_copies(struct fan *f, struct dest *d)
+static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
-	const bool has_notes = pool_server_alarms(d->server) & ALARM_NOTES;
+	const bool has_pending = pool_server_alarms(d->server) & ALARM_NOTES;
 	for (const struct gutter_key *k = t->keys.at; k < t->keys.at + t->keys.count; k++) {
 		const struct gutter_way way = gutter_way_of(t->pool, k->key);
 		if (way.server != t->server) return false;
-		if (k->change != CHANGE_NONE) gutter_note_passed(t->pool, f->core, k, &way);
-		if (has_notes && !note_send_ahead(d, t->pool, f->parent,
-						  (struct note_name){ NOTE_COPY, k->key }))
+		if (k->change != CHANGE_NONE) gutter_record_skipped(t->pool, f->core, k, &way);
+		if (has_pending &&
+		    !delete_ahead_send(d, t->pool, f->parent,
+				       (struct pending_name){ PENDING_GUTTER_VALUE, k->key }))
 			return false;
 	}
 	return true;
@@ -194,7 +196,7 @@ static bool prepare_copies(struct fan *f, struct dest *d)
 
 /* Write a marker key, so that the script which deletes all gutter values can skip servers that have
  * none. The marker is written after the gutter value, so it lives at least as long. */
-static void tell_of_copies(struct fan *f, struct dest *d)
+static void write_gutter_marker(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
 	const struct pool_spec *spec = t->pool->spec;
@@ -223,22 +225,23 @@ static void leaf_send(const struct route *r, struct request *req)
 	struct dest *d = req->view->dests[pool->dest_base + r->leaf];
 	struct fan *f = try_new(pool, r->leaf, req);
 	struct gutter_try *t = fan_state(f);
-	t->is_for_copies = true;
-	if (!t->keys.is_taken || !prepare_copies(f, d)) {
+	t->is_for_gutter = true;
+	if (!t->keys.is_taken || !prepare_gutter_keys(f, d)) {
 		fail_later(f, ERR_TKO);
 		return;
 	}
 	struct scratch head = { 0 };
 	const struct op_info *info = f->info;
-	if (pool->spec->protocol == PROTOCOL_REDIS) copy_redis_put_request(pool->spec, req, &head);
-	else info = copy_mc_put_request(pool->spec, info, f->head, &t->keys, &head);
+	if (pool->spec->protocol == PROTOCOL_REDIS)
+		gutter_redis_put_request(pool->spec, req, &head);
+	else info = gutter_mc_put_request(pool->spec, info, f->head, &t->keys, &head);
 	struct request *copy =
 	    fan_request(f, FAN_AWAITED, info, scratch_slice(&head), f->body, f->in);
 	copy->skips_gutter = true;
 	dest_send(d, copy);
 	for (uint32_t i = 0; i < t->keys.count; i++)
-		copy_lifetime_limit(pool, r->leaf, req, &t->keys.at[i]);
-	if (pool->spec->broadcast_scripts) tell_of_copies(f, d);
+		gutter_ttl_limit(pool, r->leaf, req, &t->keys.at[i]);
+	if (pool->spec->broadcast_scripts) write_gutter_marker(f, d);
 	scratch_fini(&head);
 }
 

@@ -5,7 +5,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_missed.h"
 
 enum {
 	REST_US = 1000000, /* a worker announces a write in flight within two ticks */
@@ -127,7 +127,7 @@ static void batch_free(struct heal_batch *b)
 	io_timer_stop(&b->pause_timer);
 	KEYS_FOREACH(k, b)
 	{
-		RACKS_FOREACH (rack, b->healer->all) scratch_fini(&k->copies[rack].notes);
+		RACKS_FOREACH (rack, b->healer->all) scratch_fini(&k->copies[rack].hints);
 		scratch_fini(&k->name);
 		scratch_fini(&k->dump);
 		free(k->copies);
@@ -146,10 +146,10 @@ void batches_free(struct healer *h)
  * value, or the source is being filled too. */
 static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
-	struct key_lacks lacks = { 0 };
-	lacks_of_key(b->healer, scratch_slice(&k->name), &lacks);
-	const uint32_t unsure = lacks.lacking | lacks.doubted | lacks.restarted |
-				(lacks.filling & rack_bit(b->order.source));
+	struct key_missed missed = { 0 };
+	missed_of_key(b->healer, scratch_slice(&k->name), &missed);
+	const uint32_t unsure = missed.lacking | missed.doubted | missed.restarted |
+				(missed.filling & rack_bit(b->order.source));
 	return (unsure & ~rack_bit(b->order.target)) != 0;
 }
 
@@ -202,7 +202,7 @@ static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_c
 			end_copy(k);
 		if (!is_first) return;
 	}
-	struct scratch notes = c->notes;
+	struct scratch hints = c->hints;
 	*c = *store;
 	heal_keep_text(c->state, sizeof(c->state), state);
 	if (step == STEP_LOOK && extra.n > 0) {
@@ -212,9 +212,9 @@ static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_c
 		    (struct slice){ extra.p, order != NULL ? (size_t)(order - extra.p) : extra.n });
 	}
 	c->is_rough = step == STEP_LOOK && slice_begins(extra, SLICE("~"));
-	scratch_clear(&notes);
-	scratch_puts(&notes, answer);
-	c->notes = notes;
+	scratch_clear(&hints);
+	scratch_puts(&hints, answer);
+	c->hints = hints;
 	k->seen |= rack_bit(rack);
 	if (!is_same) k->changed |= rack_bit(rack);
 }
@@ -228,7 +228,7 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 }
 
 /* False: the server has restarted since its last poll, and has no mark yet. */
-static bool take_store(struct heal_server *s, struct slice *reply, struct looked_copy *out)
+static bool take_server(struct heal_server *s, struct slice *reply, struct looked_copy *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
 		board_alarm(s->healer->core->heal.board);
@@ -237,7 +237,7 @@ static bool take_store(struct heal_server *s, struct slice *reply, struct looked
 	const struct slice mark = heal_next_text(reply);
 	*out = (struct looked_copy){ .server = s };
 	out->is_filling = heal_mark_is_of_empty(mark) || heal_server_is_filling(s);
-	out->has_restarted = mark.n > 0 || s->wish != WISH_NONE;
+	out->has_restarted = mark.n > 0 || s->wanted_mark != WANT_NONE;
 	out->evicts = (uint8_t)heal_next_number(reply);
 	out->flagged = (uint32_t)heal_next_number(reply);
 	out->awaited = (uint32_t)heal_next_number(reply);
@@ -249,7 +249,7 @@ static void take_look(const struct batch_call *call, struct heal_server *s, stru
 {
 	const struct heal_batch *b = call->batch;
 	struct looked_copy store;
-	const bool is_good = reply.n > 0 && take_store(s, &reply, &store) && reply.n > 0;
+	const bool is_good = reply.n > 0 && take_server(s, &reply, &store) && reply.n > 0;
 	for (uint32_t i = 0; i < call->count && (reply.n > 0 || !is_good); i++) {
 		struct looked_key *k = &b->keys[call->keys[i]];
 		struct slice answer = heal_next_elements(&reply);
@@ -362,12 +362,12 @@ static void put_key(const struct heal_batch *b, const struct looked_key *k, uint
 {
 	const struct looked_copy *c = &k->copies[rack];
 	if (b->step == STEP_DONE) {
-		struct slice notes = scratch_slice(&c->notes), note;
-		for (uint32_t named; key_next_note(b->healer, &notes, &named, &note);)
+		struct slice hints = scratch_slice(&c->hints), hint;
+		for (uint32_t named; key_next_hint(b->healer, &hints, &named, &hint);)
 			if (named == b->order.target)
 				heal_arg_clear(args, b->healer,
 					       k->settled & rack_bit(rack) ? "note" : "report",
-					       named, scratch_slice(&k->name), note);
+					       named, scratch_slice(&k->name), hint);
 		return;
 	}
 	heal_arg(args, scratch_slice(&k->name));

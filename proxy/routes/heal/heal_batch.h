@@ -3,7 +3,7 @@
  * Each key goes through steps, and heal_plan.h chooses the next one after each check:
  *   - A check (a "look") reads the key's state and hints in all racks, and is repeated a second
  *     later. If nothing has changed, the key is idle: each write has reached all racks, has left a
- *     hint, or is announced as still in flight (heal_open.h).
+ *     hint, or is announced as still in flight (heal_in_flight.h).
  *   - A copy reads the source, and writes the target if both are unchanged.
  *   - Another check must follow, because a delete leaves no trace in a target without the key.
  *   - At the end the batch deletes the hints, or turns them into reports.

@@ -25,15 +25,15 @@ struct heal_facts {
 	uint64_t run_us;	  /* requests older than this may have reached an earlier process */
 	uint64_t back_us;	  /* when the first poll after its last outage was answered */
 	bool is_away, refuses_polls;
-	bool is_filling;		   /* it has the mark for filling, or will get it */
-	uint32_t noted, reported, flagged; /* the racks that its hints, reports and flags name */
-	uint64_t of_all_keys;		   /* heal_bits() that hold for keys beyond the list */
-	struct heal_list *list;		   /* one reference; or NULL */
+	bool is_filling;		    /* it has the mark for filling, or will get it */
+	uint32_t hinted, reported, flagged; /* the racks that its hints, reports and flags name */
+	uint64_t of_all_keys;		    /* heal_bits() that hold for keys beyond the list */
+	struct heal_list *list;		    /* one reference; or NULL */
 };
 
 /* The mark that the next poll will set. The higher value wins. The names are those of
  * heal_poll.lua. */
-enum heal_wish { WISH_NONE, WISH_EMPTY, WISH_COMPARE, WISH_FILL, WISH_RANGE };
+enum heal_wanted_mark { WANT_NONE, WANT_EMPTY, WANT_COMPARE, WANT_FILL, WANT_RANGE };
 
 struct heal_entry {
 	struct heal_entry *next;

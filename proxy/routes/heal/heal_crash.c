@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_journal.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 
 struct crash_reading {
 	struct healer *healer;
@@ -24,9 +24,9 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	unsigned kinds = NOTE_DOUBT;
 	if (e->proof != PROOF_NONE && !h->has_older_peer)
 		kinds = e->proof == PROOF_CREATED ? NOTE_CREATED : NOTE_MISSED;
-	notes_add(
+	hints_add(
 	    h, key,
-	    (struct heal_note){ holders, e->asked & ~holders, kinds, PLACE_NOTE, e->start_us });
+	    (struct heal_hint){ holders, e->asked & ~holders, kinds, PLACE_HINT, e->start_us });
 }
 
 static void adopt(struct healer *h)

@@ -1,6 +1,6 @@
 /* heal_journal.h - the keys of the writes in flight, in a file that outlives a crash of the proxy.
  *
- * A write also stays in it until all its hints are stored: heal_notes.c.
+ * A write also stays in it until all its hints are stored: heal_hints.c.
  *
  * The file is mapped, so a write costs no system call. Its worker locks it. A proxy that finds an
  * unlocked journal of the same racks creates hints from its entries. A journal from before the

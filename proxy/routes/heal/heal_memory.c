@@ -12,7 +12,7 @@
 enum { FILE_BYTES_MAX = 16 << 20 };
 
 /* The file is an array of these records. Its name includes the format version. */
-struct store_record {
+struct server_record {
 	uint64_t server;
 	char run_id[HEAL_TEXT_MAX];
 	uint64_t unused[HEAL_RACKS_MAX - 2];
@@ -28,7 +28,7 @@ static uint64_t number_of(const struct heal_server *s)
 /* A node that restarts with other tokens has sent its earlier writes to other servers. */
 static void take_records(struct heal_server *s, struct slice file)
 {
-	struct store_record r;
+	struct server_record r;
 	bool has_same_range = false;
 	for (size_t at = 0; at < file.n; at += sizeof(r)) {
 		memcpy(&r, file.p + at, sizeof(r));
@@ -37,12 +37,12 @@ static void take_records(struct heal_server *s, struct slice file)
 		has_same_range |=
 		    r.range == 0 || (r.rack == s->rack && !heal_range_has_grown(r.range, s->range));
 	}
-	if (!has_same_range && s->healer->own_store != NULL) polls_wish(s, WISH_RANGE);
+	if (!has_same_range && s->healer->own_store != NULL) polls_want_mark(s, WANT_RANGE);
 }
 
 void memory_load(struct healer *h, const char *folder, uint64_t racks)
 {
-	const size_t size = sizeof(struct store_record);
+	const size_t size = sizeof(struct server_record);
 	struct scratch file = { 0 };
 	free(h->memory_path);
 	h->memory_path = xasprintf("%s/stores-1-%016" PRIx64, folder, racks);
@@ -72,9 +72,9 @@ void memory_save(struct healer *h)
 	if (!h->has_news || h->memory_path == NULL) return;
 	h->has_news = false;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		struct store_record r = { .server = number_of(s),
-					  .rack = s->rack,
-					  .range = s->wish == WISH_RANGE ? 1 : s->range };
+		struct server_record r = { .server = number_of(s),
+					   .rack = s->rack,
+					   .range = s->wanted_mark == WANT_RANGE ? 1 : s->range };
 		memcpy(r.run_id, s->facts.run_id, sizeof(r.run_id));
 		scratch_put(&body, &r, sizeof(r));
 	}

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 
 enum {
 	DIGEST_CHARS = 16,
@@ -33,12 +33,12 @@ struct key_view {
 
 /* --- what the check has found ---------------------------------------------------------------- */
 
-bool key_next_note(const struct healer *h, struct slice *notes, uint32_t *rack_out,
-		   struct slice *note_out)
+bool key_next_hint(const struct healer *h, struct slice *hints, uint32_t *rack_out,
+		   struct slice *hint_out)
 {
-	*rack_out = (uint32_t)heal_next_number(notes);
-	*note_out = heal_next_text(notes);
-	return note_out->p != NULL && *rack_out < h->rack_count;
+	*rack_out = (uint32_t)heal_next_number(hints);
+	*hint_out = heal_next_text(hints);
+	return hint_out->p != NULL && *rack_out < h->rack_count;
 }
 
 static bool exists(const struct looked_copy *c)
@@ -86,12 +86,12 @@ static bool may_be_evicted(const struct looked_copy *a, const struct looked_copy
 	       (evicts == 2 || (evicts == 1 && (deadline_ms(a) != 0 || deadline_ms(b) != 0)));
 }
 
-static void add_notes(struct key_view *v, uint32_t holder)
+static void add_hints(struct key_view *v, uint32_t holder)
 {
 	const struct looked_copy *c = &v->key->copies[holder];
-	struct slice notes = scratch_slice(&c->notes), note;
-	for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);) {
-		const unsigned kinds = heal_note_kinds(note, slice_of(c->server->facts.run_id));
+	struct slice hints = scratch_slice(&c->hints), hint;
+	for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);) {
+		const unsigned kinds = heal_note_kinds(hint, slice_of(c->server->facts.run_id));
 		heal_evidence_add(&v->e, holder, named, kinds);
 		v->has_replaced |= holder == v->e.target && kinds & NOTE_REPLACED;
 		if (named != v->e.target) continue;
@@ -135,7 +135,7 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 		v->e.barred |= k->copies[rack].flagged;
 	}
 	RACKS_FOREACH (rack, v->e.seen) add_copy(v, rack);
-	RACKS_FOREACH (rack, k->seen) add_notes(v, rack);
+	RACKS_FOREACH (rack, k->seen) add_hints(v, rack);
 	/* The target may have evicted hints that would rule out a source. */
 	if (k->copies[target].evicts == 2 && !(v->e.filling & v->target) &&
 	    exists(&k->copies[target]))
@@ -159,8 +159,8 @@ static void warn_of(const struct key_view *v)
 
 static void report(const struct key_view *v, uint32_t named, unsigned kinds)
 {
-	notes_add(v->healer, name_of(v->key),
-		  (struct heal_note){ v->target, named, kinds, PLACE_REPORT, 0 });
+	hints_add(v->healer, name_of(v->key),
+		  (struct heal_hint){ v->target, named, kinds, PLACE_REPORT, 0 });
 	if (named != 0) warn_of(v);
 }
 
@@ -196,19 +196,19 @@ static bool has_taken(const struct key_view *v)
 }
 
 /* The target inherits the source's hints, because it may become the only server that has them. */
-static void inherit_notes(const struct key_view *v, uint32_t source)
+static void inherit_hints(const struct key_view *v, uint32_t source)
 {
 	const struct looked_copy *c = &v->key->copies[source];
-	struct slice notes = scratch_slice(&c->notes), note;
-	for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);) {
-		const unsigned kinds = heal_note_kinds(note, slice_of(c->server->facts.run_id));
+	struct slice hints = scratch_slice(&c->hints), hint;
+	for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);) {
+		const unsigned kinds = heal_note_kinds(hint, slice_of(c->server->facts.run_id));
 		const uint32_t racks = rack_bit(named) & ~v->target & ~rack_bit(source);
-		notes_add(v->healer, name_of(v->key),
-			  (struct heal_note){ v->target, racks, kinds, PLACE_NOTE, 0 });
+		hints_add(v->healer, name_of(v->key),
+			  (struct heal_hint){ v->target, racks, kinds, PLACE_HINT, 0 });
 	}
 }
 
-/* --- JOB_NOTES and JOB_REPORTS --------------------------------------------------------------- */
+/* --- JOB_HINTS and JOB_REPORTS --------------------------------------------------------------- */
 
 /* A hint is resolved when the target has the same value as the hint's holder. A hint by which a
  * rack marks itself as unverified is resolved when all racks are equal. */
@@ -224,12 +224,12 @@ static uint32_t settled_by_comparison(const struct key_view *v)
 }
 
 /* The racks that hold a hint for `rack`. */
-static uint32_t doubters_of(const struct key_view *v, uint32_t rack)
+static uint32_t hint_holders_for(const struct key_view *v, uint32_t rack)
 {
 	uint32_t holders = 0;
 	RACKS_FOREACH (holder, v->e.seen) {
-		struct slice notes = scratch_slice(&v->key->copies[holder].notes), note;
-		for (uint32_t named; key_next_note(v->healer, &notes, &named, &note);)
+		struct slice hints = scratch_slice(&v->key->copies[holder].hints), hint;
+		for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);)
 			if (named == rack) holders |= rack_bit(holder);
 	}
 	return holders;
@@ -237,21 +237,21 @@ static uint32_t doubters_of(const struct key_view *v, uint32_t rack)
 
 /* If racks that no hint names differ, one of them has missed something. They must not become
  * sources later, when only one of them answers. */
-static void doubt_divided_sources(const struct key_view *v, uint32_t behind)
+static void mark_divided_sources(const struct key_view *v, uint32_t behind)
 {
 	const struct heal_evidence *e = &v->e;
 	const uint32_t sources = e->seen & ~v->target & ~behind & ~e->filling & ~e->restarted &
 				 ~e->doubted & ~e->evicting;
 	RACKS_FOREACH (rack, e->witnesses != 0 ? sources : 0) {
 		if (e->digests[rack] == e->digests[__builtin_ctz(sources)]) continue;
-		notes_add(v->healer, name_of(v->key),
-			  (struct heal_note){ sources, e->lacking & v->target, NOTE_OLD,
+		hints_add(v->healer, name_of(v->key),
+			  (struct heal_hint){ sources, e->lacking & v->target, NOTE_OLD,
 					      PLACE_REPORT, 0 });
 		return;
 	}
 }
 
-static void plan_mend(const struct key_view *v, enum heal_job job)
+static void plan_repair(const struct key_view *v, enum heal_job job)
 {
 	struct looked_key *k = v->key;
 	if (v->holders == 0 || !(v->e.seen & v->target)) return;
@@ -259,18 +259,18 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	 * write.
 	 */
 	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
-	const bool may_mend = v->e.seen == v->healer->all && !v->healer->has_strays;
-	const uint32_t source = may_mend ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
+	const bool may_repair = v->e.seen == v->healer->all && !v->healer->has_strays;
+	const uint32_t source = may_repair ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
 	/* An unchanged length does not prove that a large key is idle. */
 	if (source != HEAL_NO_SOURCE && v->is_at_rest && !(v->large & rack_bit(source))) {
 		if (has_taken(v) ||
 		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
 			/* The target now equals the source, so hints against the source apply to it
 			 * too. */
-			const uint32_t kept = v->holders & doubters_of(v, source) & ~v->equal;
+			const uint32_t kept = v->holders & hint_holders_for(v, source) & ~v->equal;
 			k->settled = v->holders & v->e.seen & ~kept;
-			k->reported = job == JOB_NOTES ? kept : 0;
-			if (k->was_copied) inherit_notes(v, source);
+			k->reported = job == JOB_HINTS ? kept : 0;
+			if (k->was_copied) inherit_hints(v, source);
 			return;
 		}
 		if (!k->was_copied) {
@@ -281,10 +281,10 @@ static void plan_mend(const struct key_view *v, enum heal_job job)
 	k->settled = settled_by_comparison(v);
 	if (k->settled == v->holders) return;
 	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
-	if (!is_hopeless && may_mend && looks_again(v)) return;
-	if (!may_mend || (k->is_written && v->is_at_rest)) return;
-	if (v->is_at_rest) doubt_divided_sources(v, behind);
-	k->reported = job == JOB_NOTES ? v->holders & ~k->settled : 0;
+	if (!is_hopeless && may_repair && looks_again(v)) return;
+	if (!may_repair || (k->is_written && v->is_at_rest)) return;
+	if (v->is_at_rest) mark_divided_sources(v, behind);
+	k->reported = job == JOB_HINTS ? v->holders & ~k->settled : 0;
 	if (k->reported != 0) warn_of(v);
 }
 
@@ -299,8 +299,8 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 		wait_for_racks(v->key);
 	} else if (job == JOB_COMPARE && e->failed & ~e->lacking & v->target) {
 		/* It may have lost more than that failed write, and must not become a source. */
-		notes_add(v->healer, name_of(v->key),
-			  (struct heal_note){ v->target, v->target, NOTE_DOUBT, PLACE_NOTE, 0 });
+		hints_add(v->healer, name_of(v->key),
+			  (struct heal_hint){ v->target, v->target, NOTE_DOUBT, PLACE_HINT, 0 });
 	} else if (!(e->seen & v->target) || (named | e->barred) & v->target ||
 		   v->unused & ~v->target) {
 		return; /* its hints or its flag decide, or a cache has not used the key for long */
@@ -312,9 +312,9 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
 		/* No rack confirms its value. So its hints prove nothing, also when its mark is
 		 * gone. */
-		notes_add(v->healer, name_of(v->key),
-			  (struct heal_note){ v->target, e->lacking & ~v->equal, NOTE_OLD,
-					      PLACE_NOTE, 0 });
+		hints_add(v->healer, name_of(v->key),
+			  (struct heal_hint){ v->target, e->lacking & ~v->equal, NOTE_OLD,
+					      PLACE_HINT, 0 });
 		if (e->failed & ~e->lacking & ~v->equal) report(v, v->target, NOTE_DOUBT);
 	}
 }
@@ -360,7 +360,7 @@ static void end_fill(const struct key_view *v, uint32_t source)
 				  ? !(behind & rack_bit(source))
 				  : !(e->lacking & v->target) && v->has_replaced;
 	RACKS_FOREACH (rack, source != HEAL_NO_SOURCE ? rack_bit(source) : v->equal & ~v->target)
-		inherit_notes(v, rack);
+		inherit_hints(v, rack);
 	/* A value copied from a source that may hold only part of the key must not count as
 	 * complete. */
 	const uint32_t unsure = e->restarted | e->doubted | e->evicting;
@@ -398,7 +398,7 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	if (is_plain && is_confirmed && (k->is_written ? v->alike : v->equal) == e->seen) return;
 	if (k->is_written && v->large & v->target && is_confirmed && v->equal == e->seen) {
 		k->settled = v->holders; /* another check would show nothing new */
-		inherit_notes(v, k->source);
+		inherit_hints(v, k->source);
 		return;
 	}
 	if (!(k->was_copied && k->is_busy) && k->equal_looks < EQUAL_LOOKS && looks_again(v))
@@ -413,8 +413,8 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	} else {
 		/* The key is busy, or the target refuses it. Leave the repair to hints. */
 		const uint32_t holders = others & ~e->filling ? others & ~e->filling : others;
-		notes_add(v->healer, name_of(k),
-			  (struct heal_note){ holders, v->target, NOTE_MISSED, PLACE_NOTE, 0 });
+		hints_add(v->healer, name_of(k),
+			  (struct heal_hint){ holders, v->target, NOTE_MISSED, PLACE_HINT, 0 });
 	}
 }
 
@@ -425,12 +425,12 @@ void plan_key(struct healer *h, const struct batch_order *order, struct looked_k
 	k->step = STEP_DONE;
 	view_init(&v, h, order->target, k);
 	if (order->job == JOB_FILL) plan_fill(&v, order);
-	else if (order->job <= JOB_REPORTS) plan_mend(&v, order->job);
+	else if (order->job <= JOB_REPORTS) plan_repair(&v, order->job);
 	else plan_comparison(&v, order->job);
 	/* We have copied the key from a server that is being filled too. Mark it as unverified, so
 	 * that filling does not replace it with the next rack's partial value. */
 	if (order->job == JOB_FILL && k->step == STEP_DONE && k->is_ours &&
 	    v.e.filling & rack_bit(k->source))
-		notes_add(h, name_of(k),
-			  (struct heal_note){ v.target, v.target, NOTE_DOUBT, PLACE_NOTE, 0 });
+		hints_add(h, name_of(k),
+			  (struct heal_hint){ v.target, v.target, NOTE_DOUBT, PLACE_HINT, 0 });
 }

@@ -32,7 +32,7 @@ struct looked_copy {
 	bool is_filling, has_restarted;
 	uint8_t evicts;
 	uint32_t flagged, awaited; /* racks */
-	struct scratch notes;	   /* elements: rack, hint */
+	struct scratch hints;	   /* elements: rack, hint */
 };
 
 struct looked_key {
@@ -58,9 +58,9 @@ struct looked_key {
 	struct looked_copy *copies; /* for each rack */
 };
 
-/* Read the next hint from looked_copy.notes. False: there is none. */
-bool key_next_note(const struct healer *h, struct slice *notes, uint32_t *rack_out,
-		   struct slice *note_out);
+/* Read the next hint from looked_copy.hints. False: there is none. */
+bool key_next_hint(const struct healer *h, struct slice *hints, uint32_t *rack_out,
+		   struct slice *hint_out);
 
 /* All racks have answered a check, or failed. Sets the key's next step, and may add hints. */
 void plan_key(struct healer *h, const struct batch_order *order, struct looked_key *k);

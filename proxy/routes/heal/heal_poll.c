@@ -6,8 +6,8 @@
 #include "common/base/log.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_lacks.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_missed.h"
+#include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/heal_status.h"
 
 enum {
@@ -21,21 +21,22 @@ enum {
 static void publish(struct heal_server *s)
 {
 	s->facts.is_filling =
-	    s->wish >= WISH_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
+	    s->wanted_mark >= WANT_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
 	board_write(s->entry, &s->facts);
 }
 
-void polls_wish(struct heal_server *s, enum heal_wish wish)
+void polls_want_mark(struct heal_server *s, enum heal_wanted_mark wanted_mark)
 {
-	if (s->healer->core->index != 0 || !s->healer->is_whole || wish <= s->wish) return;
-	s->wish = wish;
+	if (s->healer->core->index != 0 || !s->healer->is_whole || wanted_mark <= s->wanted_mark)
+		return;
+	s->wanted_mark = wanted_mark;
 	s->healer->core->heal.is_wary = true;
 	publish(s);
 }
 
 static bool names_racks(const struct heal_server *s)
 {
-	return (s->facts.noted | s->facts.reported | s->facts.flagged) != 0;
+	return (s->facts.hinted | s->facts.reported | s->facts.flagged) != 0;
 }
 
 /* --- what a server answers ------------------------------------------------------------------- */
@@ -65,7 +66,7 @@ static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint3
 }
 
 /* `pairs` are all hints of one hash, or a sample. Returns the bits that apply to all other keys. */
-static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum note_place place,
+static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum hint_place place,
 			  uint64_t count, struct slice pairs)
 {
 	const bool is_far_report = place == PLACE_REPORT && !is_in_site(s, rack);
@@ -98,21 +99,21 @@ static void take_racks(struct heal_server *s, struct slice reply)
 	const bool is_new = version.n == 0 || !slice_eq(version, slice_of(s->version));
 	if (is_new) forget_list(s);
 	heal_keep_text(s->version, sizeof(s->version), version);
-	facts->noted = facts->reported = facts->flagged = 0;
+	facts->hinted = facts->reported = facts->flagged = 0;
 	RACKS_FOREACH (rack, s->healer->all) {
 		const struct slice flag = heal_next_text(&reply);
-		const uint64_t notes = s->note_counts[rack] = heal_next_number(&reply);
-		const struct slice note_pairs = heal_next_elements(&reply);
+		const uint64_t hints = s->hint_counts[rack] = heal_next_number(&reply);
+		const struct slice hint_pairs = heal_next_elements(&reply);
 		const uint64_t reports = s->report_counts[rack] = heal_next_number(&reply);
 		const struct slice report_pairs = heal_next_elements(&reply);
 		free(s->flags[rack]);
 		s->flags[rack] = flag.n > 0 ? xasprintf("%.*s", (int)flag.n, flag.p) : NULL;
-		if (notes > 0) facts->noted |= rack_bit(rack);
+		if (hints > 0) facts->hinted |= rack_bit(rack);
 		if (reports > 0) facts->reported |= rack_bit(rack);
 		if (flag.n > 0) facts->flagged |= rack_bit(rack);
 		if (!is_new) continue;
 		facts->of_all_keys |=
-		    take_list(s, evicts, rack, PLACE_NOTE, notes, note_pairs) |
+		    take_list(s, evicts, rack, PLACE_HINT, hints, hint_pairs) |
 		    take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
 		if (flag.n == 0) continue;
 		/* A server that may have lost writes since must not answer for all keys of another
@@ -126,7 +127,7 @@ static void take_racks(struct heal_server *s, struct slice reply)
 /* If all proxies have restarted too, none has seen a server's restart. A server that was found
  * empty before the others answered is filled only if it is still empty, or if the others loaded
  * their keys from disk. Otherwise they may have got their first keys since. */
-static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
+static void fill_if_empty(struct heal_server *s, enum heal_wanted_mark wanted_mark)
 {
 	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
 	     o = o->next) {
@@ -134,7 +135,8 @@ static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 		    !heal_servers_overlap(s, o))
 			continue;
 		s->was_empty = false;
-		if (s->facts.mark[0] == '\0') polls_wish(s, o->had_loaded_keys ? WISH_FILL : wish);
+		if (s->facts.mark[0] == '\0')
+			polls_want_mark(s, o->had_loaded_keys ? WANT_FILL : wanted_mark);
 	}
 }
 
@@ -143,7 +145,7 @@ static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 static void on_other_node(void *ctx, const struct heal_reply *reply)
 {
 	struct healer *h = ctx;
-	if (reply->is_refused && h->own_store != NULL) polls_wish(h->own_store, WISH_COMPARE);
+	if (reply->is_refused && h->own_store != NULL) polls_want_mark(h->own_store, WANT_COMPARE);
 }
 
 static void log_mark(const struct heal_server *s, struct slice mark)
@@ -165,7 +167,7 @@ static void take_birth(struct heal_server *s, struct slice birth, bool is_same_r
 {
 	const uint32_t named = __atomic_exchange_n(&s->entry->named, 0, __ATOMIC_RELAXED);
 	if (is_same_run && s->birth[0] != '\0' && !slice_eq(birth, slice_of(s->birth)))
-		s->dropped |= named | s->facts.noted | s->facts.reported | s->facts.flagged;
+		s->dropped |= named | s->facts.hinted | s->facts.reported | s->facts.flagged;
 	heal_keep_text(s->birth, sizeof(s->birth), birth);
 }
 
@@ -173,7 +175,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 {
 	struct healer *h = s->healer;
 	struct heal_facts *facts = &s->facts;
-	const bool had_news = facts->noted != 0 || facts->mark[0] != '\0';
+	const bool had_news = facts->hinted != 0 || facts->mark[0] != '\0';
 	const bool is_new_to_healing = h->memory_path != NULL && facts->run_id[0] == '\0';
 	const struct slice run_id = heal_next_text(&reply);
 	const uint64_t keys = heal_next_number(&reply);
@@ -190,7 +192,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 		/* The server may have loaded a snapshot with its old mark. Assume that filling has
 		 * already copied keys under that mark. */
 		slice_number_after(slice_of(facts->mark), " ", &s->walked_ms);
-		s->settled = s->has_answered ? ~(facts->noted | facts->reported) : 0;
+		s->settled = s->has_answered ? ~(facts->hinted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
 		h->has_news = true;
 	}
@@ -199,17 +201,17 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	heal_keep_text(facts->mark, sizeof(facts->mark), mark);
 	s->leads = heal_next_number(&reply) != 0;
 	take_racks(s, reply);
-	h->has_news |= s->wish != WISH_NONE || !s->has_answered;
-	if (s->wish == s->sent_wish) s->wish = s->sent_wish = WISH_NONE;
+	h->has_news |= s->wanted_mark != WANT_NONE || !s->has_answered;
+	if (s->wanted_mark == s->sent_mark) s->wanted_mark = s->sent_mark = WANT_NONE;
 	for (struct heal_server *o = h->servers; o != NULL && s == h->own_store; o = o->next)
-		o->is_told &= had_news || (facts->noted == 0 && mark.n == 0);
+		o->is_told &= had_news || (facts->hinted == 0 && mark.n == 0);
 	/* A server that joins a ring later does not count: it is empty until keys move there. */
 	const bool is_first = !s->has_answered && s->is_of_start;
 	if (is_first && h->own_store != NULL && s != h->own_store)
 		heal_ask_node(s, on_other_node, h);
 	/* No hint records what the server missed before its node began to heal. */
 	if (s == h->own_store && is_new_to_healing && keys > 0 && mark.n == 0)
-		polls_wish(s, WISH_COMPARE);
+		polls_want_mark(s, WANT_COMPARE);
 	s->has_answered = true;
 	s->answered_us = core_now(h->core);
 	s->was_empty |= is_first && keys == 0;
@@ -218,7 +220,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	s->had_loaded_keys |= is_first && keys > 0 && mark.n > 0 && !heal_mark_is_of_empty(mark);
 	for (struct heal_server *o = h->servers; is_first && h->is_informed && o != NULL;
 	     o = o->next)
-		fill_if_empty(o, o == s ? WISH_FILL : WISH_EMPTY);
+		fill_if_empty(o, o == s ? WANT_FILL : WANT_EMPTY);
 }
 
 static void set_away(struct heal_server *s, bool is_away)
@@ -238,8 +240,8 @@ static void end_first_polls(struct healer *h)
 	h->is_informed = true;
 	status_begin_catch_up(h);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
-		fill_if_empty(s, WISH_FILL);
-	lacks_update_wary(h->core);
+		fill_if_empty(s, WANT_FILL);
+	missed_update_wary(h->core);
 }
 
 static void on_poll(void *ctx, const struct heal_reply *reply)
@@ -263,9 +265,9 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	else s->leads = false;
 	publish(s);
 	if (!h->is_informed) end_first_polls(h);
-	lacks_update_wary(h->core);
+	missed_update_wary(h->core);
 	status_set_readiness(h);
-	notes_send(s);
+	hints_send(s);
 }
 
 /* --- what it is asked ------------------------------------------------------------------------ */
@@ -281,12 +283,12 @@ static uint32_t racks_to_list(const struct heal_server *s)
 }
 
 /* A node works only for its local server. */
-static const char *lease_wish(const struct heal_server *s)
+static const char *lease_request(const struct heal_server *s)
 {
 	const struct healer *h = s->healer;
 	if (h->own_store != NULL && s != h->own_store) return "0";
 	for (const struct heal_server *o = h->servers; o != NULL; o = o->next)
-		if ((o->facts.noted | o->facts.reported) & rack_bit(s->rack) &&
+		if ((o->facts.hinted | o->facts.reported) & rack_bit(s->rack) &&
 		    heal_servers_overlap(s, o))
 			return "2";
 	return "1";
@@ -301,7 +303,8 @@ static void put_known_run(const struct heal_server *s, struct heal_args *args)
 	const struct healer *h = s->healer;
 	int age_s =
 	    (int)((core_now(h->core) - h->began_us) / 1000000) + (s == h->own_store ? 2 : -1);
-	if (s->wish == WISH_COMPARE) age_s = INT32_MAX; /* its rack is new, and starts after us */
+	if (s->wanted_mark == WANT_COMPARE)
+		age_s = INT32_MAX; /* its rack is new, and starts after us */
 	char young[16] = "";
 	if (s->is_of_start && s->facts.is_away && age_s > 0)
 		snprintf(young, sizeof(young), "<%d", age_s);
@@ -316,13 +319,13 @@ static void send_poll(struct heal_server *s)
 	const uint32_t listed = racks_to_list(s);
 	s->is_of_start |= !h->is_informed;
 	s->is_due = false;
-	s->sent_wish = s->wish;
+	s->sent_mark = s->wanted_mark;
 	s->sent_us = core_now(h->core);
 	s->sent_tick = h->ticks;
 	heal_arg(&args, slice_of(h->worker));
-	heal_arg(&args, slice_of(lease_wish(s)));
+	heal_arg(&args, slice_of(lease_request(s)));
 	put_known_run(s, &args);
-	heal_arg(&args, slice_of(wishes[s->wish]));
+	heal_arg(&args, slice_of(wishes[s->wanted_mark]));
 	heal_arg(&args, slice_of(s->version));
 	heal_arg_number(&args, s->has_answered ? s->flushes : UINT32_MAX);
 	RACKS_FOREACH (rack, h->all) {
@@ -337,10 +340,11 @@ static bool is_to_poll(const struct heal_server *s, bool has_work)
 	const struct healer *h = s->healer;
 	const uint32_t ticks = h->ticks - s->sent_tick;
 	if (s->facts.polled_us == 0 || heal_server_has_broken(s)) return true;
-	if (s->wish > s->sent_wish) return true;
+	if (s->wanted_mark > s->sent_mark) return true;
 	if (has_work || s->is_due) return ticks >= BUSY_TICKS;
-	return ticks >= CALM_TICKS && (h->own_store == NULL || s == h->own_store ||
-				       names_racks(s) || s->facts.is_away || s->wish != WISH_NONE);
+	return ticks >= CALM_TICKS &&
+	       (h->own_store == NULL || s == h->own_store || names_racks(s) || s->facts.is_away ||
+		s->wanted_mark != WANT_NONE);
 }
 
 static void tell_other_nodes(struct healer *h)
@@ -365,7 +369,7 @@ static void follow_board(struct healer *h)
 	}
 }
 
-static void poll_stores(struct healer *h)
+static void poll_servers(struct healer *h)
 {
 	struct heal_board *board = h->core->heal.board;
 	const uint32_t alarms = __atomic_load_n(&board->alarms, __ATOMIC_RELAXED);
@@ -375,13 +379,13 @@ static void poll_stores(struct healer *h)
 		s->is_due |= alarms != h->alarms;
 		if (__atomic_load_n(&s->entry->wants_compare, __ATOMIC_RELAXED) &&
 		    __atomic_exchange_n(&s->entry->wants_compare, false, __ATOMIC_RELAXED))
-			polls_wish(s, WISH_COMPARE);
+			polls_want_mark(s, WANT_COMPARE);
 		if (s->sent_us != 0 && h->ticks - s->sent_tick >= SILENT_TICKS &&
 		    !s->facts.is_away) {
 			set_away(s, true);
 			publish(s);
 		}
-		has_work |= s->facts.noted != 0 || s->facts.mark[0] != '\0';
+		has_work |= s->facts.hinted != 0 || s->facts.mark[0] != '\0';
 	}
 	h->alarms = alarms;
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
@@ -398,5 +402,5 @@ void polls_on_tick(struct healer *h)
 {
 	if (h->core->index != 0) follow_board(h);
 	if (!h->is_informed) end_first_polls(h);
-	if (h->core->index == 0) poll_stores(h);
+	if (h->core->index == 0) poll_servers(h);
 }

@@ -15,6 +15,6 @@
 
 void polls_on_tick(struct healer *h);
 /* Make the next poll set a mark on the server. It has an effect only in the first worker. */
-void polls_wish(struct heal_server *s, enum heal_wish wish);
+void polls_want_mark(struct heal_server *s, enum heal_wanted_mark wanted_mark);
 
 #endif

@@ -3,22 +3,22 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/routes/heal/fan_keys.h"
 #include "proxy/routes/heal/heal_batch.h"
-#include "proxy/routes/heal/heal_lacks.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_missed.h"
+#include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/key_table.h"
 
 enum { TRANSACTION_KEYS_MAX = 64 }; /* it is read once for each key */
 
 /* --- who may answer -------------------------------------------------------------------------- */
 
-static struct key_lacks lacks_of_request(const struct healer *h, const struct fan *f)
+static struct key_missed missed_of_request(const struct healer *h, const struct fan *f)
 {
-	struct key_lacks lacks = { 0 };
+	struct key_missed missed = { 0 };
 	struct fan_keys keys;
 	fan_keys_init(&keys, f);
-	for (uint32_t i = 0; i < keys.count; i++) lacks_of_key(h, fan_keys_at(&keys, i), &lacks);
+	for (uint32_t i = 0; i < keys.count; i++) missed_of_key(h, fan_keys_at(&keys, i), &missed);
 	fan_keys_fini(&keys);
-	return lacks;
+	return missed;
 }
 
 static uint32_t copies_in(const struct heal_copies *copies, uint32_t racks)
@@ -32,27 +32,28 @@ static uint32_t copies_in(const struct heal_copies *copies, uint32_t racks)
 uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
 			     bool *may_side_out)
 {
-	const struct key_lacks lacks = lacks_of_request(copies->healer, f);
-	*may_side_out = (f->info->access == OP_WRITE || f->key_count == 1) &&
-			((lacks.lacking | lacks.doubted | lacks.restarted) & ~lacks.filling) == 0;
-	return copies_in(copies, lacks.filling);
+	const struct key_missed missed = missed_of_request(copies->healer, f);
+	*may_side_out =
+	    (f->info->access == OP_WRITE || f->key_count == 1) &&
+	    ((missed.lacking | missed.doubted | missed.restarted) & ~missed.filling) == 0;
+	return copies_in(copies, missed.filling);
 }
 
 /* Replicas can differ in order, so the first complete replica always answers. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
-			      uint32_t *giver_out)
+			      uint32_t *stand_in_out)
 {
-	const struct key_lacks lacks = lacks_of_request(copies->healer, f);
-	const uint32_t givers = copies_in(copies, lacks_givers(copies->healer, &lacks));
-	if (givers == 0) return 0;
-	*giver_out = (uint32_t)__builtin_ctz(givers);
-	return copies_in(copies, lacks.lacking | lacks.filling);
+	const struct key_missed missed = missed_of_request(copies->healer, f);
+	const uint32_t stand_ins = copies_in(copies, missed_stand_ins(copies->healer, &missed));
+	if (stand_ins == 0) return 0;
+	*stand_in_out = (uint32_t)__builtin_ctz(stand_ins);
+	return copies_in(copies, missed.lacking | missed.filling);
 }
 
 uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f)
 {
-	const struct key_lacks lacks = lacks_of_request(copies->healer, f);
-	return copies_in(copies, lacks_givers(copies->healer, &lacks));
+	const struct key_missed missed = missed_of_request(copies->healer, f);
+	return copies_in(copies, missed_stand_ins(copies->healer, &missed));
 }
 
 /* Returns h->rack_count if the route is not one of the healer's racks. */
@@ -70,15 +71,16 @@ bool heal_passes_child(const struct fan *f, uint32_t child)
 	while (h != NULL && (!h->is_in_use || rack_of(h, t->to[child]) == h->rack_count))
 		h = h->next;
 	if (h == NULL || f->info->access != OP_READ) return false;
-	const struct key_lacks lacks = lacks_of_request(h, f);
-	const uint32_t givers = lacks_givers(h, &lacks);
+	const struct key_missed missed = missed_of_request(h, f);
+	const uint32_t stand_ins = missed_stand_ins(h, &missed);
 	const uint32_t passed =
-	    child == 0 ? lacks.lacking | lacks.filling | lacks.unknown : ~givers;
+	    child == 0 ? missed.lacking | missed.filling | missed.unknown : ~stand_ins;
 	if (!(passed & rack_bit(rack_of(h, t->to[child])))) return false;
 	const struct ask ask = fan_question(f);
 	for (uint32_t i = child + 1; i < t->count; i++) {
 		const uint32_t rack = rack_of(h, t->to[i]);
-		if (rack < h->rack_count && givers & rack_bit(rack) && tree_is_up(t->to[i], &ask))
+		if (rack < h->rack_count && stand_ins & rack_bit(rack) &&
+		    tree_is_up(t->to[i], &ask))
 			return true;
 	}
 	return false;
@@ -90,8 +92,8 @@ void heal_outvoted(const struct heal_copies *copies, const struct fan *f, uint32
 	struct healer *h = copies->healer;
 	struct fan_keys keys;
 	if (!h->has_quorum_writes || !h->is_in_use) return;
-	const struct key_lacks lacks = lacks_of_request(h, f);
-	if ((lacks.lacking | lacks.doubted | lacks.filling | lacks.restarted) != 0) return;
+	const struct key_missed missed = missed_of_request(h, f);
+	if ((missed.lacking | missed.doubted | missed.filling | missed.restarted) != 0) return;
 	fan_keys_init(&keys, f);
 	RACKS_FOREACH (copy, key < keys.count ? outvoted : 0)
 		batches_suspect(h, copies->racks[copy], fan_keys_at(&keys, key));
@@ -134,11 +136,11 @@ void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, st
 	e->asked = copies->set;
 }
 
-void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f))
+void heal_write_await(struct heal_write *w, uint32_t stand_in, void (*fn)(struct fan *f))
 {
-	w->giver = w->copies->racks[giver];
-	w->on_silent_giver = fn;
-	w->copies->healer->given_writes++;
+	w->stand_in = w->copies->racks[stand_in];
+	w->on_silent_stand_in = fn;
+	w->copies->healer->stand_in_writes++;
 }
 
 void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how)
@@ -248,16 +250,16 @@ void heal_write_acknowledge(struct heal_write *w, struct slice reply)
 }
 
 /* For each key that the write may have changed. `has_run`: the holders have run it for certain. */
-static void note_keys(const struct heal_write *w, struct heal_note note, bool has_run)
+static void hint_keys(const struct heal_write *w, struct heal_hint hint, bool has_run)
 {
 	static const unsigned kinds_of[] = {
 		[EFFECT_REPLACES] = NOTE_REPLACED, [EFFECT_DELETES] = NOTE_REPLACED | NOTE_DELETED
 	};
-	const unsigned kinds = note.kinds;
+	const unsigned kinds = hint.kinds;
 	struct fan_keys keys;
 	struct key_table created = { 0 };
-	if (note.holders == 0 || note.named == 0) return;
-	note.start_us = w->start_us;
+	if (hint.holders == 0 || hint.named == 0) return;
+	hint.start_us = w->start_us;
 	fan_keys_init(&keys, w->fan);
 	if (w->fan->info->id == RESP_TRANSACTION && keys.count > TRANSACTION_KEYS_MAX)
 		list_created(w->fan, &created);
@@ -267,23 +269,23 @@ static void note_keys(const struct heal_write *w, struct heal_note note, bool ha
 		    key_table_get(&created, key_table_digest(fan_keys_at(&keys, i)));
 		const enum resp_effect effect =
 		    is_created ? EFFECT_CREATES : effect_on(w, &keys, i);
-		note.kinds = kinds | (has_run ? kinds_of[effect] : 0);
+		hint.kinds = kinds | (has_run ? kinds_of[effect] : 0);
 		if (has_run && effect == EFFECT_CREATES && kinds == NOTE_MISSED)
-			note.kinds = NOTE_CREATED;
+			hint.kinds = NOTE_CREATED;
 		if (effect != EFFECT_NONE)
-			notes_add(w->copies->healer, fan_keys_at(&keys, i), note);
+			hints_add(w->copies->healer, fan_keys_at(&keys, i), hint);
 	}
 	key_table_fini(&created);
 	fan_keys_fini(&keys);
 }
 
 /* Each of these racks marks its own value as unverified, until all racks are equal. */
-static void doubt_racks(const struct heal_write *w, uint32_t racks)
+static void mark_unverified(const struct heal_write *w, uint32_t racks)
 {
 	RACKS_FOREACH (rack, racks)
-		note_keys(
+		hint_keys(
 		    w,
-		    (struct heal_note){ rack_bit(rack), rack_bit(rack), NOTE_DOUBT, PLACE_NOTE, 0 },
+		    (struct heal_hint){ rack_bit(rack), rack_bit(rack), NOTE_DOUBT, PLACE_HINT, 0 },
 		    false);
 }
 
@@ -293,15 +295,15 @@ static uint32_t racks_with_write(const struct heal_write *w)
 	return w->good != 0 || !resp_runs_script(w->fan->info) ? w->good : w->refused;
 }
 
-void heal_write_note(struct heal_write *w)
+void heal_write_hint(struct heal_write *w)
 {
 	const uint32_t holders = racks_with_write(w);
 	if (!w->is_acknowledged || holders == 0) return;
-	note_keys(
-	    w, (struct heal_note){ w->holders, w->failed & ~w->missed, NOTE_MISSED, PLACE_NOTE, 0 },
+	hint_keys(
+	    w, (struct heal_hint){ w->holders, w->failed & ~w->missed, NOTE_MISSED, PLACE_HINT, 0 },
 	    true);
-	note_keys(
-	    w, (struct heal_note){ holders & ~w->holders, w->failed, NOTE_MISSED, PLACE_NOTE, 0 },
+	hint_keys(
+	    w, (struct heal_hint){ holders & ~w->holders, w->failed, NOTE_MISSED, PLACE_HINT, 0 },
 	    true);
 	w->holders = holders;
 	w->missed = w->failed;
@@ -309,104 +311,104 @@ void heal_write_note(struct heal_write *w)
 
 /* The client got an error, so the replicas may converge on either value. But a pop must not spread:
  * the client will retry, and needs the element. */
-static void note_failed_write(const struct heal_write *w)
+static void hint_failed_write(const struct heal_write *w)
 {
 	const uint32_t holders = w->good != 0 ? w->good : w->doubt & -w->doubt;
-	if (has_command(w->fan, needs_reply)) doubt_racks(w, w->good | w->doubt);
+	if (has_command(w->fan, needs_reply)) mark_unverified(w, w->good | w->doubt);
 	else
-		note_keys(
+		hint_keys(
 		    w,
-		    (struct heal_note){ holders, w->failed & ~holders, NOTE_FAILED, PLACE_NOTE, 0 },
+		    (struct heal_hint){ holders, w->failed & ~holders, NOTE_FAILED, PLACE_HINT, 0 },
 		    w->good != 0);
 }
 
 /* A stale value can make a command fail in only one replica, or spread to another key, as with
  * RENAME. */
-static void note_misled(const struct heal_write *w)
+static void hint_misled(const struct heal_write *w)
 {
 	const uint32_t answered = w->good | w->refused;
 	const bool disagrees = w->good != 0 && w->refused != 0;
 	if (!disagrees && (w->good == 0 || !has_command(w->fan, mixes_keys))) return;
-	const struct key_lacks lacks = lacks_of_request(w->copies->healer, w->fan);
-	const uint32_t behind = (lacks.lacking | lacks.filling) & answered;
+	const struct key_missed missed = missed_of_request(w->copies->healer, w->fan);
+	const uint32_t behind = (missed.lacking | missed.filling) & answered;
 	const uint32_t whole = answered & ~behind;
 	if (behind != 0)
-		note_keys(w, (struct heal_note){ whole, behind, NOTE_MISSED, PLACE_NOTE, 0 },
+		hint_keys(w, (struct heal_hint){ whole, behind, NOTE_MISSED, PLACE_HINT, 0 },
 			  false);
-	doubt_racks(w, (lacks.doubted & answered) | (whole == 0 ? behind : 0) |
-			   (whole & w->good ? whole & w->refused : 0));
+	mark_unverified(w, (missed.doubted & answered) | (whole == 0 ? behind : 0) |
+			       (whole & w->good ? whole & w->refused : 0));
 }
 
 /* Some replicas have granted a lock, and others have refused it. */
-static void note_divided_grant(const struct heal_write *w)
+static void hint_divided_grant(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
 	const struct fan *f = w->fan;
 	if (resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
-	const struct key_lacks lacks = lacks_of_request(h, f);
+	const struct key_missed missed = missed_of_request(h, f);
 	/* A forwarder gives one reply for all racks of its site. */
 	const uint32_t granters = w->good & ~w->idle & heal_site_of(h, w->copies->racks[0]);
-	const uint32_t emptied = granters & (lacks.filling | lacks.unknown);
+	const uint32_t emptied = granters & (missed.filling | missed.unknown);
 	/* If only servers that lost their data grant the lock, a complete rack that refuses it may
 	 * have the real holder. */
-	const bool has_winner = emptied != granters || (w->idle & ~lacks.filling) == 0;
+	const bool has_winner = emptied != granters || (w->idle & ~missed.filling) == 0;
 	if (w->blanks != 0) /* The client was refused, so the racks that granted the lock have
 			       missed the real one. */
-		notes_add(h, f->key,
-			  (struct heal_note){ w->idle & ~lacks.filling,
-					      granters & (lacks.lacking | lacks.filling),
-					      NOTE_MISSED, PLACE_NOTE, w->start_us });
+		hints_add(h, f->key,
+			  (struct heal_hint){ w->idle & ~missed.filling,
+					      granters & (missed.lacking | missed.filling),
+					      NOTE_MISSED, PLACE_HINT, w->start_us });
 	else if (w->is_acknowledged &&
 		 has_winner) /* Filling must not overwrite the winner's lock. */
-		doubt_racks(w, emptied);
+		mark_unverified(w, emptied);
 }
 
 /* A slow replica may have run the write after the key expired, or after a newer write of another
  * worker. */
-static void note_late_copies(const struct heal_write *w)
+static void hint_late_copies(const struct heal_write *w)
 {
 	const uint32_t holders = w->on_time != 0 ? w->on_time : w->good & -w->good;
-	note_keys(w, (struct heal_note){ holders, w->good & ~holders, NOTE_DOUBT, PLACE_SPARE, 0 },
+	hint_keys(w, (struct heal_hint){ holders, w->good & ~holders, NOTE_DOUBT, PLACE_SPARE, 0 },
 		  false);
 }
 
 /* All replicas have run the write. A replica that missed earlier writes of the key can answer for
  * it again, even if the key is never idle. */
-static __attribute__((noinline)) void note_overwritten(const struct heal_write *w)
+static __attribute__((noinline)) void hint_overwritten(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
 	struct fan_keys keys;
 	fan_keys_init(&keys, w->fan);
 	for (uint32_t i = 0; i < keys.count; i++) {
 		const enum resp_effect effect = effect_on(w, &keys, i);
-		struct key_lacks lacks = { 0 };
+		struct key_missed missed = { 0 };
 		if (effect != EFFECT_REPLACES && effect != EFFECT_DELETES) continue;
-		lacks_of_key(h, fan_keys_at(&keys, i), &lacks);
-		notes_add(h, fan_keys_at(&keys, i),
-			  (struct heal_note){ w->good, lacks.listed & w->good & ~w->idle,
+		missed_of_key(h, fan_keys_at(&keys, i), &missed);
+		hints_add(h, fan_keys_at(&keys, i),
+			  (struct heal_hint){ w->good, missed.listed & w->good & ~w->idle,
 					      NOTE_OVERWRITTEN, PLACE_OLDER, w->start_us });
 	}
 	fan_keys_fini(&keys);
 }
 
-static __attribute__((noinline)) void note_rest(struct heal_write *w)
+static __attribute__((noinline)) void hint_rest(struct heal_write *w)
 {
-	if (w->is_acknowledged) heal_write_note(w);
-	else if (w->failed != 0) note_failed_write(w);
-	note_misled(w);
-	note_late_copies(w);
+	if (w->is_acknowledged) heal_write_hint(w);
+	else if (w->failed != 0) hint_failed_write(w);
+	hint_misled(w);
+	hint_late_copies(w);
 }
 
 void heal_write_end(struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
 	if (w->on_time != w->copies->set || (w->fan->key_count > 1 && h->core->heal.is_wary))
-		note_rest(w);
+		hint_rest(w);
 	if (h->core->heal.is_wary) {
-		if (w->idle != 0 && w->idle != w->good) note_divided_grant(w);
-		if (w->on_time == w->copies->set) note_overwritten(w);
+		if (w->idle != 0 && w->idle != w->good) hint_divided_grant(w);
+		if (w->on_time == w->copies->set) hint_overwritten(w);
 	}
-	if (w->on_silent_giver != NULL) h->given_writes--;
+	if (w->on_silent_stand_in != NULL) h->stand_in_writes--;
 	if (w->is_late) TAILQ_REMOVE(&h->late_writes, w, link);
 	else TAILQ_REMOVE(&h->young_writes, w, link);
 	if (w->entry != NULL) journal_remove(h->journal, w->entry);

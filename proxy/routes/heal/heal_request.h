@@ -26,9 +26,9 @@
 uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
 			     bool *may_side_out);
 /* For requests without a quorum. Returns the replicas that have missed a write of a requested key,
- * if the replica `*giver_out` has all keys and can answer in their place. Otherwise 0. */
+ * if the replica `*stand_in_out` has all keys and can answer in their place. Otherwise 0. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
-			      uint32_t *giver_out);
+			      uint32_t *stand_in_out);
 /* The replicas that are up to date for all keys of the request, and may acknowledge a write. */
 uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f);
 /* True if a read should skip this child of its route, because a later child is up and has writes
@@ -49,20 +49,20 @@ struct heal_write {
 	bool is_late;		      /* ... in its late_writes */
 	bool is_acknowledged;
 	uint64_t start_us;
-	uint32_t good, refused, failed, doubt;	/* racks, by their answers so far */
-	uint32_t holders, missed;		/* racks, for the hints created so far */
-	uint32_t idle;				/* those of `good` whose reply was blank */
-	uint32_t on_time;			/* `good` after COPY_LATE_US */
-	uint64_t blanks;			/* of the client's reply: resp_effects.h */
-	uint32_t giver;				/* a rack */
-	void (*on_silent_giver)(struct fan *f); /* NULL: no stand-in is awaited */
+	uint32_t good, refused, failed, doubt;	   /* racks, by their answers so far */
+	uint32_t holders, missed;		   /* racks, for the hints created so far */
+	uint32_t idle;				   /* those of `good` whose reply was blank */
+	uint32_t on_time;			   /* `good` after COPY_LATE_US */
+	uint64_t blanks;			   /* of the client's reply: resp_effects.h */
+	uint32_t stand_in;			   /* a rack */
+	void (*on_silent_stand_in)(struct fan *f); /* NULL: no stand-in is awaited */
 };
 
 /* Call it before the write is sent to any replica. */
 void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f);
 /* The client waits for this replica in place of its own. `fn` is called if the replica goes
  * silent. */
-void heal_write_await(struct heal_write *w, uint32_t giver, void (*fn)(struct fan *f));
+void heal_write_await(struct heal_write *w, uint32_t stand_in, void (*fn)(struct fan *f));
 
 /* The replica has run the write. */
 static inline void heal_write_confirm(struct heal_write *w, uint32_t copy, struct slice reply)
@@ -85,7 +85,7 @@ void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how);
 void heal_write_acknowledge(struct heal_write *w, struct slice reply);
 
 /* The client has its reply, and a replica has failed: create the hints that are known so far. */
-void heal_write_note(struct heal_write *w);
+void heal_write_hint(struct heal_write *w);
 /* All replicas have answered. */
 void heal_write_end(struct heal_write *w);
 

@@ -5,15 +5,16 @@ enum { CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S };
 /* Several racks hold the same hint, so the rack with the most counts. */
 void status_set_gauges(const struct healer *h, uint32_t rack)
 {
-	uint64_t notes[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
+	uint64_t hints[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
 	uint64_t lacking = 0, differing = 0, marked = 0, flagged = 0;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
 		if (s->dest == NULL) continue;
-		notes[s->rack] += s->note_counts[rack];
+		hints[s->rack] += s->hint_counts[rack];
 		reports[s->rack] += s->report_counts[rack];
-		if (notes[s->rack] > lacking) lacking = notes[s->rack];
+		if (hints[s->rack] > lacking) lacking = hints[s->rack];
 		if (reports[s->rack] > differing) differing = reports[s->rack];
-		marked += s->rack == rack && (s->facts.mark[0] != '\0' || s->wish > WISH_EMPTY);
+		marked +=
+		    s->rack == rack && (s->facts.mark[0] != '\0' || s->wanted_mark > WANT_EMPTY);
 		flagged += s->flags[rack] != NULL;
 	}
 	uint64_t *m = h->racks[rack].root->pool->stats->slots[0].m;
@@ -31,7 +32,7 @@ void status_begin_catch_up(struct healer *h)
 /* A rolling restart waits for this. If the next node stopped sooner, two replicas would miss
  * writes, or no replica would be a source. The node waits only while another rack can serve its
  * clients. If its server has data, that rack must be in the same site and have missed nothing. */
-static bool own_store_is_behind(struct healer *h)
+static bool local_server_is_behind(struct healer *h)
 {
 	const struct heal_server *own = h->own_store;
 	bool has_source = false;
@@ -47,18 +48,18 @@ static bool own_store_is_behind(struct healer *h)
 		if (!heal_server_is_ready(s)) continue;
 		has_source |= !heal_server_is_filling(s);
 		if (s->facts.mark[0] == '\0') unmarked |= rack_bit(s->rack);
-		named |= s->facts.noted & ~rack_bit(s->rack);
+		named |= s->facts.hinted & ~rack_bit(s->rack);
 	}
 	const bool is_named = (named & rack_bit(own->rack)) != 0;
 	const bool has_near = (heal_site_of(h, own->rack) & unmarked & ~named) != 0;
 	if (own->facts.is_filling) return has_source && own->rests[JOB_FILL].until != UINT32_MAX;
-	if (!can_compare && (!is_named || own->rests[JOB_NOTES].ticks > 0)) h->catch_up_until = 0;
+	if (!can_compare && (!is_named || own->rests[JOB_HINTS].ticks > 0)) h->catch_up_until = 0;
 	return has_near && h->ticks < h->catch_up_until;
 }
 
 void status_set_readiness(struct healer *h)
 {
 	if (h->own_store != NULL)
-		__atomic_store_n(&h->core->heal.board->store_is_behind, own_store_is_behind(h),
+		__atomic_store_n(&h->core->heal.board->store_is_behind, local_server_is_behind(h),
 				 __ATOMIC_RELAXED);
 }

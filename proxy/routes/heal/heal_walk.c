@@ -5,7 +5,7 @@
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_batch.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 
 enum {
 	/* A batch waits for one or two seconds, so this sets the rate: 16,000 keys a second. */
@@ -51,11 +51,11 @@ static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, u
 		       (w->job == JOB_FILL &&
 			(s != w->target || (w->first != 0 && !strstr(w->mark, HEAL_MARK_RANGE))));
 	const uint32_t rack = rack_of_part(part);
-	if (!((has_reports(part) ? s->facts.reported : s->facts.noted) & rack_bit(rack)))
+	if (!((has_reports(part) ? s->facts.reported : s->facts.hinted) & rack_bit(rack)))
 		return false;
 	if (w->job == JOB_STRAYS) return true;
 	if (w->job == JOB_FILL) return rack != w->target->rack && s != w->target;
-	return rack == w->target->rack && w->job == (has_reports(part) ? JOB_REPORTS : JOB_NOTES);
+	return rack == w->target->rack && w->job == (has_reports(part) ? JOB_REPORTS : JOB_HINTS);
 }
 
 static bool is_first(const struct heal_walk *w, const struct heal_server *s)
@@ -107,16 +107,16 @@ static void on_batch(void *ctx, struct batch_result result)
 }
 
 /* A ring change leaves hints at a key's old server, where no check finds them. */
-static void move_note(const struct heal_walk *w, struct slice key, struct slice note,
+static void move_hint(const struct heal_walk *w, struct slice key, struct slice hint,
 		      struct heal_args *clears)
 {
 	struct healer *h = w->at->healer;
 	if (!heal_server_is_ready(heal_owner(h, w->at->rack, key))) return;
-	const unsigned kinds = heal_note_kinds(note, slice_of(w->at->facts.run_id));
-	notes_add(h, key,
-		  (struct heal_note){ rack_bit(w->at->rack), rack_bit(rack_of_part(w->part)), kinds,
-				      has_reports(w->part) ? PLACE_REPORT : PLACE_NOTE, 0 });
-	heal_arg_clear(clears, h, "note", rack_of_part(w->part), key, note);
+	const unsigned kinds = heal_note_kinds(hint, slice_of(w->at->facts.run_id));
+	hints_add(h, key,
+		  (struct heal_hint){ rack_bit(w->at->rack), rack_bit(rack_of_part(w->part)), kinds,
+				      has_reports(w->part) ? PLACE_REPORT : PLACE_HINT, 0 });
+	heal_arg_clear(clears, h, "note", rack_of_part(w->part), key, hint);
 }
 
 static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found)
@@ -138,10 +138,10 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	struct heal_args clears = { 0 };
 	while (found.n > 0) {
 		const struct slice key = heal_next_text(&found);
-		const struct slice note = has_keys ? SLICE("") : heal_next_text(&found);
+		const struct slice hint = has_keys ? SLICE("") : heal_next_text(&found);
 		if (key.p == NULL || resp_key_is_ours(key)) continue;
 		if (heal_owner(h, w->at->rack, key) != w->at) {
-			if (!has_keys) move_note(w, key, note, &clears);
+			if (!has_keys) move_hint(w, key, hint, &clears);
 		} else if (w->job != JOB_STRAYS && heal_owner(h, order.target, key) == w->target) {
 			if (b == NULL) b = heal_batch_new(h, order);
 			heal_batch_add(b, key);
@@ -295,7 +295,7 @@ static bool has_strays(const struct healer *h)
 	if (h->own_store != NULL) return false;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
 		if (is_out_of_reach(s) && h->racks[s->rack].tidy_ring != h->racks[s->rack].ring &&
-		    (!s->has_answered || (s->facts.noted | s->facts.reported) != 0))
+		    (!s->has_answered || (s->facts.hinted | s->facts.reported) != 0))
 			return true;
 	return h->tidy_era != h->era + 1;
 }
@@ -394,7 +394,7 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 	if (w->at == NULL && w->done_us == 0) w->done_us = core_now(h->core);
 	/* The servers get a moment to accept the scan's hints before the mark is removed. */
 	const bool waits =
-	    kind >= JOB_FILL && (notes_are_under_way(h) ||
+	    kind >= JOB_FILL && (hints_are_in_flight(h) ||
 				 (w->job == JOB_FILL && w->whole != h->all && awaits_polls(w)));
 	if (w->has_gap || (w->at == NULL && (!waits || ++w->failures > 2 * HEAL_TICKS_PER_S)))
 		end(w, kind);
@@ -414,7 +414,7 @@ void walks_on_tick(struct healer *h)
 		s->was_full = is_full;
 	}
 	if (is_back) h->tidy_era = 0;
-	for (enum heal_job kind = JOB_NOTES; kind <= JOB_STRAYS; kind++) {
+	for (enum heal_job kind = JOB_HINTS; kind <= JOB_STRAYS; kind++) {
 		for (struct heal_server *s = h->servers; (is_back || h->had_work) && s != NULL;
 		     s = s->next)
 			if (is_back || !s->leads) s->rests[kind].until = s->rests[kind].ticks = 0;

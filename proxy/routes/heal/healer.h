@@ -23,7 +23,7 @@ enum {
 
 /* What is done for one server. */
 enum heal_job {
-	JOB_NOTES,    /* resolve the hints that name it */
+	JOB_HINTS,    /* resolve the hints that name it */
 	JOB_REPORTS,  /* try its reported keys again */
 	JOB_FILL,     /* the walk of this job also does JOB_COMPARE */
 	JOB_STRAYS,   /* move the hints of all servers whose keys have moved */
@@ -56,7 +56,7 @@ struct heal_server {
 	char birth[HEAL_TEXT_MAX];
 	/* It had no hints for these racks before its restart, so any in its snapshot are stale. */
 	uint32_t settled;
-	enum heal_wish wish, sent_wish;
+	enum heal_wanted_mark wanted_mark, sent_mark;
 	bool is_due;  /* after an alarm */
 	bool is_told; /* its node knows that our server has hints or a mark */
 	bool leads;   /* this worker has its lease */
@@ -64,16 +64,17 @@ struct heal_server {
 	bool saw_restart; /* it has answered this process before its last restart, too */
 	bool was_empty, had_keys, had_loaded_keys; /* at its first answer */
 	bool is_still_empty;
-	uint64_t note_counts[HEAL_RACKS_MAX], report_counts[HEAL_RACKS_MAX];
+	uint64_t hint_counts[HEAL_RACKS_MAX], report_counts[HEAL_RACKS_MAX];
 	char *flags[HEAL_RACKS_MAX]; /* or NULL */
 
-	/* heal_notes.c */
-	struct scratch notes;
-	size_t notes_sent; /* the bytes before this offset are stored */
+	/* heal_hints.c */
+	struct scratch hints;
+	size_t hints_sent; /* the bytes before this offset are stored */
 	uint32_t dropped;  /* racks whose hints did not fit in this proxy's queue */
-	bool is_noting, refuses_notes;
+	bool is_sending_hints, refuses_hints;
 
-	/* heal_open.c. The server must be told that writes are in flight to the racks `awaited`. */
+	/* heal_in_flight.c. The server must be told that writes are in flight to the racks
+	 * `awaited`. */
 	uint64_t late_us[HEAL_RACKS_MAX]; /* when the newest such write began */
 	uint32_t awaited, told_awaited;
 	uint64_t told_oldest_us, told_us;
@@ -148,16 +149,17 @@ struct healer {
 	uint32_t
 	    catch_up_until; /* heal_status.c: /readyz waits for the local server until this tick */
 
-	struct key_table noted[2]; /* heal_lacks.c: this worker's own hints; the newer ones first */
+	struct key_table
+	    hinted[2]; /* heal_missed.c: this worker's own hints; the newer ones first */
 
-	/* heal_notes.c */
-	struct io_timer note_timer;
-	size_t note_bytes; /* of all servers, not stored yet */
+	/* heal_hints.c */
+	struct io_timer hint_timer;
+	size_t hint_bytes; /* of all servers, not stored yet */
 
-	/* heal_open.c; each in the order of their starts */
+	/* heal_in_flight.c; each in the order of their starts */
 	struct heal_writes young_writes, late_writes;
-	uint64_t oldest_late_us; /* at the last tick; 0: no write was late */
-	uint32_t given_writes;	 /* writes that wait for a stand-in */
+	uint64_t oldest_late_us;  /* at the last tick; 0: no write was late */
+	uint32_t stand_in_writes; /* writes that wait for a stand-in */
 
 	/* heal_walk.c */
 	struct heal_walk walks[WALK_COUNT];

@@ -6,10 +6,10 @@
 #include "proxy/routes/heal/heal_batch.h"
 #include "proxy/routes/heal/heal_crash.h"
 #include "proxy/routes/heal/heal_journal.h"
-#include "proxy/routes/heal/heal_lacks.h"
-#include "proxy/routes/heal/heal_open.h"
+#include "proxy/routes/heal/heal_missed.h"
+#include "proxy/routes/heal/heal_in_flight.h"
 #include "proxy/routes/heal/heal_memory.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/heal_poll.h"
 #include "proxy/routes/heal/heal_walk.h"
 
@@ -25,7 +25,7 @@ static void free_left_servers(struct healer *h)
 			continue;
 		}
 		*at = s->next;
-		notes_drop(s);
+		hints_drop(s);
 		board_leave(h->core->heal.board, s->entry);
 		heal_facts_set_list(&s->facts, NULL);
 		RACKS_FOREACH (rack, h->all) free(s->flags[rack]);
@@ -37,10 +37,10 @@ static void free_left_servers(struct healer *h)
 
 static void healer_on_tick(struct healer *h)
 {
-	lacks_on_tick(h);
+	missed_on_tick(h);
 	polls_on_tick(h);
-	open_writes_on_tick(h);
-	notes_flush(h);
+	in_flight_on_tick(h);
+	hints_flush(h);
 	batches_on_tick(h);
 	if (h->core->index == 0) {
 		if (h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
@@ -67,7 +67,7 @@ static void on_tick(int fd, short what, void *owner)
 			stop_waiting(h);
 		free_left_servers(h);
 	}
-	lacks_update_wary(core);
+	missed_update_wary(core);
 	io_timer_set(&core->heal.tick, HEAL_TICK_US);
 }
 
@@ -136,7 +136,7 @@ static struct healer *healer_of(struct core *core, const struct heal_route *r)
 	TAILQ_INIT(&h->young_writes);
 	TAILQ_INIT(&h->late_writes);
 	TAILQ_INIT(&h->batches);
-	notes_init(h);
+	hints_init(h);
 	return h;
 }
 
@@ -202,7 +202,9 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 		   has_moved = is_moving || rack->was_moving;
 	const uint64_t ring = ring_of(pool->spec);
 	const bool has_changed = rack->ring != 0 && ring != rack->ring;
-	enum heal_wish wish = has_moved ? WISH_NONE : pool->cluster[0] ? WISH_COMPARE : WISH_RANGE;
+	enum heal_wanted_mark wanted_mark = has_moved	       ? WANT_NONE
+					    : pool->cluster[0] ? WANT_COMPARE
+							       : WANT_RANGE;
 	uint32_t lost = 0; /* the racks whose hints leave with a server */
 	rack->ring = ring;
 	rack->was_moving = is_moving;
@@ -211,16 +213,18 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 	for (const struct heal_server *s = h->servers; has_changed && s != NULL; s = s->next) {
 		if (s->rack != index) continue;
 		/* Moved keys are only as complete as their old server was. */
-		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away)) wish = WISH_RANGE;
-		else if (s->facts.mark[0] != '\0' && wish == WISH_NONE) wish = WISH_COMPARE;
+		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away))
+			wanted_mark = WANT_RANGE;
+		else if (s->facts.mark[0] != '\0' && wanted_mark == WANT_NONE)
+			wanted_mark = WANT_COMPARE;
 		if (s->dest == NULL && !s->facts.is_away)
-			lost |= s->facts.noted | s->facts.reported | s->facts.flagged;
+			lost |= s->facts.hinted | s->facts.reported | s->facts.flagged;
 	}
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		struct heal_server *s = rack->servers[i];
 		const uint64_t range = range_of(pool->spec, i, ring);
 		if (has_changed && heal_range_has_grown(s->range, range)) {
-			polls_wish(s, wish);
+			polls_want_mark(s, wanted_mark);
 			s->dropped |= lost;
 		}
 		h->has_news |= range != s->range && s->range != 0;
@@ -267,7 +271,8 @@ static void notice_new_racks(const struct healer *h)
 	const uint32_t old = racks_of_last_view(h);
 	for (struct heal_server *s = h->servers; old != 0 && s != NULL; s = s->next)
 		if (!(old & rack_bit(s->rack)) && s->dest != NULL)
-			polls_wish(s, s->dest->pool->spec->filling ? WISH_RANGE : WISH_COMPARE);
+			polls_want_mark(s,
+					s->dest->pool->spec->filling ? WANT_RANGE : WANT_COMPARE);
 }
 
 /* Clusters may share a folder, and the names of their racks. */
@@ -364,7 +369,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 		__atomic_store_n(&core->heal.board->store_is_behind, false, __ATOMIC_RELAXED);
 	if (core->heal.healers == NULL) return;
 	reset_gauges(core);
-	lacks_update_wary(core);
+	missed_update_wary(core);
 	if (had_healers) return;
 	io_timer_init(&core->heal.tick, &core->loop, on_tick, core);
 	io_timer_set(&core->heal.tick, HEAL_TICK_US);
@@ -372,10 +377,10 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 
 /* --- the end --------------------------------------------------------------------------------- */
 
-bool heal_has_notes(const struct core *core)
+bool heal_has_hints(const struct core *core)
 {
 	for (const struct healer *h = core->heal.healers; h != NULL; h = h->next)
-		if (h->is_in_use && notes_are_under_way(h)) return true;
+		if (h->is_in_use && hints_are_in_flight(h)) return true;
 	return false;
 }
 
@@ -398,12 +403,12 @@ void heal_stop(struct core *core)
 
 static void healer_free(struct healer *h)
 {
-	io_timer_stop(&h->note_timer);
+	io_timer_stop(&h->hint_timer);
 	batches_free(h);
 	journal_close(h->journal);
 	h->journal = NULL; /* the next process gets the hints that are not stored */
-	key_table_fini(&h->noted[0]);
-	key_table_fini(&h->noted[1]);
+	key_table_fini(&h->hinted[0]);
+	key_table_fini(&h->hinted[1]);
 	free(h->memory_path);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->users = 0;
 	free_left_servers(h);

@@ -30,7 +30,7 @@ static inline const struct heal_copies *heal_copies_of(const struct core *core, 
 }
 
 /* True while hints are being sent to the servers. */
-bool heal_has_notes(const struct core *core);
+bool heal_has_hints(const struct core *core);
 /* The worker has `timeout_ms` to finish. After half of that, no write waits for a silent server. */
 void heal_on_drain(struct core *core, uint32_t timeout_ms);
 /* Before the connections close: nothing more is sent. */

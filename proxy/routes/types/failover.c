@@ -82,7 +82,7 @@ static bool limit_spend(const struct fan *f)
 	return true;
 }
 
-static void note_result(const struct fan *f, uint32_t child, bool failed)
+static void pending_result(const struct fan *f, uint32_t child, bool failed)
 {
 	if (options_of(f->by)->policy.order != ORDER_LEAST_FAILURES) return;
 	uint64_t *failures = &cells_of(f->by, f->core)[CELL_FAILURES + child];
@@ -217,7 +217,7 @@ static void ask_next(struct fan *f)
 	uint32_t child = child_at(f, request_of(f)->next++);
 	while (!has_keys && failover_passes_dead(t, f->info) && !tree_is_up(t->to[child], &ask) &&
 	       child_at(f, request_of(f)->next) != NO_CHILD) {
-		note_result(f, child, true);
+		pending_result(f, child, true);
 		tree_count_passed(t->to[child], &ask, f->parent);
 		child = child_at(f, request_of(f)->next++);
 	}
@@ -268,7 +268,7 @@ static void on_answer(struct fan *f, const struct answer *a)
 {
 	const enum route_error e = fan_error_of(f, a);
 	const bool failed = options_of(f->by)->errors[route_kind_of(f->by, f->info)] >> e & 1;
-	note_result(f, child_at(f, request_of(f)->next - 1), e != ROUTE_ERROR_MAX);
+	pending_result(f, child_at(f, request_of(f)->next - 1), e != ROUTE_ERROR_MAX);
 	/* A delete that is kept for a dead server goes to the next child, too. */
 	if (a->is_kept ? may_go_on(f, ROUTE_ERROR_TKO) : failed && may_go_on(f, e)) {
 		ask_next(f);

@@ -41,7 +41,7 @@ struct rack_fan_request {
 	uint32_t judged;     /* ... for so many keys so far */
 	uint32_t open;	     /* replicas that were asked, and have not answered */
 	uint32_t yielding;   /* a bit for each replica that has missed a write of the keys ... */
-	uint32_t giver;	     /* ... and the replica that answers for them */
+	uint32_t stand_in;   /* ... and the replica that answers for them */
 	uint32_t abstaining; /* see rack_ballot */
 	uint32_t stand_ins;  /* see rack_ballot */
 	uint32_t adders;     /* a bit for each replica that has stored an `add` */
@@ -49,7 +49,7 @@ struct rack_fan_request {
 	uint16_t write_number; /* for site_mark_write() */
 	bool may_side;	       /* see rack_ballot */
 	bool keeps_order;      /* see rack_ballot */
-	bool awaits_giver;     /* the client would have waited for a replica that has a stand-in */
+	bool awaits_stand_in;  /* the client would have waited for a replica that has a stand-in */
 	bool seeks_token_copy; /* the request has a cas token, and no replica has judged that yet */
 };
 
@@ -144,7 +144,7 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	struct rack_fan_request *r = request_of(f);
 	const struct rack_plan_place *copy = &r->votes.plan->copies[i];
 	const bool is_awaited =
-	    copy->is_needed || r->seeks_token_copy || (r->awaits_giver && i == r->giver);
+	    copy->is_needed || r->seeks_token_copy || (r->awaits_stand_in && i == r->stand_in);
 	struct request *req =
 	    fan_request(f, is_awaited ? FAN_AWAITED : FAN_IGNORED, info, head, f->body, f->in);
 	struct frame *frame = &r->votes.answers[i].frame;
@@ -153,8 +153,9 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
 	req->retry_mode = RETRY_MODE_NONE; /* the other replicas answer for this one */
 	/* A forwarder writes to all racks of its site, so no rack there may get the write apart. */
-	const bool giver_is_remote = r->awaits_giver && r->votes.plan->copies[r->giver].is_remote;
-	if (copy->is_remote && (is_awaited || copy->is_compared || giver_is_remote))
+	const bool stand_in_is_remote =
+	    r->awaits_stand_in && r->votes.plan->copies[r->stand_in].is_remote;
+	if (copy->is_remote && (is_awaited || copy->is_compared || stand_in_is_remote))
 		site_mark_straight(req);
 	else if (copy->is_remote) site_mark_write(req, r->write_number);
 	r->open++;
@@ -171,7 +172,7 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 
 static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a);
 
-static void on_silent_giver(struct fan *f)
+static void on_silent_stand_in(struct fan *f)
 {
 	struct rack_fan_request *r = request_of(f);
 	r->yielding = 0;
@@ -187,10 +188,10 @@ static void begin_healing(struct fan *f, const struct heal_copies *copies)
 	if (!f->core->heal.is_wary) return;
 	if (r->heal.copies) r->stand_ins = heal_whole_copies(copies, f);
 	if (plan->compares) r->abstaining = heal_filling_copies(copies, f, &r->may_side);
-	else r->yielding = heal_yielding_copies(copies, f, &r->giver);
-	RACKS_FOREACH (i, r->yielding) r->awaits_giver |= plan->copies[i].is_needed;
-	if (r->awaits_giver && r->heal.copies)
-		heal_write_await(&r->heal, r->giver, on_silent_giver);
+	else r->yielding = heal_yielding_copies(copies, f, &r->stand_in);
+	RACKS_FOREACH (i, r->yielding) r->awaits_stand_in |= plan->copies[i].is_needed;
+	if (r->awaits_stand_in && r->heal.copies)
+		heal_write_await(&r->heal, r->stand_in, on_silent_stand_in);
 }
 
 static void rack_fan_send(const struct tree_route *t, struct request *req)
@@ -320,7 +321,7 @@ static __attribute__((noinline)) struct rack_verdict
 judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 {
 	struct rack_vote votes[HEAL_RACKS_MAX];
-	const struct rack_vote given = ballot.votes[r->giver];
+	const struct rack_vote given = ballot.votes[r->stand_in];
 	if (given.state == VOTE_FAILED && !given.still_serves)
 		return rack_plan_judge(r->votes.plan, &ballot);
 	memcpy(votes, ballot.votes, r->votes.copy_count * sizeof(*votes));
@@ -329,7 +330,7 @@ judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 	ballot.votes = votes;
 	struct rack_verdict verdict = rack_plan_judge(r->votes.plan, &ballot);
 	if (verdict.outcome == RACK_ANSWERS && (r->yielding & rack_bit(verdict.copy)))
-		verdict.copy = r->giver;
+		verdict.copy = r->stand_in;
 	return verdict;
 }
 
@@ -519,7 +520,7 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	}
 	if (r->open == 0) count_outcome(f, req);
 	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal);
-	else if (r->heal.failed != 0 && !f->parent) heal_write_note(&r->heal);
+	else if (r->heal.failed != 0 && !f->parent) heal_write_hint(&r->heal);
 	request_reply(req, &whole); /* the fan drops the request, and goes with the last one */
 	if (joined) buf_unref(joined);
 }

@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 
 /* TTLs that are so close agree at once. Others agree only when no closer ones can come. */
-enum { LIFETIME_SLACK_MS = 2000 };
+enum { TTL_SLACK_MS = 2000 };
 
 enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_ANY, RULE_OF_EACH, RULE_OF_MAJORITY };
 
@@ -215,7 +215,7 @@ static struct rack_verdict judge_votes(const struct plan_rule *rule, const struc
 	}
 	if (answered < e.needed)
 		return verdict_of(answered + open < e.needed ? RACK_TOO_FEW : RACK_OPEN);
-	struct rack_verdict v = find_majority(rule, b, e, LIFETIME_SLACK_MS);
+	struct rack_verdict v = find_majority(rule, b, e, TTL_SLACK_MS);
 	if (v.outcome == RACK_ANSWERS || open > 0) return v;
 	v = find_majority(rule, b, e, INT64_MAX);
 	if (v.outcome == RACK_ANSWERS) return v;

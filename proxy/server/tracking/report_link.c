@@ -13,7 +13,7 @@ enum {
 	UNUSED_US = 3000000, /* until the connection closes, or rests */
 	PING_US = 5000000,   /* without a word from the server, until it gets a PING */
 	ANSWER_US = 5000000, /* without an answer that is owed, until the connection is given up */
-	GUARD_GREETING_US = 2000000,
+	GUARD_HANDSHAKE_US = 2000000,
 	RETRY_MIN_US = 100000,
 	RETRY_MAX_US = 30000000,
 	GUARD_RETRY_MAX_US = 1000000,
@@ -288,7 +288,7 @@ static bool link_is_silent(const struct report_link *l)
 {
 	if (!l->guards_caches || (l->keeps_id && l->is_ready))
 		return link_is_owed(l) && l->silent_us >= ANSWER_US;
-	return l->is_ready ? !report_link_is_fresh(l) : l->silent_us >= GUARD_GREETING_US;
+	return l->is_ready ? !report_link_is_fresh(l) : l->silent_us >= GUARD_HANDSHAKE_US;
 }
 
 /* After a silence the owner drops all keys. Keys that come later have missed no report. */
@@ -331,7 +331,7 @@ static void link_open(struct report_link *l)
 	const struct dest *d = l->dest;
 	const struct credentials login = credentials_of(d->pool->spec, d->server->spec);
 	l->addr = *address_in_use(d);
-	l->has_worked = l->lacks_field_lifetimes = l->is_outdated = false;
+	l->has_worked = l->lacks_field_ttls = l->is_outdated = false;
 	if (l->addr.len == 0 || link_is_fenced(l) || is_denied_by_dns(d)) return;
 	const struct address_list addresses = { .items = { l->addr }, .count = 1 };
 	const struct server_peer peer = {

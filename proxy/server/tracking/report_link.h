@@ -46,10 +46,10 @@ struct report_link {
 	bool keeps_id;
 	bool is_outdated; /* report_link_renew() */
 	bool is_open;
-	bool is_ready;		    /* the server has accepted CLIENT TRACKING on this connection */
-	bool has_worked;	    /* this connection, or the last one; the owner may set it */
-	bool keeps_failing;	    /* it is silent, or never got ready; so nobody waits for it */
-	bool lacks_field_lifetimes; /* this connection has found that HPTTL is unknown */
+	bool is_ready;	       /* the server has accepted CLIENT TRACKING on this connection */
+	bool has_worked;       /* this connection, or the last one; the owner may set it */
+	bool keeps_failing;    /* it is silent, or never got ready; so nobody waits for it */
+	bool lacks_field_ttls; /* this connection has found that HPTTL is unknown */
 	bool has_warned_of_hashes;
 	char *refusal;	   /* why the server does not report at all; or NULL */
 	uint64_t fresh_us; /* all changes before this time have been reported */

@@ -1,4 +1,4 @@
-#include "proxy/routes/gutter/copy_redis.h"
+#include "proxy/routes/gutter/gutter_redis.h"
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
@@ -8,19 +8,19 @@
 static void put_name(const void *pool, struct slice key, struct scratch *out)
 {
 	struct scratch name = { 0 };
-	copy_name_put(pool, key, &name);
+	gutter_name_put(pool, key, &name);
 	resp_put_bulk(out, scratch_slice(&name));
 	scratch_fini(&name);
 }
 
-void copy_redis_put_request(const struct pool_spec *pool, const struct request *req,
-			    struct scratch *out)
+void gutter_redis_put_request(const struct pool_spec *pool, const struct request *req,
+			      struct scratch *out)
 {
 	struct parser p = { .learnt = req->view->core->parser.learnt };
 	struct slice rest = req->head;
 	struct command cmd;
 	while (resp_next_command(&p, &req->pool->limits, &rest, &cmd)) {
-		if (gutter_redis_lifetime_ms(&cmd) == 0) {
+		if (gutter_redis_ttl_ms(&cmd) == 0) {
 			resp_put_renamed(&p, &cmd, put_name, pool, out);
 			continue;
 		}
@@ -31,8 +31,8 @@ void copy_redis_put_request(const struct pool_spec *pool, const struct request *
 	parser_fini(&p);
 }
 
-void copy_redis_put_transaction_reply(struct slice request, struct slice results,
-				      struct scratch *out)
+void gutter_redis_put_transaction_reply(struct slice request, struct slice results,
+					struct scratch *out)
 {
 	scratch_puts(out, SLICE("+OK\r\n"));
 	for (uint64_t left = resp_count_commands(request); left > 2; left--)

@@ -1,4 +1,4 @@
-#include "proxy/routes/heal/heal_open.h"
+#include "proxy/routes/heal/heal_in_flight.h"
 
 #include "proxy/routes/heal/fan_keys.h"
 #include "proxy/routes/heal/heal_request.h"
@@ -22,27 +22,27 @@ static void make_late(struct healer *h, struct heal_write *w)
 }
 
 /* A client does not wait for a stand-in rack that has gone silent. Its own rack answers instead. */
-static void pass_silent_givers(struct healer *h)
+static void skip_silent_stand_ins(struct healer *h)
 {
 	struct heal_write *w, *next;
 	TAILQ_FOREACH_SAFE (w, &h->late_writes, link, next) {
-		if (w->on_silent_giver == NULL ||
-		    heal_server_is_up(heal_owner(h, w->giver, w->fan->key)))
+		if (w->on_silent_stand_in == NULL ||
+		    heal_server_is_up(heal_owner(h, w->stand_in, w->fan->key)))
 			continue;
-		void (*const tell)(struct fan * f) = w->on_silent_giver;
-		w->on_silent_giver = NULL;
-		h->given_writes--;
+		void (*const tell)(struct fan * f) = w->on_silent_stand_in;
+		w->on_silent_stand_in = NULL;
+		h->stand_in_writes--;
 		tell(w->fan);
 	}
 }
 
-void open_writes_on_tick(struct healer *h)
+void in_flight_on_tick(struct healer *h)
 {
 	const uint64_t now_us = core_now(h->core);
 	struct heal_write *w;
 	while ((w = TAILQ_FIRST(&h->young_writes)) != NULL && now_us - w->start_us >= HEAL_TICK_US)
 		make_late(h, w);
-	if (h->given_writes > 0) pass_silent_givers(h);
+	if (h->stand_in_writes > 0) skip_silent_stand_ins(h);
 	w = TAILQ_FIRST(&h->late_writes);
 	if (w == NULL && h->oldest_late_us == 0) return;
 	h->oldest_late_us = w != NULL ? w->start_us : 0;

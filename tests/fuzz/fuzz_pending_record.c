@@ -2,7 +2,7 @@
  */
 #include <stdlib.h>
 
-#include "proxy/spool/note_record.h"
+#include "proxy/spool/pending_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -10,8 +10,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	struct slice rest = { (const char *)data, n };
 	struct scratch again = { 0 };
-	struct note_record record;
-	while (note_record_next(&rest, &record)) note_record_put(&record, &again);
+	struct pending_record record;
+	while (pending_record_next(&rest, &record)) pending_record_put(&record, &again);
 	if (again.n != n - rest.n || (again.n > 0 && memcmp(again.p, data, again.n) != 0)) abort();
 	scratch_fini(&again);
 	return 0;

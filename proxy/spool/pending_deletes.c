@@ -1,4 +1,4 @@
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_deletes.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "proxy/spool/note_file.h"
+#include "proxy/spool/pending_file.h"
 #include "proxy/spool/spool_batch.h"
 #include "proxy/spool/spool_line.h"
 
@@ -24,31 +24,31 @@ enum {
 	FILE_SLACK_BYTES = 1 << 20,
 };
 
-struct kept_note {
-	struct kept_note *next; /* in its bucket */
-	TAILQ_ENTRY(kept_note) in_list;
-	struct note_list *list;
-	struct note_list *copy_at; /* one reference; or NULL */
+struct pending_delete {
+	struct pending_delete *next; /* in its bucket */
+	TAILQ_ENTRY(pending_delete) in_list;
+	struct pending_list *list;
+	struct pending_list *gutter_at; /* one reference; or NULL */
 	uint32_t version;
 	uint32_t carrier; /* of the delete that is in flight; 0: none is */
 	uint32_t key_bytes;
-	uint8_t kind; /* enum note_subject */
+	uint8_t kind; /* enum pending_kind */
 	bool is_refused;
 	char key[];
 };
 
-struct note_list {
+struct pending_list {
 	uint32_t alarms; /* atomic */
 	uint32_t refs;	 /* one of them while it is busy */
-	struct note_book *all;
+	struct pending_deletes *all;
 	char *name; /* "POOL\0HOST\0PORT": the key in notes.by_name */
 	struct endpoint server;
-	TAILQ_HEAD(, kept_note) notes;
+	TAILQ_HEAD(, pending_delete) notes;
 	uint32_t count, copy_count;
 	bool has_overflowed;
 	uint64_t refused_us; /* the server has refused all deletes since then; 0: it has not */
 	bool is_busy;
-	LIST_ENTRY(note_list) busy;
+	LIST_ENTRY(pending_list) busy;
 	UT_hash_handle hh;
 	/* A pass sends each pending delete once. */
 	struct spool_batch *batch; /* in flight, or NULL */
@@ -57,24 +57,24 @@ struct note_list {
 	uint64_t pass_serial, again_us;
 };
 
-struct note_book {
+struct pending_deletes {
 	pthread_mutex_t lock;
 	struct mailbox *main;
 	char *folder; /* or NULL */
-	struct note_file file;
+	struct pending_file file;
 	struct scratch record;
-	struct kept_note **buckets; /* [BUCKETS]; NULL while there is no pending delete */
+	struct pending_delete **buckets; /* [BUCKETS]; NULL while there is no pending delete */
 	uint64_t seed, bytes;
 	uint64_t record_bytes; /* an upper bound for the size of a new file */
 	uint32_t version;
-	struct note_list *by_name;
-	LIST_HEAD(, note_list)
-	busy; /* lists with entries, or that notes_tidy() has not seen */
+	struct pending_list *by_name;
+	LIST_HEAD(, pending_list)
+	busy; /* lists with entries, or that pending_deletes_tidy() has not seen */
 };
 
 /* --- lists; the caller has the lock -------------------------------------------------------- */
 
-static void list_unref(struct note_list *list)
+static void list_unref(struct pending_list *list)
 {
 	if (!list || --list->refs > 0) return;
 	HASH_DEL(list->all->by_name, list);
@@ -82,13 +82,13 @@ static void list_unref(struct note_list *list)
 	free(list);
 }
 
-static void list_set_alarm(struct note_list *list, uint32_t alarm, bool is_on)
+static void list_set_alarm(struct pending_list *list, uint32_t alarm, bool is_on)
 {
 	if (is_on) __atomic_fetch_or(&list->alarms, alarm, __ATOMIC_SEQ_CST);
 	else __atomic_fetch_and(&list->alarms, ~alarm, __ATOMIC_SEQ_CST);
 }
 
-static void list_set_busy(struct note_list *list)
+static void list_set_busy(struct pending_list *list)
 {
 	const struct mail mail = { .kind = MAIN_NOTES, .number = !list->is_busy };
 	mailbox_post(list->all->main, &mail);
@@ -98,26 +98,26 @@ static void list_set_busy(struct note_list *list)
 	LIST_INSERT_HEAD(&list->all->busy, list, busy);
 }
 
-static void list_put_record(const struct note_list *list, struct note_name name,
+static void list_put_record(const struct pending_list *list, struct pending_name name,
 			    struct scratch *out)
 {
-	note_record_put(&(struct note_record){ list->name, list->server, name }, out);
+	pending_record_put(&(struct pending_record){ list->name, list->server, name }, out);
 }
 
-static void list_write_down(const struct note_list *list, struct note_name name)
+static void list_write_down(const struct pending_list *list, struct pending_name name)
 {
-	struct note_book *all = list->all;
+	struct pending_deletes *all = list->all;
 	if (!all->folder) return;
 	scratch_clear(&all->record);
 	list_put_record(list, name, &all->record);
-	note_file_append(&all->file, all->folder, scratch_slice(&all->record));
+	pending_file_append(&all->file, all->folder, scratch_slice(&all->record));
 }
 
-static void list_overflow(struct note_list *list)
+static void list_overflow(struct pending_list *list)
 {
 	if (list->has_overflowed) return;
 	list->has_overflowed = true;
-	list_write_down(list, (struct note_name){ .kind = NOTE_LOSS });
+	list_write_down(list, (struct pending_name){ .kind = PENDING_LOSS });
 	list_set_busy(list);
 	log_error("pool %s: server %s:%u keeps stale values, because the memory for pending "
 		  "deletes is full",
@@ -126,68 +126,69 @@ static void list_overflow(struct note_list *list)
 
 /* --- the table; the caller has the lock ---------------------------------------------------- */
 
-static struct note_name name_of(const struct kept_note *n)
+static struct pending_name name_of(const struct pending_delete *n)
 {
-	return (struct note_name){ n->kind, { n->key, n->key_bytes } };
+	return (struct pending_name){ n->kind, { n->key, n->key_bytes } };
 }
 
-static size_t bytes_of(struct note_name name)
+static size_t bytes_of(struct pending_name name)
 {
-	return sizeof(struct kept_note) + name.key.n + MALLOC_BYTES;
+	return sizeof(struct pending_delete) + name.key.n + MALLOC_BYTES;
 }
 
-static size_t record_bytes_of(const struct note_list *list, struct note_name name)
+static size_t record_bytes_of(const struct pending_list *list, struct pending_name name)
 {
 	const size_t with_copy = 2;
-	return with_copy * (sizeof(struct kept_note) + list->hh.keylen + name.key.n);
+	return with_copy * (sizeof(struct pending_delete) + list->hh.keylen + name.key.n);
 }
 
 /* The link that leads to the pending delete, or the end of its bucket. There must be buckets. */
-static struct kept_note **link_to(const struct note_list *list, struct note_name name)
+static struct pending_delete **link_to(const struct pending_list *list, struct pending_name name)
 {
-	const struct note_book *all = list->all;
+	const struct pending_deletes *all = list->all;
 	const uint64_t hash = XXH3_64bits_withSeed(name.key.p, name.key.n, all->seed);
-	struct kept_note **link = &all->buckets[hash % BUCKETS];
-	for (const struct kept_note *n; (n = *link); link = &(*link)->next)
+	struct pending_delete **link = &all->buckets[hash % BUCKETS];
+	for (const struct pending_delete *n; (n = *link); link = &(*link)->next)
 		if (n->list == list && n->kind == name.kind && slice_eq(name_of(n).key, name.key))
 			break;
 	return link;
 }
 
-static struct kept_note *find(const struct note_list *list, struct note_name name)
+static struct pending_delete *find(const struct pending_list *list, struct pending_name name)
 {
 	return list->count > 0 ? *link_to(list, name) : NULL;
 }
 
 /* A gutter value expires anyway, so deletes of gutter values leave half of the memory to deletes of
  * keys. */
-static bool has_room(const struct note_book *all, struct note_name name)
+static bool has_room(const struct pending_deletes *all, struct pending_name name)
 {
-	const size_t most = name.kind == NOTE_COPY ? NOTES_BYTES_MAX / 2 : NOTES_BYTES_MAX;
-	return name.kind == NOTE_FLUSH || name.kind == NOTE_WATCH ||
+	const size_t most = name.kind == PENDING_GUTTER_VALUE ? PENDING_DELETES_BYTES_MAX / 2
+							      : PENDING_DELETES_BYTES_MAX;
+	return name.kind == PENDING_FLUSH || name.kind == PENDING_WATCH ||
 	       all->bytes + bytes_of(name) <= most;
 }
 
-static struct kept_note *insert(struct note_list *list, struct note_name name)
+static struct pending_delete *insert(struct pending_list *list, struct pending_name name)
 {
-	struct note_book *all = list->all;
-	struct kept_note *n = xmalloc(sizeof(*n) + name.key.n);
-	*n = (struct kept_note){ .list = list,
-				 .key_bytes = (uint32_t)name.key.n,
-				 .kind = name.kind };
+	struct pending_deletes *all = list->all;
+	struct pending_delete *n = xmalloc(sizeof(*n) + name.key.n);
+	*n = (struct pending_delete){ .list = list,
+				      .key_bytes = (uint32_t)name.key.n,
+				      .kind = name.kind };
 	if (name.key.n > 0) memcpy(n->key, name.key.p, name.key.n);
-	if (!all->buckets) all->buckets = xcalloc(BUCKETS, sizeof(struct kept_note *));
+	if (!all->buckets) all->buckets = xcalloc(BUCKETS, sizeof(struct pending_delete *));
 	*link_to(list, name) = n;
 	all->bytes += bytes_of(name);
 	all->record_bytes += record_bytes_of(list, name);
-	if (name.kind == NOTE_FLUSH) {
+	if (name.kind == PENDING_FLUSH) {
 		TAILQ_INSERT_HEAD(&list->notes, n, in_list);
 		list_set_alarm(list, ALARM_FLUSH, true);
 	} else {
 		TAILQ_INSERT_TAIL(&list->notes, n, in_list);
 	}
 	list_write_down(list, name);
-	list->copy_count += name.kind == NOTE_COPY;
+	list->copy_count += name.kind == PENDING_GUTTER_VALUE;
 	if (list->count++ > 0) return n;
 	list_set_alarm(list, ALARM_NOTES, true);
 	list->again_us = 0;
@@ -195,51 +196,53 @@ static struct kept_note *insert(struct note_list *list, struct note_name name)
 	return n;
 }
 
-static void renew(struct kept_note *n)
+static void renew(struct pending_delete *n)
 {
 	n->version = ++n->list->all->version;
 	n->carrier = 0;
 }
 
 /* The entry replaces one that is removed, so the memory limit does not apply. */
-static void replace(struct note_list *list, struct note_name name)
+static void replace(struct pending_list *list, struct pending_name name)
 {
-	struct kept_note *n = find(list, name);
+	struct pending_delete *n = find(list, name);
 	renew(n ? n : insert(list, name));
 }
 
 /* The entry's gutter value is no longer needed, so record a pending delete for it. */
-static void end_copy(struct kept_note *n)
+static void end_gutter_value(struct pending_delete *n)
 {
-	if (n->copy_at) replace(n->copy_at, (struct note_name){ NOTE_COPY, name_of(n).key });
-	list_unref(n->copy_at);
-	n->copy_at = NULL;
+	if (n->gutter_at)
+		replace(n->gutter_at,
+			(struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
+	list_unref(n->gutter_at);
+	n->gutter_at = NULL;
 }
 
-static void set_copy(struct kept_note *n, struct note_list *copy_at)
+static void set_copy(struct pending_delete *n, struct pending_list *gutter_at)
 {
-	if (!copy_at || copy_at == n->copy_at) return;
-	end_copy(n);
-	copy_at->refs++;
-	n->copy_at = copy_at;
-	list_write_down(copy_at, (struct note_name){ NOTE_COPY, name_of(n).key });
+	if (!gutter_at || gutter_at == n->gutter_at) return;
+	end_gutter_value(n);
+	gutter_at->refs++;
+	n->gutter_at = gutter_at;
+	list_write_down(gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
 }
 
-static void drop(struct kept_note *n)
+static void drop(struct pending_delete *n)
 {
-	struct note_list *list = n->list;
-	end_copy(n);
+	struct pending_list *list = n->list;
+	end_gutter_value(n);
 	*link_to(list, name_of(n)) = n->next;
 	TAILQ_REMOVE(&list->notes, n, in_list);
 	list->all->bytes -= bytes_of(name_of(n));
 	list->all->record_bytes -= record_bytes_of(list, name_of(n));
-	if (n->kind == NOTE_FLUSH) list_set_alarm(list, ALARM_FLUSH, false);
-	list->copy_count -= n->kind == NOTE_COPY;
+	if (n->kind == PENDING_FLUSH) list_set_alarm(list, ALARM_FLUSH, false);
+	list->copy_count -= n->kind == PENDING_GUTTER_VALUE;
 	if (--list->count == 0) list_set_alarm(list, ALARM_NOTES, false);
 	free(n);
 }
 
-static void refuse(struct kept_note *n)
+static void refuse(struct pending_delete *n)
 {
 	n->is_refused = true;
 	if (!n->list->refused_us) n->list->refused_us = clock_now_us();
@@ -247,46 +250,47 @@ static void refuse(struct kept_note *n)
 
 /* A server that stays dead must not use up the memory of all others. Its pending deletes are lost
  * anyway. */
-static void take_room_from_longest(struct note_list *list, struct note_name name)
+static void take_room_from_longest(struct pending_list *list, struct pending_name name)
 {
-	struct note_list *longest = list, *other = NULL;
+	struct pending_list *longest = list, *other = NULL;
 	LIST_FOREACH (other, &list->all->busy, busy)
 		if (other->count > longest->count) longest = other;
-	struct kept_note *n = longest == list ? NULL : TAILQ_FIRST(&longest->notes);
-	for (struct kept_note *next = NULL; n && !has_room(list->all, name); n = next) {
+	struct pending_delete *n = longest == list ? NULL : TAILQ_FIRST(&longest->notes);
+	for (struct pending_delete *next = NULL; n && !has_room(list->all, name); n = next) {
 		next = TAILQ_NEXT(n, in_list);
-		if (n->kind == NOTE_FLUSH || n->kind == NOTE_WATCH) continue;
-		if (n->kind == NOTE_KEY) list_overflow(longest);
+		if (n->kind == PENDING_FLUSH || n->kind == PENDING_WATCH) continue;
+		if (n->kind == PENDING_KEY) list_overflow(longest);
 		/* A delete for its gutter value would use the memory again. */
-		list_unref(n->copy_at);
-		n->copy_at = NULL;
+		list_unref(n->gutter_at);
+		n->gutter_at = NULL;
 		drop(n);
 	}
 }
 
 /* --- one pending delete -------------------------------------------------------------------- */
 
-enum note_result note_add(struct note_list *list, struct note_name name, struct note_list *copy_at)
+enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
+				       struct pending_list *gutter_at)
 {
 	pthread_mutex_lock(&list->all->lock);
-	struct kept_note *n = find(list, name);
-	if (!n && name.kind == NOTE_KEY && !has_room(list->all, name))
+	struct pending_delete *n = find(list, name);
+	if (!n && name.kind == PENDING_KEY && !has_room(list->all, name))
 		take_room_from_longest(list, name);
-	const enum note_result result = n			    ? NOTE_IS_RENEWED
-					: has_room(list->all, name) ? NOTE_IS_NEW
-								    : NOTE_IS_LOST;
-	if (result == NOTE_IS_NEW) n = insert(list, name);
+	const enum pending_result result = n			       ? PENDING_IS_RENEWED
+					   : has_room(list->all, name) ? PENDING_IS_NEW
+								       : PENDING_IS_LOST;
+	if (result == PENDING_IS_NEW) n = insert(list, name);
 	if (n) {
 		renew(n);
-		set_copy(n, copy_at);
-	} else if (name.kind != NOTE_COPY) {
+		set_copy(n, gutter_at);
+	} else if (name.kind != PENDING_GUTTER_VALUE) {
 		list_overflow(list);
 	}
 	pthread_mutex_unlock(&list->all->lock);
 	return result;
 }
 
-bool note_exists(struct note_list *list, struct note_name name)
+bool pending_delete_exists(struct pending_list *list, struct pending_name name)
 {
 	pthread_mutex_lock(&list->all->lock);
 	const bool exists = find(list, name) != NULL;
@@ -294,19 +298,19 @@ bool note_exists(struct note_list *list, struct note_name name)
 	return exists;
 }
 
-static enum note_claim claim_of(const struct kept_note *n, uint32_t carrier)
+static enum pending_delete_claim claim_of(const struct pending_delete *n, uint32_t carrier)
 {
 	if (!n || n->carrier == carrier) return CLAIM_NEEDLESS;
 	if (carrier == CARRIER_BATCH) return n->carrier ? CLAIM_NEEDLESS : CLAIM_GRANTED;
 	return n->is_refused ? CLAIM_REFUSED : CLAIM_GRANTED;
 }
 
-enum note_claim note_claim(struct note_list *list, struct note_name name, uint32_t carrier,
-			   uint32_t *version_out)
+enum pending_delete_claim pending_delete_claim(struct pending_list *list, struct pending_name name,
+					       uint32_t carrier, uint32_t *version_out)
 {
 	pthread_mutex_lock(&list->all->lock);
-	struct kept_note *n = find(list, name);
-	const enum note_claim claim = claim_of(n, carrier);
+	struct pending_delete *n = find(list, name);
+	const enum pending_delete_claim claim = claim_of(n, carrier);
 	if (n && claim == CLAIM_GRANTED) {
 		n->carrier = carrier;
 		*version_out = n->version;
@@ -315,39 +319,40 @@ enum note_claim note_claim(struct note_list *list, struct note_name name, uint32
 	return claim;
 }
 
-static void settle(struct kept_note *n, bool is_current, enum note_outcome outcome)
+static void settle(struct pending_delete *n, bool is_current, enum pending_outcome outcome)
 {
-	if (outcome == NOTE_REFUSED && n->kind != NOTE_COPY) refuse(n);
-	if (outcome == NOTE_DONE) {
+	if (outcome == PENDING_REFUSED && n->kind != PENDING_GUTTER_VALUE) refuse(n);
+	if (outcome == PENDING_DONE) {
 		n->is_refused = false;
 		n->list->refused_us = 0;
 	}
 	if (!is_current) return;
 	n->carrier = 0;
-	if (outcome == NOTE_DONE) drop(n);
+	if (outcome == PENDING_DONE) drop(n);
 }
 
-void note_settle(struct note_list *list, struct note_name name, uint32_t version,
-		 enum note_outcome outcome)
+void pending_delete_settle(struct pending_list *list, struct pending_name name, uint32_t version,
+			   enum pending_outcome outcome)
 {
 	pthread_mutex_lock(&list->all->lock);
-	struct kept_note *n = find(list, name);
+	struct pending_delete *n = find(list, name);
 	if (n) settle(n, n->version == version, outcome);
 	pthread_mutex_unlock(&list->all->lock);
 }
 
-void note_on_refusal(struct note_list *list, struct note_name name)
+void pending_delete_on_refusal(struct pending_list *list, struct pending_name name)
 {
 	pthread_mutex_lock(&list->all->lock);
-	struct kept_note *n = find(list, name);
+	struct pending_delete *n = find(list, name);
 	if (n) refuse(n);
 	pthread_mutex_unlock(&list->all->lock);
 }
 
-void note_pass_on(struct note_list *list, struct note_name name, struct note_list *to)
+void pending_delete_pass_on(struct pending_list *list, struct pending_name name,
+			    struct pending_list *to)
 {
 	pthread_mutex_lock(&list->all->lock);
-	struct kept_note *n = find(list, name);
+	struct pending_delete *n = find(list, name);
 	if (n && to != list) {
 		replace(to, name);
 		drop(n);
@@ -357,7 +362,7 @@ void note_pass_on(struct note_list *list, struct note_name name, struct note_lis
 
 /* --- batches ------------------------------------------------------------------------------- */
 
-static bool list_is_due(struct note_list *list, uint64_t serial)
+static bool list_is_due(struct pending_list *list, uint64_t serial)
 {
 	const bool is_down = __atomic_load_n(&list->alarms, __ATOMIC_RELAXED) & ALARMS_DOWN;
 	if (list->batch || list->count == 0) return false;
@@ -371,7 +376,7 @@ static bool list_is_due(struct note_list *list, uint64_t serial)
 }
 
 /* The pending deletes of the batch go to the end of the list. */
-static struct spool_batch *batch_new(struct note_list *list)
+static struct spool_batch *batch_new(struct pending_list *list)
 {
 	struct spool_batch *b = list->batch = xcalloc(1, sizeof(*b));
 	b->list = list;
@@ -380,7 +385,7 @@ static struct spool_batch *batch_new(struct note_list *list)
 	if (list->pass_left > list->count) list->pass_left = list->count;
 	for (; list->pass_left > 0 && b->count < KEYS_MAX && b->keys_text.n < BATCH_BYTES;
 	     list->pass_left--) {
-		struct kept_note *n = TAILQ_FIRST(&list->notes);
+		struct pending_delete *n = TAILQ_FIRST(&list->notes);
 		b->keys[b->count++] = (struct batch_key){ .batch = b,
 							  .key_at = (uint32_t)b->keys_text.n,
 							  .key_bytes = n->key_bytes,
@@ -393,26 +398,26 @@ static struct spool_batch *batch_new(struct note_list *list)
 	return b;
 }
 
-struct spool_batch *notes_next_batch(struct note_book *all, uint64_t serial)
+struct spool_batch *pending_deletes_next_batch(struct pending_deletes *all, uint64_t serial)
 {
 	pthread_mutex_lock(&all->lock);
-	struct note_list *list = LIST_FIRST(&all->busy);
+	struct pending_list *list = LIST_FIRST(&all->busy);
 	while (list && !list_is_due(list, serial)) list = LIST_NEXT(list, busy);
 	struct spool_batch *b = list ? batch_new(list) : NULL;
 	pthread_mutex_unlock(&all->lock);
 	return b;
 }
 
-static void batch_free(struct note_list *list)
+static void batch_free(struct pending_list *list)
 {
 	if (list->batch) scratch_fini(&list->batch->keys_text);
 	free(list->batch);
 	list->batch = NULL;
 }
 
-void notes_on_batch(struct spool_batch *b)
+void pending_deletes_on_batch(struct spool_batch *b)
 {
-	struct note_list *list = b->list;
+	struct pending_list *list = b->list;
 	pthread_mutex_lock(&list->all->lock);
 	for (uint32_t i = 0; i < b->count; i++)
 		list->pass_has_failed |= b->keys[i].state != KEY_DONE;
@@ -423,9 +428,9 @@ void notes_on_batch(struct spool_batch *b)
 	pthread_mutex_unlock(&list->all->lock);
 }
 
-void notes_hurry(struct note_book *all)
+void pending_deletes_hurry(struct pending_deletes *all)
 {
-	struct note_list *list = NULL;
+	struct pending_list *list = NULL;
 	pthread_mutex_lock(&all->lock);
 	LIST_FOREACH (list, &all->busy, busy) {
 		list->again_us = 0;
@@ -436,10 +441,10 @@ void notes_hurry(struct note_book *all)
 
 /* --- for main ------------------------------------------------------------------------------ */
 
-void notes_report(struct note_book *all, void (*fn)(void *ctx, struct note_report *report),
-		  void *ctx)
+void pending_deletes_report(struct pending_deletes *all,
+			    void (*fn)(void *ctx, struct pending_report *report), void *ctx)
 {
-	struct note_list *list = NULL;
+	struct pending_list *list = NULL;
 	pthread_mutex_lock(&all->lock);
 	LIST_FOREACH (list, &all->busy, busy) {
 		if (list->count == 0 ||
@@ -447,8 +452,9 @@ void notes_report(struct note_book *all, void (*fn)(void *ctx, struct note_repor
 			list->refused_us = 0;
 		const bool is_refusing =
 		    list->refused_us && clock_now_us() - list->refused_us >= REFUSING_US;
-		struct note_report report = { list->name,	&list->server,	      list->count,
-					      list->copy_count, list->has_overflowed, is_refusing };
+		struct pending_report report = { list->name,	       &list->server,
+						 list->count,	       list->copy_count,
+						 list->has_overflowed, is_refusing };
 		fn(ctx, &report);
 		list->has_overflowed = report.has_overflowed;
 	}
@@ -456,27 +462,28 @@ void notes_report(struct note_book *all, void (*fn)(void *ctx, struct note_repor
 }
 
 /* Append the records of some buckets from `first` on. The caller has the lock. */
-static void put_records(const struct note_book *all, uint32_t first, struct scratch *out)
+static void put_records(const struct pending_deletes *all, uint32_t first, struct scratch *out)
 {
-	const struct note_list *list = first == 0 ? LIST_FIRST(&all->busy) : NULL;
+	const struct pending_list *list = first == 0 ? LIST_FIRST(&all->busy) : NULL;
 	for (; list; list = LIST_NEXT(list, busy))
 		if (list->has_overflowed)
-			list_put_record(list, (struct note_name){ .kind = NOTE_LOSS }, out);
+			list_put_record(list, (struct pending_name){ .kind = PENDING_LOSS }, out);
 	for (uint32_t i = first; all->buckets && i < first + BUCKETS_PER_LOCK; i++)
-		for (const struct kept_note *n = all->buckets[i]; n; n = n->next) {
+		for (const struct pending_delete *n = all->buckets[i]; n; n = n->next) {
 			list_put_record(n->list, name_of(n), out);
-			if (n->copy_at)
-				list_put_record(n->copy_at,
-						(struct note_name){ NOTE_COPY, name_of(n).key },
-						out);
+			if (n->gutter_at)
+				list_put_record(
+				    n->gutter_at,
+				    (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key },
+				    out);
 		}
 }
 
-bool notes_write(struct note_book *all, int fd)
+bool pending_deletes_write(struct pending_deletes *all, int fd)
 {
 	struct scratch text = { 0 };
 	bool is_good = true;
-	scratch_puts(&text, SLICE(NOTE_FILE_HEAD));
+	scratch_puts(&text, SLICE(PENDING_FILE_HEAD));
 	for (uint32_t first = 0; is_good && first < BUCKETS; first += BUCKETS_PER_LOCK) {
 		pthread_mutex_lock(&all->lock);
 		put_records(all, first, &text);
@@ -489,27 +496,27 @@ bool notes_write(struct note_book *all, int fd)
 }
 
 /* New entries go to the new file at once. The old file is deleted when the new one is complete. */
-static void write_file_anew(struct note_book *all)
+static void rewrite_file(struct pending_deletes *all)
 {
-	struct note_file old = all->file;
+	struct pending_file old = all->file;
 	bool is_good = true;
-	all->file = (struct note_file){ .told_us = old.told_us };
+	all->file = (struct pending_file){ .told_us = old.told_us };
 	for (uint32_t first = 0; first < BUCKETS; first += BUCKETS_PER_LOCK) {
 		scratch_clear(&all->record);
 		put_records(all, first, &all->record);
 		if (all->record.n > 0)
-			is_good &=
-			    note_file_append(&all->file, all->folder, scratch_slice(&all->record));
+			is_good &= pending_file_append(&all->file, all->folder,
+						       scratch_slice(&all->record));
 		pthread_mutex_unlock(&all->lock);
 		give_way();
 		pthread_mutex_lock(&all->lock);
 	}
-	note_file_close(&old, is_good ? NOTE_FILE_GOES : NOTE_FILE_STAYS);
+	pending_file_close(&old, is_good ? PENDING_FILE_GOES : PENDING_FILE_STAYS);
 }
 
-void notes_tidy(struct note_book *all)
+void pending_deletes_tidy(struct pending_deletes *all)
 {
-	struct note_list *list = NULL, *next = NULL;
+	struct pending_list *list = NULL, *next = NULL;
 	pthread_mutex_lock(&all->lock);
 	LIST_FOREACH_SAFE (list, &all->busy, busy, next) {
 		if (list->count > 0 || list->has_overflowed || list->batch) continue;
@@ -518,17 +525,17 @@ void notes_tidy(struct note_book *all)
 		list_unref(list);
 	}
 	if (LIST_EMPTY(&all->busy)) {
-		note_file_close(&all->file, NOTE_FILE_GOES);
+		pending_file_close(&all->file, PENDING_FILE_GOES);
 		free((void *)all->buckets);
 		all->buckets = NULL;
 	} else if (all->file.bytes > 2 * all->record_bytes + FILE_SLACK_BYTES) {
-		write_file_anew(all);
+		rewrite_file(all);
 	}
 	scratch_fini(&all->record);
 	pthread_mutex_unlock(&all->lock);
 }
 
-bool notes_are_empty(struct note_book *all)
+bool pending_deletes_are_empty(struct pending_deletes *all)
 {
 	pthread_mutex_lock(&all->lock);
 	const bool is_empty = LIST_EMPTY(&all->busy);
@@ -536,23 +543,23 @@ bool notes_are_empty(struct note_book *all)
 	return is_empty;
 }
 
-void notes_adopt(struct note_book *all, const struct note_record *record)
+void pending_deletes_adopt(struct pending_deletes *all, const struct pending_record *record)
 {
-	struct note_list *list = note_list_get(all, record->pool, &record->server);
-	if (record->name.kind != NOTE_LOSS) note_add(list, record->name, NULL);
+	struct pending_list *list = pending_list_get(all, record->pool, &record->server);
+	if (record->name.kind != PENDING_LOSS) pending_delete_add(list, record->name, NULL);
 	pthread_mutex_lock(&all->lock);
-	if (record->name.kind == NOTE_LOSS) list_overflow(list);
+	if (record->name.kind == PENDING_LOSS) list_overflow(list);
 	list_unref(list);
 	pthread_mutex_unlock(&all->lock);
 }
 
 /* --- setup and teardown -------------------------------------------------------------------- */
 
-struct note_list *note_list_get(struct note_book *all, const char *pool,
-				const struct endpoint *server)
+struct pending_list *pending_list_get(struct pending_deletes *all, const char *pool,
+				      const struct endpoint *server)
 {
 	struct scratch name = { 0 };
-	struct note_list *list = NULL;
+	struct pending_list *list = NULL;
 	scratch_printf(&name, "%s%c%s%c%u", pool, 0, server->host, 0, server->port);
 	pthread_mutex_lock(&all->lock);
 	HASH_FIND(hh, all->by_name, name.p, name.n, list);
@@ -570,23 +577,23 @@ struct note_list *note_list_get(struct note_book *all, const char *pool,
 	return list;
 }
 
-void note_list_unref(struct note_list *list)
+void pending_list_unref(struct pending_list *list)
 {
 	if (!list) return;
-	struct note_book *all = list->all;
+	struct pending_deletes *all = list->all;
 	pthread_mutex_lock(&all->lock);
 	list_unref(list);
 	pthread_mutex_unlock(&all->lock);
 }
 
-uint32_t *note_list_alarms(struct note_list *list)
+uint32_t *pending_list_alarms(struct pending_list *list)
 {
 	return &list->alarms;
 }
 
-struct note_book *notes_new(struct mailbox *main, const char *folder)
+struct pending_deletes *pending_deletes_new(struct mailbox *main, const char *folder)
 {
-	struct note_book *all = xcalloc(1, sizeof(*all));
+	struct pending_deletes *all = xcalloc(1, sizeof(*all));
 	pthread_mutex_init(&all->lock, NULL);
 	all->main = main;
 	all->folder = xstrdup(folder);
@@ -595,25 +602,26 @@ struct note_book *notes_new(struct mailbox *main, const char *folder)
 	return all;
 }
 
-uint32_t notes_free(struct note_book **all)
+uint32_t pending_deletes_free(struct pending_deletes **all)
 {
 	uint32_t left = 0;
 	bool has_copies = false;
 	if (!*all) return 0;
-	for (struct note_list *list; (list = LIST_FIRST(&(*all)->busy));) {
+	for (struct pending_list *list; (list = LIST_FIRST(&(*all)->busy));) {
 		left += list->has_overflowed;
 		has_copies |= list->copy_count > 0;
-		for (struct kept_note *n = TAILQ_FIRST(&list->notes), *next; n; n = next) {
+		for (struct pending_delete *n = TAILQ_FIRST(&list->notes), *next; n; n = next) {
 			next = TAILQ_NEXT(n, in_list);
-			left += n->kind != NOTE_COPY;
-			list_unref(n->copy_at);
+			left += n->kind != PENDING_GUTTER_VALUE;
+			list_unref(n->gutter_at);
 			free(n);
 		}
 		batch_free(list);
 		LIST_REMOVE(list, busy);
 		list_unref(list);
 	}
-	note_file_close(&(*all)->file, left > 0 || has_copies ? NOTE_FILE_STAYS : NOTE_FILE_GOES);
+	pending_file_close(&(*all)->file,
+			   left > 0 || has_copies ? PENDING_FILE_STAYS : PENDING_FILE_GOES);
 	pthread_mutex_destroy(&(*all)->lock);
 	scratch_fini(&(*all)->record);
 	free((void *)(*all)->buckets);

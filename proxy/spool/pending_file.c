@@ -1,4 +1,4 @@
-#include "proxy/spool/note_file.h"
+#include "proxy/spool/pending_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,11 +15,11 @@
 #include "common/base/memory.h"
 #include "common/base/path_error.h"
 
-#define NOTES ".notes"
+#define SUFFIX ".notes"
 
 enum { TOLD_US = 60000000 };
 
-static bool tell(struct note_file *f, const char *path)
+static bool tell(struct pending_file *f, const char *path)
 {
 	const int why = errno;
 	if (f->told_us && clock_now_us() - f->told_us < TOLD_US) return false;
@@ -30,7 +30,7 @@ static bool tell(struct note_file *f, const char *path)
 }
 
 /* Write all or nothing: a partial record would hide the records after it. */
-static bool put(struct note_file *f, struct slice bytes)
+static bool put(struct pending_file *f, struct slice bytes)
 {
 	const ssize_t n = pwrite(f->fd, bytes.p, bytes.n, (off_t)f->bytes);
 	if (n == (ssize_t)bytes.n) {
@@ -41,75 +41,76 @@ static bool put(struct note_file *f, struct slice bytes)
 	return tell(f, f->path);
 }
 
-static bool create(struct note_file *f, const char *folder)
+static bool create(struct pending_file *f, const char *folder)
 {
 	static uint32_t count; /* two files of one process may be made in one microsecond */
-	f->path = xasprintf("%s/%llu-%d-%u" NOTES, folder, (unsigned long long)clock_wall_us(),
+	f->path = xasprintf("%s/%llu-%d-%u" SUFFIX, folder, (unsigned long long)clock_wall_us(),
 			    (int)getpid(), count++);
 	f->fd = open(f->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && put(f, SLICE(NOTE_FILE_HEAD))) return true;
+	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && put(f, SLICE(PENDING_FILE_HEAD)))
+		return true;
 	tell(f, f->path);
-	note_file_close(f, NOTE_FILE_GOES);
+	pending_file_close(f, PENDING_FILE_GOES);
 	return false;
 }
 
-bool note_file_append(struct note_file *f, const char *folder, struct slice records)
+bool pending_file_append(struct pending_file *f, const char *folder, struct slice records)
 {
 	return (f->path || create(f, folder)) && put(f, records);
 }
 
-void note_file_close(struct note_file *f, enum note_file_end end)
+void pending_file_close(struct pending_file *f, enum pending_file_end end)
 {
 	if (f->path && f->fd >= 0) {
-		if (end == NOTE_FILE_GOES) unlink(f->path);
+		if (end == PENDING_FILE_GOES) unlink(f->path);
 		close(f->fd);
 	}
 	free(f->path);
-	*f = (struct note_file){ .told_us = f->told_us };
+	*f = (struct pending_file){ .told_us = f->told_us };
 }
 
-uint32_t note_file_parse(struct slice *rest, note_record_fn *take, void *ctx)
+uint32_t pending_file_parse(struct slice *rest, pending_record_fn *take, void *ctx)
 {
-	const struct slice head = SLICE(NOTE_FILE_HEAD);
-	struct note_record record;
+	const struct slice head = SLICE(PENDING_FILE_HEAD);
+	struct pending_record record;
 	uint32_t count = 0;
 	if (!slice_begins(*rest, head)) return 0;
 	*rest = (struct slice){ rest->p + head.n, rest->n - head.n };
-	while (note_record_next(rest, &record)) count += take(ctx, &record);
+	while (pending_record_next(rest, &record)) count += take(ctx, &record);
 	return count;
 }
 
-uint32_t note_file_read(int fd, note_record_fn *take, void *ctx)
+uint32_t pending_file_read(int fd, pending_record_fn *take, void *ctx)
 {
 	struct stat st;
 	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0) return 0;
 	void *map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (map == MAP_FAILED) return 0;
 	struct slice rest = { map, (size_t)st.st_size };
-	const uint32_t count = note_file_parse(&rest, take, ctx);
+	const uint32_t count = pending_file_parse(&rest, take, ctx);
 	munmap(map, (size_t)st.st_size);
 	return count;
 }
 
-static uint32_t adopt(const char *path, note_record_fn *take, void *ctx)
+static uint32_t adopt(const char *path, pending_record_fn *take, void *ctx)
 {
 	struct stat st;
 	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 	if (fd < 0) return 0;
 	const bool is_left =
 	    flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &st) == 0 && st.st_nlink > 0;
-	const uint32_t count = is_left ? note_file_read(fd, take, ctx) : 0;
+	const uint32_t count = is_left ? pending_file_read(fd, take, ctx) : 0;
 	if (count > 0) unlink(path);
 	close(fd);
 	return count;
 }
 
-uint32_t note_files_adopt(const char *folder, note_record_fn *take, void *ctx)
+uint32_t pending_files_adopt(const char *folder, pending_record_fn *take, void *ctx)
 {
 	uint32_t count = 0;
 	DIR *d = opendir(folder);
 	for (const struct dirent *e; d && (e = readdir(d));) {
-		if (fnmatch("*" NOTES, e->d_name, 0) != 0) continue;
+		if (fnmatch("*" SUFFIX, e->d_name, 0) != 0) continue;
 		char *path = xasprintf("%s/%s", folder, e->d_name);
 		count += adopt(path, take, ctx);
 		free(path);

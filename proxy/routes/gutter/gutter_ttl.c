@@ -1,4 +1,4 @@
-#include "proxy/routes/gutter/copy_lifetime.h"
+#include "proxy/routes/gutter/gutter_ttl.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,21 +6,21 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/server/destination.h"
-#include "proxy/spool/notes.h"
+#include "proxy/spool/pending_deletes.h"
 #include "proxy/spool/spool_delete.h"
 
-enum lifetime_step { STEP_SHORTEN, STEP_ASK, STEP_SET };
+enum ttl_step { STEP_SHORTEN, STEP_ASK, STEP_SET };
 
-struct lifetime_limit {
+struct ttl_limit {
 	struct request_state base;
 	const struct server_pool *pool; /* the request's view keeps it */
 	uint32_t server;
 	uint32_t ms;
-	enum lifetime_step step;
+	enum ttl_step step;
 	struct slice key;
 };
 
-static const struct op_info *put_mc_step(const struct lifetime_limit *l, struct slice name,
+static const struct op_info *put_mc_step(const struct ttl_limit *l, struct slice name,
 					 struct scratch *out)
 {
 	if (l->step == STEP_SET) {
@@ -32,7 +32,7 @@ static const struct op_info *put_mc_step(const struct lifetime_limit *l, struct 
 	return &mc_ops[MC_MG];
 }
 
-static const struct op_info *put_redis_step(const struct lifetime_limit *l, struct slice name,
+static const struct op_info *put_redis_step(const struct ttl_limit *l, struct slice name,
 					    struct scratch *out)
 {
 	char ms[16];
@@ -45,17 +45,17 @@ static const struct op_info *put_redis_step(const struct lifetime_limit *l, stru
 
 static void on_answer(struct frame *frame, struct request *req, const struct answer *a);
 
-static void send_step(const struct request *like, struct lifetime_limit limit)
+static void send_step(const struct request *like, struct ttl_limit limit)
 {
 	const struct pool_spec *spec = limit.pool->spec;
 	struct scratch name = { 0 }, head = { 0 };
-	copy_name_put(spec, limit.key, &name);
+	gutter_name_put(spec, limit.key, &name);
 	const struct op_info *info = spec->protocol == PROTOCOL_REDIS
 					 ? put_redis_step(&limit, scratch_slice(&name), &head)
 					 : put_mc_step(&limit, scratch_slice(&name), &head);
 	struct request *req = request_new_child_in(like->view, limit.pool, like, info,
 						   (struct frame){ .reply = on_answer });
-	struct lifetime_limit *kept = request_new_state(req, sizeof(limit) + limit.key.n, NULL);
+	struct ttl_limit *kept = request_new_state(req, sizeof(limit) + limit.key.n, NULL);
 	*kept = limit;
 	kept->key.p = memcpy(kept + 1, limit.key.p, limit.key.n);
 	req->head = scratch_slice(&head);
@@ -67,7 +67,7 @@ static void send_step(const struct request *like, struct lifetime_limit limit)
 }
 
 /* `reply` is the answer to STEP_ASK. */
-static bool lives_longer(const struct lifetime_limit *l, struct slice reply)
+static bool lives_longer(const struct ttl_limit *l, struct slice reply)
 {
 	int64_t ms = 0;
 	if (l->pool->spec->protocol == PROTOCOL_REDIS)
@@ -80,10 +80,10 @@ static bool lives_longer(const struct lifetime_limit *l, struct slice reply)
 static void on_answer(struct frame *frame, struct request *req, const struct answer *a)
 {
 	(void)frame;
-	struct lifetime_limit next = *(const struct lifetime_limit *)req->state;
+	struct ttl_limit next = *(const struct ttl_limit *)req->state;
 	if (a->err != ERR_NONE) {
-		note_add(next.pool->servers[next.server].notes,
-			 (struct note_name){ NOTE_COPY, next.key }, NULL);
+		pending_delete_add(next.pool->servers[next.server].notes,
+				   (struct pending_name){ PENDING_GUTTER_VALUE, next.key }, NULL);
 	} else if (next.step == STEP_SHORTEN
 		       ? a->kind == REPLY_ERROR
 		       : next.step == STEP_ASK && lives_longer(&next, a->bytes)) {
@@ -93,27 +93,27 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 	request_drop(req->view->core, req);
 }
 
-void copy_lifetime_limit(const struct server_pool *pool, uint32_t server,
-			 const struct request *like, const struct gutter_key *k)
+void gutter_ttl_limit(const struct server_pool *pool, uint32_t server, const struct request *like,
+		      const struct gutter_key *k)
 {
 	const struct pool_spec *spec = pool->spec;
 	const bool is_redis = spec->protocol == PROTOCOL_REDIS;
-	const bool is_shorter = k->lifetime_ms > 0 && k->lifetime_ms < spec->gutter_ms;
+	const bool is_shorter = k->ttl_ms > 0 && k->ttl_ms < spec->gutter_ms;
 	if (is_redis ? !is_shorter && k->change != CHANGE_WRITE
 		     : !is_shorter || spec->meta_commands == META_REFUSED)
 		return;
-	send_step(like, (struct lifetime_limit){ .pool = pool,
-						 .server = server,
-						 .ms = is_shorter ? (uint32_t)k->lifetime_ms
-								  : spec->gutter_ms,
-						 .step = is_redis ? STEP_SHORTEN : STEP_ASK,
-						 .key = k->key });
+	send_step(like,
+		  (struct ttl_limit){ .pool = pool,
+				      .server = server,
+				      .ms = is_shorter ? (uint32_t)k->ttl_ms : spec->gutter_ms,
+				      .step = is_redis ? STEP_SHORTEN : STEP_ASK,
+				      .key = k->key });
 }
 
-void copy_lifetime_end(const struct server_pool *pool, uint32_t server, const struct request *like,
+void gutter_ttl_expire(const struct server_pool *pool, uint32_t server, const struct request *like,
 		       struct slice key)
 {
 	send_step(like,
-		  (struct lifetime_limit){
+		  (struct ttl_limit){
 		      .pool = pool, .server = server, .ms = 0, .step = STEP_SET, .key = key });
 }

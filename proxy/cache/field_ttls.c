@@ -1,17 +1,17 @@
-#include "proxy/cache/field_lifetimes.h"
+#include "proxy/cache/field_ttls.h"
 
 #include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
 
-struct lifetime_question {
+struct ttl_question {
 	struct report_link *link;
 	const struct cached_read *read;
-	field_lifetime_fn *fn; /* NULL: it is cancelled */
+	field_ttl_fn *fn; /* NULL: it is cancelled */
 	void *ctx;
 	bool lacks_field;
 };
 
-static void finish(struct lifetime_question *q, int64_t lifetime_ms)
+static void finish(struct ttl_question *q, int64_t lifetime_ms)
 {
 	if (q->fn) q->fn(q->ctx, lifetime_ms, q->lacks_field);
 	free(q);
@@ -27,13 +27,13 @@ static void warn_if_refused(struct report_link *l, const char *command, struct s
 	    d->pool->spec->name, d->server->spec->ring_name, command);
 }
 
-static void on_lifetimes(void *ctx, const struct server_answer *a)
+static void on_ttls(void *ctx, const struct server_answer *a)
 {
-	struct lifetime_question *q = ctx;
+	struct ttl_question *q = ctx;
 	struct resp_cursor lifetimes;
 	const bool is_unknown = slice_begins(a->bytes, SLICE("-ERR unknown command"));
 	int64_t least_ms = resp_enter(a->bytes, &lifetimes) || is_unknown ? -1 : 0, ms = 0;
-	q->link->lacks_field_lifetimes |= is_unknown;
+	q->link->lacks_field_ttls |= is_unknown;
 	warn_if_refused(q->link, "HPTTL", a->bytes);
 	while (lifetimes.left > 0) {
 		if (!resp_integer(resp_next(&lifetimes), &ms)) ms = 0;
@@ -44,7 +44,7 @@ static void on_lifetimes(void *ctx, const struct server_answer *a)
 }
 
 /* `fields`: bulk strings. */
-static void ask_lifetimes(struct lifetime_question *q, struct slice fields)
+static void ask_ttls(struct ttl_question *q, struct slice fields)
 {
 	struct scratch request = { 0 }, digits = { 0 };
 	uint64_t count = 0;
@@ -56,35 +56,34 @@ static void ask_lifetimes(struct lifetime_question *q, struct slice fields)
 	resp_put_bulk(&request, SLICE("FIELDS"));
 	resp_put_bulk(&request, scratch_slice(&digits));
 	scratch_puts(&request, fields);
-	server_conn_ask(q->link->conn, SERVER_RESP, scratch_slice(&request), on_lifetimes, q);
+	server_conn_ask(q->link->conn, SERVER_RESP, scratch_slice(&request), on_ttls, q);
 	scratch_fini(&request);
 	scratch_fini(&digits);
 }
 
 static void on_fields(void *ctx, const struct server_answer *a)
 {
-	struct lifetime_question *q = ctx;
+	struct ttl_question *q = ctx;
 	struct resp_cursor fields;
 	warn_if_refused(q->link, "HKEYS", a->bytes);
 	if (q->fn && resp_enter(a->bytes, &fields) && fields.left > 0 &&
 	    resp_has_only_texts(fields))
-		ask_lifetimes(q, fields.bytes);
+		ask_ttls(q, fields.bytes);
 	else finish(q, 0);
 }
 
-struct lifetime_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
-					      field_lifetime_fn *fn, void *ctx)
+struct ttl_question *field_ttls_ask(struct report_link *l, const struct cached_read *read,
+				    field_ttl_fn *fn, void *ctx)
 {
-	if (resp_command_of(read->info)->group != GROUP_HASH || l->lacks_field_lifetimes)
-		return NULL;
-	struct lifetime_question *q = xmalloc(sizeof(*q));
-	*q = (struct lifetime_question){ l, read, fn, ctx, false };
-	if (read->arguments.n > 0) ask_lifetimes(q, read->arguments);
+	if (resp_command_of(read->info)->group != GROUP_HASH || l->lacks_field_ttls) return NULL;
+	struct ttl_question *q = xmalloc(sizeof(*q));
+	*q = (struct ttl_question){ l, read, fn, ctx, false };
+	if (read->arguments.n > 0) ask_ttls(q, read->arguments);
 	else server_conn_ask_words(l->conn, on_fields, q, RESP_WORDS(SLICE("HKEYS"), read->key));
 	return q;
 }
 
-void field_lifetimes_cancel(struct lifetime_question *q)
+void field_ttls_cancel(struct ttl_question *q)
 {
 	q->fn = NULL;
 }

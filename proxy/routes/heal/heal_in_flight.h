@@ -1,4 +1,4 @@
-/* heal_open.h - tells the servers about writes that are still in flight to some rack.
+/* heal_in_flight.h - tells the servers about writes that are still in flight to some rack.
  *
  * A write that one replica has run may reach another replica half a minute later, or never. Until
  * then no hint says that the second replica has missed it, and a repair from that replica would
@@ -9,11 +9,11 @@
  * Ownership: the writes belong to their requests.
  * Errors:    a server forgets what a dead worker has told it after 10 s.
  */
-#ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_OPEN_H
-#define TWINRING_PROXY_ROUTES_HEAL_HEAL_OPEN_H
+#ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_IN_FLIGHT_H
+#define TWINRING_PROXY_ROUTES_HEAL_HEAL_IN_FLIGHT_H
 
 #include "proxy/routes/heal/healer.h"
 
-void open_writes_on_tick(struct healer *h);
+void in_flight_on_tick(struct healer *h);
 
 #endif

@@ -1,22 +1,22 @@
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 
 #include <stdlib.h>
 
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_journal.h"
-#include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_missed.h"
 
 enum {
 	GATHER_US = 100000, /* a script costs as much as 20 hints; a repair waits a second anyway */
-	CALL_NOTES = 2048,
+	CALL_HINTS = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
 	TELL_AGAIN_US = 3000000, /* a server forgets writes in flight after 10 s */
 };
 
-/* In heal_server.notes. Its key follows it. */
-struct queued_note {
+/* In heal_server.hints. Its key follows it. */
+struct queued_hint {
 	uint64_t start_us;
 	struct journal_entry *entry; /* or NULL */
 	uint32_t key_bytes;
@@ -24,7 +24,7 @@ struct queued_note {
 };
 
 /* One request. */
-struct note_call {
+struct hint_call {
 	size_t bytes; /* of the queue */
 	uint32_t awaited, dropped, spared, named;
 	uint64_t oldest_us;
@@ -34,38 +34,38 @@ struct note_call {
 static void take_from_queue(struct heal_server *s, size_t bytes)
 {
 	struct heal_journal *j = s->healer->journal;
-	struct queued_note q;
+	struct queued_hint q;
 	for (size_t at = 0; j != NULL && at < bytes; at += sizeof(q) + q.key_bytes) {
-		memcpy(&q, s->notes.p + s->notes_sent + at, sizeof(q));
+		memcpy(&q, s->hints.p + s->hints_sent + at, sizeof(q));
 		if (q.entry != NULL) journal_remove(j, q.entry);
 	}
-	s->notes_sent += bytes;
-	s->healer->note_bytes -= bytes;
-	if (s->notes_sent > 0 && s->notes_sent >= s->notes.n / 2) {
-		s->notes.n -= s->notes_sent;
-		memmove(s->notes.p, s->notes.p + s->notes_sent, s->notes.n);
-		s->notes_sent = 0;
+	s->hints_sent += bytes;
+	s->healer->hint_bytes -= bytes;
+	if (s->hints_sent > 0 && s->hints_sent >= s->hints.n / 2) {
+		s->hints.n -= s->hints_sent;
+		memmove(s->hints.p, s->hints.p + s->hints_sent, s->hints.n);
+		s->hints_sent = 0;
 	}
-	if (s->notes.n == 0) scratch_trim(&s->notes, KEPT_BYTES);
+	if (s->hints.n == 0) scratch_trim(&s->hints, KEPT_BYTES);
 }
 
-void notes_drop(struct heal_server *s)
+void hints_drop(struct heal_server *s)
 {
-	take_from_queue(s, s->notes.n - s->notes_sent);
-	scratch_fini(&s->notes);
+	take_from_queue(s, s->hints.n - s->hints_sent);
+	scratch_fini(&s->hints);
 }
 
 static void on_stored(void *ctx, const struct heal_reply *reply)
 {
-	const struct note_call call = *(struct note_call *)ctx;
+	const struct hint_call call = *(struct hint_call *)ctx;
 	struct heal_server *s = reply->server;
 	struct slice bytes = reply->is_good ? reply->bytes : SLICE("");
 	const uint64_t result = heal_next_number(&bytes);
 	free(ctx);
-	s->is_noting = false;
-	s->refuses_notes = result == 0;
+	s->is_sending_hints = false;
+	s->refuses_hints = result == 0;
 	if (reply->is_good && call.bytes > 0) board_alarm(s->healer->core->heal.board);
-	if (s->refuses_notes) {
+	if (s->refuses_hints) {
 		s->dropped |= call.dropped;
 		return;
 	}
@@ -77,10 +77,10 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 	s->told_oldest_us = call.oldest_us;
 	s->told_us = core_now(s->healer->core);
 	take_from_queue(s, call.bytes);
-	if (call.is_full) notes_send(s);
+	if (call.is_full) hints_send(s);
 }
 
-static void put_note(struct heal_args *args, const struct heal_rack *rack, const char *place,
+static void put_hint(struct heal_args *args, const struct heal_rack *rack, const char *place,
 		     uint64_t age_ms, unsigned kinds, struct slice key)
 {
 	char letters[sizeof(NOTE_LETTERS)];
@@ -94,20 +94,20 @@ static void put_note(struct heal_args *args, const struct heal_rack *rack, const
 	heal_arg(args, key);
 }
 
-static void put_queued_notes(const struct heal_server *s, struct heal_args *args,
-			     struct note_call *call)
+static void put_queued_hints(const struct heal_server *s, struct heal_args *args,
+			     struct hint_call *call)
 {
 	static const char *const places[] = { "note", "report", "spare", "older" };
-	const size_t all_bytes = s->notes.n - s->notes_sent;
-	for (uint32_t i = 0; i < CALL_NOTES && call->bytes < all_bytes; i++) {
-		const char *at = s->notes.p + s->notes_sent + call->bytes;
-		struct queued_note q;
+	const size_t all_bytes = s->hints.n - s->hints_sent;
+	for (uint32_t i = 0; i < CALL_HINTS && call->bytes < all_bytes; i++) {
+		const char *at = s->hints.p + s->hints_sent + call->bytes;
+		struct queued_hint q;
 		memcpy(&q, at, sizeof(q));
 		const bool may_be_lost = q.start_us != 0 && q.start_us < s->facts.run_us;
 		const uint64_t age_ms = q.place == PLACE_OLDER
 					    ? (core_now(s->healer->core) - q.start_us) / 1000 + 1
 					    : 0;
-		put_note(args, &s->healer->racks[q.rack], places[q.place], age_ms,
+		put_hint(args, &s->healer->racks[q.rack], places[q.place], age_ms,
 			 may_be_lost ? NOTE_DOUBT | (q.kinds & NOTE_DELETED) : q.kinds,
 			 (struct slice){ at + sizeof(q), q.key_bytes });
 		if (q.place == PLACE_SPARE) call->spared |= rack_bit(q.rack);
@@ -117,10 +117,10 @@ static void put_queued_notes(const struct heal_server *s, struct heal_args *args
 }
 
 /* A rack stays awaited until the hints of its failed writes are stored. */
-static void put_awaited(const struct heal_server *s, struct heal_args *args, struct note_call *call)
+static void put_awaited(const struct heal_server *s, struct heal_args *args, struct hint_call *call)
 {
 	const struct healer *h = s->healer;
-	const bool is_last = call->bytes == s->notes.n - s->notes_sent;
+	const bool is_last = call->bytes == s->hints.n - s->hints_sent;
 	const uint32_t racks = s->awaited | (is_last ? s->told_awaited : 0);
 	call->is_full = !is_last;
 	call->awaited = s->awaited | (is_last ? 0 : s->told_awaited);
@@ -135,7 +135,7 @@ static void put_awaited(const struct heal_server *s, struct heal_args *args, str
 
 static bool has_news(const struct heal_server *s)
 {
-	if (s->notes.n > s->notes_sent || s->dropped != 0 || s->awaited != s->told_awaited)
+	if (s->hints.n > s->hints_sent || s->dropped != 0 || s->awaited != s->told_awaited)
 		return true;
 	return s->awaited != 0 && (s->told_oldest_us != s->healer->oldest_late_us ||
 				   core_now(s->healer->core) - s->told_us >= TELL_AGAIN_US);
@@ -147,52 +147,52 @@ static bool must_wait(const struct heal_server *s)
 	return s->facts.polled_us == 0 || s->facts.is_away;
 }
 
-void notes_send(struct heal_server *s)
+void hints_send(struct heal_server *s)
 {
-	struct heal_args args = { 0 }, notes = { 0 };
-	if (!has_news(s) || s->is_noting || s->dest == NULL || must_wait(s)) return;
-	struct note_call *call = xcalloc(1, sizeof(*call));
-	put_queued_notes(s, &notes, call);
+	struct heal_args args = { 0 }, hints = { 0 };
+	if (!has_news(s) || s->is_sending_hints || s->dest == NULL || must_wait(s)) return;
+	struct hint_call *call = xcalloc(1, sizeof(*call));
+	put_queued_hints(s, &hints, call);
 	call->dropped = s->dropped;
 	s->dropped = 0;
 	RACKS_FOREACH (rack, call->dropped)
-		put_note(&notes, &s->healer->racks[rack], "flag", 0, NOTE_MISSED, SLICE(""));
+		put_hint(&hints, &s->healer->racks[rack], "flag", 0, NOTE_MISSED, SLICE(""));
 	heal_arg(&args, slice_of(s->healer->worker));
 	heal_arg_unique(&args, s->healer);
 	heal_arg(&args, slice_of(s->facts.run_id));
 	put_awaited(s, &args, call);
-	scratch_puts(&args.text, scratch_slice(&notes.text));
-	args.count += notes.count;
-	scratch_fini(&notes.text);
-	s->is_noting = true;
+	scratch_puts(&args.text, scratch_slice(&hints.text));
+	args.count += hints.count;
+	scratch_fini(&hints.text);
+	s->is_sending_hints = true;
 	heal_call(s, lua_heal_note, &args, on_stored, call);
 }
 
-void notes_flush(struct healer *h)
+void hints_flush(struct healer *h)
 {
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next) notes_send(s);
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) hints_send(s);
 }
 
 static void on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
-	notes_flush(owner);
+	hints_flush(owner);
 }
 
-void notes_init(struct healer *h)
+void hints_init(struct healer *h)
 {
-	io_timer_init(&h->note_timer, &h->core->loop, on_timer, h);
+	io_timer_init(&h->hint_timer, &h->core->loop, on_timer, h);
 }
 
 /* Add the hint to the journal, so that the next proxy can recreate it: heal_crash.c. It is recorded
  * as a write that this server has confirmed and the named rack has not. A hint that names the
  * server's own rack is recorded as naming all other racks. NULL: the hint is not from a write, or
  * the journal is full. */
-static struct journal_entry *journal_note(const struct heal_server *s, const struct queued_note *q,
+static struct journal_entry *journal_hint(const struct heal_server *s, const struct queued_hint *q,
 					  struct slice key)
 {
 	const struct healer *h = s->healer;
-	if (h->journal == NULL || q->place != PLACE_NOTE || q->start_us == 0) return NULL;
+	if (h->journal == NULL || q->place != PLACE_HINT || q->start_us == 0) return NULL;
 	struct journal_entry *e = journal_add(h->journal, key);
 	if (e == NULL) return NULL;
 	e->start_us = q->start_us;
@@ -205,41 +205,42 @@ static struct journal_entry *journal_note(const struct heal_server *s, const str
 }
 
 /* One server may use only half of the memory, because it may be dead. */
-static void queue_note(struct heal_server *s, struct queued_note q, struct slice key)
+static void queue_hint(struct heal_server *s, struct queued_hint q, struct slice key)
 {
 	struct healer *h = s->healer;
-	if (h->note_bytes > WAITING_BYTES_MAX ||
-	    s->notes.n - s->notes_sent > WAITING_BYTES_MAX / 2) {
+	if (h->hint_bytes > WAITING_BYTES_MAX ||
+	    s->hints.n - s->hints_sent > WAITING_BYTES_MAX / 2) {
 		s->dropped |= rack_bit(q.rack);
 		return;
 	}
-	q.entry = journal_note(s, &q, key);
-	scratch_put(&s->notes, &q, sizeof(q));
-	scratch_puts(&s->notes, key);
-	h->note_bytes += sizeof(q) + key.n;
-	if (!must_wait(s) && !io_timer_armed(&h->note_timer))
-		io_timer_set(&h->note_timer, GATHER_US);
+	q.entry = journal_hint(s, &q, key);
+	scratch_put(&s->hints, &q, sizeof(q));
+	scratch_puts(&s->hints, key);
+	h->hint_bytes += sizeof(q) + key.n;
+	if (!must_wait(s) && !io_timer_armed(&h->hint_timer))
+		io_timer_set(&h->hint_timer, GATHER_US);
 }
 
-void notes_add(struct healer *h, struct slice key, struct heal_note note)
+void hints_add(struct healer *h, struct slice key, struct heal_hint hint)
 {
-	if (note.holders == 0 || note.named == 0) return;
-	lacks_add(h, key, heal_bits(note.named, note.kinds));
-	RACKS_FOREACH (holder, note.holders) {
+	if (hint.holders == 0 || hint.named == 0) return;
+	missed_add(h, key, heal_bits(hint.named, hint.kinds));
+	RACKS_FOREACH (holder, hint.holders) {
 		struct heal_server *s = heal_owner(h, holder, key);
-		RACKS_FOREACH (rack, s != NULL ? note.named : 0)
-			queue_note(s,
-				   (struct queued_note){ note.start_us, NULL, (uint32_t)key.n,
-							 (uint8_t)rack, (uint8_t)note.kinds,
-							 (uint8_t)note.place },
+		RACKS_FOREACH (rack, s != NULL ? hint.named : 0)
+			queue_hint(s,
+				   (struct queued_hint){ hint.start_us, NULL, (uint32_t)key.n,
+							 (uint8_t)rack, (uint8_t)hint.kinds,
+							 (uint8_t)hint.place },
 				   key);
 	}
 }
 
-bool notes_are_under_way(const struct healer *h)
+bool hints_are_in_flight(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->notes.n > 0 && !s->facts.is_away && (s->is_noting || !s->refuses_notes))
+		if (s->hints.n > 0 && !s->facts.is_away &&
+		    (s->is_sending_hints || !s->refuses_hints))
 			return true;
 	return false;
 }

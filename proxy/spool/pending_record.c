@@ -1,4 +1,4 @@
-#include "proxy/spool/note_record.h"
+#include "proxy/spool/pending_record.h"
 
 #include <endian.h>
 #include <string.h>
@@ -8,7 +8,7 @@ struct record_head {
 	uint32_t key_bytes;
 };
 
-void note_record_put(const struct note_record *record, struct scratch *out)
+void pending_record_put(const struct pending_record *record, struct scratch *out)
 {
 	const size_t pool_bytes = strlen(record->pool) + 1;
 	const size_t host_bytes = strlen(record->server.host) + 1;
@@ -28,7 +28,7 @@ static bool is_name(const char *p, size_t bytes)
 	return bytes > 1 && bytes <= NAME_BYTES_MAX + 1 && strnlen(p, bytes) == bytes - 1;
 }
 
-bool note_record_next(struct slice *rest, struct note_record *out)
+bool pending_record_next(struct slice *rest, struct pending_record *out)
 {
 	struct record_head head;
 	if (rest->n < sizeof(head)) return false;
@@ -36,13 +36,13 @@ bool note_record_next(struct slice *rest, struct note_record *out)
 	const size_t pool_bytes = le16toh(head.pool_bytes), host_bytes = le16toh(head.host_bytes);
 	const size_t key_bytes = le32toh(head.key_bytes);
 	const size_t bytes = sizeof(head) + pool_bytes + host_bytes + key_bytes;
-	if (bytes > rest->n || le16toh(head.kind) > NOTE_COPY) return false;
+	if (bytes > rest->n || le16toh(head.kind) > PENDING_GUTTER_VALUE) return false;
 	const char *pool = rest->p + sizeof(head), *host = pool + pool_bytes;
 	if (!is_name(pool, pool_bytes) || !is_name(host, host_bytes)) return false;
-	*out = (struct note_record){ .pool = pool,
-				     .server = { (char *)host, le16toh(head.port) },
-				     .name = { le16toh(head.kind),
-					       { host + host_bytes, key_bytes } } };
+	*out = (struct pending_record){ .pool = pool,
+					.server = { (char *)host, le16toh(head.port) },
+					.name = { le16toh(head.kind),
+						  { host + host_bytes, key_bytes } } };
 	*rest = (struct slice){ rest->p + bytes, rest->n - bytes };
 	return true;
 }

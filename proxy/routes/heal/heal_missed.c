@@ -1,10 +1,11 @@
-#include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_missed.h"
 
 enum { KEPT_TICKS = 2 * HEAL_TICKS_PER_S, KEYS_MAX = 16 * HEAL_LISTED_MAX };
 
-void lacks_add(struct healer *h, struct slice key, uint64_t bits)
+void missed_add(struct healer *h, struct slice key, uint64_t bits)
 {
-	if (h->noted[0].count < KEYS_MAX) key_table_add(&h->noted[0], key_table_digest(key), bits);
+	if (h->hinted[0].count < KEYS_MAX)
+		key_table_add(&h->hinted[0], key_table_digest(key), bits);
 	h->core->heal.is_wary = true;
 }
 
@@ -24,10 +25,10 @@ static uint64_t older_poll(const struct heal_server *s, uint64_t polled_us)
 								      : polled_us;
 }
 
-void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *sum)
+void missed_of_key(const struct healer *h, struct slice key, struct key_missed *sum)
 {
 	const uint64_t digest = key_table_digest(key);
-	uint64_t bits = key_table_get(&h->noted[0], digest) | key_table_get(&h->noted[1], digest);
+	uint64_t bits = key_table_get(&h->hinted[0], digest) | key_table_get(&h->hinted[1], digest);
 	const struct heal_server *owners[HEAL_RACKS_MAX] = { 0 };
 	uint64_t polled_us = UINT64_MAX, of_all_keys = 0;
 	RACKS_FOREACH (rack, h->all) {
@@ -50,26 +51,26 @@ void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *su
 	sum->doubted |= (uint32_t)(bits >> 32);
 }
 
-uint32_t lacks_givers(const struct healer *h, const struct key_lacks *lacks)
+uint32_t missed_stand_ins(const struct healer *h, const struct key_missed *missed)
 {
 	const uint32_t whole =
-	    h->all & ~(lacks->lacking | lacks->filling | lacks->unknown | lacks->down);
-	const uint32_t undoubted = whole & ~lacks->doubted;
-	const uint32_t best = undoubted & ~lacks->restarted;
+	    h->all & ~(missed->lacking | missed->filling | missed->unknown | missed->down);
+	const uint32_t verified = whole & ~missed->doubted;
+	const uint32_t best = verified & ~missed->restarted;
 	if (best != 0) return best;
 	/* An unverified replica is used only if the alternative is an empty one. */
-	return undoubted == 0 && lacks->filling != 0 ? whole : undoubted;
+	return verified == 0 && missed->filling != 0 ? whole : verified;
 }
 
-void lacks_on_tick(struct healer *h)
+void missed_on_tick(struct healer *h)
 {
 	if (h->ticks % KEPT_TICKS != 0) return;
-	key_table_fini(&h->noted[1]);
-	h->noted[1] = h->noted[0];
-	h->noted[0] = (struct key_table){ 0 };
+	key_table_fini(&h->hinted[1]);
+	h->hinted[1] = h->hinted[0];
+	h->hinted[0] = (struct key_table){ 0 };
 }
 
-static bool knows_lacks(const struct healer *h)
+static bool knows_missed_writes(const struct healer *h)
 {
 	uint64_t polled_us = UINT64_MAX;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
@@ -78,12 +79,12 @@ static bool knows_lacks(const struct healer *h)
 		if (s->dest != NULL && (is_unknown(s, polled_us) || heal_server_is_filling(s) ||
 					s->facts.of_all_keys != 0 || s->facts.list != NULL))
 			return true;
-	return h->noted[0].count + h->noted[1].count > 0;
+	return h->hinted[0].count + h->hinted[1].count > 0;
 }
 
-void lacks_update_wary(struct core *core)
+void missed_update_wary(struct core *core)
 {
 	core->heal.is_wary = false;
 	for (const struct healer *h = core->heal.healers; h != NULL; h = h->next)
-		core->heal.is_wary |= h->is_in_use && knows_lacks(h);
+		core->heal.is_wary |= h->is_in_use && knows_missed_writes(h);
 }

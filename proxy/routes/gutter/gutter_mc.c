@@ -1,4 +1,4 @@
-#include "proxy/routes/gutter/copy_mc.h"
+#include "proxy/routes/gutter/gutter_mc.h"
 
 #include "common/base/clock.h"
 #include "common/proto/memcached/codec_mc.h"
@@ -11,7 +11,7 @@ static void put_names(const struct pool_spec *pool, const struct gutter_keys *ke
 {
 	for (uint32_t i = 0; i < keys->count; i++) {
 		scratch_puts(out, SLICE(" "));
-		copy_name_put(pool, keys->at[i].key, out);
+		gutter_name_put(pool, keys->at[i].key, out);
 	}
 }
 
@@ -33,7 +33,7 @@ static const struct op_info *put_read(const struct pool_spec *pool, const struct
 static bool prolongs(const struct op_info *info, struct slice flag)
 {
 	return flag.p[0] == 'T' && info->id != MC_MS &&
-	       gutter_mc_lifetime_ms((struct slice){ flag.p + 1, flag.n - 1 }) > 0;
+	       gutter_mc_ttl_ms((struct slice){ flag.p + 1, flag.n - 1 }) > 0;
 }
 
 /* Append `head` with the gutter key, and without the flags that only extend the TTL. */
@@ -43,7 +43,7 @@ static void put_renamed(const struct pool_spec *pool, const struct op_info *info
 	const char *end = memchr(head.p, '\r', head.n);
 	struct slice rest = { head.p, (size_t)(end - head.p) };
 	struct scratch name = { 0 };
-	copy_name_put(pool, keys->at[0].key, &name);
+	gutter_name_put(pool, keys->at[0].key, &name);
 	scratch_puts(out, mc_next_word(&rest));
 	scratch_puts(out, SLICE(" "));
 	mc_next_word(&rest);
@@ -58,12 +58,11 @@ static void put_renamed(const struct pool_spec *pool, const struct op_info *info
 	scratch_fini(&name);
 }
 
-const struct op_info *copy_mc_put_request(const struct pool_spec *pool, const struct op_info *info,
-					  struct slice head, const struct gutter_keys *keys,
-					  struct scratch *out)
+const struct op_info *gutter_mc_put_request(const struct pool_spec *pool,
+					    const struct op_info *info, struct slice head,
+					    const struct gutter_keys *keys, struct scratch *out)
 {
-	if (mc_shape_is_values(info->shape) ||
-	    (info->id == MC_TOUCH && keys->at[0].lifetime_ms > 0))
+	if (mc_shape_is_values(info->shape) || (info->id == MC_TOUCH && keys->at[0].ttl_ms > 0))
 		return put_read(pool, info, keys, out);
 	struct scratch renamed = { 0 };
 	put_renamed(pool, info, head, keys, mc_has_exptime(info) ? &renamed : out);
@@ -84,7 +83,7 @@ static void put_values(const struct pool_spec *pool, const struct gutter_keys *k
 	struct mc_value v;
 	for (uint32_t i = 0; i < keys->count && mc_read_value(rest, &v); i++) {
 		scratch_clear(&name);
-		copy_name_put(pool, keys->at[i].key, &name);
+		gutter_name_put(pool, keys->at[i].key, &name);
 		if (!slice_eq(v.key, scratch_slice(&name))) continue;
 		const size_t bytes = (size_t)(v.body.p + v.body.n - rest.p);
 		mc_rename_keys(&mc_ops[MC_GET], (struct slice){ rest.p, bytes }, MC_WHOLE_KEY,
@@ -101,7 +100,7 @@ static bool put_meta(const struct pool_spec *pool, const struct op_info *info, s
 {
 	const char *end = memchr(reply.p, '\r', reply.n);
 	struct scratch name = { 0 }, encoded = { 0 };
-	copy_name_put(pool, key, &name);
+	gutter_name_put(pool, key, &name);
 	mc_put_base64(key, &encoded);
 	const bool is_plain = end && memmem(reply.p, (size_t)(end - reply.p), name.p, name.n);
 	const bool names_key = mc_rename_keys(info, reply, MC_WHOLE_KEY,
@@ -111,8 +110,8 @@ static bool put_meta(const struct pool_spec *pool, const struct op_info *info, s
 	return names_key;
 }
 
-bool copy_mc_put_reply(const struct pool_spec *pool, const struct op_info *info,
-		       const struct gutter_keys *keys, struct slice reply, struct scratch *out)
+bool gutter_mc_put_reply(const struct pool_spec *pool, const struct op_info *info,
+			 const struct gutter_keys *keys, struct slice reply, struct scratch *out)
 {
 	if (mc_shape_is_meta(info->shape)) return put_meta(pool, info, keys->at[0].key, reply, out);
 	const bool has_value = slice_begins(reply, SLICE("VALUE "));
