@@ -25,9 +25,9 @@ void admission_init(struct read_admission *a, size_t bytes, uint64_t period_us);
 void admission_fini(struct read_admission *a);
 /* Counts one read. True: it is admitted, and its count restarts. */
 bool admission_count(struct read_admission *a, uint64_t hash, uint64_t now_us);
-/* Such a read is admitted only after a hundred more. */
+/* This read is admitted only after a hundred more occurrences. */
 void admission_postpone(struct read_admission *a, uint64_t hash, uint64_t now_us);
-/* The next such read is admitted at once. */
+/* Admit this read the next time that it occurs. */
 void admission_favour(struct read_admission *a, uint64_t hash, uint64_t now_us);
 
 #endif

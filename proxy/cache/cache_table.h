@@ -22,11 +22,11 @@ struct cache_entry {
 	uint64_t until_us; /* the reply may be served before this time */
 	/* Redis: the reply may be newer than the other entries until this PING is answered. */
 	uint64_t ping;
-	struct cached_read read;   /* its texts lie behind this struct */
+	struct cached_read read;   /* its texts are stored after this struct */
 	struct cached_reply reply; /* owns its bytes; NULL: there is none yet */
 	bool is_used;		   /* in this round */
 	bool was_used;		   /* since it was fetched */
-	bool is_proven;		   /* it has stayed when the memory was full */
+	bool is_proven;		   /* it has survived an eviction round */
 	uint32_t serial;	   /* distinguishes it from a later entry for the same read */
 	struct cache_fetch *fetch; /* in flight; or NULL */
 	struct cache_table *table;
@@ -35,16 +35,17 @@ struct cache_entry {
 	char texts[];
 };
 
-/* Names an entry that may go meanwhile. */
+/* Identifies an entry that may be dropped meanwhile. */
 struct entry_name {
 	uint64_t hash;
 	uint32_t serial;
 };
 
-/* Brings the reply of an entry: cache_fetch.h. */
+/* Fetches the reply of an entry: cache_fetch.h. */
 struct cache_fetch {
 	struct read_group waiting;
-	struct cache_entry *entry; /* NULL: it has gone, and only the waiting reads get the reply */
+	/* NULL: it was dropped, and only the waiting reads get the reply. */
+	struct cache_entry *entry;
 	uint64_t began_us;
 	uint32_t lane;
 	bool is_sent;		     /* else it waits until the server tracks the key */
@@ -76,7 +77,7 @@ void cache_table_sweep(struct cache_table *t);
 
 struct cache_entry *cache_table_find(const struct cache_table *t, uint64_t hash,
 				     const struct cached_read *read);
-/* True if the entry is still there, and its time is not over. */
+/* True if the entry is still there, and has not expired. */
 bool cache_table_has(const struct cache_table *t, struct entry_name name);
 /* An entry without a reply. NULL: it is too large. */
 struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,

@@ -39,7 +39,7 @@ enum read_form cached_read_form(enum protocol protocol, const struct op_info *in
 /* Append the request that fetches the reply. */
 void cached_read_put_fetch(enum protocol protocol, const struct cached_read *read,
 			   struct scratch *out);
-/* The reply to `head`, a READ_OF_ONE_KEY. It lies in `reply` or in `room`. */
+/* The reply to `head`, a READ_OF_ONE_KEY. It points into `reply` or in `room`. */
 struct slice cached_read_answer(enum protocol protocol, const struct op_info *info,
 				struct slice head, const struct cached_reply *reply,
 				uint64_t now_us, struct scratch *room);

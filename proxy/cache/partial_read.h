@@ -25,7 +25,7 @@ struct partial_read {
 /* NULL: the key is not cached. The reply is valid until the next call. */
 typedef const struct cached_reply *cache_lookup_fn(void *ctx, struct slice key);
 
-/* True if the cache is for at least one key of the request. */
+/* True if the cache is configured for at least one key of the request. */
 bool partial_read_is_covered(const struct pool_spec *spec, const struct request *req);
 
 void partial_read_init(struct partial_read *p, enum protocol protocol, const struct request *req,
@@ -33,7 +33,7 @@ void partial_read_init(struct partial_read *p, enum protocol protocol, const str
 void partial_read_fini(struct partial_read *p);
 /* Append the request for the keys that are not cached. */
 void partial_read_put_request(const struct partial_read *p, struct scratch *out);
-/* Append the whole reply. `reply` is the server's. False: that has too few values. */
+/* Append the whole reply. `reply` is the server's. False: it has too few values. */
 bool partial_read_merge(const struct partial_read *p, struct slice reply, struct scratch *out);
 
 #endif

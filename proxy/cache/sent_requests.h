@@ -14,11 +14,11 @@
 
 enum { SENDER_PLACES = 4096 };
 
-/* Pairs of a client and a server share a place by their numbers. */
+/* Pairs of a client and a server are hashed to slots, and may share one. */
 struct last_sender {
 	uint64_t pair;
 	uint64_t sent_us;	 /* of that pair; 0: all its requests are answered */
-	uint64_t others_sent_us; /* of the pairs that had the place before */
+	uint64_t others_sent_us; /* of the pairs that used the slot before */
 };
 
 /* Zero it to start. */

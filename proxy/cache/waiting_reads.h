@@ -31,7 +31,7 @@ struct read_group {
 };
 
 void waiting_reads_init(struct waiting_reads *all);
-/* Sends a read that has waited since request_keep_bytes(). */
+/* Sends a read that has been waiting since request_keep_bytes(). */
 void kept_read_send(struct dest *d, struct request *req);
 /* Redis, where all waiting reads of a client for `d` are in one group. `except` may be NULL. */
 bool waiting_reads_exist(const struct waiting_reads *all, const struct dest *d, uint32_t lane,

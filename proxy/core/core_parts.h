@@ -53,7 +53,7 @@ struct core_conns {
 
 enum { LARGE_BYTES_LEAST = 1000 };
 
-/* trace.c and sample.c: which requests get a closer look. core_now() sets `traces`. */
+/* trace.c and sample.c: which requests are inspected. core_now() sets `traces`. */
 struct core_inspection {
 	bool traces;	      /* some requests are traced in the log: REQ_TRACED */
 	uint32_t countdown;   /* counts requests down; the request at 0 is inspected */
@@ -61,7 +61,7 @@ struct core_inspection {
 	uint64_t slow_us;     /* a request that took this long is kept: stats/notable.h */
 	struct trace *trace;  /* which requests, beside those of verbosity 8; or NULL */
 	uint32_t put_off;     /* while `traces`: inspections that are not samples */
-	uint32_t sample_gap;  /* one request in so many is a sample, on average */
+	uint32_t sample_gap;  /* on average, one request in this many is sampled */
 	/* In this second: */
 	uint32_t sample_count, large_count;
 	uint64_t sampled_requests; /* that the samples stand for */

@@ -16,7 +16,8 @@
 
 enum { GAVE_UP_AFTER_US = 200000, HALF_CLOSED_US = 1000000 };
 
-/* Makes the record, with one reference. `waited_us`: the age of the client's oldest open request.
+/* Makes the record, with one reference. `waited_us`: the age of the client's oldest unanswered
+ * request.
  */
 void departure_begin(struct core *core, uint32_t client, uint64_t waited_us);
 /* These four need the record. */

@@ -15,7 +15,7 @@
 #include "common/base/err.h"
 #include "common/model/pool/topology.h"
 
-/* A pool gets the first row that fits. */
+/* A pool gets the first row that matches. */
 enum policy_row {
 	POLICY_CLUSTER,
 	POLICY_REPLICAS,
@@ -29,8 +29,8 @@ enum policy_row {
 };
 
 enum {
-	/* With `retries`, requests leave a server that is silent for so long. That is shorter than
-	 * the timeouts of most clients. */
+	/* With `retries`, requests leave a server that is silent for this long. That is shorter
+	 * than the timeouts of most clients. */
 	RETRY_SILENCE_US = 200000,
 	GUTTER_SILENCE_MIN_US = 300000,
 	GUTTER_HANGUP_SILENCE_US = 700000,
@@ -47,7 +47,8 @@ struct marking {
 	enum err fatal_error; /* one such failure is enough, as is one ERR_REFUSED */
 	bool probes_early;    /* a probe may come before its time, if the server seems to be back */
 	bool probes_for_deletes; /* the pauses between probes do not grow while deletes fail */
-	bool reconnects; /* after a broken connection, so that no client has to find the fault */
+	/* After a broken connection, so that no client request has to detect the fault. */
+	bool reconnects;
 	uint32_t growth_percent;			 /* of the pause after each failed probe */
 	uint32_t jitter_min_percent, jitter_max_percent; /* added to each pause */
 };
@@ -55,7 +56,7 @@ struct marking {
 /* Does a connection end in a reset, so that the kernel drops the writes that it has not sent? */
 enum policy_reset {
 	RESET_NEVER,
-	RESET_WITH_JOURNAL, /* healing brings those writes, so they would run twice */
+	RESET_WITH_JOURNAL, /* healing repairs those writes, so they would run twice */
 	RESET_ALWAYS,	    /* they would come after their pending deletes */
 };
 
@@ -79,9 +80,9 @@ struct failure_policy {
 	/* With `upper` servers down, the pool stops marking servers until at most `lower` are
 	 * down. */
 	uint32_t fail_open_upper, fail_open_lower;
-	uint64_t write_extra_us;    /* writes wait so much longer than reads */
+	uint64_t write_extra_us;    /* writes wait this much longer than reads */
 	uint64_t silence_us;	    /* with a gutter */
-	uint64_t hangup_silence_us; /* the same once a client has hung up */
+	uint64_t hangup_silence_us; /* the limit on silence once a client has disconnected */
 	uint32_t outlast_ms;	    /* with a gutter: io_outlast_break(); else 0 */
 };
 

@@ -11,8 +11,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Of a client that speaks memcached's binary protocol: find one request at the start of data[0..n),
- * and start it. Returns its length; 0: it is not whole, or has to wait. */
+/* For a client that speaks memcached's binary protocol: find one request at the start of
+ * data[0..n), and start it. Returns its length; 0: it is incomplete, or has to wait. */
 size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 			   struct parse_resume *resume);
 

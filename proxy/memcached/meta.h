@@ -16,7 +16,7 @@
  * the new connection asks for the version before it carries requests (dest.meta), and the pool is
  * judged again. Each worker asks for itself. */
 
-/* The codec was unsure: wait until it is known whether the pool takes meta commands. */
+/* The command may be a meta command: wait until it is known whether the pool supports them. */
 void client_await_meta(struct client_conn *c);
 /* CMD_ECHOES: write the request's miss now, as its line is gone when it fails. */
 void client_keep_miss(struct client_conn *c, struct request *req);

@@ -13,8 +13,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* For any command: true if it is `stats`, and the servers are being asked. The client is then
- * looked at again. `entry` may be NULL. */
+/* For any command: true if it is `stats`, and the servers are being asked. The client resumes when
+ * they have answered. `entry` may be NULL. */
 bool server_sums_must_wait(struct client_conn *c, const struct route *entry,
 			   const struct command *cmd);
 /* The sums of all pools behind `entry`. Returns a new reference. */

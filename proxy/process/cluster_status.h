@@ -15,7 +15,7 @@
 json_t *cluster_status_of(const struct proxy *p, const struct pool_spec *pool);
 /* {POOL: REPORT} of all Redis Clusters. */
 json_t *cluster_status_all(const struct proxy *p);
-/* Bring the reports in the statistics up to date. */
+/* Update the reports in the statistics. */
 void cluster_status_to_stats(const struct proxy *p);
 
 /* "HOST:PORT": the name of the shard whose primary this node is. */

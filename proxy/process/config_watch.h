@@ -14,7 +14,7 @@ typedef enum err (*config_reload_fn)(struct proxy *p, struct err_at *where_out);
 /* Watch the files of p->config, reload when they change, and keep a copy for the next start. NULL:
  * the program is not called mcrouter. */
 struct config_files *config_files_new(struct proxy *p, config_reload_fn reload);
-/* A reload has read these files, whether it took them or not. `f` may be NULL. */
+/* A reload has read these files, whether it accepted them or not. `f` may be NULL. */
 void config_files_tried(struct config_files *f, const struct sources *sources);
 /* Keep a copy of the files of the configuration that is active. `f` may be NULL. */
 void config_files_keep(struct config_files *f);

@@ -27,7 +27,7 @@ void fault_watch_run(struct fault_watch *w, const struct config *config, const s
  * list is empty if only the keys of an ejected server fail, or if the pool is a rack that is
  * not whole: see fault_rack_sentences(). */
 json_t *fault_watch_pool(const struct config *config, const struct server_pool *pool);
-/* {POOL: the same} of all pools that have one. */
+/* {POOL: fault_watch_pool()} for all pools that have a report. */
 json_t *fault_watch_report(const struct config *config, const struct snapshot *s);
 
 /* True if `server` has a fault now. */

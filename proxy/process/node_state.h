@@ -21,7 +21,7 @@ enum dynomite_state node_state_at_start(const struct options *o);
 /* Set the options of `c` for this state. Nothing happens unless `c` is made of a dyn_o_mite.yml. */
 void node_state_configure(struct config *c, enum dynomite_state state);
 
-/* The state lasts over a reload and a takeover. */
+/* The state survives a reload and a takeover. */
 enum err proxy_set_node_state(struct proxy *p, enum dynomite_state state, struct err_at *where_out);
 /* For MAIN_FILL: twinringctl begins to fill the local server, or has finished. */
 void proxy_on_fill(struct proxy *p, bool begins);

@@ -16,13 +16,13 @@ enum dynomite_state {
 	NODE_NORMAL,
 	NODE_STANDBY,	  /* clients and peers get an error for every request */
 	NODE_WRITES_ONLY, /* the local server gets writes, but no reads */
-	NODE_RESUMING,	  /* the same; Dynomite needs it to empty a queue, which we do not have */
+	NODE_RESUMING, /* like writes_only; Dynomite uses it to drain a queue that we do not have */
 	NODE_STATE_MAX
 };
 
 /* Dynomite's word, such as "WRITES_ONLY". */
 const char *node_state_name(enum dynomite_state state);
-/* The same word in any case. */
+/* Parse a state's name, ignoring case. */
 bool node_state_parse(const char *word, enum dynomite_state *state_out);
 
 #endif

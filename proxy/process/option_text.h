@@ -24,7 +24,7 @@ char *option_number(const char *text, uint32_t max);
 char *option_name(const char *text);
 /* A list with commas, without blanks around items, empty items and repeated items. */
 char *option_list(const char *text);
-/* The same for a list of ports. */
+/* Like option_list(), for a list of ports. */
 char *option_ports(const char *text);
 /* "/region/cluster/"; the outer slashes may be missing. */
 char *option_route_prefix(const char *text);

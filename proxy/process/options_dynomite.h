@@ -15,7 +15,7 @@
 /* Refuse unsupported options, and record those that have no effect. */
 bool options_dynomite_check(struct options *o, FILE *messages);
 
-/* Let the command line go before `c`, which was made of a dyn_o_mite.yml. */
+/* Override `c`, which was built from a dyn_o_mite.yml, with the command line. */
 bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out);
 
 #endif

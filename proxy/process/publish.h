@@ -9,11 +9,11 @@
 
 #include "proxy/process/state.h"
 
-/* Route by `t` from now on. Takes it, also on failure, when nothing changes. */
+/* Route by `t` from now on. Takes ownership of `t`, even on failure; nothing changes then. */
 enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out);
 /* An authorized caller confirms that the active topology is up to date. */
 enum err proxy_confirm(struct proxy *p, struct err_at *where_out);
-/* Is some pool or server not served, because the topology is out of date, or may be? */
+/* True if a pool or server is not served because the topology is, or may be, out of date. */
 bool proxy_is_fenced(const struct proxy *p);
 /* Does every worker route by the newest snapshot? */
 bool proxy_all_adopted(const struct proxy *p);

@@ -9,7 +9,7 @@
 
 #include "proxy/process/state.h"
 
-/* Keep the topology for the next start; if that fails, it is tried again until it does not. */
+/* Save the topology for the next start. A failure is retried until it succeeds. */
 void proxy_save(struct proxy *p);
 /* Like proxy_save(), for a topology that results from applying `change` (topology_change.h) to the
  * previous one. In a large file only the change is written. `change` may be NULL. */
@@ -27,11 +27,11 @@ void proxy_touch_saved(const struct proxy *p);
 bool proxy_take_saved(struct proxy *p);
 /* The folder of redis/blocking/element_file.h; NULL: there is none. The caller frees it. */
 char *proxy_element_folder(const struct proxy_spec *spec);
-/* The same for the file of stop_mark.h. */
+/* The path of the file of stop_mark.h, as for proxy_element_folder(). */
 char *proxy_stop_mark_path(const struct proxy_spec *spec);
-/* The same for the file of saved_deletes.h. */
+/* The path of the file of saved_deletes.h, as for proxy_element_folder(). */
 char *proxy_saved_deletes_path(const struct proxy_spec *spec);
-/* The same for the journals of writes to racks. */
+/* The folder for the journals of writes to racks, as for proxy_element_folder(). */
 char *proxy_journal_folder(const struct proxy_spec *spec);
 
 #endif

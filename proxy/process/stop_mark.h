@@ -14,7 +14,7 @@
 
 #include "proxy/process/state.h"
 
-/* At a stop, before the control socket is given up. */
+/* Call it at a stop, before the control socket is released. */
 void stop_mark_set(const struct proxy *p);
 /* At the start: sets p->caches_wait_until_us if the mark is there. */
 void stop_mark_read(struct proxy *p);

@@ -16,12 +16,12 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out);
 bool takeover_passes_reload(struct proxy *p);
 /* This process was told to stop: stop the new process too, if there is one. */
 void takeover_stop_both(struct proxy *p);
-/* MAIN_MOVED: send a client over. Takes it. */
+/* MAIN_MOVED: hand a client over to the new process. Takes ownership of it. */
 void takeover_client(struct proxy *p, struct moved_client *m);
 
-/* In the new process, before proxy_init(): was it started for this? *channel_out -1: no. Then it
- * gets the old one's sockets, and appends its searches_memory() to `primaries`. false: *where_out
- * says why not. */
+/* Call it in the new process, before proxy_init(). *channel_out is -1 if the process was not
+ * started for a takeover. Otherwise it receives the old process's sockets, and appends that
+ * process's searches_memory() to `primaries`. False: *where_out says why that failed. */
 bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out);
 /* While the old process still serves: wait for the agent to confirm the topology, and to grant a
  * lease for transitions. */

@@ -14,7 +14,7 @@
 #include "proxy/session/client_state.h"
 
 /* For any command that is about to start. True: it needs the catalog, and servers are being asked.
- * Pause the client; it is looked at again. */
+ * Pause the client; it resumes later. */
 bool catalog_must_wait(struct client_conn *c, const struct command *cmd);
 /* Of the client's listener. NULL: no server has returned its commands. */
 const struct resp_catalog *catalog_of(const struct client_conn *c);

@@ -18,8 +18,8 @@
 struct client_conn;
 struct command;
 
-/* For a HELLO that is about to start. True: servers have been asked. Pause the client; it is looked
- * at again when a server has answered. */
+/* For a HELLO that is about to start. True: servers have been asked. Pause the client; it resumes
+ * when a server has answered. */
 bool client_hello_must_wait(struct client_conn *c, const struct command *cmd);
 /* For a HELLO that need not wait. True: it was answered with an error. */
 bool client_refuses_hello(struct client_conn *c, const struct command *cmd);

@@ -15,8 +15,8 @@ struct local_told {
 	const struct op_info *info;
 	const struct pool_spec *pool;
 	struct slice own; /* of local_redis()           */
-	/* One behind the other. An integer behind a reply is the number of that server's keys
-	 * without our own. */
+	/* Concatenated. An integer after a reply is the number of that server's keys without our
+	 * own. */
 	struct slice replies;
 	uint8_t resp;	    /* 2 or 3; of all the replies */
 	uint32_t database;  /* as the client calls it     */

@@ -24,7 +24,8 @@ bool leaf_has_old_copy(const struct route *leaf, const struct request *req, stru
 /* True if the server is up, and can have keys. */
 bool leaf_is_up(const struct route *leaf, const struct snapshot_view *view);
 
-/* True if questions wait for its next primary: no other server could answer them. */
+/* True if requests wait for this server's next primary, because no other server could answer
+ * them. */
 bool leaf_makes_wait(const struct route *leaf, const struct snapshot_view *view);
 
 /* The first server from number *next on that is up or makes them wait; NULL: there is none.
@@ -36,8 +37,8 @@ const struct route *leaf_next_up(const struct route *entry, const struct snapsho
  * name a pool for it. For all other commands, and without such a route, this is `entry`. */
 const struct route *leaves_entry(const struct route *entry, const struct op_info *info);
 
-/* Some commands are for all keys of one pool, or need a server for themselves. Above several pools
- * this answers them with an error. False: it is none of them. */
+/* Some commands cover all keys of one pool, or need a dedicated server. On a route with several
+ * pools, this answers them with an error. False: it is not such a command. */
 bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,
 				 const struct command *cmd);
 

@@ -13,7 +13,7 @@ struct poll_ops {
 	/* `reply`: complete, valid RESP2, and perhaps an error. True: no more replies are
 	 * needed. */
 	bool (*on_reply)(void *owner, struct slice reply);
-	/* Called once. Paused clients are then looked at again. */
+	/* Called once. Paused clients then resume. */
 	void (*on_end)(void *owner);
 	/* The owner can do without a reply. The question then waits for a failover only if
 	 * leaf_makes_wait(), an error is no fault of its server, and a server that hangs up on

@@ -13,7 +13,7 @@
 
 #include "proxy/session/client_state.h"
 
-/* For WATCH, or a command for all shards. True: pause the client; it is looked at again. */
+/* For WATCH, or a command for all shards. True: pause the client; it resumes later. */
 bool client_awaits_slots(struct client_conn *c, const struct command *cmd);
 void client_end_slots_wait(struct client_conn *c);
 /* The worker has a new view. */

@@ -32,17 +32,17 @@ struct retry_entry {
 	struct request *req; /* NULL: it has been answered */
 	struct request *try; /* in flight; or NULL */
 	enum retry_state state;
-	enum err err;		  /* why its last try has failed; ERR_NONE: it has met no trouble */
-	uint64_t until_us;	  /* its time is over then */
-	struct early_reply reply; /* to its last try */
-	struct request_keys keys; /* retry_entry_keys() */
+	enum err err;		       /* why its last try has failed; ERR_NONE: none has */
+	uint64_t until_us;	       /* its time is over then */
+	struct early_reply reply;      /* to its last try */
+	struct request_keys keys;      /* retry_entry_keys() */
 	struct pending_write *pending; /* or NULL */
 	bool writes;		       /* it may change something */
 	bool is_over;		       /* it must not be sent any more */
 	bool is_counted, has_met_silence;
 	/* The policy sets these. */
 	bool asks;    /* request.asks of its next try */
-	bool is_wide; /* the server may refuse it, and run the next request all the same */
+	bool is_wide; /* the server may refuse it, and still run the next request */
 };
 
 /* A read may pass a queue of each stage, from the last to the first. */
@@ -131,7 +131,7 @@ void retry_try_on_held(const struct request *try, const struct early_reply *repl
 /* Puts `req` at the end of its queue. The caller sends a try for it, or holds it, at once. */
 struct retry_entry *retry_queue_add(const struct retry_policy *policy, struct retry_key key,
 				    struct dest *d, struct request *req);
-/* A try with the bytes of the request, for dest_send(). An open try is given up. */
+/* A try with the bytes of the request, for dest_send(). A try in flight is abandoned. */
 struct request *retry_entry_new_try(struct retry_entry *e);
 /* Keeps a copy of the answer for retry_entry_early_answer(). */
 void retry_entry_hold(struct retry_entry *e, const struct answer *a);
@@ -151,7 +151,7 @@ void retry_entry_again(struct retry_entry *e, enum err why, enum retry_pace pace
 void retry_entry_note_run(struct retry_entry *e);
 /* Answers the request, if that has not been done, and keeps the entry. */
 void retry_entry_answer(struct retry_entry *e, const struct answer *a);
-/* The same, and frees the entry. */
+/* Like retry_entry_answer(), and frees the entry. */
 void retry_entry_end(struct retry_entry *e, const struct answer *a);
 void retry_entry_set_state(struct retry_entry *e, enum retry_state state);
 struct answer retry_entry_failure(const struct retry_entry *e, enum err err);
@@ -165,7 +165,7 @@ void retry_queue_wake(struct retry_queue *q);
 void retry_queue_pause(struct retry_queue *q);
 bool retry_queue_is_paused(const struct retry_queue *q);
 
-/* How long a request that has met trouble may wait. */
+/* How long a request may wait after a failure. */
 uint64_t retry_wait_us(const struct server_pool *pool);
 
 /* --- all queues of a worker ---------------------------------------------------------------- */

@@ -12,7 +12,7 @@
 /* The worker has a pool that reads replicas. Until then the other functions do nothing. */
 void replica_readers_begin(struct core *core);
 void replica_readers_fini(struct core *core);
-/* Once a second: forget clients of which nothing needs to be known. */
+/* Once a second: forget clients that no longer need an entry. */
 void replica_readers_sweep(struct core *core);
 
 /* The primary is about to answer `req`. The second after a write begins now. */

@@ -54,7 +54,7 @@ struct write_origin write_origin_of(const struct server_copy *primary);
 void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uint64_t connection);
 /* The write must have run before the write check began. */
 bool write_check_proves(const struct write_findings *found, const struct write_origin *write);
-/* The same for a write that has a reply, by its position. */
+/* Like write_check_proves(), for a write that has a reply: decides by its position. */
 bool write_check_has_passed(const struct write_findings *found, struct write_position at);
 /* True if the primary does not have the write, and can never get it. */
 bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,

@@ -30,7 +30,7 @@ const struct route *legs_through(struct core *core, const struct tree_route *t, 
 				 const struct route *to);
 /* Does the handle want such a request in parts? If not, it takes all its keys in one request. */
 bool legs_are_wanted(const struct tree_route *t, const struct op_info *info);
-/* Does this result of legs_find() end at one server, which is not marked down? */
+/* True if this result of legs_find() leads to a single server that is not marked down. */
 bool legs_lead_to_living(const struct route *found, const struct snapshot_view *view);
 
 static inline bool legs_is_split_read(const struct op_info *info)

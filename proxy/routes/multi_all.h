@@ -29,7 +29,7 @@ struct all_plan {
 	const struct route **leaves; /* the servers that get the command */
 	uint32_t leaf_count;
 	/* The name of an ejected server that misses the command, or NULL. The client must get an
-	 * error. Unless `err` is set, the other servers get the command all the same. */
+	 * error. Unless `err` is set, the other servers still get the command. */
 	const char *ejected;
 	bool is_sent_twice;	/* once more when all servers have answered */
 	bool asks_first;	/* all_put_question() goes to all servers before the command */

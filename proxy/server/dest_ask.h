@@ -16,7 +16,8 @@ void dest_ask_meta(struct dest *d);
 void dest_ask_first(struct dest *d);
 /* Asks the server if there is no recent answer. */
 enum resp3_verdict dest_resp3_verdict(struct dest *d);
-/* The same for the server's version. True: core.servers.on_resp3 is called when it is there. */
+/* Asks for the server's version if needed. True: core.servers.on_resp3 is called when it
+ * arrives. */
 bool dest_version_is_awaited(struct dest *d);
 /* This connection takes no more requests. Call it while it is still among dest.lanes. */
 void dest_end_questions(struct dest *d, const struct conn *c);

@@ -10,7 +10,7 @@
 
 #include "proxy/server/base/dest.h"
 
-/* As dest_send(), but past the client's retry queue and past the replicas. If `req->err` is set
+/* As dest_send(), but bypassing the client's retry queue and the replicas. If `req->err` is set
  * afterwards, the request has reached no connection. */
 void dest_send_direct(struct dest *d, struct request *req);
 /* With a gutter. True: the request has failed, as the server is unavailable or may have a stale

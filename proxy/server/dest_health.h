@@ -21,7 +21,7 @@ void dest_unref(struct dest *d);
 struct health_input dest_health_input(const struct dest *d);
 void dest_take_step(struct dest *d, struct health_step step);
 
-/* Takes every sign that the server fails. */
+/* Handles every kind of server failure. */
 void dest_on_failure(struct dest *d, struct health_failure f);
 /* Some worker has marked this address down, for this reason; ERR_NONE: has found it up again. */
 void dest_on_news(struct dest *d, enum err why);
@@ -33,7 +33,7 @@ struct request *dest_probe_request(struct dest *d, struct frame bottom);
 void dest_renew_probe(struct dest *d);
 /* Open the first lane, if it is closed. */
 void dest_preconnect(struct dest *d);
-/* The same in a moment, when a broken connection is gone. */
+/* Like dest_preconnect(), but a moment later, when a broken connection is gone. */
 void dest_reconnect_soon(struct dest *d);
 
 #endif

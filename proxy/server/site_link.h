@@ -50,7 +50,7 @@ const struct op_info *site_link_op(const struct codec *codec);
 /* True if a write for the site has waited for its forwarder for more than a second. A request that
  * goes straight to a rack would overtake it. */
 bool site_link_lags(struct core *core, const char *site);
-/* True while writes wait for a change of the way. */
+/* True while writes wait for a change of path. */
 bool site_links_hold_writes(const struct core *core);
 /* After conns_close(): fail those writes, and free the links. */
 void site_links_close(struct core *core);

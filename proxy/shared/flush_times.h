@@ -14,8 +14,8 @@
 
 /* The seconds until a `flush_all` with this argument takes effect. */
 uint32_t flush_delay_s(uint64_t argument);
-/* The server has got the flush between `sent_us` and now. Call it before the server's stamp comes
- * to rest. */
+/* The server has got the flush between `sent_us` and now. Call it before the server's stamp ends
+ * its write. */
 void flush_times_add(uint32_t server_stamp, uint64_t sent_us, uint32_t delay_s);
 /* A value that is fetched at `now_us` may be served before the result. UINT64_MAX: no flush is due.
  * Read the server's stamp first. */

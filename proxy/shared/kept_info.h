@@ -12,7 +12,8 @@
 
 #include "common/base/scratch.h"
 
-/* An answer is kept for so long. A client that asks the servers holds others back for as long. */
+/* An answer is kept for this long. A client that asks the servers delays other clients for at most
+ * as long. */
 enum { KEPT_INFO_US = 1000000 };
 
 struct kept_info;
@@ -25,7 +26,7 @@ struct info_claim {
 
 enum kept_info_result {
 	KEPT_INFO_FOUND, /* the answer was appended to `out` */
-	KEPT_INFO_WAIT,	 /* another client asks the servers: look again soon */
+	KEPT_INFO_WAIT,	 /* another client asks the servers: check again soon */
 	KEPT_INFO_ASK,	 /* ask the servers, then call kept_info_put() or kept_info_give_up() */
 };
 

@@ -25,7 +25,7 @@ struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_
 /* Watch all servers of `t`. Others are watched for as long as a snapshot has them. `before`: the
  * `t` of the last call; NULL for the first. */
 void addresses_want(struct addresses *a, const struct topology *t, const struct topology *before);
-/* Watch these servers too, until they are released as often. */
+/* Watch these servers too, until they are released the same number of times. */
 void addresses_hold(struct addresses *a, struct server_set servers);
 void addresses_release(struct addresses *a, struct server_set servers);
 /* Call it when a snapshot has been freed. */

@@ -16,16 +16,16 @@ struct fault_counts {
 };
 
 struct fault_state {
-	/* Atomic, enum fault: the latest reasons since the last look. */
+	/* Atomic, enum fault: the latest reasons since the last check. */
 	uint8_t noted_refusal, noted_failure;
 	/* Atomic, enum fault: of the server's latest error reply, until it works again. */
 	uint8_t last_refusal;
-	bool has_unanswered;		      /* atomic: faults_has_unanswered() */
-	enum fault fault;		      /* FAULT_NONE: there is none now */
-	uint64_t since_ms;		      /* Unix time of its first failure */
-	uint64_t named_us;		      /* when `fault` got its value */
-	uint64_t failed_us;		      /* the latest look that found failures; 0: none has */
-	struct fault_counts last, at_failure; /* at the last look, and at failed_us */
+	bool has_unanswered; /* atomic: faults_has_unanswered() */
+	enum fault fault;    /* FAULT_NONE: there is none now */
+	uint64_t since_ms;   /* Unix time of its first failure */
+	uint64_t named_us;   /* when `fault` got its value */
+	uint64_t failed_us;  /* the latest check that found failures; 0: none has */
+	struct fault_counts last, at_failure; /* at the last check, and at failed_us */
 	double recent_worked, recent_failed;  /* while requests fail; older ones weigh less */
 	uint64_t subject; /* the pool_server.id or server_pool.serial that all this is about */
 	bool is_joining;  /* only the next ring has the server */

@@ -20,7 +20,7 @@
 enum {
 	FAULT_QUIET_US = 3000000,	  /* of requests that work, until a fault ends */
 	FAULT_IDLE_US = 10000000,	  /* without requests, until it ends */
-	FAULT_REFUSAL_IDLE_US = 20000000, /* the same for a refusal: writes may be rare */
+	FAULT_REFUSAL_IDLE_US = 20000000, /* as FAULT_IDLE_US, for a refusal: writes may be rare */
 };
 
 /* The server has sent this error, to a client's request or to one of the proxy's own. Returns the
@@ -34,7 +34,7 @@ void faults_note_close(struct stats_server *s, enum err e);
 enum fault faults_last_refusal(const struct stats_server *s);
 /* A client's request for this server has failed. Does nothing for FAULT_NONE. */
 void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f);
-/* The same for a request that got no reply. */
+/* Like faults_count_server(), for a request that got no reply. */
 void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e);
 /* A client has got an error. Does nothing for FAULT_NONE. */
 void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f);

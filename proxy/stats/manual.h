@@ -11,7 +11,7 @@
 
 /* Markdown table of every metric: the documentation is made from the same table. */
 void stats_render_doc(struct scratch *out);
-/* The same as plain text, in the layout of `nutcracker -D`. */
+/* The same descriptions as plain text, in the layout of `nutcracker -D`. */
 void stats_render_description(struct scratch *out);
 
 #endif

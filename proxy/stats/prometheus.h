@@ -24,7 +24,7 @@ void prom_row_name(struct scratch *out, const char *scope, const struct metric_i
 /* Prometheus text format 0.0.4. */
 void stats_render_prometheus(const struct stats *s, const struct stats_process *p,
 			     struct scratch *out);
-/* The same with few series for each server: those that the alerts need. */
+/* Like stats_render_prometheus(), with only those series of each server that the alerts need. */
 void stats_render_prometheus_brief(const struct stats *s, const struct stats_process *p,
 				   struct scratch *out);
 

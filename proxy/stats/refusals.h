@@ -18,7 +18,7 @@ enum { REFUSALS_LEAST = 10, REFUSALS_LOOKS = 3, REFUSALS_QUIET_US = 60000000 };
 enum { REFUSED_CLIENT_US = 20000000 };
 
 struct refusal_run {
-	uint64_t noted;	   /* atomic: requests since the last look */
+	uint64_t noted;	   /* atomic: requests since the last check */
 	uint64_t requests; /* of this run */
 	uint64_t looks;	   /* that found some */
 	uint64_t since_ms; /* Unix time of the first of these checks */
@@ -29,7 +29,7 @@ struct refusals {
 	struct refusal_run runs[FAULT_MAX - FAULT_FIRST_RULE];
 };
 
-/* A client gets `reply`, which may be any reply that the proxy has worded. */
+/* A client gets `reply`, which may be any reply that the proxy has generated. */
 void refusals_note_reply(struct refusals *r, struct slice reply);
 /* A client's request has failed with `e`. */
 void refusals_note_error(struct refusals *r, enum err e);

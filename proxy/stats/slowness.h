@@ -23,7 +23,7 @@ void slowness_step(struct stats_pool *pool, uint64_t now_us, uint64_t wall_ms);
 /* {SERVER: SLOW}, as in slow_server.h. The figures change seldom, because agents write them into
  * the tree. */
 json_t *slowness_of_pool(const struct stats_pool *pool);
-/* {POOL: the same} of the pools that have a slow server. */
+/* {POOL: slowness_of_pool()} for the pools that have a slow server. */
 json_t *slowness_report(const struct stats *stats);
 
 #endif

@@ -10,8 +10,8 @@
 /* A command that the proxy answers itself: OP_LOCAL. */
 void client_answer_local(struct client_conn *c, const struct route *entry,
 			 const struct command *cmd);
-/* Redis: behind MULTI, SUBSCRIBE, SELECT or CLIENT REPLY. False: the command is answered as
- * always. */
+/* Redis: behind MULTI, SUBSCRIBE, SELECT or CLIENT REPLY. False: the command takes the usual
+ * path. */
 bool client_answer_in_state(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
 /* The listener's pool does not exist: an error for each request, until it does. */

@@ -24,7 +24,7 @@ void side_route_mark_look(const struct client_conn *c, struct request *req);
  * site link, and has its reply. */
 bool side_route_take_site(struct client_conn *c, struct slice input);
 /* True if a node of another site has reset this link. It has counted the unread writes as missed,
- * and may have sent newer ones by another way, so they must not run. */
+ * and may have sent newer ones by another path, so they must not run. */
 bool side_route_is_given_up(const struct client_conn *c);
 
 #endif

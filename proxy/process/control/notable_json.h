@@ -22,7 +22,7 @@ json_t *hot_json(const struct proxy *proxy);
 json_t *slow_request_json(const char *pool, const struct slow_request *r);
 /* Printable, as keys may have any bytes. */
 json_t *noted_key_json(const struct noted_key *key);
-/* A server's name, which may have been cut inside a letter. */
+/* A server's name, which may have been cut inside a UTF-8 character. */
 json_t *noted_name_json(const char *name);
 /* "10.0.0.7:51234", "10.0.0.7:51234 (NAME)", "pid 4711". A group of connections has no port. */
 json_t *noted_client_json(const struct noted_client *c, enum client_kind kind);

@@ -27,7 +27,7 @@ void client_wait(struct client_conn *c, const struct route *entry, const struct 
 /* The client gets no further element, only the replies to its earlier requests. Does nothing if the
  * client is not waiting. */
 void client_end_wait(struct client_conn *c);
-/* CLIENT UNBLOCK: as if its time were over, or with an error. False: it does not wait. */
+/* CLIENT UNBLOCK: as if the client had timed out, or with an error. False: it is not waiting. */
 bool client_unblock(struct client_conn *c, bool with_error);
 /* The worker has a new view, and the old one still exists. */
 void waits_adopt(struct worker *w);
@@ -36,7 +36,7 @@ void waits_close(struct worker *w);
 /* True if the client can restart its wait elsewhere, without losing an element or the order of its
  * replies. */
 bool client_may_stop_waiting(const struct client_conn *c);
-/* Then append its command to `out`, with the time that is left, and forget it. */
+/* Append the client's command to `out`, with the remaining timeout, and end its wait. */
 void client_stop_waiting(struct client_conn *c, struct scratch *out);
 
 #endif

@@ -21,8 +21,8 @@ struct stray_pop;
  * next put_backs_send(). */
 void put_back(const struct wait_sender *by, const struct wait_command *command,
 	      const struct request *req, const struct answer *a);
-/* The same for a pop that has failed, and may have run. If its elements are known, they go back to
- * the primary that gave them. */
+/* Like put_back(), for a pop that has failed but may have run. If its elements are known, they go
+ * back to the primary that returned them. */
 void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *command,
 		       const struct request *req, const struct answer *a);
 

@@ -40,7 +40,7 @@ struct wait_question {
 	enum resp_id id;
 	const struct slice *argv;
 	uint32_t argc, first_key, key_count;
-	uint32_t popped_count; /* it takes elements from so many of its first keys */
+	uint32_t popped_count; /* it pops from this many of its first keys */
 	bool ends_with_client; /* it is dropped if its client leaves while it waits */
 	uint8_t retry_mode;    /* enum retry_mode */
 };
@@ -53,7 +53,8 @@ static inline struct slice wait_command_key(const struct wait_command *c, uint32
 	return c->argv[c->first_key + i];
 }
 
-/* For how many of its first keys it waits. BLMOVE does not wait for its destination. */
+/* The number of leading keys that the command waits for. BLMOVE does not wait for its
+ * destination. */
 static inline uint32_t wait_command_awaited_count(const struct wait_command *c)
 {
 	return c->kind->form == WAIT_MOVE ? 1 : c->key_count;
@@ -74,7 +75,7 @@ static inline bool wait_command_takes(const struct wait_command *c)
 /* The request that takes an element of key `i` without blocking. It may point into `room`. */
 struct wait_question wait_command_question(const struct wait_command *c, uint32_t i,
 					   struct scratch *room);
-/* For a key that both have: would the servers get the same request? */
+/* True if both commands would send the same request for a key that they share. */
 bool wait_commands_ask_alike(const struct wait_command *a, const struct wait_command *b);
 /* Append a text for key `i`. If two commands have the same text, then the key is empty for both or
  * for neither. */

@@ -53,12 +53,12 @@ struct wait_line {
 	enum line_finding finding; /* ... for this reason */
 	enum err err;		   /* of LINE_DELAYED and LINE_FAILED ... */
 	char *server;		   /* ... and the server's name, or NULL */
-	bool has_new_failure;	   /* its clients must be looked at, as after LINE_FAILED */
+	bool has_new_failure;	   /* its clients must be checked, as after LINE_FAILED */
 	bool is_large;		   /* it has elements, but is still being moved */
 	bool last_pop_hit;
 	bool is_polled;
 
-	uint64_t backlog;      /* so many more pops will probably bring an element */
+	uint64_t backlog;      /* this many more pops will probably return an element */
 	uint32_t pops, counts; /* requests in flight */
 
 	/* wait_line.c's own */
@@ -91,8 +91,7 @@ struct wait_lines {
 	struct line_queue due, awaited, unused;
 	uint32_t awaited_count, unused_count;
 	struct io_timer check, sweep;
-	uint64_t
-	    vain_until_us; /* the budget for keys that are tracked in vain is spent until then */
+	uint64_t vain_until_us; /* the budget for needlessly tracked keys is used up until then */
 	struct trackers trackers;
 	struct scratch name;
 };
@@ -110,7 +109,7 @@ static inline uint64_t wait_lines_tick(struct wait_lines *all)
 
 /* Have all->run called at the end of this loop iteration; once more, if it is running. */
 void wait_lines_schedule(struct wait_lines *all);
-/* The next line that something has happened to, with a reference; or NULL. */
+/* The next line with a new event, with a reference; or NULL. */
 struct wait_line *wait_lines_next_due(struct wait_lines *all);
 
 /* Put `place` at the end of the line for key `i` of the command. The place gets a reference, which

@@ -35,7 +35,7 @@ struct waiter {
 	uint32_t refs;
 	uint64_t since;	   /* only what was found after this moment counts for it */
 	enum err id_delay; /* why the newest entry of a stream is not known yet */
-	bool is_pending;   /* it is looked at in each run, until it is blocked or has a pop */
+	bool is_pending;   /* it is checked in each run, until it is blocked or has a pop */
 	bool has_popped;
 	bool is_blocked;
 	/* All its keys have been empty, so a change of type is no longer an error. */
@@ -55,7 +55,7 @@ void waiter_new(struct client_conn *c, const struct route *entry, const struct c
 void waiter_tell(struct waiter *x, const struct answer *a);
 /* The same with nil. */
 void waiter_give_up(struct waiter *x);
-/* The same without an answer. The caller drops `req`. */
+/* Like waiter_tell(), but without an answer. The caller drops `req`. */
 void waiter_end(struct waiter *x);
 
 /* The worker has a new view, and the old one still exists. */

@@ -11,7 +11,7 @@
 void pause_begin(struct worker *w, const char *pool, bool for_all, uint64_t end_us);
 void pause_cancel(struct worker *w, const char *pool);
 void pauses_free(struct worker *w);
-/* A client that has just come: are those of its pool paused? */
+/* For a new client: pause it if the clients of its pool are paused. */
 void client_join_pause(struct client_conn *c);
 /* HOLD_WRITES: must this command wait? */
 bool client_pause_stops(const struct command *cmd);

@@ -42,7 +42,7 @@ struct subscriber_move {
 	struct io_timer timer;	   /* the owner's */
 };
 
-/* `token`: 0 in the old process, which makes one up. */
+/* `token`: 0 in the old process, which generates one. */
 struct subscriber_move *subscriber_move_new(uint64_t token);
 void subscriber_move_free(struct subscriber_move *m);
 

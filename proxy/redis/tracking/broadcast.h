@@ -19,7 +19,7 @@
 
 /* Asks the client's servers for these prefixes. True: some have not answered yet. */
 bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes);
-/* The client hears of t->prefixes from now on. */
+/* The client gets invalidations for t->prefixes from now on. */
 void broadcast_join(struct tracking *t);
 /* Asks the server for all keys. True: it has not answered yet. */
 bool broadcast_prepare_for_script(struct dest *d);
@@ -27,7 +27,7 @@ bool broadcast_prepare_for_script(struct dest *d);
  * to forget everything. False: the server does not report them now. */
 bool broadcast_join_for_script(struct tracking *t, struct dest *d);
 void broadcast_leave(struct tracking *t);
-/* The link on which the client hears of this server; NULL: there is none. */
+/* The link that delivers this server's invalidations to the client; NULL: there is none. */
 struct report_link *broadcast_link_to(const struct tracking *t, const struct dest *d);
 /* Drops the servers that are not in the worker's view. No client listens to them. */
 void broadcasts_adopt(struct worker *w);

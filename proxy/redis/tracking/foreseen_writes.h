@@ -20,7 +20,7 @@
 /* For each command of a tracking client, before it waits or begins. */
 void foreseen_writes_prepare(struct tracking *t, const struct route *entry,
 			     const struct command *cmd);
-/* Until when that command should wait; 0: not at all. The answer has the client looked at. */
+/* Until when that command should wait; 0: not at all. The answer resumes the client. */
 uint64_t foreseen_writes_awaited_until(const struct tracking *t);
 /* The command begins now. False: its result is not known. */
 bool foreseen_writes_begin(struct tracking *t, const struct command *cmd);

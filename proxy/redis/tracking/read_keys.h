@@ -17,7 +17,7 @@
 
 /* The client is going to read the key. True: a server was asked to track it. */
 bool read_keys_prepare(struct tracking *t, const struct route *entry, struct slice key);
-/* Until when a read should wait for that; 0: not at all. The answer has the client looked at. */
+/* Until when a read should wait for that; 0: not at all. The answer resumes the client. */
 uint64_t read_keys_awaited_until(const struct tracking *t, struct slice key);
 /* The read begins now. */
 void read_keys_on_read(struct tracking *t, struct slice key, bool by_script);

@@ -10,7 +10,7 @@
 struct redirect_mail;
 
 /* Finds out whether the client `target` exists in the same pool. The answer comes in t->check, and
- * the client is looked at again. */
+ * the client then resumes. */
 void redirect_check(struct tracking *t, uint64_t target);
 /* `keys`: RESP values. If the target has gone, mode.is_broken is set later. */
 void redirect_send(const struct tracking *t, struct slice keys);

@@ -9,9 +9,9 @@
 
 #include "proxy/redis/tracking/key_servers.h"
 
-/* How often invalidations that wait are sent ahead, and lost links are looked at. */
+/* How often invalidations that wait are sent ahead, and lost links are checked. */
 enum { TRACKING_TICK_US = 250000 };
-/* How often a command that waits for links to open is looked at. */
+/* How often a command that waits for links to open is checked. */
 enum { TRACKING_LOOK_AGAIN_US = 2000 };
 
 enum redirect_check { CHECK_NONE, CHECK_ASKED, CHECK_FOUND, CHECK_MISSING };

@@ -14,7 +14,8 @@
 /* For a command with several keys. True: it is refused, and answered. */
 bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd);
-/* The same for EXEC, and the keys that the client has watched and queued. */
+/* Like client_refuses_keys_apart(), for EXEC and the keys that the client has watched and
+ * queued. */
 bool client_refuses_exec_apart(struct client_conn *c, const struct route *entry,
 			       const struct command *exec);
 

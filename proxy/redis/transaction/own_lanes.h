@@ -28,7 +28,7 @@ void own_lanes_forget(struct client_conn *c);
 
 /* A lane for `g`, at once. NO_LANE: `watch_max` lanes are in use. */
 uint32_t own_lanes_lend(struct worker *w, struct guard *g);
-/* The same for the second lane that a client needs during EXEC. There always is one. */
+/* Lends the second lane that a client needs during EXEC. It never fails. */
 uint32_t own_lanes_lend_spare(struct worker *w, struct guard *g);
 void own_lanes_give_back(struct worker *w, uint32_t lane);
 

@@ -9,16 +9,16 @@
 #include "proxy/session/client_state.h"
 
 /* The commands wait here until EXEC, and then leave as one request: MULTI, all of them, EXEC. So
- * the connection to the server can be shared, and nothing is sent of a transaction that is given
- * up. */
+ * the connection to the server can be shared, and nothing is sent of a transaction that is
+ * discarded. */
 
 struct transaction {
 	struct buf *text; /* MULTI, and the commands as the client has sent them */
 	uint32_t commands, keys;
 	bool spoiled;	/* a command was refused: nothing of it may run */
 	bool for_all;	/* a command is for all servers of the pool     */
-	bool splits;	/* a command is MSET or its like, with several keys */
-	bool announces; /* a command is a push or its like: late_parts.h */
+	bool splits;	/* a command is MSET or similar, with several keys */
+	bool announces; /* a command is a push or similar: late_parts.h */
 	bool has_forms; /* a command is not QUEUED_PLAIN: queued_forms.h */
 	bool selects;	/* a command is SELECT: server_database.h */
 	/* In a Cluster, where the channel of SPUBLISH counts as a key: */

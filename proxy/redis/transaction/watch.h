@@ -61,7 +61,7 @@ void guard_leave(struct guard *g);
 
 /* The client's guard; lends it a lane if it has none. `lane` is NO_LANE if none is free. */
 struct guard *guard_of(struct client_conn *c);
-/* The reply to WATCH or WAIT in that case. */
+/* The reply to WATCH or WAIT if no lane is free. */
 extern const struct slice guard_denied;
 /* Gives the lane back, and frees the guard. */
 void guard_free(struct guard *g);

@@ -20,8 +20,8 @@ void dual_redis_send(const struct dual_way *way, struct request *req);
 /* An MGET in DUAL whose keys all go this way, and for which read_run_takes_groups() holds. */
 void dual_redis_send_group(const struct dual_way *way, struct request *req);
 
-/* Must `req` be a flow, also if its key needs none? Yes behind a flow of its client, and as a part
- * of a split request, whose other parts may need one. */
+/* True if `req` must be a flow even if its key needs none. That is so behind a flow of its client,
+ * and for a part of a split request, whose other parts may need one. */
 bool dual_redis_must_wait(struct core *core, const struct request *req);
 /* A request for a key that stays, at the owner, behind all that its client has asked for before. */
 void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,

@@ -14,7 +14,8 @@
  * is called. */
 bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redis_flow *f));
 
-/* The same in two steps, for a batch: `on_asked` gives the owner's answer to the second. */
+/* import_clock_stamp() in two steps, for a batch: `on_asked` passes the owner's answer to the
+ * second. */
 bool import_clock_read(struct redis_flow *f, flow_answer_fn on_asked);
 void import_clock_learn(struct redis_flow *f, const struct answer *a);
 

@@ -22,8 +22,8 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* Bring `key` to f->base.owner, or wait for the flow that is at it. `done` is called later, once;
- * `key` must last until then. */
+/* Bring `key` to f->base.owner, or wait for the flow that is already moving it. `done` is called
+ * later, once; `key` must last until then. */
 void import_key(struct redis_flow *f, const struct redis_key *key, import_done_fn done);
 
 /* A key of a storage pool is moving back. The owner may have kept a copy, in case the source has

@@ -36,8 +36,8 @@ void imports_fail(struct import_turn *turn, const struct answer *a);
 /* End with "-TRYAGAIN", `why` and what the server said. `how`: IMPORT_STAYS or IMPORT_UNSURE. */
 void imports_refuse(struct import_turn *turn, enum import_how how, const char *why,
 		    const struct answer *a);
-/* The same with IMPORT_UNSURE, for an answer that no step expects. If a cache has only evicted a
- * key of ours, the flow will try again. */
+/* Like imports_refuse() with IMPORT_UNSURE, for an unexpected answer. If a cache has only evicted
+ * one of our own keys, the flow retries. */
 void imports_fail_by_server(struct import_turn *turn, const struct answer *a);
 /* A flow that imports for long would hold up the next step of the transition. True: the import
  * was ended with IMPORT_UNFINISHED. */

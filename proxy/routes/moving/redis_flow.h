@@ -17,7 +17,7 @@ struct redis_key {
 	struct slice name;
 	struct dest *source; /* where it may still be */
 	bool lost;	     /* the source is lost for good, and is not asked */
-	bool back;	     /* on the way back, after an abort */
+	bool back;	     /* a rollback, after an abort */
 	bool is_tag;
 	uint8_t slice;	  /* of a tag: transition_slice() */
 	bool has_arrived; /* in a group of read_run.h: the owner's answer counts */
@@ -37,7 +37,7 @@ struct import_end {
 				      be done */
 	} how;
 	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
-	const char *server; /* ... and at whom; ring name                                     */
+	const char *server; /* ... and the ring name of its server */
 	bool brought;	    /* MOVED: the source had the key until now                        */
 	bool unrecorded;    /* MOVED: the owner is missing the record that a write would need */
 	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
@@ -71,7 +71,7 @@ struct import_turn {
 /* The state of import_key.c. */
 struct key_import {
 	struct import_turn turn;
-	bool drops;	   /* the owner only records the key as moved: the value is given up */
+	bool drops;	   /* the owner only records the key as moved: the value is discarded */
 	bool absent;	   /* the owner only records the key as moved: it has no value       */
 	bool large;	   /* it goes in pieces because of its size                          */
 	bool is_recorded;  /* the owner had a record of the key that is not released */
@@ -157,9 +157,9 @@ struct redis_flow {
 	bool moves_no_key; /* a plain read: read_run.h */
 	bool may_read_at_source; /* if the first key stays there */
 	bool brought;		 /* some of the keys were at the source until now */
-	bool unrecorded;	 /* of some the owner does not know that they count as moved */
-	bool deleted;		 /* DEL has given the value up: it does not run at the owner */
-	bool has_dropped;	 /* an import has given a value up, or has tried to */
+	bool unrecorded;	 /* the owner does not know that some keys count as moved */
+	bool deleted;		 /* DEL has discarded the value: it does not run at the owner */
+	bool has_dropped;	 /* an import has discarded a value, or has tried to */
 	struct answer held;	 /* a read's answer, until it is known to count */
 
 	struct key_import key;

@@ -36,7 +36,7 @@ size_t rack_votes_bytes(const struct rack_plan *plan, const struct request *req)
 /* `memory` is zeroed. */
 void rack_votes_init(struct rack_votes *v, const struct rack_plan *plan, const struct request *req,
 		     void *memory);
-/* Let go of all replies, or only of those that are no errors. */
+/* Release all replies, or only those that are not errors. */
 void rack_votes_fini(struct rack_votes *v);
 void rack_votes_drop_values(struct rack_votes *v);
 

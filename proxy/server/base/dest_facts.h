@@ -36,7 +36,7 @@ void dest_set_meta(struct dest *d, enum dest_meta meta);
 /* memcached's reply to `version`. */
 void dest_on_version(struct dest *d, struct slice reply);
 
-/* In rising order of what counts for a pool. */
+/* In ascending order of precedence for a pool. */
 enum resp3_verdict {
 	RESP3_ABLE,
 	RESP3_ASKED, /* core.servers.on_resp3 is called when the answer is there */

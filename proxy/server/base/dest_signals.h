@@ -18,7 +18,7 @@ void dest_on_dead_conn(const struct dest *d);
 /* A connection is lost, or the server is not the primary any more: look its name up again, or
  * search for its primary. */
 void dest_doubt_address(struct dest *d);
-/* The second alone: in a Cluster, ask for the slots. */
+/* Only search for the primary; in a Cluster, ask for the slots. */
 void dest_doubt_role(struct dest *d);
 
 #endif

@@ -35,8 +35,8 @@ void dial_fini(struct dial *dial);
 /* Returns until when to wait for a lookup; 0: do not wait. `timeout_us` is the connect timeout. */
 uint64_t dial_wait(const struct dial *dial, const struct pool_server *server, uint64_t timeout_us);
 
-/* Set dial->addr to the next address. The first try begins so many places into the list as `skip`
- * says. False: all have failed. */
+/* Set dial->addr to the next address. The first try begins `skip` places into the list. False: all
+ * have failed. */
 bool dial_next(struct dial *dial, const struct pool_server *server, uint32_t skip);
 /* True if another address follows the present one. */
 bool dial_has_more(const struct dial *dial);

@@ -39,7 +39,8 @@ static inline void gutter_on_missed(const struct server_pool *pool, const struct
 	req->view->core->routes.gutter->on_missed(pool, NULL, &whole, e, SLICE(""));
 }
 
-/* The same for a request that has its bytes, and is answered with the error later. */
+/* Like gutter_on_missed(), for a request that has its bytes. It is answered with the error
+ * later. */
 static inline void gutter_fail_later(const struct server_pool *pool, struct request *req,
 				     enum err e, const char *server)
 {

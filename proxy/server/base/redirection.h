@@ -35,7 +35,7 @@ struct redirection redirection_of_request(const struct request *req, struct slic
 /* `reply` is a redirection of `req`. True: a script may have run and returned these very words.
  * `out` then has an EXISTS, which the node redirects only if it has redirected the script. */
 bool redirection_put_check(const struct request *req, struct slice reply, struct scratch *out);
-/* The primary of the pool that `teller` means; NULL: the pool has none at that address. */
+/* The primary of the pool that `teller` redirects to; NULL: the pool has none at that address. */
 const struct pool_server *redirection_target(const struct redirection *r,
 					     const struct server_pool *pool,
 					     const struct pool_server *teller);

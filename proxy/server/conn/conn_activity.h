@@ -62,13 +62,13 @@ static inline void conn_note_progress(struct conn *c, uint64_t now_us)
 	c->activity.owed_us = now_us;
 }
 
-/* The time in which the worker stood still is not the server's silence. */
+/* Time in which the worker was stalled does not count as the server's silence. */
 static inline void conn_excuse_stall(struct conn *c, uint64_t stall_us, uint64_t now_us)
 {
 	c->activity.owed_us = MIN(c->activity.owed_us + stall_us, now_us);
 }
 
-/* For how long the server has owed it something, and has sent nothing. */
+/* How long the server has owed this connection a reply without sending anything. */
 static inline uint64_t conn_silence_us(const struct conn *c, uint64_t now_us)
 {
 	const uint64_t since_us = MAX(c->read_us, c->activity.owed_us);

@@ -18,7 +18,7 @@
 struct conn_gutter *conn_gutter_new(const struct dest *d);
 /* The connection is closed, and its requests are answered. */
 void conn_gutter_end(struct conn *c);
-/* So many bytes of conn.out have left: move them out of it. */
+/* This many bytes of conn.out were sent: move them out of it. */
 void conn_keep_sent(struct conn *c, size_t bytes);
 /* After a read: forget the bytes of the requests that are answered. */
 void conn_forget_answered(struct conn *c);
@@ -34,7 +34,8 @@ struct sent_reader {
 /* The connection must queue and send nothing until sent_reader_fini(). */
 struct sent_reader sent_reader_of(const struct conn *c);
 void sent_reader_fini(struct sent_reader *r);
-/* Give `req` its bytes in `head`, until the next call. False: it is nothing for the gutter. */
+/* Give `req` its bytes in `head`, until the next call. False: the request cannot go to the
+ * gutter. */
 bool sent_reader_restore(struct sent_reader *r, const struct conn *c, struct request *req);
 
 /* `req` has its bytes, and fails with `e`. True: it is to leave the queue, and to be given to
@@ -46,7 +47,7 @@ void conn_note_refused(const struct conn *c, struct request *req, struct slice e
 
 /* Give back the unanswered requests that need not wait for an unavailable server. */
 void conn_give_back_open(struct conn *c);
-/* True if the server has owed this connection something for too long, and has sent nothing. */
+/* True if the server has owed this connection a reply for too long without sending anything. */
 bool conn_is_silent(const struct conn *c, uint64_t now_us);
 
 #endif

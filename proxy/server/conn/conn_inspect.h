@@ -21,7 +21,8 @@ static inline void conn_queue(struct conn *c, struct request *req)
 	else conn_queue_plain(c, req);
 }
 
-/* The same for a request to a Cluster that is not sent again yet. It gets its bytes in `sent`. */
+/* Like conn_queue(), for a request to a Cluster that is not a retry yet. It gets its bytes in
+ * `sent`. */
 void conn_queue_kept(struct conn *c, struct request *req);
 
 #endif

@@ -14,7 +14,7 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* Before `d` gets this pool and server: sets conn.owes_login if their password is another. */
+/* Before `d` gets this pool and server: sets conn.owes_login if their password has changed. */
 void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 			  const struct pool_server *server);
 /* Look at an error reply: if the server wants a login, `c` and all later connections send one. */

@@ -11,9 +11,9 @@
 #include "proxy/server/conn/conn_activity.h"
 
 void conn_set_state(struct conn *c, enum conn_state state);
-/* Append to the queue and to the output, past conn_inspect.h. */
+/* Append to the queue and to the output, bypassing conn_inspect.h. */
 void conn_queue_plain(struct conn *c, struct request *req);
-/* The same. `keeps`: the request gets its head in `sent`. */
+/* Like conn_queue_plain(). `keeps`: the request gets its head in `sent`. */
 void conn_queue_as_it_is(struct conn *c, struct request *req, bool keeps);
 /* XOR the tag of the server process into the cas tokens of all waiting requests. A second call
  * restores them. */

@@ -35,7 +35,7 @@ void conn_socket_close(struct conn *c);
 /* The kernel must not end the connection while writes may wait on it. A reload can change that
  * time. */
 void conn_outlast_breaks(struct conn *c);
-/* Nor while requests wait for a server that reads nothing. */
+/* The kernel must also keep the connection while requests wait for a server that reads nothing. */
 void conn_outlast_full_window(const struct conn *c, bool is_awaited);
 uint32_t conn_connect_timeout_ms(const struct conn *c);
 

@@ -14,7 +14,7 @@ void conns_init(struct core *core, const struct conn_events *events);
 void conns_fini(struct core *core);
 /* A name has been looked up: connections that waited for it continue. */
 void conns_on_lookup(struct core *core);
-/* Is a request that no client waits for neither answered nor timed out? */
+/* True if an asynchronous request is still in flight, and has not timed out. */
 bool conns_have_unheard(const struct core *core);
 /* Close all that wait for something; their requests fail. */
 void conns_close(struct core *core);

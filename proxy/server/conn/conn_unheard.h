@@ -13,8 +13,8 @@
 /* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
  * false means: the server is too far behind (`unheard_max`), and the request has to be dropped. */
 bool conn_takes_unheard(struct conn *c, const struct request *req);
-/* `n` bytes of the large reply to `req` are here, and it holds up all replies behind it. True:
- * better close the connection. */
+/* `n` bytes of the large reply to `req` are here, and it holds up all replies behind it. True: the
+ * connection should be closed. */
 bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n);
 
 static inline void conn_unheard_on_reply(struct conn *c, size_t bytes)

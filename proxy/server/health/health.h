@@ -50,11 +50,11 @@ struct health_input {
 struct health_step {
 	enum dest_state was;
 	const char *why;     /* for the log; NULL: the state has not changed */
-	uint64_t probe_us;   /* probe after so long; or HEALTH_KEEP_TIMER */
+	uint64_t probe_us;   /* probe after this time; or HEALTH_KEEP_TIMER */
 	bool tells_workers;  /* that the server is down because of ... */
 	enum err news;	     /* ... this; ERR_NONE: that it answers again */
 	bool reaches_limit;  /* it was down already, and has now failed `failure_limit` times */
-	bool restarts_probe; /* a probe that is still connecting is to be given up now */
+	bool restarts_probe; /* abort a probe that is still connecting */
 };
 
 enum health_sign {
@@ -75,7 +75,8 @@ struct health_failure {
 
 struct health_step health_on_failure(struct health *h, struct health_input in,
 				     struct health_failure f);
-/* The same as a question, which changes nothing. Only then does `fails_open` matter. */
+/* True if health_on_failure() would mark the server down; changes nothing. Only in that case does
+ * `fails_open` matter. */
 bool health_would_mark_down(const struct health *h, struct health_input in,
 			    struct health_failure f);
 /* A reply, or an error reply, has come in time. Only called while there are failures. */
@@ -94,9 +95,10 @@ struct health_step health_on_new_policy(struct health *h, struct health_input in
 struct health_step health_on_up_elsewhere(struct health *h, struct health_input in);
 /* An old connection has got all its replies. */
 struct health_step health_on_drained(const struct health *h, struct health_input in);
-/* With a gutter: a connection has opened after so long. True: probes have a short time to open. */
+/* With a gutter: a connection has opened after this time. True: probes have a short time to
+ * open. */
 bool health_on_connected(struct health *h, uint64_t took_us);
-/* The writes that waited in a short break have failed. */
+/* The writes that waited in a short outage have failed. */
 void health_end_break(struct health *h);
 
 /* A probe begins. Returns how long its connection may take to open; 0: as long as any other. */
@@ -118,8 +120,8 @@ static inline bool health_lets_requests_probe(const struct health *h,
 	return h->state == DEST_TKO && h->last_error == ERR_REFUSED && !p->ejects &&
 	       p->marking->probes_early;
 }
-/* For such a request. True: send a probe now. No client hears that an `is_unheard` request has
- * failed, so it tries harder. */
+/* For such a request. True: send a probe now. No client learns that an asynchronous (`is_unheard`)
+ * request has failed, so it tries harder. */
 bool health_on_probing_request(struct health *h, struct health_input in, bool is_unheard);
 /* A delete has failed at once, because the server is down. */
 struct health_step health_on_refused_delete(struct health *h, struct health_input in);

@@ -41,7 +41,7 @@ struct report_link {
 	 * a loss. Other links wait for seconds. */
 	bool guards_caches;
 	/* The owner sets it. Redis keeps a connection's id with each key until that key changes,
-	 * also when the connection has closed. So this link stays open without use, and through a
+	 * also when the connection has closed. So this link stays open while idle, and through a
 	 * short silence. */
 	bool keeps_id;
 	bool is_outdated; /* report_link_renew() */

@@ -26,7 +26,7 @@ struct tracking_table {
 	const char *why_full;	      /* static */
 	bool is_asking;
 	bool has_told_full, has_told_pause;
-	uint64_t room, ask_at_room; /* so many keys may come before the size is known again */
+	uint64_t room, ask_at_room; /* this many keys may be added before the size is known again */
 	uint64_t paused_until_us;
 	uint64_t counted_us; /* since then the link has counted its messages and hits */
 };
