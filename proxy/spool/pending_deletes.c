@@ -41,9 +41,9 @@ struct pending_list {
 	uint32_t alarms; /* atomic */
 	uint32_t refs;	 /* one of them while it is busy */
 	struct pending_deletes *all;
-	char *name; /* "POOL\0HOST\0PORT": the key in notes.by_name */
+	char *name; /* "POOL\0HOST\0PORT": the key in all->by_name */
 	struct endpoint server;
-	TAILQ_HEAD(, pending_delete) notes;
+	TAILQ_HEAD(, pending_delete) entries;
 	uint32_t count, copy_count;
 	bool has_overflowed;
 	uint64_t refused_us; /* the server has refused all deletes since then; 0: it has not */
@@ -182,10 +182,10 @@ static struct pending_delete *insert(struct pending_list *list, struct pending_n
 	all->bytes += bytes_of(name);
 	all->record_bytes += record_bytes_of(list, name);
 	if (name.kind == PENDING_FLUSH) {
-		TAILQ_INSERT_HEAD(&list->notes, n, in_list);
+		TAILQ_INSERT_HEAD(&list->entries, n, in_list);
 		list_set_alarm(list, ALARM_FLUSH, true);
 	} else {
-		TAILQ_INSERT_TAIL(&list->notes, n, in_list);
+		TAILQ_INSERT_TAIL(&list->entries, n, in_list);
 	}
 	list_write_down(list, name);
 	list->copy_count += name.kind == PENDING_GUTTER_VALUE;
@@ -233,7 +233,7 @@ static void drop(struct pending_delete *n)
 	struct pending_list *list = n->list;
 	end_gutter_value(n);
 	*link_to(list, name_of(n)) = n->next;
-	TAILQ_REMOVE(&list->notes, n, in_list);
+	TAILQ_REMOVE(&list->entries, n, in_list);
 	list->all->bytes -= bytes_of(name_of(n));
 	list->all->record_bytes -= record_bytes_of(list, name_of(n));
 	if (n->kind == PENDING_FLUSH) list_set_alarm(list, ALARM_FLUSH, false);
@@ -255,7 +255,7 @@ static void take_room_from_longest(struct pending_list *list, struct pending_nam
 	struct pending_list *longest = list, *other = NULL;
 	LIST_FOREACH (other, &list->all->busy, busy)
 		if (other->count > longest->count) longest = other;
-	struct pending_delete *n = longest == list ? NULL : TAILQ_FIRST(&longest->notes);
+	struct pending_delete *n = longest == list ? NULL : TAILQ_FIRST(&longest->entries);
 	for (struct pending_delete *next = NULL; n && !has_room(list->all, name); n = next) {
 		next = TAILQ_NEXT(n, in_list);
 		if (n->kind == PENDING_FLUSH || n->kind == PENDING_WATCH) continue;
@@ -385,14 +385,14 @@ static struct spool_batch *batch_new(struct pending_list *list)
 	if (list->pass_left > list->count) list->pass_left = list->count;
 	for (; list->pass_left > 0 && b->count < KEYS_MAX && b->keys_text.n < BATCH_BYTES;
 	     list->pass_left--) {
-		struct pending_delete *n = TAILQ_FIRST(&list->notes);
+		struct pending_delete *n = TAILQ_FIRST(&list->entries);
 		b->keys[b->count++] = (struct batch_key){ .batch = b,
 							  .key_at = (uint32_t)b->keys_text.n,
 							  .key_bytes = n->key_bytes,
 							  .kind = n->kind };
 		scratch_put(&b->keys_text, n->key, n->key_bytes);
-		TAILQ_REMOVE(&list->notes, n, in_list);
-		TAILQ_INSERT_TAIL(&list->notes, n, in_list);
+		TAILQ_REMOVE(&list->entries, n, in_list);
+		TAILQ_INSERT_TAIL(&list->entries, n, in_list);
 	}
 	scratch_reserve(&b->keys_text, 1); /* an empty key needs a place, too */
 	return b;
@@ -568,7 +568,7 @@ struct pending_list *pending_list_get(struct pending_deletes *all, const char *p
 		list->all = all;
 		list->name = memcpy(xmalloc(name.n), name.p, name.n);
 		list->server = (struct endpoint){ list->name + strlen(pool) + 1, server->port };
-		TAILQ_INIT(&list->notes);
+		TAILQ_INIT(&list->entries);
 		HASH_ADD_KEYPTR(hh, all->by_name, list->name, name.n, list);
 	}
 	list->refs++;
@@ -610,7 +610,7 @@ uint32_t pending_deletes_free(struct pending_deletes **all)
 	for (struct pending_list *list; (list = LIST_FIRST(&(*all)->busy));) {
 		left += list->has_overflowed;
 		has_copies |= list->copy_count > 0;
-		for (struct pending_delete *n = TAILQ_FIRST(&list->notes), *next; n; n = next) {
+		for (struct pending_delete *n = TAILQ_FIRST(&list->entries), *next; n; n = next) {
 			next = TAILQ_NEXT(n, in_list);
 			left += n->kind != PENDING_GUTTER_VALUE;
 			list_unref(n->gutter_at);

@@ -8,10 +8,10 @@
  * has any pending deletes. Main sends the lists in batches, as it sends the files of the spool.
  *
  * Threads:   any, under one lock. A request takes it only while its server has pending deletes or
- *            is away. pending_list_get(), pending_deletes_next_batch(), pending_deletes_on_batch()
- * and pending_deletes_tidy(): main. Ownership: a list lives while it has references or pending
- * deletes. Keys are copied. Errors:    if the table is full, the pending delete is lost, and its
- * list records the overflow.
+ *            is unavailable. pending_list_get(), pending_deletes_next_batch(),
+ *            pending_deletes_on_batch() and pending_deletes_tidy(): main.
+ * Ownership: a list lives while it has references or pending deletes. Keys are copied.
+ * Errors:    if the table is full, the pending delete is lost, and its list records the overflow.
  */
 #ifndef TWINRING_PROXY_SPOOL_PENDING_DELETES_H
 #define TWINRING_PROXY_SPOOL_PENDING_DELETES_H

@@ -13,8 +13,8 @@
 enum { GUTTER_SKIPPED_MAX = 8 }; /* each skipped server gets a pending delete per write */
 
 struct gutter_way {
-	uint32_t
-	    skipped[GUTTER_SKIPPED_MAX]; /* the key's own server, then other unavailable ones */
+	/* The key's own server, then other unavailable ones. */
+	uint32_t skipped[GUTTER_SKIPPED_MAX];
 	uint32_t skipped_count;
 	uint32_t server; /* the gutter server; RING_NONE: there is none */
 };

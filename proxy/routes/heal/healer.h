@@ -146,11 +146,11 @@ struct healer {
 	/* heal_poll.c */
 	uint32_t alarms; /* the board's count, as far as it is handled */
 
-	uint32_t
-	    catch_up_until; /* heal_status.c: /readyz waits for the local server until this tick */
+	/* heal_status.c: /readyz waits for the local server until this tick. */
+	uint32_t catch_up_until;
 
-	struct key_table
-	    hinted[2]; /* heal_missed.c: this worker's own hints; the newer ones first */
+	/* heal_missed.c: this worker's own hints; the newer ones first. */
+	struct key_table hinted[2];
 
 	/* heal_hints.c */
 	struct io_timer hint_timer;
