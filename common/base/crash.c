@@ -36,8 +36,8 @@ static void report_signal(const siginfo_t *info, int error)
 		snprintf(cause, sizeof(cause), " from process %d", (int)info->si_pid);
 	else if (info->si_signo == SIGABRT)
 		crash.write_line(error == ENOMEM
-				     ? "out of memory: this process ends"
-				     : "this process ends: it has found an error in itself");
+				     ? "out of memory: this process exits"
+				     : "this process exits: it has found an internal error");
 	prctl(PR_GET_NAME, thread);
 	snprintf(line, sizeof(line),
 		 "crash by signal %d (SIG%s)%s in thread '%s', version " TWINRING_VERSION

@@ -64,9 +64,9 @@
 	X(ERR_SLOT_MOVING,    "the Cluster is moving the slot of these keys")    \
 	X(ERR_SLOT_UNSERVED,  "no node of the Cluster serves the slot of these keys") \
 	X(ERR_CLUSTER_DOWN,   "the Cluster is down")                             \
-	X(ERR_SLOTS_UNKNOWN,  "no seed has told the Cluster's slots; see the proxy's log") \
+	X(ERR_SLOTS_UNKNOWN,  "no seed has reported the Cluster's slots; see the proxy's log") \
 	X(ERR_NO_COPY,        "no replica has confirmed earlier writes")         \
-	X(ERR_NO_REPLICAS,    "no replica is in step, so the primary refuses writes") \
+	X(ERR_NO_REPLICAS,    "no replica is in sync, so the primary refuses writes") \
 	/* a pool with replicas: err_is_unconfirmed() */                         \
 	X(ERR_UNCONFIRMED,         "written to 1 of 2 copies")                   \
 	X(ERR_UNCONFIRMED_READ,    "read from 1 of 2 copies")                    \

@@ -50,7 +50,7 @@ static void on_replication(void *ctx, const struct server_answer *a)
 	on_process(probe, a);
 	const bool has_role = role->is_master || role->is_replica;
 	if (!has_role && probe->why[0] == '\0')
-		snprintf(probe->why, sizeof(probe->why), "INFO does not tell its role");
+		snprintf(probe->why, sizeof(probe->why), "INFO does not report its role");
 	/* During a long script the facts stay. A server that loads its data tells new ones. */
 	if (has_role || !probe->is_busy) {
 		probe->facts = probe->coming;

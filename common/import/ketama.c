@@ -88,11 +88,10 @@ static void put_server(struct node *servers, const struct ketama_line *l, struct
 			       needs_name ? " " : "", needs_name ? address : "");
 	node_put_text(servers, NULL, text, &at);
 	if (l->address.n > KETAMA_ADDRESS_MAX)
-		report_warning(
-		    r, &at, AT_VALUE,
-		    "the address is longer than the %d bytes that libketama has room for: "
-		    "your clients may place keys in another way",
-		    KETAMA_ADDRESS_MAX);
+		report_warning(r, &at, AT_VALUE,
+			       "the address is longer than the %d bytes that libketama allows: "
+			       "your clients may place keys differently",
+			       KETAMA_ADDRESS_MAX);
 	free(text);
 	free(address);
 }

@@ -453,14 +453,12 @@ static const struct setting listener_tls_items[] = {
 	  .help = "file with the certificates of authorities that clients' certificates come from" },
 	{ .key = "client_names", .type = SETTING_CUSTOM, FIELD(tls.client_names), .ops = &names_ops,
 	  .unit = "name, or list of names",
-	  .help = "a client's certificate must have one of these, such as `*.shop.example`; without "
-		  "them any will do" },
+	  .help = "a client's certificate must have one of these, such as `*.shop.example`; by default any name is accepted" },
 };
 
 const struct settings listener_tls_settings = {
 	.title = "listener tls",
-	.intro = "`tls` of a listener. The proxy reads the files again when they change. "
-		 "Clients that are connected stay.",
+	.intro = "`tls` of a listener. The proxy reads the files again when they change. Existing connections stay open.",
 	.items = listener_tls_items, .count = COUNT(listener_tls_items),
 };
 
@@ -491,7 +489,7 @@ static const struct setting listener_items[] = {
 	{ .key = "tls", .type = SETTING_GROUP, .group = &listener_tls_settings,
 	  .help = "encrypt connections of clients" },
 	{ .key = "tcpkeepalive", .type = SETTING_BOOL, FIELD(tcpkeepalive), .def = "true",
-	  .alias = "tcpkeepalive", .help = "TCP keepalive on connections of clients: one whose host has vanished ends after 2 minutes" },
+	  .alias = "tcpkeepalive", .help = "TCP keepalive on connections of clients: they close 2 minutes after the client's host vanishes" },
 	{ .key = "reuseport", .type = SETTING_BOOL, FIELD(reuseport), .def = "false",
 	  .alias = "reuseport", .help = "let several processes listen on one port" },
 };

@@ -28,7 +28,8 @@ static enum err tree_check_parts(const struct tree_pool *pools, uint32_t count,
 		is_sorted &= i == 0 || strcmp(pools[i - 1].name, pools[i].name) < 0;
 		for (uint32_t k = 0; !is_sorted && k < i; k++)
 			if (strcmp(pools[i].name, pools[k].name) == 0)
-				return tree_invalid(where_out, pools[i].name, "the pool is twice");
+				return tree_invalid(where_out, pools[i].name,
+						    "the pool is listed twice");
 	}
 	return ERR_NONE;
 }

@@ -105,7 +105,7 @@ static void watch_on_next(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct dns_watch *w = owner;
 	if (w->thread != NULL) {
-		w->news.problem = "the lookup does not end";
+		w->news.problem = "the lookup hangs";
 		w->on_news(w->ctx);
 		return;
 	}

@@ -119,7 +119,7 @@ static void resolver_log_failure(const struct resolver_watch *w, enum lookup_out
 {
 	const bool ends = outcome == LOOKUP_NO_NAME && !is_open && w->answer.addresses.count > 0;
 	const char *effect = ends      ? "; no new connection goes to its last address"
-			     : is_open ? "; its last address stays while connections to it do"
+			     : is_open ? "; its last address stays while connections to it are open"
 				       : "; its last address stays";
 	if (outcome != w->answer.outcome || ends)
 		log_warn("%s: %s%s", w->host, why, w->answer.addresses.count > 0 ? effect : "");

@@ -123,7 +123,7 @@ START_TEST(no_wait_holds_up_the_connection_while_writes_are_refused)
 	sim_send(c, "SET k 1\r\n");
 	asked(PRIMARY, "SET k 1|" CHECK(500));
 	sim_send(PRIMARY, "-NOREPLICAS Not enough good replicas to write.\r\n");
-	ck_assert(took(c, "-TRYAGAIN no replica is in step"));
+	ck_assert(took(c, "-TRYAGAIN no replica is in sync"));
 	sim_send(PRIMARY, NOT_COUNTED);
 	sim_send(c, "SET k 2\r\n");
 	asked(PRIMARY, "SET k 2");

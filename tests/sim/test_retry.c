@@ -316,7 +316,7 @@ START_TEST(a_write_is_not_repeated_after_a_later_one_has_run)
 	sim_send(c, "SET k 1\r\nGET k\r\nSET k 2\r\n");
 	pass_ms(200);
 	answered(0, "SET k 1|GET k|SET k 2|");
-	sim_take_line(c, "-TRYAGAIN no replica is in step");
+	sim_take_line(c, "-TRYAGAIN no replica is in sync");
 	sim_expect(c, "$1\r\n0\r\n+OK\r\n");
 	stop();
 }

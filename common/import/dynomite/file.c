@@ -68,7 +68,7 @@ static void read_retry(struct key_reader *rd, const struct key *key, const struc
 	if (rd->file->retry_ms <= RETRY_MAX_MS) return;
 	rd->file->retry_ms = RETRY_MAX_MS;
 	report_warning(rd->report, value, AT_VALUE,
-		       "'%s' is lowered to %d: a copy misses writes until it is tried again",
+		       "'%s' is lowered to %d: a replica misses writes until it is tried again",
 		       key->name, RETRY_MAX_MS);
 }
 
@@ -222,12 +222,12 @@ static void read_provider(struct key_reader *rd, const struct key *key, const st
 			      strcmp(value->text, "dns_provider") == 0;
 	if (is_known && seeds != NULL && (seeds->count > 0 || seeds->kind == NODE_STRING))
 		report_warning(rd->report, value, AT_VALUE,
-			       "'%s: %s' is not asked: 'dyn_seeds' must list all other nodes; send "
-			       "SIGHUP when they change",
+			       "'%s: %s' is not queried: 'dyn_seeds' must list all other nodes; "
+			       "send SIGHUP when they change",
 			       key->name, value->text);
 	else if (is_known)
 		report_error(rd->report, value, AT_VALUE,
-			     "'%s: %s' is not asked: list the other nodes in 'dyn_seeds', and "
+			     "'%s: %s' is not queried: list the other nodes in 'dyn_seeds', and "
 			     "send SIGHUP when they change",
 			     key->name, value->text);
 	else
@@ -292,9 +292,9 @@ static const struct key keys[] = {
 
 	{ "enable_gossip", read_flag, .refused = NO_GOSSIP },
 	{ "read_repairs_enabled", read_flag,
-	  .refused = "it loses lifetimes and ignores NX; use 'twinringctl copies repair'" },
+	  .refused = "it loses TTLs and ignores NX; use 'twinringctl copies repair'" },
 
-	{ "env", .no_effect = "nothing is asked of a cloud provider" },
+	{ "env", .no_effect = "no cloud provider is queried" },
 	{ "gos_interval", ANY_NUMBER, .no_effect = "there is no gossip" },
 	{ "stats_interval", ANY_NUMBER, .no_effect = "statistics are always current" },
 	{ "mbuf_size", NUMBER(512, 512000), .no_effect = NO_BUFFERS },
@@ -343,7 +343,7 @@ static const struct node *one_text(const struct node *n, const char *what, struc
 	if (n->kind == NODE_LIST && n->count > 1) {
 		report_error(r, n->first->next, AT_VALUE, "'%s' must have one value, not %u%s",
 			     what, n->count,
-			     strcmp(what, "servers") == 0 ? ": each node has one store" : "");
+			     strcmp(what, "servers") == 0 ? ": each node has one data store" : "");
 		return NULL;
 	}
 	if (n->kind == NODE_LIST && n->count == 1) n = n->first;

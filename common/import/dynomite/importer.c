@@ -172,12 +172,11 @@ static void configure(struct config *c, const struct dynomite_file *f, const str
 	if (r->error_count == 0) set_forwarding(c, f, &racks);
 	if (r->error_count == 0 && f->tls.is_key_shared) encrypt_links(c, f, &racks);
 	if (r->error_count == 0 && racks.count > 1)
-		report_warning(
-		    r, top, AT_KEY,
-		    "the copies in these %u racks can differ, as with Dynomite: a copy "
-		    "misses writes while it is down, and two writers can leave different "
-		    "values; 'twinringctl copies compare' finds such keys",
-		    racks.count);
+		report_warning(r, top, AT_KEY,
+			       "the replicas in these %u racks can differ, as with Dynomite: a "
+			       "replica misses writes while it is down, and two writers can leave "
+			       "different values; 'twinringctl copies compare' finds such keys",
+			       racks.count);
 	node_free(&native);
 	json_decref(json);
 	dynomite_racks_fini(&racks);

@@ -194,7 +194,7 @@ void dynomite_seeds_add(struct dynomite_seeds *s, const struct node *seed, struc
 	if (seed_is_self(s, &node)) {
 		report_warning(r, seed, AT_VALUE,
 			       "this seed has the rack, datacenter and token of this node: it is "
-			       "taken for this node, and left out");
+			       "treated as this node, and left out");
 	} else if (seed_is_new(s, &node, seed, r)) {
 		seed_warn_of_names(s, &node, seed, r);
 		s->nodes[s->count++] = node;

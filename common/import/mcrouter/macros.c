@@ -126,8 +126,7 @@ static const struct macro_value *take_name(struct expansion *x, struct slice *re
 	const struct macro_value *v =
 	    take_until_percent(rest, &name)
 		? value_of(x, scratch_slice(&name), scope)
-		: macro_fail(&x->heap,
-			     "a %% has no second one behind it: write \\\\%% for the sign");
+		: macro_fail(&x->heap, "a %% has no closing %%: write \\\\%% for a percent sign");
 	scratch_fini(&name);
 	return v;
 }

@@ -51,13 +51,14 @@ static void check_settings(const struct pool_spec *p, const struct node *at, str
 		{ "primary_racks", p->primary_racks.count > 0,
 		  "the Cluster chooses its primaries; remove 'primary_racks'" },
 		{ "write_copies", p->write_copies > 1,
-		  "'write_copies: 2' needs keys of our own in the Cluster; clients can use WAIT" },
+		  "'write_copies: 2' needs Twinring's internal keys in the Cluster; clients can "
+		  "use WAIT" },
 		{ "write_copies_min", p->write_copies_min > 1,
 		  "set min-replicas-to-write at the nodes in place of 'write_copies_min'" },
 		{ "reads", p->reads == READS_CONFIRMED,
-		  "'reads: confirmed' needs keys of our own in the Cluster" },
+		  "'reads: confirmed' needs Twinring's internal keys in the Cluster" },
 		{ "rack", p->rack != NULL || p->site != NULL,
-		  "it cannot be a rack, because racks are healed with keys of our own" },
+		  "it cannot be a rack, because racks are healed with Twinring's internal keys" },
 		{ "filling", p->filling, "'filling' is for racks" },
 		{ "store_access", p->store_access, "'store_access' is for a pool of one server" },
 	};

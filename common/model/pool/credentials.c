@@ -93,7 +93,7 @@ char *credentials_read(const struct credentials *c, enum protocol protocol, char
 	} else if (c->file != NULL &&
 		   !disk_read(c->file, 2 * (size_t)PASSWORD_BYTES_MAX, &text, NULL)) {
 		snprintf(why, cap, "the password file %.160s cannot be read: %s", c->file,
-			 errno == EINVAL ? "it is no regular file"
+			 errno == EINVAL ? "it is not a regular file"
 					 : path_error(c->file, PATH_READ, errno));
 	} else {
 		const struct slice found = without_framing(scratch_slice(&text));

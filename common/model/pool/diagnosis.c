@@ -119,7 +119,7 @@ static void help_readonly(struct patient *p)
 	}
 	advise(p, ADVICE_MAKE_MASTER);
 	if (p->may_change_ring) advise(p, ADVICE_FOLLOW_MASTER);
-	else if (p->has_dns) say(p, "if its primary has taken over, let DNS name that one");
+	else if (p->has_dns) say(p, "if its primary has taken over, point DNS at that primary");
 	else if (!p->is_in_tree) say(p, "if its primary has taken over: " IN_THE_FILE);
 }
 
@@ -137,7 +137,9 @@ static void help_unreachable(struct patient *p)
 		say(p, "start that node again, or check the network to it. If it has failed, the "
 		       "Cluster promotes one of its replicas");
 	else if (p->is_replicated)
-		advise_after(p, "start that copy again, or check the network to it. Its copies: ",
+		advise_after(p,
+			     "start that instance again, or check the network to it. To list the "
+			     "instances: ",
 			     ADVICE_SEE_SERVERS);
 	else if (p->may_change_ring) advise(p, ADVICE_REPLACE_DEAD);
 	else if (p->has_dns)
@@ -426,7 +428,7 @@ json_t *diagnosis_of_copies(const struct diagnosis_scene *scene, const char *ser
 	json_t *fault = json_pack("{s:s}", "error", fault_name(f));
 	turn_to(&p, text_in(refusing, "address"));
 	if (is_login_good && (f == FAULT_NOAUTH || f == FAULT_WRONGPASS || f == FAULT_DENIED))
-		scratch_printf(&p.help, "give %s the same password as the other copies",
+		scratch_printf(&p.help, "give %s the same password as the other instances",
 			       p.names.address);
 	else help_fault(&p, fault);
 	json_decref(fault);

@@ -50,10 +50,9 @@ static void check_pool(const struct pool_spec *pool, enum dns_pool_kind kind,
 		report_error(r, at, AT_KEY,
 			     "a Redis Cluster names its own nodes: put the name into 'servers'");
 	else if (kind != DNS_POOL_IS_CACHE)
-		report_error(
-		    r, at, AT_KEY,
-		    "'dns' is for caches only: a store would lose the keys of a server that "
-		    "DNS drops. A Redis cache needs 'mode: cache'");
+		report_error(r, at, AT_KEY,
+			     "'dns' is for caches only: a storage pool would lose the keys of a "
+			     "server that DNS drops. A Redis cache needs 'mode: cache'");
 	else if (pool->server_count > 0)
 		report_error(r, at, AT_KEY, "a pool has 'servers' or 'dns', not both: remove one");
 	else if (replication != NULL)
@@ -127,8 +126,7 @@ static const struct setting dns_items[] = {
 	  .def = "2000", .unit = "ms", .help = "the pause between two lookups" },
 	{ .key = "settle_ms", .type = SETTING_U32, FIELD(settle_ms), .max = HOUR_MS,
 	  .def = "10000", .unit = "ms",
-	  .help = "an answer counts when DNS has given no other for this time. A proxy without an "
-		  "agent waits only if DNS has changed twice within this time" },
+	  .help = "an answer takes effect once it has been stable for this time. A proxy without an agent waits only if DNS has changed twice within this time" },
 };
 
 const struct settings dns_source_settings = {

@@ -14,9 +14,10 @@ static const struct {
 	[FAULT_OOM] = { "OOM", "is out of memory (-OOM), and refuses writes" },
 	[FAULT_MISCONF] = { "MISCONF",
 			    "answers -MISCONF: it cannot write to its disk, and refuses writes" },
-	[FAULT_NOPERM] = { "NOPERM", "answers -NOPERM: the pool's user lacks a right there" },
+	[FAULT_NOPERM] = { "NOPERM",
+			   "answers -NOPERM: the pool's user is missing a permission there" },
 	[FAULT_NOREPLICAS] = { "NOREPLICAS",
-			       "answers -NOREPLICAS: no replica is in step, so it refuses writes" },
+			       "answers -NOREPLICAS: no replica is in sync, so it refuses writes" },
 	[FAULT_NOAUTH] = { "NOAUTH", "answers -NOAUTH: it wants a password" },
 	[FAULT_WRONGPASS] = { "WRONGPASS", "answers -WRONGPASS: it refuses the pool's password" },
 	[FAULT_LOADING] = { "LOADING", "answers -LOADING: it is loading its data" },
@@ -305,12 +306,13 @@ json_t *fault_differs_sentence(const json_t *report)
 	struct scratch text = { 0 };
 	if (keys <= 0 && flags <= 0) return NULL;
 	if (keys > 0)
-		scratch_printf(&text, "%lld key%s in this rack, and healing cannot mend %s; ", keys,
-			       keys == 1 ? " differs" : "s differ", keys == 1 ? "it" : "them");
+		scratch_printf(&text, "%lld key%s in this rack, and healing cannot repair %s; ",
+			       keys, keys == 1 ? " differs" : "s differ",
+			       keys == 1 ? "it" : "them");
 	if (flags > 0)
 		scratch_printf(&text,
-			       "this rack needs a repair, as %lld server%s had no room for more "
-			       "notes on it; ",
+			       "this rack needs a repair, as %lld server%s could not store more "
+			       "hints for it; ",
 			       flags, flags == 1 ? "" : "s");
 	scratch_printf(&text, "%s", member_text(report, "repair"));
 	json_t *out = json_stringn(text.p, text.n);
@@ -331,8 +333,8 @@ json_t *fault_rack_sentences(const json_t *report)
 				      servers, servers == 1 ? " has" : "s have",
 				      servers == 1 ? "is" : "are"));
 	else if (keys > 0)
-		json_array_append_new(out, json_sprintf("this rack lacks writes of %lld key%s; it "
-							"gets them when all racks answer",
+		json_array_append_new(out, json_sprintf("this rack has missed writes of %lld "
+							"key%s; it gets them when all racks answer",
 							keys, keys == 1 ? "" : "s"));
 	return out;
 }

@@ -15,7 +15,7 @@ const char *pool_gutter_obstacle(const struct pool_spec *p)
 	if (p->distribution == RING_RANDOM)
 		return "'distribution: random', where no key has a server of its own";
 	if (p->write_extra_ms > 0) return "'write_extra_ms', which waits for a silent server";
-	if (p->tko_upper > 0) return "'tko_upper', which goes on asking silent servers";
+	if (p->tko_upper > 0) return "'tko_upper', which keeps asking silent servers";
 	if (p->tko != TKO_PER_WORKER) return "another 'tko' than per_worker";
 	return NULL;
 }

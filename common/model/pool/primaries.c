@@ -97,7 +97,7 @@ static const char *parse_record(const char *server, const json_t *doc, struct pr
 	const json_t *alone = json_object_get(doc, "alone");
 	const json_int_t term = json_integer_value(json_object_get(doc, "term"));
 	*out = (struct primary_record){ .term = (uint64_t)term, .alone = json_is_true(alone) };
-	if (!take_text(server, out->server, sizeof(out->server))) return "is no name of a server";
+	if (!take_text(server, out->server, sizeof(out->server))) return "is not a server's name";
 	if (term < 1) return "`term` must be a number from 1";
 	const json_int_t intact_since = json_integer_value(json_object_get(doc, "intact_since"));
 	if (intact_since < 0 || intact_since > term) return "`intact_since` must be a past term";

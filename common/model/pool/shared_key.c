@@ -31,7 +31,7 @@ EVP_PKEY *shared_key_read(const char *path, char why[SHARED_KEY_WHY_MAX])
 	struct stat about;
 	if (stat(path, &about) != 0) return refuse(NULL, strerror(errno), why);
 	if (!S_ISREG(about.st_mode) || about.st_size > FILE_MAX_BYTES)
-		return refuse(NULL, "it is no file of a key", why);
+		return refuse(NULL, "it is not a key file", why);
 	FILE *file = fopen(path, "re");
 	if (file == NULL) return refuse(NULL, strerror(errno), why);
 	EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, NULL, no_passphrase);

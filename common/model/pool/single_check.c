@@ -16,7 +16,7 @@ void pool_check_single(const struct pool_spec *p, const struct node *at, struct 
 	const struct single_rule rules[] = {
 		{ "distribution", p->protocol != PROTOCOL_REDIS, "it must be a Redis pool" },
 		{ "servers", p->server_count > 1,
-		  "it must have one server; list its other copies under "
+		  "it must have one server; list its other instances under "
 		  "'replicas'. " SINGLE_SERVER_ADVICE },
 		{ "dns", at != NULL && at->kind == NODE_MAP && node_get(at, "dns") != NULL,
 		  "DNS could name another server; remove 'dns'. " SINGLE_SERVER_ADVICE },

@@ -280,7 +280,7 @@ static const struct spec_rule {
 	  "false" },
 	{ NULL, "gutter_ms", rule_storage_gutter,
 	  "with mode 'storage' no other server answers for a key: set 'gutter_ms: 0', or 'mode: "
-	  "cache' if the servers may be emptied" },
+	  "cache' if the servers may be flushed" },
 	{ NULL, "distribution", rule_storage_random,
 	  "with mode 'storage' every key needs one server: 'distribution' cannot be random" },
 	{ NULL, "mode", rule_cache_single,
@@ -337,11 +337,10 @@ static void spec_assume_mode(struct spec *s, const struct node *doc, struct repo
 		s->on_rejoin = REJOIN_KEEP;
 		s->topology->pools[0].failover = FAILOVER_ERROR;
 	}
-	report_warning(
-	    r, spec_place_of(doc, NULL, "protocol"), AT_KEY,
-	    "this Redis pool has no 'mode' and counts %s: add 'mode: storage' if nothing in it "
-	    "may be lost, or 'mode: cache' if its servers may be emptied",
-	    outcome);
+	report_warning(r, spec_place_of(doc, NULL, "protocol"), AT_KEY,
+		       "this Redis pool has no 'mode' and counts %s: add 'mode: storage' if "
+		       "nothing in it may be lost, or 'mode: cache' if its servers may be flushed",
+		       outcome);
 }
 
 static void spec_check_rules(const struct spec *s, const struct node *doc, struct report *r)
@@ -364,7 +363,7 @@ static const struct {
 	{ "moving", "the Cluster's own tools move its keys" },
 	{ "max_shrink_percent", "no key leaves with a seed" },
 	{ "confirm_shrink_to", "no key leaves with a seed" },
-	{ "on_rejoin", "its nodes are never ejected or emptied" },
+	{ "on_rejoin", "its nodes are never ejected or flushed" },
 	{ "pins", "its nodes are never ejected" },
 	{ "has_data", "the Cluster knows which node has which keys" },
 	{ "lease_ms", "it is never in a transition" },
@@ -397,7 +396,7 @@ static void spec_check_servers(const struct spec *s, const struct node *doc, str
 		if (server->ejected)
 			report_error(
 			    r, n, AT_VALUE,
-			    "'ejected' is the coordinator's word: write pins: {%.80s: out}",
+			    "only the coordinator sets 'ejected': write pins: {%.80s: out}",
 			    server->ring_name != NULL ? server->ring_name : "NAME");
 		if (server->ring_name != NULL && server->ring_name[0] == '\0')
 			report_error(r, n, AT_VALUE, "the server's name is empty");
@@ -588,7 +587,7 @@ enum err spec_check_mode(const struct spec *wanted, const struct spec *before,
 	    before->mode == MODE_STORAGE)
 		SPEC_REPORT(&r, wanted, SPEC_AT_PROTOCOL,
 			    "this is a storage pool, and only a cache can have these options: add "
-			    "'mode: cache' if its servers may be emptied");
+			    "'mode: cache' if its servers may be flushed");
 	return spec_outcome(&r, where_out);
 }
 
@@ -657,7 +656,7 @@ static void failover_check_forward(const struct spec *wanted, const struct pool_
 			    protocol_name(p->protocol));
 	if (pool_is_cluster(target))
 		SPEC_REPORT(r, wanted, SPEC_AT_FAILOVER,
-			    "pool '%.80s' is a Redis Cluster, which the coordinator must not empty "
+			    "pool '%.80s' is a Redis Cluster, which the coordinator must not flush "
 			    "before it takes over; a FailoverRoute can ask it",
 			    target->name);
 	/* a circle without the wanted pool is not its fault, but must not trap us either */
@@ -683,11 +682,10 @@ enum err spec_check_failover(const struct spec *wanted, const struct pool_spec *
 				    "pool '%.80s' has this one as its failover and speaks %s",
 				    p->name, protocol_name(p->protocol));
 		else if (pool_is_cluster(self))
-			SPEC_REPORT(
-			    &r, wanted, SPEC_AT_PROTOCOL,
-			    "pool '%.80s' has this one as its failover, and the coordinator "
-			    "must not empty a Redis Cluster",
-			    p->name);
+			SPEC_REPORT(&r, wanted, SPEC_AT_PROTOCOL,
+				    "pool '%.80s' has this one as its failover, and the "
+				    "coordinator must not flush a Redis Cluster",
+				    p->name);
 	}
 	return spec_outcome(&r, where_out);
 }
@@ -792,23 +790,19 @@ const char *probe_kind_name(unsigned probe)
 static const struct setting health_items[] = {
 	{ .key = "probe", .type = SETTING_ENUM, FIELD(health.probe), .words = probe_kind_name,
 	  .def = "auto",
-	  .help = "what a nanny asks of a server; auto: what the pool's protocol has for it; none: "
-		  "the server is never ejected by vote" },
+	  .help = "how a nanny probes a server; auto: the usual probe for the pool's protocol; none: the server is never ejected by vote" },
 	{ .key = "interval_ms", .type = SETTING_U32, FIELD(health.interval_ms), .min = 10,
 	  .max = 3600000, .def = "1000", .unit = "ms",
 	  .help = "from the start of one probe to the start of the next" },
 	{ .key = "timeout_ms", .type = SETTING_U32, FIELD(health.timeout_ms), .min = 1,
 	  .max = 3600000, .def = "300", .unit = "ms",
-	  .help = "a probe without an answer by then is bad; not longer than `interval_ms`" },
+	  .help = "a probe without an answer by then fails; not longer than `interval_ms`" },
 	{ .key = "fall", .type = SETTING_U32, FIELD(health.fall), .min = 1, .max = 1000,
 	  .def = "(3; 11 in a cache without replicas, unless the probe is http or script)",
-	  .help = "bad probes in a row until a nanny votes against the server. If such a cache does "
-		  "not set it, a good probe makes up for only one bad one, and three refused "
-		  "connections within 0.3 s are enough. If a pool with replicas does not set it, the "
-		  "coordinator gives a silent primary 15 s while its host answers" },
+	  .help = "failed probes in a row until a nanny votes against the server. If such a cache does not set it, a successful probe cancels only one failed probe, and three refused connections within 0.3 s are enough. If a pool with replicas does not set it, the coordinator gives a silent primary 15 s while its host answers" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
 	  .def = "(5; 1 in a storage pool without replicas)",
-	  .help = "good probes in a row until the nanny withdraws its vote" },
+	  .help = "successful probes in a row until the nanny withdraws its vote" },
 	{ .key = "http_path", .type = SETTING_NAME, FIELD(health.http_path), .min = 1, .max = 2000,
 	  .def = "/", .help = "with `probe: http`, what to GET: a 2xx status is good" },
 	{ .key = "http_port", .type = SETTING_U16, FIELD(health.http_port), .max = PORT_MAX,
@@ -848,9 +842,7 @@ static const struct setting ejection_items[] = {
 
 const struct settings spec_ejection_settings = {
 	.title = "pool spec ejection",
-	.intro = "`ejection` of a pool spec: how far votes may go. In a cache without replicas, the "
-		 "limits that the spec does not set ignore a server that refuses connections, and keep "
-		 "no good server out while a bad one has to stay in.",
+	.intro = "`ejection` of a pool spec: limits on ejections by vote. In a cache without replicas, the limits that the spec does not set ignore a server that refuses connections, and keep no healthy server out while a failing one has to stay in.",
 	.items = ejection_items, .count = COUNT(ejection_items),
 };
 
@@ -868,9 +860,7 @@ static const struct setting moving_items[] = {
 	  .unit = "ms", .help = "how long such a write waits before it fails" },
 	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
 	  .def = "600000", .unit = "ms",
-	  .help = "with mode cache: how long the move may make no progress; then the keys that have "
-		  "not moved become misses. If the deletion of old copies makes no progress for so "
-		  "long, the transition ends, and the deletion goes on afterwards" },
+	  .help = "with mode cache: how long the move may make no progress; then the keys that have not moved become misses. If the deletion of old copies makes no progress for that long, the transition ends, and the deletion continues afterwards" },
 	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
 	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
 	  .help = "Redis: a larger key is copied in pieces of this size, and a larger element goes "
@@ -891,10 +881,7 @@ static const struct setting moving_items[] = {
 	  .help = "move half as fast while a server with clients needs longer than this to answer; 0: "
 		  "do not slow down for clients at all" },
 	{ .key = "accept_worse", .type = SETTING_BOOL, FIELD(moving.accept_worse), .def = "false",
-	  .help = "with mode storage: keys may move to a server that writes nothing to disk, that has neither "
-		  "an AOF nor BGSAVE, or that evicts keys, even if their old server does not; to a server that has too little "
-		  "memory for them, or lower limits for their size; and to a server none of whose "
-		  "replicas is in step. They may also leave a search index behind" },
+	  .help = "with mode storage: keys may move to a server that writes nothing to disk, that has neither an AOF nor BGSAVE, or that evicts keys, even if their old server does not; to a server that has too little memory for them, or lower limits for their size; and to a server none of whose replicas is in sync. They may also leave a search index behind" },
 };
 
 const struct settings spec_moving_settings = {
@@ -906,17 +893,12 @@ const struct settings spec_moving_settings = {
 static const struct setting spec_items[] = {
 	{ .key = "mode", .type = SETTING_ENUM, FIELD(mode), .words = pool_mode_name,
 	  .def = "(cache with memcached; storage with Redis, with a warning)",
-	  .help = "storage: a Redis pool in which no key may be lost, and no old value read; cache: "
-		  "its servers may be emptied" },
+	  .help = "storage: a Redis pool in which no key may be lost, and no stale value read; cache: its servers may be flushed" },
 	{ .key = "dns", .type = SETTING_READER, .unit = "mapping",
 	  .help = "in place of `servers`, for a cache: the name in DNS that lists them; see *pool dns*" },
 	{ .key = "transition", .type = SETTING_ENUM, FIELD(transition), .words = transition_name,
 	  .def = "two_ring",
-	  .help = "how a pool gets another ring. two_ring: in phases, so that no key is lost and no "
-		  "old value read: see `moving`. instant: at once, and keys that change their server "
-		  "are lost. A change is always instant with the distributions random and "
-		  "redis_cluster, with `auto_eject_hosts`, and to another `protocol` or `redis_db`. "
-		  "With mode storage, an instant change needs `confirm_loss`" },
+	  .help = "how a pool gets another ring. two_ring: in phases, so that no key is lost and no stale value read: see `moving`. instant: at once, and keys that change their server are lost. A change is always instant with the distributions random and redis_cluster, with `auto_eject_hosts`, and to another `protocol` or `redis_db`. With mode storage, an instant change needs `confirm_loss`" },
 	{ .key = "moving", .type = SETTING_GROUP, .group = &spec_moving_settings,
 	  .help = "with transition two_ring" },
 	{ .key = "max_shrink_percent", .type = SETTING_U32, FIELD(max_shrink_percent), .max = 100,

@@ -694,9 +694,7 @@ static const struct setting auth_items[] = {
 		  "`sasl_users`" },
 	{ .key = "password_file", .type = SETTING_NAME, FIELD(auth_password_file), .min = 1,
 	  .max = 4095, .alias = "redis_auth_file",
-	  .help = "in place of `password`: absolute path of a file whose one line is the password. "
-		  "Proxies, agents and twinringctl read it on their own hosts; a proxy takes up a "
-		  "change within a second. In a spec its name must end in `.password`" },
+	  .help = "in place of `password`: absolute path of a file whose one line is the password. Proxies, agents and twinringctl read it on their own hosts; a proxy notices a change within a second. In a spec its name must end in `.password`" },
 	{ .key = "password_env", .type = SETTING_NAME, FIELD(auth_password_env), .min = 1,
 	  .max = NAME_BYTES_MAX, .alias = "redis_auth_env",
 	  .help = "in place of `password`: an environment variable that proxies, agents and "
@@ -734,8 +732,7 @@ static const struct setting tls_items[] = {
 		  "authorities: a file with their certificates, or `system` for those that the host "
 		  "trusts" },
 	{ .key = "insecure", .type = SETTING_BOOL, FIELD(tls.insecure), .def = "false", .late = true,
-	  .help = "in place of `ca`: TLS without a check of the certificate. Somebody on the "
-		  "way can read and change everything; `status` shows it" },
+	  .help = "in place of `ca`: TLS without a check of the certificate. A network attacker can read and change everything; `status` shows it" },
 	{ .key = "server_name", .type = SETTING_NAME, FIELD(tls.server_name), .min = 1, .max = 253,
 	  .help = "the name that the certificates of all servers have; without it each must have the "
 		  "server's `host`" },
@@ -834,8 +831,7 @@ static const struct setting server_items[] = {
 	  .help = "the rack or zone of `host`, for `reads: near` and `primary_racks`; Redis only" },
 	{ .key = "replicas", .type = SETTING_CUSTOM, FIELD(replicas), .ops = &replicas_ops,
 	  .unit = "list of up to 15 addresses",
-	  .help = "the other copies of this server, each `host:port` or `host:port rack`. `host` is "
-		  "the first primary; after a promotion it is only one of the addresses. Redis only" },
+	  .help = "the other instances of this server, each `host:port` or `host:port rack`. `host` is the first primary; after a promotion it is only one of the addresses. Redis only" },
 };
 #undef FIELD
 

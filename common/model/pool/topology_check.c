@@ -239,9 +239,9 @@ static void pool_finish_local_cache(struct pool_spec *p, const struct node *at, 
 		report_warning(r, at, AT_KEY, "'local_cache' is not used with 'reads: confirmed'");
 	if (p->protocol == PROTOCOL_MEMCACHED && p->meta_commands != META_AUTO &&
 	    p->meta_commands != META_ALLOWED)
-		report_error(r, at, AT_KEY,
-			     "'local_cache' asks memcached for lifetimes, and needs "
-			     "'meta_commands' for that");
+		report_error(
+		    r, at, AT_KEY,
+		    "'local_cache' asks memcached for TTLs, and needs 'meta_commands' for that");
 }
 
 void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)

@@ -146,8 +146,7 @@ static const char *lifetime_misfit(const struct route_spec *s, uint32_t first_ch
 {
 	for (uint32_t i = first_child; i < s->count; i++)
 		if (s->children[i].route->type != ROUTE_POOL)
-			return "above Redis a route that changes lifetimes must lead to a "
-			       "PoolRoute";
+			return "above Redis a route that changes TTLs must lead to a PoolRoute";
 	return NULL;
 }
 
@@ -194,7 +193,7 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 #define CHILDREN \
 	{ "children", PARAM_ROUTES, .help = "The routes below this one.", .required = true }
 #define COPIES(field) \
-	FLAG("copies", field, "The children are [copies](racks.md) of the " \
+	FLAG("copies", field, "The children are [replicas](racks.md) of the " \
 	     "same keys: an error says how many have a write, missed writes are counted, and " \
 	     "commands that would make them differ are refused.")
 /* In the order of enum consistency: rack_route.h. */

@@ -93,19 +93,17 @@ static char *copy_misfit(const struct pool_index *pools, const struct route_spec
 	const struct pool_spec *p = pool_of(pools, s);
 	char *why = NULL;
 	if (p && healed_by && pool_is_cluster(p))
-		return xasprintf("pool '%.60s' is a Redis Cluster, and cannot be a copy below %s: "
-				 "copies are healed with keys of our own",
+		return xasprintf("pool '%.60s' is a Redis Cluster, and cannot be a replica below "
+				 "%s: replicas are healed with Twinring's internal keys",
 				 p->name, route_rules[healed_by->type].name);
 	if (p && healed_by && pool_is_single(p))
-		return xasprintf(
-		    "pool '%.60s' has 'distribution: single', and cannot be a copy below "
-		    "%s: copies are healed in one database only",
-		    p->name, route_rules[healed_by->type].name);
+		return xasprintf("pool '%.60s' has 'distribution: single', and cannot be a replica "
+				 "below %s: replicas are healed in one database only",
+				 p->name, route_rules[healed_by->type].name);
 	if (p && healed_by && p->gutter_ms > 0)
-		return xasprintf(
-		    "pool '%.60s' is a copy below %s, and a gutter would hide the writes "
-		    "that it misses: set its 'gutter_ms: 0'",
-		    p->name, route_rules[healed_by->type].name);
+		return xasprintf("pool '%.60s' is a replica below %s, and a gutter would hide the "
+				 "writes that it misses: set its 'gutter_ms: 0'",
+				 p->name, route_rules[healed_by->type].name);
 	if (!healed_by && has_copies(s)) healed_by = s;
 	for (uint32_t i = 0; i < s->count && !why; i++)
 		why = copy_misfit(pools, s->children[i].route, healed_by);

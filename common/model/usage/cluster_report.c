@@ -130,9 +130,9 @@ static void say_at_risk(const json_t *report, json_t *lines)
 	if (!is_set(report, "has_map")) return;
 	if (!has_trouble(report)) say_hosts(report, true, lines);
 	else
-		json_array_append_new(lines,
-				      json_sprintf("the map of the Cluster's slots may be old: %s",
-						   figure_text_of(report, "trouble")));
+		json_array_append_new(
+		    lines, json_sprintf("the map of the Cluster's slots may be stale: %s",
+					figure_text_of(report, "trouble")));
 }
 
 static void say_moving(const json_t *report, json_t *lines)

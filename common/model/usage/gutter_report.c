@@ -76,7 +76,7 @@ static void add_away(const char *server, const json_t *entry, json_t *lines)
 	json_array_append_new(lines, json_stringn(text.p, text.n));
 	if (is_split)
 		json_array_append_new(
-		    lines, json_sprintf("%s cannot reach %s; hosts that can may read old values",
+		    lines, json_sprintf("%s cannot reach %s; hosts that can may read stale values",
 					json_string_value(names), server));
 	scratch_fini(&text);
 	json_decref(names);
@@ -88,14 +88,14 @@ static void add_at_risk(const char *server, const json_t *entry, json_t *lines)
 	json_t *names = figure_names(lost);
 	struct scratch text = { 0 };
 	if (json_is_true(json_object_get(entry, "has_lost_deletes")))
-		json_array_append_new(
-		    lines, json_sprintf("deletes for %s are lost or refused%s%s; it keeps old "
-					"values until it is emptied",
-					server, json_array_size(lost) > 0 ? " on " : "",
-					json_string_value(names)));
+		json_array_append_new(lines,
+				      json_sprintf("deletes for %s are lost or refused%s%s; it "
+						   "keeps stale values until it is flushed",
+						   server, json_array_size(lost) > 0 ? " on " : "",
+						   json_string_value(names)));
 	if (!is_away(entry) && figure_of(entry, "waiting_deletes") > 0) {
 		put_waiting(entry, &text);
-		scratch_printf(&text, " for %s; clients may read old values meanwhile", server);
+		scratch_printf(&text, " for %s; clients may read stale values meanwhile", server);
 		json_array_append_new(lines, json_stringn(text.p, text.n));
 	}
 	scratch_fini(&text);
@@ -113,10 +113,9 @@ json_t *gutter_report_lines(const json_t *pool, enum gutter_condition kind)
 		if (kind == GUTTER_AT_RISK) add_at_risk(server, entry, lines);
 	}
 	if (kind == GUTTER_WARNING && lost > 0)
-		json_array_append_new(
-		    lines,
-		    json_sprintf("warning: the proxy has lost %.0f delete%s since its start; "
-				 "servers may have old values",
-				 lost, lost == 1 ? "" : "s"));
+		json_array_append_new(lines,
+				      json_sprintf("warning: the proxy has lost %.0f delete%s "
+						   "since its start; servers may have stale values",
+						   lost, lost == 1 ? "" : "s"));
 	return lines;
 }

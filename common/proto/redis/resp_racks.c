@@ -42,16 +42,16 @@ const char *resp_why_racks_differ(const struct command *cmd)
 {
 	enum { MIN_IDLE_TIME = 4 };
 	switch (cmd->info->id) {
-	case RESP_SPOP: return "each copy would take other members; use SRANDMEMBER and SREM";
+	case RESP_SPOP: return "each replica would pop different members; use SRANDMEMBER and SREM";
 	case RESP_XADD:
 		return xadd_takes_id_from_clock(cmd)
-			   ? "with * each copy would choose another ID; give an ID"
+			   ? "with * each replica would choose a different ID; give an ID"
 			   : NULL;
 	case RESP_XCLAIM:
 	case RESP_XAUTOCLAIM:
 		return slice_eq(cmd->argv[MIN_IDLE_TIME], SLICE("0"))
 			   ? NULL
-			   : "each copy would judge the idle time by its own clock; give 0";
+			   : "each replica would judge the idle time by its own clock; give 0";
 	default: return NULL;
 	}
 }

@@ -107,7 +107,7 @@ def test_a_node_that_is_gone(world, kind):
     if kind == "server":
         gone.kill()
         site.write()
-    said = site.wait_text(f"warning: {gone.text} has not answered for long")
+    said = site.wait_text(f"warning: {gone.text} has not answered for a long time")
     assert time.time() - began > 29
     assert "kubectl" not in site.shell("KUBERNETES_SERVICE_HOST= twinringctl status").stdout
     site.follow("TAINT_NODE", said, NODE="n1")

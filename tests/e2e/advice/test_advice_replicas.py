@@ -99,7 +99,7 @@ def test_writes_are_given_up_only_when_a_copy_can_take_over(world):
     assert "--lose-writes" not in site.wait_text("no copy that could take over answers")
     last.resume()
     wait_logged(site, "--lose-writes")
-    site.wait_text("each other copy that is away")
+    site.wait_text("every other instance that is down")
     site.follow("LOSE_WRITES")
     assert site.missing() <= set(KEYS) - keys_at(last)
     wait_for(lambda: site.store(KEYS), 60, "writes to work")

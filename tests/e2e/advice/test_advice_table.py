@@ -61,7 +61,7 @@ def test_a_test_that_enters_nothing_fails():
 
 
 def test_no_other_text_has_a_command():
-    assert has_command("to go on: twinringctl transition resume %s")
+    assert has_command("to continue: twinringctl transition resume %s")
     assert has_command("see `twinringctl diff`, then: redis-cli %s ping")
     found = [f"{path}: {text}" for path, text in texts() if has_command(text)]
     assert found == [], f"move these to {advice.TABLE_PATH}"

@@ -163,7 +163,7 @@ def test_slots_without_an_owner_and_failed_nodes_are_shown(world):
     wait_metric(proxy, "down", 1)
 
     cluster.stop()
-    site.wait_text("the map of the Cluster's slots may be old")
+    site.wait_text("the map of the Cluster's slots may be stale")
     wait_metric(proxy, "map_trouble", 1)
 
 

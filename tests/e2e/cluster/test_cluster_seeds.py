@@ -122,7 +122,7 @@ def test_tls_host_names_and_a_password(world):
     wrong = world.proxy({"p": {**spec, "auth": {"password": "wrong"}, "timeout_ms": 200}})
     c = world.add(wrong.raw())
     assert c.resp("AUTH", "wrong") == OK
-    assert b"no seed has told the Cluster's slots" in c.resp("GET", "k")
+    assert b"no seed has reported the Cluster's slots" in c.resp("GET", "k")
     wait_for(lambda: "WRONGPASS" in wrong.log(), 30, "the reason in the log")
 
 
@@ -192,7 +192,7 @@ def test_watch_and_commands_for_all_shards_wait_for_the_first_slots(world):
 
     hasty = world.add(world.proxy({"p": cluster.pool(timeout_ms=50)}).raw())
     for words, _ in asked:
-        assert b"no seed has told the Cluster's slots" in hasty.resp(*words)
+        assert b"no seed has reported the Cluster's slots" in hasty.resp(*words)
 
     for node in cluster.nodes:
         node.restart()

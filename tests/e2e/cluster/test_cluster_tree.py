@@ -217,14 +217,14 @@ def test_it_is_no_copy_and_no_failover_pool(world):
         route = {"type": "RacksRoute",
                  "children": [{"type": "PoolRoute", "pool": name} for name in names]}
         return site.err("route", "set", site.file("routes.json", json.dumps({"r": route})), **kw)
-    assert "'c' is a Redis Cluster, and cannot be a copy" in set_racks("a", "c", expect=REFUSED)
+    assert "'c' is a Redis Cluster, and cannot be a replica" in set_racks("a", "c", expect=REFUSED)
     assert "is a Redis Cluster" in site.err("pool", "set", "a", "failover=pool:c", expect=REFUSED)
     set_racks("a", "b")
     assert "route r" in site.replace("b", seeds, expect=REFUSED).stderr
     site.start().wait_state("b")
     site.write("pools/b/spec", json.dumps(seeds))
     why = site.wait_state("b", "rejected")["rejected"]["why"]
-    assert "cannot be a copy below RacksRoute" in why
+    assert "cannot be a replica below RacksRoute" in why
 
 
 def test_it_is_imported_and_never_exported_as_a_ring(world):

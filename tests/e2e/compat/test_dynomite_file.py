@@ -86,7 +86,7 @@ BROKEN = [
     (GOOD.replace(":8102", ""), 4, "must be host:port"),
     (GOOD.replace(":6379:1", ":6379"), 8, "host:port:weight"),
     (GOOD.replace(":6379:1", ":8102:1"), 8, "this node's Redis or memcached"),
-    (GOOD.replace(":6379:1", ":6379:1\n  - 127.0.0.1:6380:1"), 9, "each node has one store"),
+    (GOOD.replace(":6379:1", ":6379:1\n  - 127.0.0.1:6380:1"), 9, "each node has one data store"),
     (GOOD.replace("  rack", "\track"), 3, ""),
     (GOOD + "timeout: 1\n", ADDED, "must be indented"),
     (GOOD + "other:\n  listen: 127.0.0.1:1\n", ADDED, "one pool"),
@@ -115,7 +115,7 @@ def test_a_key_without_effect_draws_a_warning(world):
     assert r.returncode == 0 and r.stderr.endswith("'d.yml' syntax is valid\n"), r.stderr
     warned = re.findall(r"^d\.yml:(\d+):\d+: warning: '(\w+)' has no effect: ", r.stderr, re.M)
     assert warned == [(str(ADDED + i), key) for i, key in enumerate(idle)]
-    assert "copies in these 3 racks can differ" in r.stderr
+    assert "replicas in these 3 racks can differ" in r.stderr
     assert dump(world, text) == dump(world, GOOD)
 
 
@@ -197,7 +197,7 @@ def test_a_daemon_logs_that_copies_can_differ(world):
             assert c.resp("SET", "k", "v") == b"+OK\r\n"
     finally:
         os.kill(int((world.dir / "d.pid").read_text()), signal.SIGKILL)
-    assert "copies in these 2 racks can differ" in (world.dir / "d.log").read_text()
+    assert "replicas in these 2 racks can differ" in (world.dir / "d.log").read_text()
 
 
 @pytest.mark.slow

@@ -68,7 +68,7 @@ def test_notes_outlive_all_proxies_and_clients_do_not_see_them(world):
     away.proxy.kill()
     c.resp("SET", "k", "new")
     wait_for(lambda: notes(first, away) == notes(third, away) == 1, 20, "the notes")
-    wait_for(lambda: "lacks writes of 1 key;" in first.proxy.http("/status.json")[1], 20,
+    wait_for(lambda: "has missed writes of 1 key;" in first.proxy.http("/status.json")[1], 20,
              "the page")
     assert decode(c.resp("KEYS", "*")) == decode(c.resp("SCAN", 0, "COUNT", 100))[1] == [b"k"]
     assert c.resp("DBSIZE") == b":1\r\n"

@@ -220,7 +220,7 @@ def test_a_change_is_shown_followed_and_taken_back(world, files):
     files("expand", "cache", *new)
     site.until(r"\d % of ")
     files("transition", "pause", "cache")
-    site.until(r"PAUSED    \+ mc4   stopped half-way\n +to go on: twinringctl transition resume cache\n")
+    site.until(r"PAUSED    \+ mc4   stopped half-way\n +to continue: twinringctl transition resume cache\n")
     files("reweight", "cache", "s0", "2")
     _, terminal = pty.openpty()
     person = subprocess.run(files.command("transition", "abort", "cache"), stdin=terminal,
@@ -252,4 +252,4 @@ def test_a_server_that_does_not_answer_is_named_until_the_change_is_aborted(worl
     site.until(r"MOVING    \+ mc5 .*\n +waits: .*refused")
     files("transition", "abort", "cache", "--yes")
     assert f.popen.wait(scaled(30)) == FAILED
-    assert "the change was aborted; to begin it again" in f.text()
+    assert "the change was aborted; to restart it" in f.text()

@@ -508,5 +508,5 @@ def test_a_lookup_that_does_not_end_is_reported(world):
     wait_for(lambda: len(hosts(proxy)) == 2, 20, "the servers")
     os.mkfifo(world.dir / "fifo")
     subprocess.run([*dns.run, "mount", "--bind", world.dir / "fifo", "/etc/hosts"], check=True)
-    wait_for(lambda: "the lookup does not end; the pool keeps its servers" in proxy.log(), 60,
+    wait_for(lambda: "the lookup hangs; the pool keeps its servers" in proxy.log(), 60,
              "the warning", every=0.5)

@@ -109,7 +109,7 @@ def test_try_again_only_if_no_part_has_run(world, path):
     here, there = key_on(proxy, b"s0"), key_on(proxy, b"s1")
     refuse_writes(bad)
     with proxy.raw() as c:
-        assert c.resp("SET", there, 1).startswith(b"-TRYAGAIN no replica is in step")
+        assert c.resp("SET", there, 1).startswith(b"-TRYAGAIN no replica is in sync")
         assert transaction(c, ("SET", there, 1), ("INCR", there)).startswith(b"-TRYAGAIN ")
         for words in [("MSET", here, 1, there, 1), ("MSET", there, 1, here, 1),
                       ("DEL", there, here), ("FLUSHALL",)]:
@@ -139,7 +139,7 @@ def test_a_popped_element_that_is_not_confirmed_goes_back(world):
         assert decode(pair.replica.call("LRANGE", "jobs", 0, -1)) == [b"a", b"b"]
         # While the primary refuses pops, the client goes on waiting.
         refuse_writes(pair)
-        assert c.resp("BLPOP", "jobs", "0.05").startswith(b"-TRYAGAIN no replica is in step")
+        assert c.resp("BLPOP", "jobs", "0.05").startswith(b"-TRYAGAIN no replica is in sync")
         c.send(command("BLPOP", "jobs", 0))
         assert c.silent(0.1)
         assert pair.primary.call("CONFIG", "SET", "min-replicas-to-write", 0) == OK

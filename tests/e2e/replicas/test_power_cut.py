@@ -85,7 +85,7 @@ def test_a_primary_that_was_alone_and_is_back_empty_waits_for_its_files(world, p
     assert primary.call("SAVE") == OK
     shutil.move(snapshot(primary), world.dir / "hidden")
     fleet.cut_power(primary, replica)
-    fleet.wait_report(lambda r: r["needs_operator"] and "all copies answer" in r["why"])
+    fleet.wait_report(lambda r: r["needs_operator"] and "all instances answer" in r["why"])
     shutil.move(world.dir / "hidden", snapshot(primary))
     primary.kill()
     primary.restart()

@@ -58,7 +58,7 @@ static const struct {
 	{ "primary_racks: [a]\n" CACHE SEED, "remove 'primary_racks'" },
 	{ "write_copies: 2\n" CACHE SEED, "clients can use WAIT" },
 	{ "write_copies_min: 2\n" CACHE SEED, "min-replicas-to-write" },
-	{ "reads: confirmed\n" CACHE SEED, "needs keys of our own" },
+	{ "reads: confirmed\n" CACHE SEED, "needs Twinring's internal keys" },
 	{ "rack: a\n" CACHE SEED, "cannot be a rack" },
 	{ "site: a\n" CACHE SEED, "cannot be a rack" },
 	{ "filling: true\n" CACHE SEED, "'filling' is for racks" },
@@ -151,7 +151,7 @@ START_TEST(a_cluster_takes_over_for_no_pool)
 	ck_assert_int_eq(spec_check_failover(ring, &cluster->pool, 1, &at), ERR_INVALID);
 	ck_assert_ptr_nonnull(strstr(at.why, "pool 'c' is a Redis Cluster"));
 	ck_assert_int_eq(spec_check_failover(cluster, &ring->pool, 1, &at), ERR_INVALID);
-	ck_assert_ptr_nonnull(strstr(at.why, "must not empty a Redis Cluster"));
+	ck_assert_ptr_nonnull(strstr(at.why, "must not flush a Redis Cluster"));
 	spec_free(&cluster);
 	spec_free(&ring);
 }
@@ -195,8 +195,9 @@ START_TEST(a_cluster_is_no_copy_in_a_file)
 	struct config_issues issues;
 	const enum err e = config_parse(text, strlen(text), "f", &config, &issues);
 	ck_assert_int_eq(e, routes[_i].is_allowed ? ERR_NONE : ERR_INVALID);
-	ck_assert(has_error(&issues, "f:6:", "pool 'c' is a Redis Cluster, and cannot be a copy") !=
-		  routes[_i].is_allowed);
+	ck_assert(
+	    has_error(&issues, "f:6:", "pool 'c' is a Redis Cluster, and cannot be a replica") !=
+	    routes[_i].is_allowed);
 	config_free(&config);
 	config_issues_fini(&issues);
 	free(text);

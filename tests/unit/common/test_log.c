@@ -292,7 +292,7 @@ START_TEST(the_end_has_a_line)
 	ck_assert_int_eq(waitpid(child, &status, 0), child);
 	ck_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
 	ck_assert_uint_eq(count(contents(path), "emerg log: out of memory"), (unsigned)_i);
-	ck_assert_uint_eq(count(contents(path), "emerg log: this process ends"), (unsigned)!_i);
+	ck_assert_uint_eq(count(contents(path), "emerg log: this process exits"), (unsigned)!_i);
 }
 END_TEST
 

@@ -237,7 +237,7 @@ START_TEST(weighted_hash_is_consistent)
 static const char *const bad[][3] = {
 	{ "'@nothing(x)'", ":2:7", "there is no macro 'nothing'" },
 	{ "[1,\n '%nothing%']", ":3:2", "%nothing% is not defined" },
-	{ "'100%'", ":2:7", "has no second one" },
+	{ "'100%'", ":2:7", "has no closing" },
 	{ "'a%list%'", ":2:7", "a list cannot be part of a string" },
 	{ "'@twice(a'", ":2:7", "does not end with ')'" },
 	{ "'@twice'", ":2:7", "'twice' needs 'a'" },

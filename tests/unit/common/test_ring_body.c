@@ -396,7 +396,7 @@ START_TEST(not_composed)
 	refused(POOLS, "$.pools.beta", "different lineages");
 	pool_state_set_lineage(&states[1], "line");
 	pools[1].name = "alpha";
-	refused(POOLS, "$.pools.alpha", "the pool is twice");
+	refused(POOLS, "$.pools.alpha", "the pool is listed twice");
 }
 END_TEST
 

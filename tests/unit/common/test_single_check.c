@@ -170,7 +170,7 @@ START_TEST(it_is_no_copy_that_proxies_heal)
 			     "routes:\n"
 			     "  r: {type: AllSyncRoute, copies: true,\n"
 			     "      children: ['PoolRoute|other', 'PoolRoute|one']}\n",
-		   "pool 'one' has 'distribution: single', and cannot be a copy");
+		   "pool 'one' has 'distribution: single', and cannot be a replica");
 }
 END_TEST
 
