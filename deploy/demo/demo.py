@@ -269,7 +269,7 @@ def act_failure(processes, proxy, keys, owners, caches, mc):
 
 
 class Reader(threading.Thread):
-    """A client that goes on reading while we change things under it."""
+    """A client that keeps reading while we change things under it."""
 
     def __init__(self, proxy, keys):
         super().__init__(daemon=True)
@@ -302,7 +302,7 @@ def act_topology(processes, proxy, keys):
             {"host": HOST, "port": extra.port, "weight": 1, "name": extra.name})
         [applied] = proxy.control(("topology.apply", topology))
         at_swap = reader.reads
-        wait_for(lambda: reader.reads > at_swap + 20, 10, "a client reads on")
+        wait_for(lambda: reader.reads > at_swap + 20, 10, "the client keeps reading")
     finally:
         reader.halt.set()
         reader.join(10)
@@ -364,7 +364,7 @@ def commands(proxy):
 def act_end(processes, proxy):
     title("SIGTERM")
     status = processes.stop(proxy.proc, patience=15)
-    check(status == 0, f"the proxy drained and ended with status {status}")
+    check(status == 0, f"the proxy drained and exited with status {status}")
 
 
 def play(processes, binary):

@@ -41,7 +41,7 @@ SERVER_CLASSES = ":".join(f"{JARS}/{name}.jar" for name in (
     "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-simple", "netty-all", "commons-io"))
 
 
-# --- who plays ------------------------------------------------------------------------------------
+# --- components -----------------------------------------------------------------------------------
 
 class ZooKeeper:
     """The tree in Debian's ZooKeeper, one server; start() after a kill keeps its port and data."""
@@ -118,7 +118,7 @@ class ZooKeeper:
             return client.exists(path).mtime / 1000
 
     def go(self, plane):
-        """Die as a machine does, without a word."""
+        """Crash without warning, as a machine does."""
         self.processes.stop(self.proc, signal.SIGKILL)
         time.sleep(2)
         plane.ctl("--timeout=1", "status", expect=5)
@@ -152,7 +152,7 @@ class Directory:
         return os.stat(self.root + path).st_ctime
 
     def go(self, plane):
-        """Die as a machine does, without a word."""
+        """Crash without warning, as a machine does."""
         self.processes.stop(plane.agent, signal.SIGKILL)
         time.sleep(2)
 
@@ -247,7 +247,7 @@ class Plane:
         wait_for(lambda: self.pool_status("ok"), 10, "the pool's state ok", every=0.1)
 
     def wait_vote(self):
-        """A nanny that has reason to doubt itself, like a long pause, abstains for a while."""
+        """A nanny abstains for a while if its probes may be wrong, as after a long pause."""
         wait_for(lambda: all(n["abstains"] is None for n in self.status()["nannies"]), 30,
                  "the nanny's vote", every=0.3)
 
@@ -289,7 +289,7 @@ def spec_of(servers, extra=()):
         "protocol: memcached",
         "hash: md5                 # spreads even keys that differ only at their end",
         "timeout_ms: 3000",
-        "server_failure_limit: 2   # then a proxy asks that server no more (TKO), but by probes",
+        "server_failure_limit: 2   # then a proxy marks that server down (TKO), and only probes it",
         "server_retry_timeout_ms: 200",
         "servers:", *lines,
         f"health: {{interval_ms: {INTERVAL_MS}, timeout_ms: 250, fall: {FALL}, rise: {RISE}}}",
@@ -297,7 +297,7 @@ def spec_of(servers, extra=()):
 
 
 class Reader(threading.Thread):
-    """A client that reads on, one key after the other, whatever happens."""
+    """A client that keeps reading, one key after the other, whatever happens."""
 
     def __init__(self, plane, keys):
         super().__init__(daemon=True)
@@ -390,8 +390,8 @@ def act_add(plane, caches, reader):
     check(KEYS / 8 < share < KEYS / 2,
           f"of {KEYS} keys written now, {share} are in {extra.name} (a quarter is {KEYS // 4})")
     plane.wait_rest()
-    reader.undisturbed(mark, "a client read on meanwhile")
-    check(reader.misses == 0, "and found every key: what moved was carried along, step by step")
+    reader.undisturbed(mark, "a client kept reading meanwhile")
+    check(reader.misses == 0, "and found every key: the keys were moved to their new server")
     plane.ctl("log")
     caches.append(extra)
     plane.ctl("trace", POOL, "user:1")
@@ -410,8 +410,8 @@ def act_bad(plane, caches, reader):
     check(refused["where"] and caches[0].name in refused["why"],
           f"refused, with its place: {refused['where']}: {refused['why']}")
     reader.go_on()
-    check(plane.topology()["version"] == before, "no proxy has heard of it")
-    reader.undisturbed(mark, "traffic goes on")
+    check(plane.topology()["version"] == before, "no proxy has received it")
+    reader.undisturbed(mark, "traffic continues")
     plane.ctl("pool", "set", POOL, "--from=" + plane.file("spec.yml", spec_of(caches)))
     plane.wait_ok()
     check(True, "the right spec again: the refusal is gone")
@@ -456,7 +456,7 @@ def act_kill(plane, caches, reader):
     check(True, f"restarted: back in the ring after {time.monotonic() - began:.1f} s ({RISE} good "
           f"probes, back-off {BACKOFF_MS / 1000:g} s)")
     check(stale.get(key) != b"from before" and counter(victim, "cmd_flush") > 0,
-          "what it held was flushed before it served")
+          "its data was flushed before it served")
     stale.close()
     reader.go_on()
     reader.undisturbed(mark, "no client noticed the return")
@@ -468,7 +468,7 @@ def act_away(plane, caches, reader):
     mark = reader.mark()
     version = plane.topology()["version"]
     plane.tree.go(plane)
-    reader.undisturbed(mark, "two seconds later, traffic goes on at the last good topology")
+    reader.undisturbed(mark, "two seconds later, traffic continues with the last good topology")
     check(plane.topology()["version"] == version, f"version {version}")
     plane.tree.come_back(plane)
     say(f"{plane.tree.name} is started again")
@@ -478,9 +478,9 @@ def act_away(plane, caches, reader):
              "the next topology")
     owners = {plane.owner(k) for k in reader.keys}
     check(owners == {c.name for c in caches},
-          f"changes are followed again: the proxy serves without {removed.name}")
+          f"changes are applied again: the proxy serves without {removed.name}")
     plane.wait_vote()
-    check(True, "and the nanny, no longer in doubt, votes again")
+    check(True, "and the nanny stops abstaining, and votes again")
     reader.undisturbed(mark, "all this time")
 
 
@@ -488,7 +488,7 @@ def act_end(plane):
     title("What was decided")
     log = plane.ctl("log")
     check("cache2 ejected" in log and "cache2 returned" in log,
-          "the log knows of the ejection and the return")
+          "the log shows the ejection and the return")
     plane.wait_ok()
     plane.ctl("status", "--check")
     check(True, "everything is as it should be, says twinringctl status --check")
@@ -527,7 +527,7 @@ def play(processes, build):
     title("SIGTERM")
     for name, proc in (("agent", plane.agent), ("proxy", plane.proxy)):
         status = processes.stop(proc, patience=15)
-        check(status == 0, f"the {name} ended with status {status}")
+        check(status == 0, f"the {name} exited with status {status}")
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ WRITERS = 4
 
 
 class Writer(threading.Thread):
-    """Appends 0, 1, 2, ... to a list of its own, each number once, and notes the answers."""
+    """Appends 0, 1, 2, ... to a list of its own, each number once, and records the replies."""
 
     def __init__(self, port: int, key: str) -> None:
         super().__init__(daemon=True)
@@ -89,7 +89,7 @@ def act_kill(plane: Plane, first: Server, second: Server, writers: list[Writer])
     wait_writes(writers)
     plane.processes.stop(first.proc, signal.SIGKILL)
     wait_writes(writers)
-    check(True, f"writes go on after {max(w.longest_pause_s for w in writers):.1f} s, "
+    check(True, f"writes resume after {max(w.longest_pause_s for w in writers):.1f} s, "
           "without an operator")
     for text, count in sum((w.errors for w in writers), Counter()).most_common():
         say(f"{count:5} x {text}")
@@ -101,7 +101,7 @@ def act_kill(plane: Plane, first: Server, second: Server, writers: list[Writer])
     wait_protected(plane, second)
     plane.ctl("servers", POOL)
 
-    title("A planned promotion leads back to it")
+    title("A planned promotion makes it the primary again")
     plane.ctl("promote", "--wait", POOL, "store1")
     wait_writes(writers)
     wait_protected(plane, first)

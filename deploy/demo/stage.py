@@ -20,11 +20,11 @@ PR_SET_PDEATHSIG = 1
 
 
 class Stopped(Exception):
-    """A signal asked us to end."""
+    """A signal asked us to exit."""
 
 
 class Wrong(Exception):
-    """The demo cannot go on."""
+    """The demo cannot continue."""
 
 
 # --- what is said ---------------------------------------------------------------------------------

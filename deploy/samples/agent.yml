@@ -4,7 +4,7 @@
 
 source: zk:127.0.0.1:2181/twinring/main   # or, without ZooKeeper, file:/var/lib/twinring/tree
 # digest_file: /etc/twinring/digest       # user:password for ZooKeeper; chmod 0400
-# session_timeout_ms: 10000               # if set, a dead coordinator keeps its office so long
+# session_timeout_ms: 10000               # if set, a dead coordinator stays elected this long
 
 # id: web17                               # default: the name of the host
 # host: web17.example.net
@@ -23,7 +23,7 @@ metrics: 127.0.0.1:9151                   # HTTP: the web page at /, /metrics, /
 # reread_ms: 60000                        # how often the whole tree is read again
 # ring_grace_ms: 3600000                  # unused rings are deleted after this time
 # deregister_after_ms: 0                  # silent hosts are deregistered after this time; 0: never
-# leave_at_stop_ms: 0                     # after TERM, wait so long for the proxies to end, and deregister
+# leave_at_stop_ms: 0                     # after TERM, wait this long for the proxies to exit, and deregister
 # cache_max_age_ms: 3600000               # no proxy starts with an older tree; 0: any age
 
 # webhooks:                               # send events to URLs

@@ -14,7 +14,7 @@ proxy:
   # rack: ...                         # the rack or zone of this proxy
   # site: ...                         # the site (data centre) of this proxy
   # heal: true                        # Redis racks get the writes that they have missed
-  # heal_journal: ...                 # folder for the keys of writes to racks that are under way
+  # heal_journal: ...                 # folder for the keys of in-flight writes to racks
   # spool: ...                        # folder for deletes whose server is down
   # spool_format: AS2.0               # which of mcrouter's formats the lines in that folder get
   # log_file: /var/log/twinring/proxy.log   # else standard error
@@ -65,7 +65,7 @@ pools:
     # distribution: ketama            # also ketama_libmemcached, ketama_rj, modula, random...
     hash: murmur                      # for new pools; the default, fnv1a_64, is twemproxy's
     hash_tag: "{}"                    # "user:{42}:name" and "user:{42}:mail" share a server
-    # hash_stop: ...                  # hash only what stands before this text in a key
+    # hash_stop: ...                  # hash only what comes before this text in a key
     # hash_skips_prefix: false        # do not hash `/region/cluster/` at the start of a key
     servers:                          # host:port, host:port:weight, host:port:weight name
       - 127.0.0.1:11211:1 cache1
@@ -73,7 +73,7 @@ pools:
       - {host: "::1", port: 11213, weight: 2, name: cache3, ejected: false}
     timeout_ms: 400
     # write_extra_ms: 0               # writes wait this much longer than `timeout_ms`
-    gutter_ms: 60000                  # other servers answer while one is away; the default is 0
+    gutter_ms: 60000                  # other servers answer while one is down; the default is 0
     # gutter_on_hangup: false         # with `gutter_ms`
     # connect_timeout_ms: 0           # 0: as timeout_ms
     # local_cache:                    # the proxy keeps the replies for keys that are read often
@@ -88,7 +88,7 @@ pools:
     #   key: /etc/twinring/tls/client.key
     #   min_version: TLSv1.2
     # auth: {user: proxy, password: "change me"}   # for servers that run with -Y
-    # sasl_users: {app: "#HASH"}      # who may come: clients have to log in
+    # sasl_users: {app: "#HASH"}      # users; clients then have to log in
     # server_connections: 1           # from each worker to each server
     # preconnect: false
     # server_idle_timeout_ms: 0       # close a connection to a server that has had no request for this time
@@ -98,29 +98,29 @@ pools:
     # tko: per_worker                 # who marks a failing server down
     # probe_initial_ms: 100           # time until a server that is marked down gets its first probe
     # probe_max_ms: 2000              # the time between two probes grows up to this
-    # tko_upper: 0                    # when so many servers of the pool are marked down
-    # tko_lower: 0                    # after `tko_upper` has stopped it
+    # tko_upper: 0                    # the most servers of the pool that may be marked down; 0: no limit
+    # tko_lower: 0                    # after `tko_upper`, marking resumes when at most this many are down
     on_error: miss                    # failed reads become misses; writes always fail
     # allow_flush: false
     # allow_scripts: true             # EVAL, FCALL ...: a script can also delete all keys
     # keyless_scripts: false          # run scripts and functions that name no keys
     # broadcast_scripts: false        # run scripts and functions that name no keys on every server
-    # allow_config: false             # let CONFIG SET
+    # allow_config: false             # allow CONFIG SET and similar commands
     # transactions: atomic            # or per_server, the default of a cache: for keys on several servers
     # keys_together: server           # when a command that needs its keys on one server may run
     # promoted_by: agent              # who makes a replica the primary; with `sentinels` the default is sentinel
-    # write_copies: 2                 # copies that have a write before it is acknowledged; see the manual for the default
+    # write_copies: 2                 # instances that have a write before it is acknowledged; see the manual for the default
     # write_copies_min: 1             # 2: writes fail while no replica has them
-    # reads: primary                  # which copy of a server answers reads
+    # reads: primary                  # which instance of a server answers reads
     # sentinels: ...                  # the Redis Sentinels that know the primaries
     # sentinel_auth: ...              # credentials for the Sentinels
     # primary_racks: ...              # the racks in which primaries should be
-    # filling: false                  # the pool takes writes
+    # filling: false                  # true: the pool takes writes, but reads fail
     # store_access: false             # let `twinringctl copies` reach the pool's only server through a listener of this pool
     # failover: ring                   # or error, or pool:NAME: who serves an ejected server's keys
     # cas_tags: false                 # cas tokens are good only at the process that gave them
     # ring_epoch: 0                   # set by the agent, not by people
-    # ring_step: 0                    # the same
+    # ring_step: 0                    # also set by the agent
     # meta_commands: auto             # mg, ms, md, ma, mn, me: if all servers know them
     # inflight_max: 100000
     # value_max: 64m
@@ -136,8 +136,8 @@ pools:
       # user: app
       password: "change me"
     redis_db: 1
-    # redis_users: {app: "on #HASH ~user:* +@read"}   # who else may come, and do what
-    # databases: ...                  # what clients get that SELECT another database than 0
+    # redis_users: {app: "on #HASH ~user:* +@read"}   # more users, and their ACL rules
+    # databases: ...                  # what clients get when they SELECT a nonzero database
 
 routes:
   to_alpha: PoolRoute|alpha

@@ -101,7 +101,7 @@ def traffic(by, **labels):
               "mistakes do not.", "reqps",
               legend=legend, each=rate("twinring_pool_failed_requests_total", by, **labels)),
     ], [
-        chart("Latency, slowest 1 %", "From a request read to its reply ready: 99 of 100 are faster.", "s",
+        chart("Latency, slowest 1 %", "From reading a request until its reply is ready: the 99th percentile.", "s",
               legend=legend, each=quantile(0.99, "twinring_request_duration_seconds", by, **labels)),
         chart("Hit rate", "Of the keys that were read, the share that was found.", "percentunit",
               legend=legend, each=hit_rate(by, **labels)),
@@ -118,7 +118,7 @@ def replica_figures(which=""):
                count(f"twinring_agent_server_protected{{{which}}} == 0")),
         figure("Promotions that wait for you", "twinringctl status gives the reason and the command.",
                count(f"twinring_agent_server_needs_operator{{{which}}} == 1")),
-        figure("Replicas not in step", "Away or syncing, as some proxy sees them.",
+        figure("Replicas not in sync", "Down or syncing, as some proxy sees them.",
                count(f"max by (pool, server, address) (twinring_server_copy{{{away}}})")),
     ]
 
@@ -137,15 +137,15 @@ FLEET = [[
            count("twinring_agent_pool_broken == 1")),
 ], [
     failing(),
-    figure("Dead proxies", "Their agent runs, and their clients get no connection: twinringctl status",
+    figure("Dead proxies", "Their agent runs, and their clients cannot connect: twinringctl status",
            "sum(twinring_agent_proxies_dead) or vector(0)"),
     figure("Specs refused", "The last good spec stays in force: twinringctl status POOL",
            count("twinring_agent_pool_spec_rejected == 1")),
-    figure("Transitions that stand still", "No progress for ten minutes: twinringctl status POOL",
+    figure("Stalled transitions", "No progress for ten minutes: twinringctl status POOL",
            count("twinring_agent_pool_transition_stalled_seconds > 600")),
-    figure("Agents behind", "They have not followed the latest change of a pool: twinringctl status",
+    figure("Agents behind", "They have not applied the latest change of a pool: twinringctl status",
            "max(twinring_agent_pool_agents_behind) or vector(0)"),
-    figure("Agents without ZooKeeper", "Their proxies go on with the last pools that they had.",
+    figure("Agents without ZooKeeper", "Their proxies keep using the last pools that they had.",
            count("twinring_agent_store_connected == 0")),
 ], replica_figures(), *traffic("pool"), [
     chart("Servers out of the ring", "Ejected by the agents.", "none", legend="{{pool}}",
@@ -173,17 +173,17 @@ POOL = [[
            'max(twinring_agent_pool_ejected{pool="$pool"}) or vector(0)'),
     figure("Servers not usable", "Most proxies have them marked down. Their keys fail, or are at the gutter.",
            count(unusable('pool="$pool"'))),
-    figure("Requests that fail", "Through no mistake of the client.",
+    figure("Requests that fail", "Client errors do not count.",
            f'sum({rate("twinring_pool_failed_requests_total", "pool", **P)}) / '
            f'sum({rate("twinring_pool_client_requests_total", "pool", **P)})', 0.01, "percentunit"),
     figure("Spec refused", "1: the last good one stays in force. Why: twinringctl status $pool",
            'max(twinring_agent_pool_spec_rejected{pool="$pool"}) or vector(0)'),
     figure("Keys moved", "100 % when no keys move.",
            'max(twinring_agent_pool_transition_progress_ratio{pool="$pool"})', None, "percentunit"),
-    figure("No progress for", "Since when a change of servers stands still.",
+    figure("No progress for", "How long a change of servers has been stalled.",
            'max(twinring_agent_pool_transition_stalled_seconds{pool="$pool"})', 600, "s"),
 ], [failing('pool="$pool"'), *replica_figures('pool="$pool"')], *traffic("pool", **P), [
-    chart("Latency", "From a request read to its reply ready.", "s",
+    chart("Latency", "From reading a request until its reply is ready.", "s",
           **{name: quantile(q, "twinring_request_duration_seconds", "", **P)
              for name, q in (("half", 0.5), ("slowest 1 %", 0.99), ("slowest 0.1 %", 0.999))}),
     chart("Slow requests", "Per second. Which ones, on the proxy's host: twinringctl top $pool", "reqps",
@@ -196,7 +196,7 @@ POOL = [[
           legend="{{server}}", each=rate("twinring_server_requests_total", "server", **P)),
     chart("Failed requests of each server", "Per second: it refused them, or gave no reply.", "reqps",
           legend="{{server}}", each=rate("twinring_server_failed_requests_total", "server", **P)),
-    chart("Latency of each server, slowest 1 %", "From a request queued for the server to its reply read.", "s",
+    chart("Latency of each server, slowest 1 %", "From queueing a request for the server until its reply is read.", "s",
           legend="{{server}}", each=quantile(0.99, "twinring_server_latency_seconds", "server", **P)),
 ], [
     chart("Errors of each server", "Per second. marked_down: refused at once, without asking the server.", "reqps",
@@ -208,18 +208,18 @@ POOL = [[
 ], [
     chart("Gutter: proxies that use it", "For each server: the proxies that serve its keys from other servers.",
           "none", legend="{{server}}", each='sum by (server) (twinring_server_away{pool="$pool"})'),
-    chart("Gutter: deletes that wait", "Changes that a server has missed. Proxies send them when it is back.",
+    chart("Gutter: pending deletes", "For writes that a server has missed. Proxies send them when it is back.",
           "none", legend="{{server}}", each='sum by (server) (twinring_server_waiting_deletes{pool="$pool"})'),
-    chart("Gutter: requests", "Per second: requests that another server took, because theirs was away.",
+    chart("Gutter: requests", "Per second: requests that another server took, because theirs was down.",
           "reqps", legend="{{pool}}", each=rate("twinring_pool_gutter_requests_total", "pool", **P)),
 ], [
-    chart("Copies: role and rack", "How many proxies see each copy in this role.", "none",
+    chart("Instances: role and rack", "How many proxies see each instance in this role.", "none",
           legend="{{server}} {{address}} {{rack}} {{role}}",
           each='sum by (server, address, rack, role) (twinring_server_copy{pool="$pool"})'),
-    chart("Copies: lag", "What the primary has written and a copy lacks, as the coordinator sees it.",
+    chart("Replication lag", "How far each replica is behind its primary, as the coordinator sees it.",
           "bytes", legend="{{server}} {{address}} {{rack}}",
           each='max by (server, address, rack) (twinring_agent_copy_lag_bytes{pool="$pool"})'),
-    chart("Unconfirmed requests", "Per second. Their writes may stay or be lost.", "reqps",
+    chart("Unconfirmed requests", "Per second. Their writes may survive or be lost.", "reqps",
           legend="{{server}}", each=rate("twinring_server_unconfirmed_total", "server", **P)),
 ], [
     chart("Local cache: reads", "Per second, with the option local_cache. A hit asks no server.", "reqps",
@@ -233,7 +233,7 @@ POOL = [[
 
 I = {"instance": "$instance"}
 PROXY = [[
-    good("Serves", "It has pools, and does not shut down.", 'min(twinring_ready{instance="$instance"})'),
+    good("Serves", "It has pools, and is not shutting down.", 'min(twinring_ready{instance="$instance"})'),
     good("Configuration accepted", "no: it keeps the old one. Why: twinring-proxy -t -c FILE",
          'min(twinring_config_last_reload_successful{instance="$instance"})'),
     figure("Servers marked down", "This proxy cannot use them.",
@@ -246,14 +246,14 @@ PROXY = [[
 ], *traffic("pool", **I), [
     chart("Clients", "Open connections.", "none", legend="{{pool}}",
           each='sum by (pool) (twinring_client_connections{instance="$instance"})'),
-    chart("Errors towards clients", "Per second. refused: too many connections; protocol: malformed or not "
+    chart("Errors sent to clients", "Per second. refused: too many connections; protocol: malformed or not "
           "supported.", "reqps", legend="{{kind}}", each=rate("twinring_client_errors_total", "kind", **I)),
     chart("Errors of servers", "Per second.", "reqps", legend="{{server}} {{kind}}",
           each=rate("twinring_server_errors_total", "server, kind", **I) + " > 0"),
 ], [
     chart("CPU", "1 is one core.", "none",
           cores='rate(process_cpu_seconds_total{instance="$instance"}[$__rate_interval])'),
-    chart("Memory", "In RAM, and in buffers of it.", "bytes",
+    chart("Memory", "Resident memory, and the part that buffers use.", "bytes",
           total='process_resident_memory_bytes{instance="$instance"}',
           buffers='sum(twinring_worker_buffer_bytes{instance="$instance"})'),
     chart("File descriptors", "One for each connection.", "none",

@@ -113,7 +113,7 @@ def test_a_store_outlives_a_rollback_to_a_revision_without_it(release):
 def test_a_store_is_not_removed_while_zookeeper_is_away(release):
     release.apply(values(till={"type": "redis", "port": 6379}))
     done = release.attempt({**values(), "zookeeper": {"source": "zk:zookeeper:1/own"}})
-    assert done.returncode != 0 and "pods the store till needs" in done.stdout + done.stderr
+    assert done.returncode != 0 and "pods the storage pool till needs" in done.stdout + done.stderr
     assert [pod.is_ending for pod in release.servers(f"{NAME}-till")] == [False, False]
     release.apply({**values(), "removedStores": ["till"]})
     release.wait_ended()

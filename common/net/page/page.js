@@ -443,7 +443,7 @@ function fillLog(section, entries) {
 function proxyState(agent, proxy) {
 	if (!agent.live) return "its host is silent";
 	if (proxy.error) return proxy.error;
-	return proxy.lag > 0 ? "behind: it has not taken over the newest topology" : "up to date";
+	return proxy.lag > 0 ? "behind: it has not applied the newest topology" : "up to date";
 }
 
 function fillProxies(section, words, agents) {

@@ -13,23 +13,24 @@ fullnameOverride: ""
 # Applications reach each pool at the Service, on the pool's `port`. `cache: null` removes this one.
 #
 #   type: memcached   a cache on servers that the chart runs
-#   type: redis       a store with replicas, on servers that the chart runs
+#   type: redis       a storage pool with replicas, on servers that the chart runs
 #   type: external    your own servers: `spec` has `servers` or `dns`
 #
 # `spec` takes all options of a pool. A pool may also set any value of its type's section below,
-# such as `replicas`. With `spec: {distribution: single}`, clients of a store with one shard can
-# select all its databases.
+# such as `replicas`. With `spec: {distribution: single}`, clients of a storage pool with one shard
+# can select all its databases.
 pools:
   cache:
     type: memcached
     port: 11211
     spec: {}
 
-# An upgrade fails if a store is missing from `pools`, unless you name it here. Its volumes stay.
+# An upgrade fails if a storage pool is missing from `pools`, unless you name it here. Its volumes
+# are kept.
 removedStores: []
 
 # An upgrade that restarts Redis or ZooKeeper fails while a shard has no replica in sync, or a
-# ZooKeeper is missing. Set this for one upgrade, if that upgrade is the cure.
+# ZooKeeper server is down. Set this for one upgrade, if that upgrade fixes the problem.
 allowUnsafeRoll: false
 
 # false: pods name no user or group id, and leave these to OpenShift.
@@ -40,9 +41,9 @@ memcached:
   replicas: 3
   memoryMb: 512                     # for the items of each server
   args: []
-  # A pod that ends waits at most this long for its keys to move.
+  # A terminating pod waits at most this long for its keys to move.
   terminationGracePeriodSeconds: 900
-  # A roll waits this long before it ends the next pod. DNS may need 30 s to name a new pod.
+  # A rollout waits this long before it stops the next pod. DNS may need 30 s to list a new pod.
   minReadySeconds: 40
   resources:                        # the memory follows memoryMb, unless you set it here
     requests: {cpu: 100m}
@@ -55,8 +56,8 @@ memcached:
 redis:
   image: redis:7.4
   shards: 1                         # keys move when this changes
-  copies: 2                         # of each shard: one primary, and its replicas
-  memoryMb: 512                     # maxmemory of each copy
+  copies: 2                         # instances per shard: one primary, and its replicas
+  memoryMb: 512                     # maxmemory of each instance
   passwordSecret: ""                # a Secret with the key `password`, which clients must then give
   args: []
   storage: 4Gi                      # Kubernetes refuses a later change of these two
@@ -73,8 +74,8 @@ redis:
 zookeeper:
   # Your own ZooKeeper, as zk:HOST:PORT,HOST:PORT/CHROOT. The chart then runs none.
   source: ""
-  # A Secret whose key `digest` has USER:PASSWORD. It closes the tree. Default: the chart makes one.
-  # Name your own where `helm template` renders the chart, also with Argo CD.
+  # A Secret whose key `digest` has USER:PASSWORD. It protects Twinring's data in ZooKeeper.
+  # Default: the chart makes one. Name your own if `helm template` or Argo CD renders the chart.
   existingSecret: ""
   image: zookeeper:3.9
   replicas: 3                       # never change it after the install
@@ -95,15 +96,15 @@ proxy:
   options:                          # the section `proxy` of its file
     threads: 2
     shutdown_delay_ms: 10000        # after TERM: not ready, but still serving
-    shutdown_timeout_ms: 10000      # then open requests finish
+    shutdown_timeout_ms: 10000      # then in-flight requests finish
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
   # From Kubernetes 1.34 on, a node without a ready proxy uses those of other nodes, unless this is
   # set. Before 1.34 such a node has no service.
   ownNodeOnly: false
-  # A node's new pod is ready before its old one ends, so a full node stops the roll. With
-  # {maxSurge: 0, maxUnavailable: 1} the old pod ends first.
+  # A node's new pod is ready before its old one terminates, so a full node blocks the rollout.
+  # With {maxSurge: 0, maxUnavailable: 1} the old pod terminates first.
   rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   nodeSelector: {}
   tolerations:                      # so that each application has a proxy on its own node
@@ -115,7 +116,7 @@ agent:
   # false: only memcached and the proxies, without ZooKeeper. Keys do not move when servers change,
   # and stale values can return. A storage pool needs the agents.
   enabled: true
-  options:                          # its file
+  options:                          # the agent's configuration file
     deregister_after_ms: 120000     # for pods that are killed, and nodes that are gone
   resources:
     requests: {cpu: 50m, memory: 64Mi}
@@ -144,7 +145,7 @@ env: []
 volumes: []
 volumeMounts: []
 
-# With a high priority, a full node ends other pods before those of the cache.
+# With a high priority, a full node evicts other pods before those of the cache.
 priorityClass:
   name: ""                          # an existing class
   # true: the chart makes one, which needs rights in the whole cluster. If this is null, a new

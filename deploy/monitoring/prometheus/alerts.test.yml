@@ -84,7 +84,7 @@ tests:
             exp_annotations:
               summary: >-
                 The proxy at web2:9150 refused its new configuration and keeps the old one.
-                The mistake, with its line: twinring-proxy -t -c /etc/twinring/proxy.yml
+                To see the error and its line: twinring-proxy -t -c /etc/twinring/proxy.yml
       - {alertname: TwinringNoCoordinator, eval_time: 90s, exp_alerts: []}
       - alertname: TwinringNoCoordinator
         eval_time: 2m
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {severity: warning, instance: 'web1:9151'}
             exp_annotations:
               summary: >-
-                The agent at web1:9151 has no connection to ZooKeeper. Its proxies go on with
+                The agent at web1:9151 has no connection to ZooKeeper. Its proxies keep using
                 the last pools that they had. On that host: journalctl -u twinring-agent
 
   - name: full disks
@@ -150,7 +150,7 @@ tests:
             exp_annotations:
               summary: >-
                 Pool a: the proxy at web3:9150 has lost deletes, so servers may
-                have old values. Its memory for them or its disk is full.
+                have stale values. Its memory for pending deletes, or its disk, is full.
                 On that host: journalctl -u twinring-proxy
       - {alertname: TwinringDeletesLost, eval_time: 15m, exp_alerts: []}
 
@@ -208,7 +208,7 @@ tests:
             exp_annotations:
               summary: >-
                 Pool cache: the keys of server c1 are at the gutter.
-                Proxies that cannot use it: 2. Deletes that wait: 42.
+                Proxies that cannot use it: 2. Pending deletes: 42.
                 Which hosts: twinringctl status cache
       - {alertname: TwinringServerDown, eval_time: 4m, exp_alerts: []}
       - {alertname: TwinringKeysAtGutter, eval_time: 10m, exp_alerts: []}
@@ -237,7 +237,7 @@ tests:
             exp_annotations:
               summary: >-
                 Pool cache: 5% of all requests fail.
-                Which servers are the reason: twinringctl status cache
+                To see which servers cause it: twinringctl status cache
       - alertname: TwinringServerDown
         eval_time: 2m
         exp_alerts:
@@ -280,7 +280,7 @@ tests:
           - exp_labels: {severity: critical, pool: cache}
             exp_annotations:
               summary: >-
-                Pool cache: its state in the tree cannot be used. Proxies go on with the last good
+                Pool cache: its state in the tree cannot be used. Proxies keep the last good
                 one, but failing servers are not ejected. Why: twinringctl status cache
       - alertname: TwinringSpecRejected
         eval_time: 1m
@@ -289,7 +289,7 @@ tests:
             exp_annotations:
               summary: >-
                 Pool cache: its new spec is refused, and the last good one stays in force.
-                The mistake, with its line: twinringctl status cache
+                To see the error and its line: twinringctl status cache
       - {alertname: TwinringTransitionStalled, eval_time: 10m, exp_alerts: []}
       - alertname: TwinringTransitionStalled
         eval_time: 15m
@@ -307,7 +307,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: >-
-                Agents that have not followed the latest change of a pool: 2. The next change
+                Agents that have not applied the latest change of a pool: 2. The next change
                 waits for them. Which ones: twinringctl status. If a host is gone for good:
                 twinringctl agent deregister AGENT
 
@@ -388,12 +388,12 @@ tests:
             exp_annotations:
               summary: >-
                 Pool shop: no replica of s0 could take over from its primary.
-                Start or mend a replica. Which one: twinringctl servers shop
+                Start or fix a replica. Which one: twinringctl servers shop
           - exp_labels: {severity: critical, pool: shop, server: s1}
             exp_annotations:
               summary: >-
                 Pool shop: no replica of s1 could take over from its primary.
-                Start or mend a replica. Which one: twinringctl servers shop
+                Start or fix a replica. Which one: twinringctl servers shop
       - {alertname: TwinringReplicaAway, eval_time: 14m, exp_alerts: []}
       - alertname: TwinringReplicaAway
         eval_time: 15m
@@ -401,7 +401,7 @@ tests:
           - exp_labels: {severity: warning, pool: shop, server: s1, address: 'b:1'}
             exp_annotations:
               summary: >-
-                Pool shop: the copy b:1 of s1 is away, or not in step.
+                Pool shop: the instance b:1 of s1 is down, or not in sync.
                 Why: twinringctl servers shop
       - {alertname: TwinringWritesUnconfirmed, eval_time: 4m, exp_alerts: []}
       - alertname: TwinringWritesUnconfirmed
@@ -411,7 +411,7 @@ tests:
             exp_annotations:
               summary: >-
                 Pool shop: clients of s1 keep getting UNCONFIRMED, so they do not know
-                whether their writes stay. Look for a slow replica: twinringctl servers shop
+                whether their writes will survive. Look for a slow replica: twinringctl servers shop
 
   - name: a server that refuses writes, and clients that make mistakes
     interval: 30s
@@ -445,7 +445,7 @@ tests:
             exp_annotations:
               summary: >-
                 Pool store: 36% of all requests fail.
-                Which servers are the reason: twinringctl status store
+                To see which servers cause it: twinringctl status store
     promql_expr_test:
       - {expr: 'count(ALERTS)', eval_time: 17m, exp_samples: []}
 
@@ -474,7 +474,7 @@ tests:
           - exp_labels: {severity: critical, instance: 'web1:9151'}
             exp_annotations:
               summary: >-
-                A proxy beside the agent at web1:9151 is dead, and its clients get no connection.
+                A proxy beside the agent at web1:9151 is dead, and its clients cannot connect.
                 On that host: systemctl restart twinring-proxy
       - {alertname: TwinringAgentsBehind, eval_time: 10m, exp_alerts: []}
       - {alertname: TwinringHostSilent, eval_time: 4m, exp_alerts: []}
@@ -500,7 +500,7 @@ tests:
           - exp_labels: {severity: warning, pool: b}
             exp_annotations:
               summary: >-
-                Rack b still lacks writes that other racks have. How many: twinringctl status
+                Rack b is still missing writes that other racks have. How many: twinringctl status
 
   - name: a report that healing settles, one that stays, and a flag
     interval: 30s
@@ -518,7 +518,7 @@ tests:
           - exp_labels: {severity: warning, pool: b}
             exp_annotations:
               summary: >-
-                Rack b: 7 keys differ, and healing cannot mend them. To settle that:
+                Rack b: 7 keys differ, and healing cannot repair them. To resolve that:
                 twinringctl copies repair b --reported. Without agents, the proxy's log has the command.
       - alertname: TwinringRackNeedsRepair
         eval_time: 6m
@@ -526,7 +526,7 @@ tests:
           - exp_labels: {severity: warning, pool: c}
             exp_annotations:
               summary: >-
-                Rack c: 2 servers had no room for more notes on it. When all its nodes run:
+                Rack c: 2 servers could not store more hints for it. When all its nodes run:
                 twinringctl copies repair c --reported. Without agents, the proxy's log has the command.
 
   - name: a Redis Cluster that lacks slots for a moment, and one that stays without them
@@ -581,5 +581,5 @@ tests:
           - exp_labels: {severity: warning, pool: a}
             exp_annotations:
               summary: >-
-                Pool a: its hits have collapsed, so the database gets more reads. Since when, and which
+                Pool a: its hit rate has collapsed, so the database gets more reads. Since when, and which
                 servers restarted: twinringctl status a

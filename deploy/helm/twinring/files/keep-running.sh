@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the agent, and starts it again if a signal kills it. While a container restarts, its whole
-# pod is out of the Service. The liveness probe ends the container if the agent stays away.
+# pod is out of the Service. The liveness probe restarts the container if the agent stays down.
 ends=
 trap 'ends=yes; kill -TERM "$agent"' TERM INT
 trap 'kill -HUP "$agent"' HUP

@@ -24,7 +24,7 @@ ask_redis() {
     timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/6379" && cat >&3 && cat <&3' "$1" 2>/dev/null
 }
 
-# A rollback to the chart of 0.5.0 takes every login out of the spec. Its roll needs the primary.
+# A rollback to the chart of 0.5.0 takes every login out of the spec. Its rollout needs the primary.
 # Redis keeps its passwords as long as the proxies ask their clients for one.
 follow_open_spec() {
   spec=$(twinringctl --timeout 2 pool show "$1") || return

@@ -1,12 +1,12 @@
 #!/bin/sh
 # Makes the tree match the chart's values. The pools are in POOLS, and their specs in SPEC_NAME.
-# It runs behind passwords.sh.
+# It runs after passwords.sh.
 #   validate  before an install
 #   check     before an upgrade changes anything
 #   back      before a rollback does
 #   apply     while Helm starts the pods, which are ready only when their pools exist
 #   settle    after an install
-#   finish    after an upgrade: a refused spec fails it, and pools that left the values go;
+#   finish    after an upgrade: a refused spec fails it, and pools not in the values are removed;
 #             with `kubectl apply` it takes the place of `apply`
 set -u
 cd "$TMPDIR" || exit 1
@@ -24,7 +24,7 @@ for pool in $POOLS; do
   { echo "$MARK" && printenv "SPEC_$(echo "$pool" | tr - _)"; } >"$pool.yml"
   sed -i "s/\"SERVER_PASSWORD\"/\"$(server_password)\"/" "$pool.yml"
   grep -q '"on CLIENT_HASHES ' "$pool.yml" || continue
-  # A Secret may come together with a new store.
+  # A Secret may come together with a new storage pool.
   hashes=$(client_hashes "$pool") || { [ "$1" = validate ] || [ "$1" = back ] ||
     { [ "$1" = check ] && ! has_pods "$NAME-$pool"; }; } || exit 1
   sed -i "s/\"on CLIENT_HASHES /\"on $hashes/" "$pool.yml"
@@ -40,8 +40,8 @@ validate() {
   for pool in $POOLS; do twinringctl validate "$pool.yml" || return; done
 }
 
-# Writes the answer to answer.txt; a pool that does not exist has none. Any other failure ends this
-# shell, since a store must not be taken for gone.
+# Writes the answer to answer.txt; a pool that does not exist has none. Any other failure exits this
+# shell, since a storage pool must not be mistaken for a removed one.
 ask() {
   twinringctl "$@" >answer.txt 2>error.txt || [ $? = 3 ] || { cat error.txt >&2; exit 1; }
 }
@@ -56,13 +56,13 @@ list_dropped_pools() {
   done <pools.txt
 }
 
-# True if the pool is a store with pods of the chart. Writes them to store.txt.
+# True if the pool is a storage pool with pods of the chart. Writes them to store.txt.
 has_store_pods() {
   ask servers "$1"
   grep -o "$NAME-$1-[0-9]*-[0-9]*\." answer.txt >store.txt
 }
 
-# True if the store still uses pods that the values do not have.
+# True if the storage pool still uses pods that the values do not have.
 needs_other_pods() {
   has_store_pods "$1" || return
   while read -r pod; do grep -qF "$pod" "$1.yml" || return 0; done <store.txt
@@ -82,9 +82,9 @@ has_no_store() {
       case " $REMOVED_STORES " in *" $pool "*) continue ;; esac
     fi
     has_pods "$NAME-$pool" || continue
-    echo "Without its tree in ZooKeeper, nobody knows which pods the store $pool needs."
+    echo "Without its tree in ZooKeeper, nobody knows which pods the storage pool $pool needs."
     [ -e "$pool.yml" ] || echo "To remove it, name it in removedStores."
-    [ ! -e "$pool.yml" ] || echo "If this upgrade is the cure, set allowUnsafeRoll=true."
+    [ ! -e "$pool.yml" ] || echo "If this upgrade fixes the problem, set allowUnsafeRoll=true."
     return 1
   done
 }
@@ -108,7 +108,7 @@ zookeeper_is_whole() {
   done
 }
 
-# Takes a pool, and the number of a shard. Copies that the upgrade removes do not count.
+# Takes a pool, and the number of a shard. Instances that the upgrade removes do not count.
 is_protected() {
   said=$(twinringctl replica protected "$1" "shard-$2" 2>&1)
   case $?:$said in
@@ -123,7 +123,7 @@ is_protected() {
   [ "$ready" -ge 2 ] || { echo "$said" && return 1; }
 }
 
-# Kubernetes rolls a StatefulSet without a look at the pods that are down.
+# Kubernetes rolls a StatefulSet without checking for pods that are down.
 may_roll() {
   for entry in $NEW_PODS; do
     component=${entry%=*}
@@ -133,8 +133,8 @@ may_roll() {
       pool=${component%-*}
       ! restarts "$entry" "$pool" || is_protected "$pool" "${component##*-}" && continue
     fi
-    echo "This upgrade restarts the pods of $NAME-$component, and could end the last ones that work."
-    echo "Bring the missing pod back first. If this upgrade is the cure, set allowUnsafeRoll=true."
+    echo "This upgrade restarts the pods of $NAME-$component, and could stop the last ones that work."
+    echo "Bring the missing pod back first. If this upgrade fixes the problem, set allowUnsafeRoll=true."
     return 1
   done
 }
@@ -146,7 +146,7 @@ spare_stores() {
   dropped=$(list_dropped_pools) || { has_no_store; return; }
   for pool in $dropped; do
     if [ "${1:-}" = rollback ] || may_remove "$pool"; then continue; fi
-    echo "The values lack the store $pool. To remove it, name it in removedStores."
+    echo "The storage pool $pool is missing from the values. To remove it, name it in removedStores."
     return 1
   done
   for pool in $POOLS; do
@@ -173,11 +173,11 @@ check() {
   validate && takes_our_login && { [ "$ALLOW_UNSAFE_ROLL" ] || may_roll; } && spare_stores
 }
 
-# A rollback that fails blocks Helm. So a store may lose its pods, and stays in the tree for them.
+# A rollback that fails blocks Helm. So a storage pool may lose its pods, but stays in the tree.
 back() { (spare_stores rollback) || true; }
 
-# The new proxies may lack the passwords and certificates of a pool that goes. They would refuse the
-# whole tree, and so keep the old proxies from going. If the pool returns, `apply` restores them.
+# The new proxies may not have the passwords and certificates of a removed pool. They would refuse
+# the whole tree, and so block the rollout. If the pool returns, `apply` restores them.
 forget_secrets() {
   ask pool show "$1"
   grep -qE 'password_(env|file)|"tls"|^tls:' answer.txt || return 0
@@ -197,7 +197,7 @@ apply() {
   return $failed
 }
 
-# True if the pool is well. A cache of the chart must also have each address that DNS names.
+# True if the pool is healthy. A cache of the chart must also have each address that DNS names.
 has_its_pods() {
   twinringctl status --check "$1" >/dev/null && twinringctl servers "$1" >servers.txt || return
   grep -q "\"host\": \"$NAME-$1\"" "$1.yml" || return 0
@@ -214,7 +214,7 @@ settle() {
   twinringctl status # without `helm --wait`, the pods may need longer
   for pool in $STORES; do
     needs_other_pods "$pool" || continue
-    echo "The store $pool had more shards or copies. Upgrade to those, and only then to fewer."
+    echo "The storage pool $pool had more shards or copies. Upgrade to those numbers first, and then to fewer."
     return 1
   done
 }

@@ -1,4 +1,4 @@
-{{/* The agent outlasts the proxy, and then deregisters the pod. */}}
+{{/* The agent outlives the proxy, and then deregisters the pod. */}}
 {{- define "twinring.leaveMs" -}}
 {{ add .Values.proxy.options.shutdown_delay_ms .Values.proxy.options.shutdown_timeout_ms 15000 }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{/* NAME=CHECKSUM of the pods of each StatefulSet whose roll needs a check. */}}
+{{/* NAME=CHECKSUM of the pods of each StatefulSet whose rollout needs a check. */}}
 {{- define "twinring.podChecksums" -}}
 {{- $pods := dict }}
 {{- if include "twinring.hasZookeeper" . }}{{ $_ := set $pods "zookeeper" (include "twinring.zookeeper.pod" .) }}{{ end }}

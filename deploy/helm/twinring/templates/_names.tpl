@@ -16,7 +16,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: {{ last . | quote }}
 {{- end }}
 
-{{/* Takes (list ROOT NAME COMPONENT). Pods lack the version, so that an upgrade spares the servers. */}}
+{{/* Takes (list ROOT NAME COMPONENT). Pods have no version label, so upgrades do not restart servers. */}}
 {{- define "twinring.metadata" -}}
 {{- $ := first . -}}
 name: {{ index . 1 | quote }}
@@ -31,7 +31,7 @@ labels:
 {{ .Values.zookeeper.existingSecret | default (print (include "twinring.name" .) "-zookeeper") }}
 {{- end }}
 
-{{/* The class that the chart makes, if any. The user may lack the right to read a class, so an
+{{/* The class that the chart makes, if any. The user may not be allowed to read a class, so an
      upgrade finds the release's own by the DaemonSet. */}}
 {{- define "twinring.ownPriorityClass" -}}
 {{- $name := print .Release.Namespace "." (include "twinring.name" .) }}

@@ -44,7 +44,7 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: temporary, mountPath: /var/tmp}
-    # It holds a roll until this copy is in step, and promotes another before a primary ends.
+    # It blocks a rollout until this instance is in sync, and promotes a replica before a primary stops.
     - name: role
       {{- include "twinring.image" $ | nindent 6 }}
       command: [sh, -c, "rm -f /var/tmp/handed-over; trap exit TERM; sleep infinity & wait"]
@@ -92,7 +92,7 @@ kind: Service
 metadata: {{- include "twinring.metadata" (list $ $service $pool) | nindent 2 }}
 spec:
   clusterIP: None
-  # A copy gets in step, and so ready, only after the coordinator has reached it by its name.
+  # An instance gets in sync, and so ready, only after the coordinator has reached it by its name.
   publishNotReadyAddresses: true
   selector:
     {{- include "twinring.release" $ | nindent 4 }}
