@@ -44,12 +44,13 @@ static void read_hosts(struct fault_log *l, struct mirror *mirror)
 
 /* --- entries ------------------------------------------------------------------------------- */
 
-static bool lacks_primary(const struct diagnosis_scene *scene, const char *server)
+static bool lacks_primary(const struct diagnosis_context *scene, const char *server)
 {
 	return json_is_null(json_object_get(json_object_get(scene->replicated, server), "primary"));
 }
 
-static void tell_fault(struct managed_pool *mp, const struct diagnosis_scene *scene, json_t *fault)
+static void tell_fault(struct managed_pool *mp, const struct diagnosis_context *scene,
+		       json_t *fault)
 {
 	diagnosis_add(scene, fault);
 	json_t *sentence = fault_sentence(fault);
@@ -61,7 +62,7 @@ static void tell_fault(struct managed_pool *mp, const struct diagnosis_scene *sc
 }
 
 /* Returns the faults as in `known` of struct fault_log, and deletes them from `before`. */
-static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_scene *scene,
+static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_context *scene,
 			const json_t *faults, json_t *before)
 {
 	const uint64_t now_us = clock_now_us();
@@ -89,7 +90,7 @@ static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_scene *s
 }
 
 /* A fault that has made way for another problem of the same server has not ended. */
-static void tell_ended(struct managed_pool *mp, const struct diagnosis_scene *scene,
+static void tell_ended(struct managed_pool *mp, const struct diagnosis_context *scene,
 		       const json_t *faults, json_t *gone)
 {
 	const char *key = NULL;
@@ -139,7 +140,7 @@ static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *k
 		return;
 	}
 	json_t *faults = json_array(), *replicated = replicas_reports(mp);
-	const struct diagnosis_scene scene = managed_pool_scene(mp, replicated);
+	const struct diagnosis_context scene = managed_pool_scene(mp, replicated);
 	json_array_foreach (reports, i, report)
 		pool_faults_of_host(&scene, &mp->state, out_string(report, "agent"), report,
 				    faults);

@@ -115,7 +115,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 	}
 	const bool is_from_file = t->lineage == NULL || t->lineage[0] == '\0';
 	json_t *replicated = copies_of(pool, traffic);
-	const struct diagnosis_scene scene = {
+	const struct diagnosis_context scene = {
 		.name = pool->name,
 		.pool = pool,
 		.next = pool->transition != NULL ? pool->transition->next : NULL,

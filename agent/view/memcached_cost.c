@@ -6,7 +6,7 @@
 #include "common/client/server_round.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
-#include "common/proto/greeting.h"
+#include "common/proto/handshake_steps.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/ring/ring_handover.h"
 
@@ -100,7 +100,7 @@ static void boxes_fini(struct memcached_census *all)
 static void box_on_version(void *ctx, const struct server_answer *a)
 {
 	struct asked_memcached *b = ctx;
-	if (a->why == NULL && !greeting_must_ask_again(a->bytes) &&
+	if (a->why == NULL && !handshake_must_ask_again(a->bytes) &&
 	    !codec_mc_text.knows_meta(a->bytes))
 		b->lacks_cas = b->lacks_list = true;
 }

@@ -45,7 +45,7 @@ const struct server_spec *pool_server_of_node(const struct pool_spec *ring, cons
 /* --- what clients get ---------------------------------------------------------------------- */
 
 /* A promotion causes -NOREPLICAS for a moment. That is over once a replica is in step. */
-static bool is_mended_by_copies(const struct diagnosis_scene *scene, const json_t *fault)
+static bool is_mended_by_copies(const struct diagnosis_context *scene, const json_t *fault)
 {
 	const char *name = out_string(fault, "server");
 	const json_t *copies = json_object_get(scene->replicated, name);
@@ -55,7 +55,7 @@ static bool is_mended_by_copies(const struct diagnosis_scene *scene, const json_
 
 /* Returns the entry of `list`. NULL: the fault is out of date, or its server is ejected, which says
  * more. */
-static json_t *add_fault(const struct diagnosis_scene *scene, const struct pool_state *state,
+static json_t *add_fault(const struct diagnosis_context *scene, const struct pool_state *state,
 			 const json_t *fault, json_t *list)
 {
 	const char *name = out_string(fault, "server"), *address = out_string(fault, "address");
@@ -79,7 +79,7 @@ static json_t *add_fault(const struct diagnosis_scene *scene, const struct pool_
 	return entry;
 }
 
-bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_state *state,
+bool pool_faults_of_host(const struct diagnosis_context *scene, const struct pool_state *state,
 			 const char *agent, const json_t *report, json_t *list)
 {
 	const json_t *fault = NULL;
@@ -95,9 +95,9 @@ bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_
 	return counts;
 }
 
-static struct diagnosis_scene scene_of(const struct pool_view *v, const json_t *pool)
+static struct diagnosis_context scene_of(const struct pool_view *v, const json_t *pool)
 {
-	return (struct diagnosis_scene){
+	return (struct diagnosis_context){
 		.name = v->name,
 		.pool = view_pool(v),
 		.next = v->next != NULL ? &v->next->pools[0] : NULL,
@@ -119,7 +119,7 @@ static bool has_failing_keys(const json_t *pool)
 static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *pool)
 {
 	json_t *faults = json_object_get(pool, "faults"), *hosts = json_array();
-	const struct diagnosis_scene scene = scene_of(v, pool);
+	const struct diagnosis_context scene = scene_of(v, pool);
 	const json_t *agent = NULL;
 	json_int_t sum = 0;
 	size_t i = 0;
@@ -385,7 +385,7 @@ static void advise_ejections(const struct pool_view *v, const json_t *report, js
 /* --- all of it ----------------------------------------------------------------------------- */
 
 /* The nannies' reason may quote a refusal, which needs other help than a dead server. */
-static void diagnose_ejection(const struct diagnosis_scene *scene, json_t *e)
+static void diagnose_ejection(const struct diagnosis_context *scene, json_t *e)
 {
 	const enum fault refusal = fault_of_probe(out_string(e, "why"));
 	json_t *fault = json_pack("{s:s, s:s, s:s}", "server", out_string(e, "server"), "address",
@@ -396,7 +396,7 @@ static void diagnose_ejection(const struct diagnosis_scene *scene, json_t *e)
 	json_decref(fault);
 }
 
-void pool_faults_diagnose(const struct diagnosis_scene *scene, json_t *pool)
+void pool_faults_diagnose(const struct diagnosis_context *scene, json_t *pool)
 {
 	const char *server = NULL;
 	json_t *one = NULL;
@@ -417,7 +417,7 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 	add_hosts(v, json_object_get(report, "agents"), pool);
 	add_silent(c, v, report, pool);
 	add_dns_warning(v, json_object_get(report, "agents"), pool);
-	const struct diagnosis_scene scene = scene_of(v, pool);
+	const struct diagnosis_context scene = scene_of(v, pool);
 	pool_faults_diagnose(&scene, pool);
 	advise_ejections(v, report, pool);
 }

@@ -24,12 +24,12 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 
 /* Add to `list` those faults of one host's report that count. False: there is none. In a
  * pod, a new entry gets `agent` as "seen_in_pod". */
-bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_state *state,
+bool pool_faults_of_host(const struct diagnosis_context *scene, const struct pool_state *state,
 			 const char *agent, const json_t *report, json_t *list);
 
 /* Give "help" to the pool's "faults", to its "ejected" servers, and to "replicated" ones whose
  * copies refuse. pool_faults_add() does this, too. */
-void pool_faults_diagnose(const struct diagnosis_scene *scene, json_t *pool);
+void pool_faults_diagnose(const struct diagnosis_context *scene, json_t *pool);
 
 /* `node`: the server's name as the tree has it. NULL: the ring has no such server. */
 const struct server_spec *pool_server_of_node(const struct pool_spec *ring, const char *node);

@@ -67,7 +67,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
 	(void)context;
 	const int error = errno;
 	if (__atomic_exchange_n(&crash.is_reporting, true, __ATOMIC_RELAXED)) {
-		sleep(REPORT_S); /* another thread reports, and then ends the process */
+		sleep(REPORT_S); /* another thread reports, and then terminates the process */
 	} else {
 		alarm(REPORT_S);
 		report_signal(info, error);
@@ -92,7 +92,7 @@ void crash_prepare_thread(void)
 	const sigset_t set = fatal_signals();
 	const stack_t ours = { .ss_sp = room, .ss_size = sizeof(room) };
 	stack_t present;
-	/* A sanitizer brings its own stack, and frees it when the thread ends. */
+	/* A sanitizer brings its own stack, and frees it when the thread exits. */
 	if (sigaltstack(NULL, &present) == 0 && (present.ss_flags & SS_DISABLE))
 		sigaltstack(&ours, NULL);
 	pthread_sigmask(SIG_UNBLOCK, &set, NULL);

@@ -1,9 +1,9 @@
-/* crash.h - report a fatal signal and a backtrace before the process ends.
+/* crash.h - report a fatal signal and a backtrace before the process exits.
  *
  * Threads:   call crash_catch() once, before other threads start. The report runs in the thread
  *            that crashed.
- * Ownership: the handlers stay until the process ends.
- * Errors:    none. After the report the process ends by its signal, so a core file is written.
+ * Ownership: the handlers stay until the process exits.
+ * Errors:    none. After the report the signal terminates the process, so a core file is written.
  */
 #ifndef TWINRING_COMMON_BASE_CRASH_H
 #define TWINRING_COMMON_BASE_CRASH_H

@@ -64,7 +64,7 @@ static void explain_denied(const char *path, enum path_use use)
 	const bool is_itself = strcmp(place, path) == 0;
 	const char *verb = use == PATH_WRITE ? "write" : "read";
 	if (S_ISDIR(st.st_mode) && access(place, X_OK) != 0) verb = "enter";
-	else if (access(place, use == PATH_WRITE ? W_OK : R_OK) == 0) return; /* not by its mode */
+	else if (access(place, use == PATH_WRITE ? W_OK : R_OK) == 0) return; /* not the mode */
 	else if (S_ISDIR(st.st_mode) && use == PATH_WRITE) verb = "write in";
 	snprintf(text, sizeof(text),
 		 "%s: user %s may not %s %.80s (%s:%s, mode %04o); change that with chown or chmod",

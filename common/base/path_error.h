@@ -1,7 +1,7 @@
-/* path_error.h - strerror() for a file, with the cause and the cure if a permission is missing.
+/* path_error.h - strerror() for a file, with the cause and the fix if a permission is missing.
  *
  * Threads:   any; the calls look at the disk, and at the system's users and groups.
- * Ownership: a text is good until the thread's next call.
+ * Ownership: a text is valid until the thread's next call.
  * Errors:    none; errno is kept. Each text begins with that of strerror().
  */
 #ifndef TWINRING_COMMON_BASE_PATH_ERROR_H

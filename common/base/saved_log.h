@@ -5,7 +5,7 @@
  *	twinring-saved 2 CRC32 LENGTH\n CHANGE    any number of times
  *
  * A small document is always written whole. So is a large one when its changes have grown as large
- * as its body. Programs that know only format 1 take a file with changes for damaged, and PATH.old
+ * as its body. Programs that know only format 1 treat a file with changes as damaged, and PATH.old
  * is deleted before the first change: so they never start from a body that is out of date.
  *
  * Threads:   any; every call blocks until the disk is done.
@@ -30,8 +30,8 @@ struct saved_log {
 /* Replace the file. */
 enum err saved_log_write(struct saved_log *log, const char *path, struct slice body,
 			 struct err_at *where_out);
-/* The same for a body that says what the file says already, so that older programs can read it
- * again. The file keeps its time, which tells how old its content is. */
+/* Replace the file with a body that has the same content, so that older programs can read it again.
+ * The file keeps its time, which tells how old its content is. */
 enum err saved_log_fold(struct saved_log *log, const char *path, struct slice body,
 			struct err_at *where_out);
 
@@ -43,14 +43,14 @@ bool saved_log_append(struct saved_log *log, const char *path, struct slice chan
 void saved_log_close(struct saved_log *log);
 
 struct saved_log_reader {
-	/* Gets the body, then each change. False: it is of no use; nothing more is read. */
+	/* Gets the body, then each change. False: the data is unusable; nothing more is read. */
 	bool (*take)(void *ctx, struct slice text, bool is_change);
 	void *ctx;
 };
 
 /* Read one generation. ERR_UNKNOWN_NAME: there is no such file. ERR_INVALID: its body is damaged,
- * or was refused. If a change is, the result is ERR_NONE, but what was read is out of date: that is
- * logged, and the file gets the time of saved_distrust(). */
+ * or was refused. If a change is damaged or refused, the result is ERR_NONE, but what was read is
+ * out of date: that is logged, and the file gets the time of saved_distrust(). */
 enum err saved_log_read(struct saved_log *log, const char *path, enum saved_generation g,
 			const struct saved_log_reader *reader, uint64_t *age_s_out,
 			struct err_at *where_out);

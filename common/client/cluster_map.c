@@ -17,7 +17,7 @@ struct node_line {
 	bool is_myself;
 };
 
-/* Cuts off what stands before the next `separator`, and the separator. */
+/* Cuts off the text before the next `separator`, and the separator. */
 static struct slice cut(struct slice *rest, char separator)
 {
 	struct slice word = { rest->p, 0 };
@@ -57,7 +57,7 @@ static bool has_flag(struct slice flags, const char *flag)
 	return false;
 }
 
-/* IP:PORT@BUS_PORT,HOSTNAME,MORE. Old servers end it sooner. */
+/* IP:PORT@BUS_PORT,HOSTNAME,MORE. Old servers omit the last parts. */
 static bool read_address(struct slice word, struct cluster_node *node)
 {
 	struct slice ports = cut(&word, ',');
@@ -114,7 +114,7 @@ static bool read_slot(struct slice digits, uint64_t *slot_out)
 	return slice_number(digits, slot_out) && *slot_out < SLOT_COUNT;
 }
 
-/* "[SLOT->-TARGET]" or "[SLOT-<-SOURCE]". Other forms are passed over. */
+/* "[SLOT->-TARGET]" or "[SLOT-<-SOURCE]". Other forms are skipped. */
 static void read_move(struct cluster_map *map, const struct cluster_node *node, struct slice word)
 {
 	struct cluster_move move = { 0 };
@@ -189,15 +189,15 @@ struct cluster_map *cluster_map_read(struct slice text, const char *asked_host,
 	memset(map->owners, 0xff, sizeof(map->owners));
 	map->nodes = xcalloc(count + 1, sizeof(*map->nodes));
 	map->node_count = count;
-	map->teller = NO_NODE;
+	map->reporter = NO_NODE;
 	for (uint32_t i = 0; i < count; i++) {
 		map->nodes[i] = lines[i].node;
-		if (lines[i].is_myself) map->teller = (uint16_t)i;
+		if (lines[i].is_myself) map->reporter = (uint16_t)i;
 		is_good = is_good && (i == 0 || by_id(&lines[i - 1], &lines[i]) != 0) &&
 			  read_slots(map, (uint16_t)i, lines[i].slots);
 	}
 	free(lines);
-	if (!is_good || map->teller == NO_NODE) cluster_map_free(&map);
+	if (!is_good || map->reporter == NO_NODE) cluster_map_free(&map);
 	return map;
 }
 

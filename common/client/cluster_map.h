@@ -1,4 +1,5 @@
-/* cluster_map.h - the nodes and slots of a Redis Cluster, as one node tells them in CLUSTER NODES.
+/* cluster_map.h - the nodes and slots of a Redis Cluster, as one node reports them in CLUSTER
+ * NODES.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: a map owns its nodes and their texts, until cluster_map_free().
@@ -37,11 +38,11 @@ struct cluster_move {
 struct cluster_map {
 	struct cluster_node *nodes; /* sorted by id; all that have an address */
 	uint32_t node_count;
-	struct cluster_move *moves; /* a node tells only those that it takes part in */
+	struct cluster_move *moves; /* a node reports only its own moves */
 	uint32_t move_count;
 	uint32_t served_count; /* slots that have an owner */
 	bool has_lost_owner;   /* a primary with slots has no address; its slots are NO_NODE */
-	uint16_t teller;       /* the node that has told this */
+	uint16_t reporter;     /* the node that reported this map */
 	uint16_t owners[SLOT_COUNT]; /* indexes of `nodes`, or NO_NODE */
 };
 
@@ -52,10 +53,10 @@ enum node_naming {
 	NODES_AT_ASKED_HOST, /* unknown-endpoint: all nodes share one host, and differ by port */
 };
 
-/* Finds that setting out from the reply to CLUSTER SLOTS. */
+/* Infers that setting from the reply to CLUSTER SLOTS. */
 enum node_naming cluster_naming_read(struct slice reply);
 
-/* `text`: of CLUSTER NODES. `asked_host`: where it was asked. NULL: it is no such text. */
+/* `text`: the reply to CLUSTER NODES from `asked_host`. NULL: the text is not valid. */
 struct cluster_map *cluster_map_read(struct slice text, const char *asked_host,
 				     enum node_naming naming);
 /* Sets *map to NULL; does nothing for NULL. */

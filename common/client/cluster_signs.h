@@ -1,7 +1,8 @@
-/* cluster_signs.h - cheap answers of a node that show whether the map of its Cluster has changed.
+/* cluster_signs.h - cheap queries to a node that show whether the map of its Cluster has changed.
  *
  * CLUSTER INFO shows failures, elections and new nodes. It does not show that a slot begins to
- * move, nor that a node gets a second slot. The node's counts of the commands for that do.
+ * move, nor that a node gets a second slot. The node's counters of the commands that move slots do
+ * show it.
  *
  * Threads:   any; a call touches only its arguments.
  * Errors:    an error reply to CLUSTER INFO gives a state that no Cluster has.
@@ -12,7 +13,7 @@
 #include "common/base/slice.h"
 
 struct cluster_signs {
-	uint64_t state;	   /* a digest; all nodes of a calm Cluster have the same */
+	uint64_t state;	   /* a digest; all nodes of a stable Cluster have the same */
 	uint64_t commands; /* how often this node was told to change its slots */
 	uint64_t epoch;	   /* cluster_current_epoch */
 	bool is_down;	   /* cluster_state:fail */
@@ -20,7 +21,7 @@ struct cluster_signs {
 
 /* `reply`: to CLUSTER INFO. */
 void cluster_signs_read_state(struct cluster_signs *signs, struct slice reply);
-/* `reply`: to INFO commandstats. False: the node does not tell its counts. */
+/* `reply`: to INFO commandstats. False: the node does not report its counters. */
 bool cluster_signs_read_commands(struct cluster_signs *signs, struct slice reply);
 
 #endif

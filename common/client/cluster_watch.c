@@ -17,15 +17,15 @@ enum {
 	ROUND_US = 1000000,
 	LOST_US = 3000000,	 /* without a good answer, until the seeds are asked again */
 	HURRY_MAX_US = 60000000, /* a primary that stays dead must not keep all proxies asking */
-	/* A replica is read while it has what its primary had so long ago; longer if that has
-	 * failed.
+	/* A replica is read while it lags by at most this time; longer if its primary has failed.
 	 */
 	BEHIND_US = 3000000,
 	ORPHAN_US = 15000000,
 	DEPOSED_US = 30000000, /* until all nodes know that an old primary is a replica */
 	SILENT_US = 10000000,  /* nodes that are silent may be stalled, and not gone */
 	SPREAD_US = 5000000,   /* from the first sign of a change until all nodes know its end */
-	MAP_AGE_US = 60000000, /* some changes have no sign, such as a replica's other primary */
+	MAP_AGE_US =
+	    60000000, /* some changes have no sign, such as a replica changing its primary */
 	ASKED_WHEN_UNANSWERED = 4,
 	ANSWER_MS = 2000,
 	RETRY_MS = 500,
@@ -49,18 +49,18 @@ struct node_link {
 	bool has_counted;	 /* `mapped_commands` is known */
 	bool refuses_counts;	 /* INFO commandstats, on this connection */
 	struct cluster_signs signs;
-	uint64_t mapped_commands; /* signs.commands when it last told its map */
+	uint64_t mapped_commands; /* signs.commands when it last reported its map */
 	/* When it last became a replica, or said that it is one, and of whom; 0: never. */
 	uint64_t deposed_us;
 	char successor[NODE_ID_CHARS + 1];
 
-	/* What it has told of itself. */
+	/* What the node has reported about itself. */
 	struct cluster_move *moves;
 	uint32_t move_count;
 	char zone[RACK_BYTES_MAX + 1];
 	struct redis_role role;
 	uint64_t role_asked_us,
-	    role_us; /* of the open question, and of the one that `role` answers */
+	    role_us; /* of the query in flight, and of the one that `role` answers */
 	struct replica_progress progress;
 };
 
@@ -79,7 +79,7 @@ struct cluster_watch {
 	bool needs_seeds, has_news, is_doubted;
 	uint64_t turn;
 	uint64_t answered_us, asked_us, round_us, told_us;
-	uint64_t mapped_state; /* cluster_signs.state of the node that has told the map */
+	uint64_t mapped_state; /* cluster_signs.state of the node that reported the map */
 	uint64_t mapped_us;
 	uint64_t unsettled_us;		 /* until then each round asks for a map */
 	uint64_t failing_since_us;	 /* some primary is; 0: none is */
@@ -141,11 +141,11 @@ static bool maps_share_a_node(const struct cluster_map *a, const struct cluster_
 /* A node that has just joined has not heard of all the others yet. */
 static bool is_new_and_behind(const struct cluster_map *told, const struct cluster_map *known)
 {
-	return told->nodes[told->teller].slot_count == 0 &&
+	return told->nodes[told->reporter].slot_count == 0 &&
 	       told->served_count < known->served_count;
 }
 
-/* Its teller has heard that a primary is a replica now, but not who has the slots. */
+/* The reporting node has heard that a primary is a replica now, but not who has the slots. */
 static bool has_half_a_failover(const struct cluster_map *told, const struct cluster_map *known)
 {
 	for (uint32_t i = 0; i < told->node_count; i++) {
@@ -157,7 +157,7 @@ static bool has_half_a_failover(const struct cluster_map *told, const struct clu
 	return false;
 }
 
-/* Its teller reaches no majority of the primaries that have slots. */
+/* The reporting node reaches no majority of the primaries that have slots. */
 static bool is_of_minority(const struct cluster_map *map)
 {
 	uint32_t count = 0, failed_count = 0;
@@ -168,7 +168,7 @@ static bool is_of_minority(const struct cluster_map *map)
 	return 2 * failed_count > count;
 }
 
-/* The Cluster may have been made anew. But one old seed may also serve in another Cluster by now.
+/* The Cluster may have been recreated. But one old seed may also serve in another Cluster by now.
  */
 static bool watch_may_change_cluster(const struct cluster_watch *w)
 {
@@ -247,8 +247,8 @@ static void link_depose(struct node_link *l, const char *successor)
  * another primary may stay a primary, so the watch waits for that node's own answer. */
 static void note_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
 {
-	const struct cluster_node *teller = &told->nodes[told->teller];
-	struct node_link *own = link_of(w, teller->id);
+	const struct cluster_node *reporter = &told->nodes[told->reporter];
+	struct node_link *own = link_of(w, reporter->id);
 	for (uint32_t i = 0; w->facts.map != NULL && i < told->node_count; i++) {
 		const struct cluster_node *was = cluster_map_node(w->facts.map, told->nodes[i].id);
 		struct node_link *l = link_of(w, told->nodes[i].id);
@@ -260,11 +260,11 @@ static void note_old_primaries(struct cluster_watch *w, const struct cluster_map
 		if (heir == NULL || !heir->is_primary) link_depose(l, heir_id);
 		l->is_doubted = w->is_doubted = true;
 	}
-	if (own != NULL && !teller->is_primary) link_depose(own, teller->primary_id);
-	else if (own != NULL && teller->slot_count == 0) own->deposed_us = 0;
+	if (own != NULL && !reporter->is_primary) link_depose(own, reporter->primary_id);
+	else if (own != NULL && reporter->slot_count == 0) own->deposed_us = 0;
 }
 
-/* Other nodes list such a replica as a primary without slots for some seconds. It would tell its
+/* Other nodes list such a replica as a primary without slots for some seconds. It would report its
  * shard's keys and notifications a second time. */
 static void demote_old_primaries(struct cluster_watch *w, struct cluster_map *told)
 {
@@ -280,7 +280,7 @@ static void demote_old_primaries(struct cluster_watch *w, struct cluster_map *to
 	}
 }
 
-/* Add to the map what each node has told of itself. */
+/* Add to the map what each node has reported about itself. */
 static void watch_annotate(const struct cluster_watch *w)
 {
 	struct cluster_map *map = w->facts.map;
@@ -292,27 +292,28 @@ static void watch_annotate(const struct cluster_watch *w)
 		node->rack = xstrdup(rack_of(w, node, l));
 		node->is_readable = is_readable(node, l);
 		node->is_silent = l != NULL && l->has_failed && !server_conn_answers(l->conn);
-		/* What a dead target has said stays for ever. The source knows the move, too. */
+		/* A dead target's last report would stay forever. The source knows the move,
+		 * too. */
 		for (uint32_t k = 0; l != NULL && node->is_primary && k < l->move_count; k++)
 			if (!l->has_failed || strcmp(l->moves[k].from, node->id) == 0)
 				add_move(map, &l->moves[k]);
 	}
 }
 
-/* A node that has restarted at another address still tells its old one. Only the others know. */
+/* A node that has restarted at another address still reports its old one. Only the others know. */
 static void keep_tellers_address(const struct node_link *l, struct cluster_map *told)
 {
-	struct cluster_node *teller = &told->nodes[told->teller];
+	struct cluster_node *reporter = &told->nodes[told->reporter];
 	const struct cluster_map *map = l->watch->facts.map;
-	const struct cluster_node *known = map != NULL ? cluster_map_node(map, teller->id) : NULL;
+	const struct cluster_node *known = map != NULL ? cluster_map_node(map, reporter->id) : NULL;
 	if (known == NULL || known->ip[0] == '\0' || (l->id[0] == '\0' && watch_is_lost(l->watch)))
 		return;
-	if (strcmp(teller->endpoint.host, teller->ip) == 0) {
-		free(teller->endpoint.host);
-		teller->endpoint.host = xstrdup(known->ip);
+	if (strcmp(reporter->endpoint.host, reporter->ip) == 0) {
+		free(reporter->endpoint.host);
+		reporter->endpoint.host = xstrdup(known->ip);
 	}
-	free(teller->ip);
-	teller->ip = xstrdup(known->ip);
+	free(reporter->ip);
+	reporter->ip = xstrdup(known->ip);
 }
 
 /* CLUSTER ADDSLOTS does not raise the epoch, so a node may not know a slot's owner yet. The slot
@@ -323,7 +324,7 @@ static void keep_unheard_owners(const struct cluster_map *known, struct cluster_
 		if (told->owners[slot] != NO_NODE || known->owners[slot] == NO_NODE) continue;
 		const struct cluster_node *owner =
 		    cluster_map_node(told, known->nodes[known->owners[slot]].id);
-		if (owner != NULL && owner != &told->nodes[told->teller] && owner->is_primary &&
+		if (owner != NULL && owner != &told->nodes[told->reporter] && owner->is_primary &&
 		    !owner->has_failed)
 			cluster_map_give_slot(told, slot, (uint16_t)(owner - told->nodes));
 	}
@@ -333,7 +334,7 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 {
 	struct cluster_watch *w = l->watch;
 	if (w->facts.map != NULL && l->signs.state != w->mapped_state) watch_unsettle(w, SPREAD_US);
-	/* The first count of a node may be of commands that are long over. */
+	/* The first count of a node may include commands that ran long ago. */
 	if (l->has_counted && l->signs.commands != l->mapped_commands) watch_unsettle(w, SPREAD_US);
 	l->has_counted = true;
 	keep_tellers_address(l, told);
@@ -418,7 +419,7 @@ static void on_signs(void *ctx, const struct server_answer *a)
 	watch_wake(w);
 }
 
-/* A link can be up and stand still, so only offsets prove that a replica follows. */
+/* A link can be up but stalled, so only offsets prove that a replica follows. */
 static void link_note_progress(struct node_link *l)
 {
 	const struct cluster_node *node = node_of(l);
@@ -453,7 +454,7 @@ static void on_role(void *ctx, const struct server_answer *a)
 	watch_wake(l->watch);
 }
 
-/* --- questions ----------------------------------------------------------------------------- */
+/* --- queries ------------------------------------------------------------------------------- */
 
 static bool link_is_free(const struct node_link *l)
 {
@@ -691,7 +692,7 @@ static void on_step(int fd, short what, void *owner)
 	w->on_change(w->ctx);
 }
 
-/* --- life ---------------------------------------------------------------------------------- */
+/* --- lifecycle ----------------------------------------------------------------------------- */
 
 static bool pool_has_seed(const struct pool_spec *pool, const struct endpoint *seed)
 {
@@ -773,7 +774,7 @@ bool cluster_watch_has_seed_node(const struct cluster_watch *w)
 	return false;
 }
 
-void cluster_watch_doubt(struct cluster_watch *w, const char *node_id)
+void cluster_watch_recheck(struct cluster_watch *w, const char *node_id)
 {
 	struct node_link *l = link_of(w, node_id);
 	if (l != NULL) l->is_doubted = true;

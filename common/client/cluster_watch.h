@@ -3,12 +3,12 @@
  * The watch has one connection to each node, and to each seed while no node answers. Every second
  * it asks one primary in turn, and those with moving slots, for signs of a change: cluster_signs.h.
  * While a primary is failing it asks every CLUSTER_HURRY_MS. It asks for the whole map after such a
- * sign, after a doubt or a lost connection, and once a minute.
+ * sign, after cluster_watch_recheck() or a lost connection, and once a minute.
  *
  * An answer replaces the map, unless its node knows an older epoch, reaches no majority, or has
- * heard only a part of a change. If only such answers come for 3 s, they count all the same. A slot
- * keeps its owner if another node reports it as unassigned. The watch goes to another Cluster only
- * if most seeds lead there, and the old nodes are gone or have been silent for 10 s.
+ * heard only a part of a change. If only such answers come for 3 s, they are accepted anyway. A
+ * slot keeps its owner if another node reports it as unassigned. The watch switches to another
+ * Cluster only if most seeds lead there, and the old nodes are gone or have been silent for 10 s.
  *
  * Threads:   the loop's. `on_change` comes from a timer; it must not free the watch.
  * Ownership: all settings are copied. The facts are valid until the loop runs again.
@@ -24,11 +24,12 @@
 enum { CLUSTER_HURRY_MS = 100, CLUSTER_TROUBLE_BYTES = 400 };
 
 struct cluster_facts {
-	bool is_settled;	 /* there is a map, or every seed has failed once */
-	struct cluster_map *map; /* with the moves of all nodes; NULL: no node has told one yet */
-	bool is_down;		 /* the node that has told it says cluster_state:fail */
-	uint64_t epoch;		 /* its cluster_current_epoch */
-	char trouble[CLUSTER_TROUBLE_BYTES]; /* why the map is missing or old; "": it is not */
+	bool is_settled; /* there is a map, or every seed has failed once */
+	struct cluster_map
+	    *map;	/* with the moves of all nodes; NULL: no node has reported one yet */
+	bool is_down;	/* the node that reported the map says cluster_state:fail */
+	uint64_t epoch; /* its cluster_current_epoch */
+	char trouble[CLUSTER_TROUBLE_BYTES]; /* why the map is missing or stale; "": it is not */
 };
 
 struct cluster_watch;
@@ -45,7 +46,7 @@ void cluster_watch_add_spare(struct cluster_watch *w, const char *host, uint16_t
 /* Is one of the seeds the address of a node in the map? */
 bool cluster_watch_has_seed_node(const struct cluster_watch *w);
 /* This node has redirected a request, or has failed. `node_id` may be unknown. */
-void cluster_watch_doubt(struct cluster_watch *w, const char *node_id);
+void cluster_watch_recheck(struct cluster_watch *w, const char *node_id);
 const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w);
 /* Is the watch's connection to this node up? */
 bool cluster_watch_reaches(const struct cluster_watch *w, const char *node_id);

@@ -14,10 +14,10 @@
 enum {
 	TIMEOUT_MS = 1000, /* for an answer, unless `connect_timeout_ms` is longer */
 	ANSWER_MAX = 65536,
-	DOUBT_US = 2000000,   /* how long one doubt hurries the search */
-	IN_STEP_US = 3000000, /* a replica is in step if it has what the primary had so long ago */
+	RECHECK_US = 2000000, /* how long the search polls fast after a failure */
+	IN_SYNC_US = 3000000, /* a replica is in sync if it lags by at most this time */
 	ORPHAN_US = 15000000, /* the same while no primary answers: long enough for a promotion */
-	LOOKUP_US = 500000,   /* between two lookups of a name, in a hurry */
+	LOOKUP_US = 500000,   /* between two lookups of a name, while polling fast */
 };
 
 /* An endpoint whose addresses are asked. */
@@ -59,7 +59,7 @@ struct primary_search {
 	struct net_addr last_primary;	 /* len 0: there never was one */
 	char history[LABEL_PROCESS_MAX]; /* of that primary */
 	uint64_t began_us, asked_us, hurry_until_us;
-	uint64_t alive_us; /* when a copy last answered, or had not been asked yet */
+	uint64_t alive_us; /* when an instance last answered, or had not been asked yet */
 	uint64_t told;	   /* hash of the result at the last on_change */
 	struct io_timer tick, judge;
 };
@@ -93,7 +93,7 @@ static bool has_answering_primary(const struct primary_search *s)
 static void on_news(void *ctx, bool has_lost_connection)
 {
 	struct primary_search *s = ctx;
-	if (has_lost_connection) primary_search_doubt(s);
+	if (has_lost_connection) primary_search_recheck(s);
 	if (!io_timer_armed(&s->judge)) io_timer_set(&s->judge, 0);
 }
 
@@ -155,7 +155,7 @@ static void list_address(struct primary_search *s, const struct search_source *s
 	if (is_new) copy_connect(s, c);
 }
 
-/* A name that DNS denies keeps the copies whose connections are open. */
+/* If DNS says that a name does not exist, its instances with open connections stay. */
 static struct address_list connected_addresses(const struct primary_search *s,
 					       const struct search_source *source)
 {
@@ -166,7 +166,7 @@ static struct address_list connected_addresses(const struct primary_search *s,
 	return connected;
 }
 
-/* False: the first lookup of its name has not ended. */
+/* False: the first lookup of its name has not finished. */
 static bool list_source(struct primary_search *s, struct search_source *source)
 {
 	if (source->name == 0) return true;
@@ -178,7 +178,7 @@ static bool list_source(struct primary_search *s, struct search_source *source)
 	return answer.addresses.count > 0 || answer.asked_us != 0;
 }
 
-/* Have one copy for each address of the sources. False: some name is still being looked up. */
+/* Keep one instance for each address of the sources. False: some name is still being looked up. */
 static bool list_copies(struct primary_search *s)
 {
 	bool is_complete = true;
@@ -292,7 +292,7 @@ static void follow_choice(struct primary_search *s)
 	if (s->named.name != 0 && endpoint_equal(&s->named.spec.endpoint, master)) return;
 	source_fini(s, &s->named);
 	s->named = source_new(s, &(struct replica_spec){ .endpoint = *master });
-	primary_search_doubt(s);
+	primary_search_recheck(s);
 }
 
 static bool is_named(const struct primary_search *s, const struct found_copy *c)
@@ -358,14 +358,14 @@ static bool may_be_isolated(const struct primary_search *s)
 }
 
 /* Redis counts its good replicas only once a second. Where the coordinator has set the limit, their
- * lags tell the same sooner, and so before a promotion. */
-static bool lacks_replicas(const struct primary_search *s)
+ * lags show the same sooner, and so before a promotion. */
+static bool has_no_replicas(const struct primary_search *s)
 {
 	const struct redis_role *role = &s->primary->probe.facts.role;
 	return !role->has_good_replica || (is_coordinated(s) && !role->has_recent_replica);
 }
 
-/* --- which replicas are in step ------------------------------------------------------------ */
+/* --- which replicas are in sync ------------------------------------------------------------ */
 
 static uint64_t hash_text(uint64_t seed, const char *text)
 {
@@ -394,7 +394,7 @@ static enum found_role role_of(const struct primary_search *s, struct tracked_co
 	uint64_t allowed_us = ORPHAN_US, now_us = clock_now_us();
 	if (has_answering_primary(s)) {
 		measure_lag(c, &s->primary->probe);
-		allowed_us = IN_STEP_US;
+		allowed_us = IN_SYNC_US;
 		now_us = s->primary->probe.facts_us;
 	}
 	const uint64_t proven_us = c->progress.proven_us;
@@ -412,7 +412,8 @@ static bool all_are_tried(const struct primary_search *s)
 	return true;
 }
 
-/* Without listed replicas, a Sentinel or a managed service may have copies that nobody has asked.
+/* Without listed replicas, a Sentinel or a managed service may have instances that nobody has
+ * asked.
  */
 static bool is_lost(struct primary_search *s)
 {
@@ -444,7 +445,7 @@ static void on_judge(int fd, short what, void *owner)
 				clock_now_us() - s->began_us > s->timeout_ms * 1500ULL;
 	if (!s->result.is_settled) return;
 	s->primary = choose(s);
-	s->is_isolated = may_be_isolated(s) && lacks_replicas(s);
+	s->is_isolated = may_be_isolated(s) && has_no_replicas(s);
 	s->result.primary = s->is_isolated ? NULL : s->primary;
 	s->result.is_lost = is_lost(s);
 	if (s->primary != NULL) {
@@ -482,10 +483,10 @@ static void on_tick(int fd, short what, void *owner)
 	on_news(s, false); /* names may have other addresses, and time has passed */
 }
 
-void primary_search_doubt(struct primary_search *s)
+void primary_search_recheck(struct primary_search *s)
 {
 	const uint64_t now_us = clock_now_us(), next_us = s->asked_us + SEARCH_HURRY_MS * 1000ULL;
-	s->hurry_until_us = now_us + DOUBT_US;
+	s->hurry_until_us = now_us + RECHECK_US;
 	io_timer_set(&s->tick, next_us > now_us ? next_us - now_us : 0);
 }
 
@@ -493,7 +494,7 @@ void primary_search_suspect(struct primary_search *s, bool is_cut_off, uint64_t 
 {
 	s->is_cut_off = is_cut_off;
 	s->tree_term = is_coordinated(s) ? term : 0;
-	if (s->is_isolated || may_be_isolated(s)) primary_search_doubt(s);
+	if (s->is_isolated || may_be_isolated(s)) primary_search_recheck(s);
 }
 
 const struct search_result *primary_search_result(const struct primary_search *s)
@@ -594,7 +595,7 @@ void primary_search_update(struct primary_search *s, const struct pool_spec *poo
 	on_news(s, false);
 }
 
-/* --- life ---------------------------------------------------------------------------------- */
+/* --- lifecycle ----------------------------------------------------------------------------- */
 
 struct primary_search *primary_search_new(const struct search_options *options, const char *cluster,
 					  const struct pool_spec *pool,
@@ -615,7 +616,7 @@ struct primary_search *primary_search_new(const struct search_options *options, 
 	io_timer_init(&s->tick, options->loop, on_tick, s);
 	io_timer_init(&s->judge, options->loop, on_judge, s);
 	primary_search_update(s, pool, server);
-	primary_search_doubt(s);
+	primary_search_recheck(s);
 	return s;
 }
 
@@ -678,7 +679,7 @@ void primary_search_free(struct primary_search **search)
 	io_timer_stop(&s->judge);
 	while (s->source_count > 0) source_fini(s, &s->sources[--s->source_count]);
 	source_fini(s, &s->named);
-	list_copies(s); /* without sources it frees all copies */
+	list_copies(s); /* without sources it frees all instances */
 	close_sentinels(s);
 	sentinel_choice_fini(&s->choice);
 	resolver_free(&s->own_resolver);

@@ -1,8 +1,8 @@
 /* primary_search.h - find out which address of a server is its primary, and keep that up to date.
  *
- * The search asks every address of every copy, and the Sentinels, over connections that stay open.
- * It asks at each interval, and every SEARCH_HURRY_MS after a doubt and while no primary answers.
- * By `promoted_by` the primary is:
+ * The search asks every address of every instance, and the Sentinels, over connections that stay
+ * open. It asks at each interval, and every SEARCH_HURRY_MS after a failure and while no primary
+ * answers. By `promoted_by` the primary is:
  *
  *   agent, operator  the master whose label has the highest term, and its own run_id as process
  *   sentinel         the address with the highest config-epoch at any Sentinel, if it is a master
@@ -12,7 +12,7 @@
  * answering stays the primary until another one is found.
  *
  * A host that is cut off together with the primary sees no label of a promotion. So there is no
- * primary while all of this holds: the primary demands a replica and has none, no other copy
+ * primary while all of this holds: the primary demands a replica and has none, no other instance
  * answers, and primary_search_suspect() gives a reason. Such a primary takes no writes anyway.
  *
  * Threads:   the loop's. `on_change` comes from a timer; it must not free the search.
@@ -28,13 +28,13 @@
 enum { SEARCH_HURRY_MS = 100, SEARCH_INTERVAL_MS = 1000, SEARCH_LOST_MS = 10000 };
 
 enum found_role {
-	FOUND_AWAY,    /* it does not answer, or is no copy of the primary */
-	FOUND_SYNCING, /* a replica that is not in step */
-	FOUND_REPLICA, /* in step: it may be read */
+	FOUND_AWAY,    /* it does not answer, or does not replicate the primary */
+	FOUND_SYNCING, /* a replica that is not in sync */
+	FOUND_REPLICA, /* in sync: it may be read */
 	FOUND_PRIMARY,
 };
 
-/* One address of a copy. A DNS name may have several. */
+/* One address of an instance. A DNS name may have several. */
 struct found_copy {
 	struct replica_spec spec; /* as configured, or as a Sentinel names it */
 	struct net_addr addr;
@@ -46,7 +46,7 @@ struct found_copy {
 
 struct search_result {
 	bool is_settled; /* every address has answered or failed once; no primary before that */
-	/* The pool lists replicas, and no copy has answered for SEARCH_LOST_MS. */
+	/* The pool lists replicas, and no instance has answered for SEARCH_LOST_MS. */
 	bool is_lost;
 	const struct found_copy *primary; /* NULL: there is none */
 	const struct found_copy *copies;  /* a list, with the primary */
@@ -59,7 +59,7 @@ struct search_options {
 	struct resolver *resolver; /* borrowed; NULL: the search makes its own */
 	uint32_t interval_ms;	   /* 0: SEARCH_INTERVAL_MS */
 	/* After each round of answers. `has_changed`: the search has just settled, or the primary,
-	 * the term, `is_lost`, or a copy's role or process is another one. */
+	 * the term, `is_lost`, or an instance's role or process has changed. */
 	void (*on_change)(void *ctx, bool has_changed);
 	void *ctx;
 };
@@ -72,17 +72,17 @@ struct primary_search;
 struct primary_search *primary_search_new(const struct search_options *options, const char *cluster,
 					  const struct pool_spec *pool,
 					  const struct server_spec *server);
-/* The same server has other copies, credentials or Sentinels. What was found stays. */
+/* The same server has other instances, credentials or Sentinels. What was found stays. */
 void primary_search_update(struct primary_search *s, const struct pool_spec *pool,
 			   const struct server_spec *server);
 /* Something has failed: ask now, and often for a while. */
-void primary_search_doubt(struct primary_search *s);
+void primary_search_recheck(struct primary_search *s);
 /* What the host's agent knows. `is_cut_off`: it has lost a session. `term`: the tree has this one;
  * 0: not known. */
 void primary_search_suspect(struct primary_search *s, bool is_cut_off, uint64_t term);
 const struct search_result *primary_search_result(const struct primary_search *s);
 
-/* What a search in another process needs to go on from here: the term and the primary. A new
+/* What a search in another process needs to continue from here: the term and the primary. A new
  * reference. primary_search_recall() takes it, right after primary_search_new(). */
 json_t *primary_search_memory(const struct primary_search *s);
 void primary_search_recall(struct primary_search *s, const json_t *memory);

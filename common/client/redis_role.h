@@ -12,12 +12,12 @@
 enum { REPLICA_LAG_MAX_S = 2 }; /* min-replicas-max-lag, as the coordinator sets it */
 
 struct redis_role {
-	char process[LABEL_PROCESS_MAX]; /* run_id; "": not told */
+	char process[LABEL_PROCESS_MAX]; /* run_id; "": not reported */
 	char history[LABEL_PROCESS_MAX]; /* master_replid: a master and its replicas share it */
 	uint64_t offset;		 /* bytes of that history that it has */
-	bool is_master, is_replica;	 /* neither: not told */
+	bool is_master, is_replica;	 /* neither: not reported */
 	bool is_linked;			 /* replica: connected to its master */
-	bool is_syncing;		 /* replica: it is getting a full copy */
+	bool is_syncing;		 /* replica: it is getting a full sync */
 	bool demands_replica;		 /* master: it has min-replicas-to-write ... */
 	bool has_good_replica;		 /* ... and counts a replica for that */
 	bool has_recent_replica;	 /* master: one has acknowledged within REPLICA_LAG_MAX_S */

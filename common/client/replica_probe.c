@@ -51,7 +51,7 @@ static void on_replication(void *ctx, const struct server_answer *a)
 	const bool has_role = role->is_master || role->is_replica;
 	if (!has_role && probe->why[0] == '\0')
 		snprintf(probe->why, sizeof(probe->why), "INFO does not report its role");
-	/* During a long script the facts stay. A server that loads its data tells new ones. */
+	/* During a long script the facts stay. A server that loads its data reports new ones. */
 	if (has_role || !probe->is_busy) {
 		probe->facts = probe->coming;
 		probe->facts_us = probe->asked_us;

@@ -1,8 +1,8 @@
-/* replica_probe.h - ask one address of a Redis server for its role and its label, again and again.
+/* replica_probe.h - ask one address of a Redis server for its role and its label, repeatedly.
  *
  * Threads:   the loop's. `on_news` must not free the probe.
  * Ownership: the probe owns its connection. It must not move in memory.
- * Errors:    a copy that does not answer has `is_answering` false, and the reason in `why`.
+ * Errors:    an instance that does not answer has `is_answering` false, and the reason in `why`.
  */
 #ifndef TWINRING_COMMON_CLIENT_REPLICA_PROBE_H
 #define TWINRING_COMMON_CLIENT_REPLICA_PROBE_H
@@ -28,7 +28,7 @@ struct replica_probe {
 	/* Private. */
 	struct server_conn *conn;
 	struct replica_facts coming;
-	uint64_t asked_us; /* 0: no question is open */
+	uint64_t asked_us; /* 0: no query is in flight */
 	uint32_t timeout_ms;
 	bool reads_label;
 	bool is_reconnecting;
@@ -42,9 +42,9 @@ struct replica_probe {
 void replica_probe_open(struct replica_probe *probe, struct io_loop *loop,
 			const struct server_peer *peer, bool reads_label,
 			void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);
-/* Ask now, unless a question is open. Without a connection, try to connect now. */
+/* Ask now, unless a query is in flight. Without a connection, try to connect now. */
 void replica_probe_ask(struct replica_probe *probe);
-/* True if the address answers anything, be it only an error. */
+/* True if the address answers anything, even an error. */
 bool replica_probe_is_alive(const struct replica_probe *probe);
 void replica_probe_fini(struct replica_probe *probe);
 

@@ -1,6 +1,6 @@
-/* replica_progress.h - how far a replica has come, judged by its offset and that of its primary.
+/* replica_progress.h - how up to date a replica is, judged by its offset and that of its primary.
  *
- * A link can be up and stand still for a minute, so only offsets prove that a replica follows. A
+ * A link can be up but stalled for a minute, so only offsets prove that a replica follows. A
  * replica of a busy primary is always a little behind. So it gets a goal: an offset that the
  * primary had at a known time. When it has reached that, it gets the next goal.
  *

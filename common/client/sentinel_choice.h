@@ -1,7 +1,7 @@
 /* sentinel_choice.h - which of the masters that Sentinels name do we follow?
  *
  * The highest config-epoch wins, so a stale Sentinel cannot lead us back to an old master. But
- * Sentinels that are set up anew count from 0 again. We count with them
+ * Sentinels that are set up again restart at epoch 0. We accept their epoch
  *
  *   at once     if all agree, and they name our master, or have our epoch, or our master says that
  *               it is a replica;

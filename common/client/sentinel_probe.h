@@ -1,4 +1,4 @@
-/* sentinel_probe.h - ask one Redis Sentinel for the address of one master, again and again.
+/* sentinel_probe.h - ask one Redis Sentinel for the address of one master, repeatedly.
  *
  * Threads:   the loop's. `on_news` must not free the probe.
  * Ownership: the probe owns its connection and its texts. It must not move in memory.
@@ -28,7 +28,7 @@ struct sentinel_probe {
 void sentinel_probe_open(struct sentinel_probe *probe, struct io_loop *loop,
 			 const struct server_peer *peer, const char *name,
 			 void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);
-/* Ask now, unless a question is open. Without a connection, try to connect now. */
+/* Ask now, unless a query is in flight. Without a connection, try to connect now. */
 void sentinel_probe_ask(struct sentinel_probe *probe);
 void sentinel_probe_fini(struct sentinel_probe *probe);
 

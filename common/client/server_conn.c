@@ -62,8 +62,8 @@ struct server_conn {
 	struct pool_spec pool;		/* what the greeting wants to know */
 	uint32_t greeted;		/* its requests answered so far    */
 	const struct op_info *greeting; /* the request under way */
-	struct greeting_quirks quirks;
-	struct greeting_trial trial;
+	struct handshake_quirks quirks;
+	struct handshake_trial trial;
 	bool learns_quirks, speaks_resp3, has_keepalive;
 	char *client_name;
 	bool was_closed;
@@ -183,8 +183,8 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	if (c->state == SERVER_UP && !c->is_put_off) c->retry_ms = c->retry_min_ms;
 	c->is_put_off = false;
 	c->state = SERVER_DOWN;
-	if (c->learns_quirks) c->quirks = (struct greeting_quirks){ 0 };
-	c->trial = (struct greeting_trial){ 0 };
+	if (c->learns_quirks) c->quirks = (struct handshake_quirks){ 0 };
+	c->trial = (struct handshake_trial){ 0 };
 	c->attempt_us = 0;
 	io_timer_set(&c->timer, c->retry_ms * 1000ull);
 	c->retry_ms = c->retry_ms * 2 < c->retry_max_ms ? c->retry_ms * 2 : c->retry_max_ms;
@@ -426,8 +426,8 @@ static void conn_on_greeted(void *ctx, const struct server_answer *a)
 {
 	struct server_conn *c = ctx;
 	if (a->why) return;
-	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
-	if (greeting_on_reply(&c->quirks, &c->trial, step, a->bytes)) c->greeted++;
+	const enum handshake_step step = handshake_step_of(&c->pool, NULL, c->greeting);
+	if (handshake_trial_on_reply(&c->quirks, &c->trial, step, a->bytes)) c->greeted++;
 	conn_greet(c);
 }
 
@@ -468,9 +468,9 @@ static void conn_greet(struct server_conn *c)
 	struct scratch request = { 0 };
 	const struct op_info *info =
 	    c->trial.owes_check
-		? greeting_put_check(c->codec, &request)
-		: greeting_next(c->codec, &c->pool, NULL, &c->quirks, c->client_name,
-				c->speaks_resp3 ? 3 : 2, &c->greeted, &request);
+		? handshake_put_check(c->codec, &request)
+		: handshake_next(c->codec, &c->pool, NULL, &c->quirks, c->client_name,
+				 c->speaks_resp3 ? 3 : 2, &c->greeted, &request);
 	if (info) c->greeting = info;
 	enum server_answer_kind kind =
 	    c->codec->protocol == PROTOCOL_REDIS ? SERVER_RESP : SERVER_META;
@@ -561,10 +561,10 @@ static bool conn_accepts_greeting(const struct server_conn *c, struct slice answ
 {
 	if (c->trial.owes_check) return true;
 	if (c->codec->protocol != PROTOCOL_REDIS) return slice_begins(answer, SLICE("STORED"));
-	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
-	if (step == GREETING_HELLO) return answer.p[0] == '%';
-	return answer.p[0] != '-' || step == GREETING_SETNAME ||
-	       (step == GREETING_AUTH && greeting_needs_no_password(answer));
+	const enum handshake_step step = handshake_step_of(&c->pool, NULL, c->greeting);
+	if (step == HANDSHAKE_HELLO) return answer.p[0] == '%';
+	return answer.p[0] != '-' || step == HANDSHAKE_SETNAME ||
+	       (step == HANDSHAKE_AUTH && handshake_needs_no_password(answer));
 }
 
 static void conn_fail_by_answer(struct server_conn *c, const char *doing, struct slice answer)
@@ -580,7 +580,7 @@ static bool conn_refused(struct server_conn *c, const struct server_answer *a)
 {
 	const bool is_greeting = c->state == SERVER_GREETING;
 	if (is_greeting ? conn_accepts_greeting(c, a->bytes)
-			: !(greeting_wants_login(a->bytes) && greeting_restore_login(&c->quirks)))
+			: !(handshake_wants_login(a->bytes) && handshake_restore_login(&c->quirks)))
 		return false;
 	conn_fail_by_answer(c, is_greeting ? c->greeting->name : conn_doing(c), a->bytes);
 	return true;
@@ -675,8 +675,8 @@ static void conn_compact(struct server_conn *c)
 static bool conn_greet_again(struct server_conn *c)
 {
 	if (c->state != SERVER_GREETING || !c->learns_quirks) return false;
-	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
-	if (step == GREETING_HELLO || !greeting_on_hangup(&c->quirks, &c->trial, step))
+	const enum handshake_step step = handshake_step_of(&c->pool, NULL, c->greeting);
+	if (step == HANDSHAKE_HELLO || !handshake_trial_on_hangup(&c->quirks, &c->trial, step))
 		return false;
 	conn_retry(c);
 	return true;
@@ -689,14 +689,14 @@ static void conn_read(struct server_conn *c)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
 	if (n <= 0) {
 		const int e = errno;
-		if (n < 0) open_name_doubt(c->open_name);
+		if (n < 0) open_name_mark_broken(c->open_name);
 		errno = e;
 		if ((n == 0 || errno == ECONNRESET) && conn_greet_again(c)) return;
 		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, closed_by_server);
 		return;
 	}
 	const struct slice got = { c->in.p + c->in.n, (size_t)n };
-	c->wants_login = greeting_wants_login(got);
+	c->wants_login = handshake_wants_login(got);
 	c->in.n += (size_t)n;
 	c->heard_us = c->contact.answered_us = clock_now_us();
 	conn_pass_on(c);
@@ -715,7 +715,7 @@ static void conn_on_event(int fd, short what, void *owner)
 		if (c->resolver && !c->takes_turns) resolver_prefer(c->resolver, c->name, &c->addr);
 		c->open_name = open_name_hold(c->host, &c->addr);
 		c->state = SERVER_GREETING;
-		greeting_on_connected(&c->trial);
+		handshake_trial_on_connected(&c->trial);
 		conn_greet(c);
 		return;
 	}

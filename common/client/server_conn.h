@@ -21,7 +21,7 @@
 #include "common/net/io.h"
 #include "common/net/address_list.h"
 #include "common/proto/codec.h"
-#include "common/proto/greeting.h"
+#include "common/proto/handshake_steps.h"
 #include "common/proto/redis/resp_value.h"
 
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
@@ -76,7 +76,7 @@ struct server_peer {
 	bool speaks_resp3;	 /* Redis: the greeting begins with HELLO 3 */
 	bool lacks_keepalive;
 	/* What is known of the server; copied. NULL: the connection finds it out by itself. */
-	const struct greeting_quirks *quirks;
+	const struct handshake_quirks *quirks;
 	struct tls_context *tls; /* used if login.tls is NULL; the connection takes a reference */
 };
 

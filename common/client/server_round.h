@@ -13,7 +13,7 @@
 #include "common/base/list.h"
 #include "common/client/server_conn.h"
 
-/* The questions to one server. */
+/* The queries to one server. */
 struct round_call {
 	struct server_conn *conn;
 	bool is_over;  /* the caller sets it at the last answer; the round, when the server fails */
@@ -28,10 +28,10 @@ struct round_call {
 struct server_round;
 
 struct server_round *server_round_new(void);
-/* Connect to a server. `ask` sends the questions on call->conn, once the connection is up. */
+/* Connect to a server. `ask` sends the queries on call->conn, once the connection is up. */
 void server_round_add(struct server_round *r, struct round_call *call,
 		      const struct server_peer *peer, void (*ask)(void *ctx), void *ctx);
-/* Return when all calls are over, or after `timeout_ms`. */
+/* Return when all calls have finished, or after `timeout_ms`. */
 void server_round_wait(struct server_round *r, uint32_t timeout_ms);
 
 /* For a search that makes its own connections. Free the search before the round. */

@@ -1,7 +1,7 @@
 /* ketama.h - libketama's list of servers, as one pool.
  *
- * Each line has "host:port", blanks and a weight; '#' begins a comment. The list is no YAML and
- * names no listener, so it is no `struct importer`: only twinringctl reads it.
+ * Each line has "host:port", blanks and a weight; '#' begins a comment. The list is not YAML and
+ * names no listener, so it is not a `struct importer`: only twinringctl reads it.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the caller frees the configuration with config_free(), and the issues with

@@ -1,4 +1,4 @@
-/* dialect.h - how the proxy must differ from its own ways, to stand in for another program.
+/* dialect.h - how the proxy must change its behaviour, to stand in for another program.
  *
  * An importer sets these options; users cannot. They count for all pools of the process, also for
  * those that an agent sends. Each option names one difference, so that no other code has to know
@@ -27,7 +27,7 @@ enum side_route {
 struct dialect {
 	enum wording refusals;	    /* of the errors for malformed memcached requests */
 	enum wording stats_names;   /* in the answer to memcached's `stats` */
-	const char *version_suffix; /* behind the answer to `version`; or NULL */
+	const char *version_suffix; /* appended to the answer to `version`; or NULL */
 
 	/* Count how each key's request to each server has ended. This costs time on every reply. */
 	bool counts_results;
@@ -45,7 +45,7 @@ struct dialect {
 	bool allows_script_flush;
 	/* The file has no keys for our options, so errors must not advise them. */
 	bool hides_options;
-	/* PING and /readyz fail while the server of this pool is away. NULL: they ask no server. */
+	/* PING and /readyz fail while the server of this pool is down. NULL: they ask no server. */
 	const char *store_pool;
 	/* The names of the side routes; NULL: there is no such route. */
 	const char *side_routes[SIDE_ROUTE_MAX];

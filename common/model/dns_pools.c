@@ -24,7 +24,7 @@ static enum dns_pool_kind read_kind(const struct pool_spec *pool, const struct n
 {
 	bool is_cache = pool->protocol != PROTOCOL_REDIS;
 	if (mode != NULL) is_cache = mode->kind == NODE_STRING && strcmp(mode->text, "cache") == 0;
-	return is_cache ? DNS_POOL_IS_CACHE : DNS_POOL_MAY_BE_STORE;
+	return is_cache ? DNS_POOL_IS_CACHE : DNS_POOL_MAY_BE_STORAGE;
 }
 
 static void read_one(struct dns_pool *d, const struct pool_spec *pool, const struct node *map,

@@ -1,9 +1,10 @@
-/* dns_call.h - call the resolver of the C library so that no name server can hold the call up.
+/* dns_call.h - call the resolver of the C library so that no name server can block the call
+ * forever.
  *
  * The C library applies the `timeout` of /etc/resolv.conf only to UDP. Over TCP it waits for ever.
  * Here a TCP connection that is open for longer than that timeout is shut down, and the library
- * goes on with the next name server. Other resolver libraries have such a deadline, but they do
- * not know the other sources of nsswitch.conf.
+ * tries the next name server. Other resolver libraries have such a deadline, but they do not know
+ * the other sources of nsswitch.conf.
  *
  * Threads:   any. The calls block. They use the signal SIGRTMIN, in the calling thread only.
  * Ownership: as the functions of the C library.

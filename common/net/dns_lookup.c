@@ -67,7 +67,7 @@ const char *dns_read_srv(struct slice message, struct server_set *out)
 	return out->count > 0 ? NULL : no_server;
 }
 
-/* --- one question -------------------------------------------------------------------------- */
+/* --- one query ----------------------------------------------------------------------------- */
 
 /* Consul leaves out the records that do not fit into UDP, and does not say so. So an answer that
  * may be that full is asked for again by TCP. Neither size would have fitted without EDNS. */

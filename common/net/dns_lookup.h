@@ -1,8 +1,8 @@
 /* dns_lookup.h - ask DNS once for the servers of a pool.
  *
  * The C library asks, with the search list and the options of /etc/resolv.conf. An answer counts
- * only if it is whole: a part of it would look like a pool that has shrunk. So the question has
- * EDNS, and is repeated by TCP if the answer is truncated, nearly fills a packet, or does not come.
+ * only if it is whole: a part of it would look like a pool that has shrunk. So the query has EDNS,
+ * and is repeated by TCP if the answer is truncated, nearly fills a packet, or does not come.
  *
  * Threads:   any. dns_lookup() blocks for as long as the timeouts of resolv.conf allow.
  * Ownership: the caller frees the servers with server_set_fini().
@@ -16,7 +16,7 @@
 
 /* NULL: the empty *out has got at least one server, in the order of server_set_sort(). */
 const char *dns_lookup(const struct dns_source *source, struct server_set *out);
-/* The same for the bytes of an answer to a question for SRV records. */
+/* The same for the bytes of an answer to a query for SRV records. */
 const char *dns_read_srv(struct slice message, struct server_set *out);
 
 #endif

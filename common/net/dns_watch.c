@@ -8,7 +8,7 @@
 #include "common/net/dns_lookup.h"
 #include "common/net/dns_threads.h"
 
-/* A source of nsswitch.conf may have no deadline. After LATE_US the news say so. */
+/* A source of nsswitch.conf may have no deadline. After LATE_US the result reports a problem. */
 enum { US_PER_MS = 1000, LATE_US = 30000000 };
 
 struct lookup_job {
@@ -22,7 +22,7 @@ struct dns_watch {
 	struct io_loop *loop;
 	struct dns_source source;
 	struct dns_news news;
-	struct dns_threads *thread; /* NULL: no lookup is under way */
+	struct dns_threads *thread; /* NULL: no lookup is in flight */
 	struct io_watch done;
 	struct io_timer next;
 	uint64_t since_us; /* when the present result was first seen */

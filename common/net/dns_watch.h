@@ -1,10 +1,10 @@
-/* dns_watch.h - ask DNS for the servers of a pool again and again, and tell steady answers from
- * flapping ones.
+/* dns_watch.h - ask DNS for the servers of a pool repeatedly, and tell steady answers from flapping
+ * ones.
  *
  * Threads:   all calls, and the callback, on the loop's thread. Each lookup has a thread of its
  *            own, so a name that hangs delays no other.
  * Ownership: the source is copied. dns_watch_free() does not wait for a lookup that hangs.
- * Errors:    in the news.
+ * Errors:    in struct dns_news.
  */
 #ifndef TWINRING_COMMON_NET_DNS_WATCH_H
 #define TWINRING_COMMON_NET_DNS_WATCH_H
@@ -27,7 +27,7 @@ struct dns_news {
 /* Begins the first lookup. `on_news` is called after each lookup; it must not free the watch. */
 struct dns_watch *dns_watch_new(struct io_loop *l, const struct dns_source *source,
 				void (*on_news)(void *ctx), void *ctx);
-/* Both are borrowed from the watch. The news change in each turn of the loop. */
+/* Both are borrowed from the watch. The result may change in each iteration of the loop. */
 const struct dns_news *dns_watch_news(const struct dns_watch *w);
 const struct dns_source *dns_watch_source(const struct dns_watch *w);
 /* Sets *w to NULL; NULL is a no-op. */

@@ -55,7 +55,7 @@ struct open_name *open_name_hold(const char *host, const struct net_addr *addr)
 	return name;
 }
 
-void open_name_doubt(struct open_name *name)
+void open_name_mark_broken(struct open_name *name)
 {
 	if (!name) return;
 	pthread_mutex_lock(&lock);

@@ -1,8 +1,9 @@
 /* open_names.h - the address at which this process has open connections to a DNS name.
  *
- * Kubernetes takes a pod's name out of DNS when the pod begins to end, and may give its address to
- * another pod later. An open connection shows that the old process is still there. So the resolver
- * keeps that address for a name that DNS denies, until any connection to it breaks.
+ * Kubernetes takes a pod's name out of DNS when the pod begins to terminate, and may give its
+ * address to another pod later. An open connection shows that the old process is still there. So
+ * the resolver keeps that address for a name that DNS no longer knows, until any connection to it
+ * breaks.
  *
  * Threads:   any, under one lock. Only connections to names take it, when they open and close.
  * Ownership: each connection has one reference. Texts are copied.
@@ -18,7 +19,7 @@ struct open_name;
 /* A connection to `host` has opened at `addr`. NULL for a numeric host. */
 struct open_name *open_name_hold(const char *host, const struct net_addr *addr);
 /* That connection was reset or has timed out, so the others may be dead, too. NULL is a no-op. */
-void open_name_doubt(struct open_name *name);
+void open_name_mark_broken(struct open_name *name);
 /* Sets *name to NULL; does nothing for NULL. */
 void open_name_release(struct open_name **name);
 

@@ -26,12 +26,12 @@ uint64_t tls_files_stamp(const struct tls_spec *s);
 enum tls_reading {
 	TLS_FIRST_READING,
 	/* Good files may be in use. So it asks for no passphrase, and it refuses a damaged file of
-	 * the system's authorities, which OpenSSL would pass over. */
+	 * the system's authorities, which OpenSSL would skip. */
 	TLS_LATER_READING,
 };
 
 /* Give `ssl` the files. False: one of them cannot be used, or the key does not fit the certificate.
- * Then `ssl` is good for nothing. */
+ * Then `ssl` must not be used. */
 bool tls_files_load(const struct tls_spec *s, enum tls_reading reading, SSL_CTX *ssl,
 		    struct tls_expiry *expiry_out, char why_out[TLS_WHY_MAX]);
 

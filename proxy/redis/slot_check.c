@@ -23,11 +23,11 @@ static bool node_keeps_slots(const struct cluster_map *told, const struct pool_s
 {
 	for (uint32_t i = 0; i < told->move_count; i++)
 		if (slots->owners[told->moves[i].slot] == server &&
-		    told->owners[told->moves[i].slot] == told->teller &&
-		    strcmp(told->moves[i].from, told->nodes[told->teller].id) == 0)
+		    told->owners[told->moves[i].slot] == told->reporter &&
+		    strcmp(told->moves[i].from, told->nodes[told->reporter].id) == 0)
 			return false;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (slots->owners[slot] == server && told->owners[slot] != told->teller &&
+		if (slots->owners[slot] == server && told->owners[slot] != told->reporter &&
 		    told->owners[slot] != NO_NODE)
 			return false;
 	return true;
@@ -42,9 +42,9 @@ bool slot_check_passes(const struct route *leaf, const struct request *req, stru
 	const uint32_t server = leaf->leaf - leaf->pool->dest_base;
 	/* After a failover the new primary answers, and has read the old one's cursor. */
 	const bool passes =
-	    told == NULL ||
-	    (strcmp(told->nodes[told->teller].id, leaf->pool->servers[server].copy->process) == 0 &&
-	     node_keeps_slots(told, leaf->pool->slots, server));
+	    told == NULL || (strcmp(told->nodes[told->reporter].id,
+				    leaf->pool->servers[server].copy->process) == 0 &&
+			     node_keeps_slots(told, leaf->pool->slots, server));
 	cluster_map_free(&told);
 	if (!passes) dest_doubt_role(d);
 	return passes;

@@ -10,7 +10,7 @@
 static void dest_on_meta_reply(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct dest *d = f->owner;
-	if (!a->err && !greeting_must_ask_again(a->bytes)) dest_on_version(d, a->bytes);
+	if (!a->err && !handshake_must_ask_again(a->bytes)) dest_on_version(d, a->bytes);
 	/* The connection is still open, but whether the server knows meta commands is not known:
 	 * ask again. */
 	else if (d->meta == DEST_META_ASKED) dest_set_meta(d, DEST_META_UNASKED);

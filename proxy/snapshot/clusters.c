@@ -264,7 +264,7 @@ void clusters_doubt(const struct clusters *all, uint64_t node_number)
 		const struct cluster_plan *plan = c->plan;
 		for (uint32_t i = 0; i < plan->spec.server_count + plan->replicas.count; i++)
 			if (cluster_node_number(c->seeds.name, plan->nodes[i].id) == node_number)
-				cluster_watch_doubt(c->watch, plan->nodes[i].id);
+				cluster_watch_recheck(c->watch, plan->nodes[i].id);
 	}
 }
 

@@ -305,7 +305,7 @@ void searches_doubt(struct searches *all, uint64_t id)
 {
 	const struct server_search *e = NULL;
 	LIST_FOREACH (e, &all->entries, link)
-		if (e->state.id == id) primary_search_doubt(e->search);
+		if (e->state.id == id) primary_search_recheck(e->search);
 }
 
 void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms)

@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 static void check_map(const struct cluster_map *map)
 {
 	uint32_t owned = 0, claimed = 0;
-	if (map->teller >= map->node_count) abort();
+	if (map->reporter >= map->node_count) abort();
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		const uint16_t owner = map->owners[slot];
 		if (owner == NO_NODE) continue;

@@ -77,7 +77,7 @@ static void read_reply(struct slice reply)
 	if (redis_import_read_record(reply, &import) == RECORD_RELEASED)
 		assert(slice_eq(resp_text(reply), SLICE("7.3")));
 	if (redis_pieces_on_read(reply, &piece) == PIECE_MORE) {
-		redis_pieces_has_lifetime(&piece);
+		redis_pieces_has_ttl(&piece);
 		redis_pieces_put_write(&request, SLICE("k"), &import, &piece);
 		check_request(&request, piece.bytes, reply);
 	}

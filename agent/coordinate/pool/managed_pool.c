@@ -264,16 +264,16 @@ void managed_pool_announce_server(struct managed_pool *mp, const char *what, con
 	announce(mp->c, mp->name, what, server, why);
 }
 
-struct diagnosis_scene managed_pool_scene(const struct managed_pool *mp, const json_t *replicated)
+struct diagnosis_context managed_pool_scene(const struct managed_pool *mp, const json_t *replicated)
 {
 	const bool is_changing = mp->state.transition != NULL && mp->next_body != NULL;
-	return (struct diagnosis_scene){ .name = mp->name,
-					 .pool = mp->body != NULL ? &mp->body->pools[0] : NULL,
-					 .next = is_changing ? &mp->next_body->pools[0] : NULL,
-					 .source = DIAGNOSIS_IN_TREE,
-					 .servers = mp->dns != NULL ? DIAGNOSIS_SERVERS_FROM_DNS
-								    : DIAGNOSIS_SERVERS_LISTED,
-					 .replicated = replicated };
+	return (struct diagnosis_context){ .name = mp->name,
+					   .pool = mp->body != NULL ? &mp->body->pools[0] : NULL,
+					   .next = is_changing ? &mp->next_body->pools[0] : NULL,
+					   .source = DIAGNOSIS_IN_TREE,
+					   .servers = mp->dns != NULL ? DIAGNOSIS_SERVERS_FROM_DNS
+								      : DIAGNOSIS_SERVERS_LISTED,
+					   .replicated = replicated };
 }
 
 void coordination_announce(struct coordination *c, const char *what, const char *agent,

@@ -221,7 +221,8 @@ bool managed_pool_knows_rings(struct managed_pool *mp);
 /* pool_label_ring() of the ring in force; "": not known. */
 const char *managed_pool_ring_id(struct managed_pool *mp);
 /* The pool as the diagnosis of a fault needs it. It borrows `replicated` and the rings. */
-struct diagnosis_scene managed_pool_scene(const struct managed_pool *mp, const json_t *replicated);
+struct diagnosis_context managed_pool_scene(const struct managed_pool *mp,
+					    const json_t *replicated);
 /* There should be a state, or not. True once it has been missing for a while without a break. */
 bool managed_pool_stays_missing(struct managed_pool *mp, bool missing);
 /* Something is wrong with what is in force. It counts until the state is read again. */

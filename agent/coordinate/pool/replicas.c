@@ -244,7 +244,7 @@ static void on_event(void *ctx, const char *what, const char *server, const char
 {
 	struct managed_pool *mp = ctx;
 	json_t *reports = replicas_reports(mp);
-	const struct diagnosis_scene scene = managed_pool_scene(mp, reports);
+	const struct diagnosis_context scene = managed_pool_scene(mp, reports);
 	const bool is_bad = strcmp(what, agent_event_name(AGENT_EVENT_UNPROTECTED)) == 0;
 	json_t *help = is_bad ? diagnosis_of_copies(&scene, server) : NULL;
 	char *text =

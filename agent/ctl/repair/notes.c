@@ -59,7 +59,7 @@ static bool read_store(struct racks *r, struct rack_node *n)
 		char *flag = xasprintf(HEAL_FLAG_FIELD "%s", r->items[rack].pool->name);
 		const struct slice value = field_of(n, flag);
 		if (value.n > 0) n->facts.flagged |= rack_bit(rack);
-		if (!(heal_note_kinds(value, slice_of(n->facts.run_id)) & NOTE_OLD))
+		if (!(heal_hint_kinds(value, slice_of(n->facts.run_id)) & HINT_OLD))
 			n->facts.proven |= rack_bit(rack);
 		free(flag);
 	}
@@ -108,7 +108,7 @@ struct key_note *notes_ask(struct racks *r, struct slice key, struct rack_node *
 				 ? holder
 				 : rack_owner(rack, key);
 		char *hash =
-		    xasprintf("%s%s", note->is_report ? REDIS_REPORTS_PREFIX : REDIS_NOTES_PREFIX,
+		    xasprintf("%s%s", note->is_report ? REDIS_REPORTS_PREFIX : REDIS_HINTS_PREFIX,
 			      r->items[note->named].pool->name);
 		const struct slice words[] = { SLICE("HGET"), slice_of(hash), key };
 		link_ask_redis(note->node->link, words, 3, on_note, note);

@@ -31,7 +31,7 @@ struct key_ballot {
 static unsigned kinds_of(const struct key_note *n)
 {
 	if (n->value.n == 0) return 0;
-	return heal_note_kinds(scratch_slice(&n->value), slice_of(n->node->facts.run_id));
+	return heal_hint_kinds(scratch_slice(&n->value), slice_of(n->node->facts.run_id));
 }
 
 static const struct rack_node *node_of(const struct key_ballot *b, uint32_t rack)
@@ -69,10 +69,10 @@ static void add_note(struct key_ballot *b, const struct key_note *n)
 {
 	const unsigned kinds = kinds_of(n);
 	b->is_reported |= n->is_report && kinds != 0;
-	if (kinds & NOTE_DOUBT && n->holder == n->named) b->in_doubt |= rack_bit(n->named);
-	if (kinds & NOTE_MISSED) b->missed |= rack_bit(n->named);
-	if (!n->is_report && kinds & (NOTE_MISSED | NOTE_OLD)) b->claimants |= rack_bit(n->holder);
-	if (n->is_report && kinds & NOTE_OLD) b->old_lacking |= rack_bit(n->named);
+	if (kinds & HINT_UNVERIFIED && n->holder == n->named) b->in_doubt |= rack_bit(n->named);
+	if (kinds & HINT_MISSED) b->missed |= rack_bit(n->named);
+	if (!n->is_report && kinds & (HINT_MISSED | HINT_OLD)) b->claimants |= rack_bit(n->holder);
+	if (n->is_report && kinds & HINT_OLD) b->old_lacking |= rack_bit(n->named);
 	else heal_evidence_add(&b->all, n->holder, n->named, kinds);
 }
 

@@ -57,8 +57,7 @@ static void on_read(void *ctx, const struct server_answer *a)
 	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
 	if (result == PIECE_MORE) {
 		uint64_t read_ms = 0;
-		if (redis_pieces_has_lifetime(&piece) &&
-		    !mover_clock_stamp(k, ask_cursor, &read_ms))
+		if (redis_pieces_has_ttl(&piece) && !mover_clock_stamp(k, ask_cursor, &read_ms))
 			return;
 		mover_key_hold(k, piece.bytes.n);
 		k->pieces.bytes += piece.bytes.n;

@@ -56,8 +56,8 @@ json_t *dynomite_token_map_json(const struct dynomite_file *f, const char *asked
 		json_t *item =
 		    json_pack("{s:o, s:O, s:o, s:s, s:s}", "token", json_sprintf("%u", n->token),
 			      "hostname", host, "ip", host, "zone", n->rack, "dc", n->site);
-		/* No file tells where other nodes take clients. One with our port for peers is
-		 * taken to have our port for clients; for the others Dyno uses its own setting. */
+		/* No file says on which port other nodes accept clients. A node with our peer port
+		 * is assumed to have our client port; for the others Dyno uses its own setting. */
 		if (n->endpoint.port == f->dyn_listen.port && f->listen.port != 0)
 			json_object_set_new(item, "port", json_sprintf("%u", f->listen.port));
 		if (f->hash_tag[0] != '\0')

@@ -34,7 +34,7 @@ typedef void key_read_fn(struct key_reader *rd, const struct key *key, const str
 
 struct key {
 	const char *name;
-	key_read_fn *read; /* NULL: any text will do */
+	key_read_fn *read; /* NULL: any text is valid */
 	size_t offset;	   /* in struct dynomite_file; 0: the value is only checked */
 	uint32_t min, max;
 	const char *no_effect; /* why the key has no effect */

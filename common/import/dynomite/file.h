@@ -20,7 +20,7 @@ struct dynomite_file {
 	struct listen_spec listen, dyn_listen, stats_listen;
 	struct endpoint store; /* this node's Redis or memcached */
 	char *store_name;      /* as in `servers`, or "host:port" */
-	char *password;	       /* of all stores and nodes; NULL: none */
+	char *password;	       /* of all data stores and nodes; NULL: none */
 	enum protocol protocol;
 	enum hash_kind hash;
 	char hash_tag[3]; /* "": none */

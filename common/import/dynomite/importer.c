@@ -1,7 +1,8 @@
 /* importer.c - make the proxy's configuration of a dyn_o_mite.yml.
  *
- * Each rack becomes a pool. In the own rack's pool this node is its store; every other node is its
- * `dyn_listen`, which leads to that node's store alone. So a request takes at most one hop. */
+ * Each rack becomes a pool. In the local rack's pool, this node is represented by its data store.
+ * Every other node is represented by its `dyn_listen`, which leads only to that node's data store.
+ * So a request takes at most one hop. */
 #include "common/import/importer.h"
 
 #include <string.h>
@@ -9,11 +10,12 @@
 #include "common/base/memory.h"
 #include "common/import/dynomite/racks.h"
 
-/* As in Dynomite, a peer gets more time than its store, so that the peer's own error arrives. */
+/* As in Dynomite, a peer gets more time than its data store, so that the peer's own error
+ * arrives. */
 enum { SITE_EXTRA_MS = 200, REMOTE_EXTRA_MS = 5000 };
-/* As in Dynomite, writes to a peer wait longer still, so that a short break loses none. */
+/* As in Dynomite, writes to a peer wait longer still, so that a short outage loses none. */
 enum { WRITE_EXTRA_MS = 20000 };
-/* What may wait for one hung node, in each connection. So many writes of 128 bytes fill it. */
+/* The queue limit for one hung node, per connection. This many writes of 128 bytes fill it. */
 enum { INFLIGHT_MAX = 262144 };
 #define UNHEARD_MAX "32m"
 #define SPOOL	    "/var/spool/dynomite"
@@ -62,7 +64,7 @@ static json_t *rack_json(const struct dynomite_file *f, const struct dynomite_ra
 	uint32_t extra_ms = is_remote ? REMOTE_EXTRA_MS : SITE_EXTRA_MS;
 	uint32_t connections = is_remote ? f->remote_connections : f->local_connections;
 	if (is_own && rack->count == 1) extra_ms = 0;
-	/* One pool has one number for the store and for its neighbours. */
+	/* One pool has one number for the data store and for its neighbours. */
 	if (is_own && (rack->count == 1 || f->store_connections > connections))
 		connections = f->store_connections;
 	json_t *pool = pool_json(f, rack_servers(f, rack), extra_ms, connections);
@@ -90,7 +92,7 @@ static json_t *native_json(const struct dynomite_file *f, const struct dynomite_
 	json_t *pools = json_object();
 	json_t *proxy = json_pack("{s:s, s:s, s:b}", "metrics", f->stats_listen.text, "unheard_max",
 				  UNHEARD_MAX, "page_keys", false);
-	/* Dynomite has one thread, so all copies get the writes of a node's clients in one order.
+	/* Dynomite has one thread, so all replicas get the writes of a node's clients in one order.
 	 * Several threads have connections of their own, and would lose that order. */
 	if (racks->count > 1) json_object_set_new(proxy, "threads", json_integer(1));
 	for (uint32_t i = 0; i < racks->count; i++)

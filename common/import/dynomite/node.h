@@ -10,7 +10,7 @@
 #include "common/model/pool/endpoint.h"
 
 struct dynomite_node {
-	/* Its `dyn_listen`. If the own node listens on all addresses, this is the loopback one. */
+	/* Its `dyn_listen`. If this node listens on all addresses, this is the loopback one. */
 	struct endpoint endpoint;
 	char *rack, *site;
 	uint32_t token;

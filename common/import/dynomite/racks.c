@@ -117,10 +117,10 @@ static json_t *client_route(const struct dynomite_file *f, const struct dynomite
 			    const struct rack_place *places, enum consistency read,
 			    enum consistency write)
 {
-	/* As in Dynomite, these commands tell of the store of the node that gets them. */
+	/* As in Dynomite, these commands report on the data store of the node that gets them. */
 	static const char *const of_store[] = { "keys", "scan",	      "randomkey", "dbsize",
 						"info", "config|get", NULL };
-	/* As in Dynomite, these need no quorum: the copies of a busy hash seldom agree. */
+	/* As in Dynomite, these need no quorum: the replicas of a busy hash seldom agree. */
 	static const char *const of_rack[] = { "hgetall", "hkeys", "hvals", "hscan",
 					       "sscan",	  "zscan", NULL };
 	json_t *route =

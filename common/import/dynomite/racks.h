@@ -10,7 +10,7 @@
 #include "common/import/dynomite/file.h"
 #include "common/model/dialect.h"
 
-/* The pool that has this node's store alone, and the route of `listen`. */
+/* The pool that has only this node's data store, and the route of `listen`. */
 #define DYNOMITE_STORE_POOL   "store"
 #define DYNOMITE_CLIENT_ROUTE "clients"
 

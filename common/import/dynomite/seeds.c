@@ -93,7 +93,7 @@ static bool seed_read_endpoint(struct slice host, struct slice port, const struc
 	return true;
 }
 
-/* From the right, as Dynomite does. A name behind the token is only a label. */
+/* From the right, as Dynomite does. A name after the token is only a label. */
 static bool seed_read(const struct node *at, struct dynomite_node *out, struct report *r)
 {
 	struct slice host = slice_of(at->text), port, rack, site, token;

@@ -22,7 +22,7 @@ struct dynomite_seeds {
 	bool listens_everywhere; /* this node has any address of its host */
 };
 
-/* `text` stands in `at`. False: it is no token, which is reported. */
+/* `text` is part of `at`. False: it is not a token, which is reported. */
 bool dynomite_token_read(struct slice text, const struct node *at, uint32_t *token_out,
 			 struct report *r);
 /* The same for the name of a rack or a site; `what` is its key in the file. */

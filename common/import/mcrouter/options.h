@@ -15,8 +15,8 @@ struct mcrouter_options {
 	bool unknown_is_region;	   /* --send-invalid-route-to-default                         */
 	bool errors_stay;	   /* --disable-miss-on-get-errors                            */
 	bool allows_flush;	   /* --enable-flush-cmd                                      */
-	bool loses_deletes;	   /* --asynclog-disable: none are kept for dead servers      */
-	const char *spool;	   /* --async-dir, where they are kept                        */
+	bool loses_deletes;	   /* --asynclog-disable: no deletes are spooled for dead servers */
+	const char *spool;	   /* --async-dir, the spool's folder */
 	bool spools_as2;	   /* --use-asynclog-version2                                 */
 	const char *delete_policy; /* --delete-policy: as in a SpoolRoute */
 

@@ -1,7 +1,7 @@
 /* json_reader.h - reads JSON (RFC 8259) into nodes that know their line and column.
  *
- * libyaml refuses some valid JSON, such as surrogate pairs and long keys, and takes U+2028 in a
- * string for a line break. So yaml_parse() tries this reader first. Like mcrouter, it also takes a
+ * libyaml refuses some valid JSON, such as surrogate pairs and long keys, and treats U+2028 in a
+ * string as a line break. So yaml_parse() tries this reader first. Like mcrouter, it also takes a
  * comma before a closing bracket, and tabs in strings. Half a surrogate pair becomes U+FFFD.
  *
  * Threads:   any; a call touches only its arguments.

@@ -1,6 +1,6 @@
 /* report.h - what is wrong with a document, each problem with its place.
  *
- * Functions that read a document add each problem and go on. At the end their caller asks for
+ * Functions that read a document add each problem and continue. At the end their caller asks for
  * report_outcome(). A zeroed struct is an empty report.
  *
  * Threads:   none shared.

@@ -1,4 +1,5 @@
-/* advice.h - prints a piece of advice of advice.def, so that its command can be entered as it is.
+/* advice.h - prints a piece of advice of advice.def, so that its command can be pasted into a
+ * shell.
  *
  * No other file has a text with a command for operators: a test makes sure of that.
  *

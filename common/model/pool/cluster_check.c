@@ -42,7 +42,7 @@ static void check_settings(const struct pool_spec *p, const struct node *at, str
 		  "no shard is ever ejected; a FailoverRoute can ask another pool" },
 		{ "write_extra_ms", p->write_extra_ms > 0,
 		  "writes wait for a failover within 'timeout_ms'; remove 'write_extra_ms'" },
-		{ "promoted_by", p->promoted_by != PROMOTED_BY_UNSAID,
+		{ "promoted_by", p->promoted_by != PROMOTED_BY_UNSET,
 		  "the Cluster promotes its replicas; remove 'promoted_by'" },
 		{ "sentinels", p->sentinels.count > 0,
 		  "the Cluster promotes its replicas; remove 'sentinels'" },

@@ -253,7 +253,7 @@ static void check_each(const struct pool_spec *pool, credentials_rule_fn *rule,
 	struct credentials c = credentials_of(pool, NULL);
 	const char *fault = rule(pool, &c);
 	if (fault != NULL) report_error(r, at, AT_KEY, "pool '%.60s' %s", pool->name, fault);
-	/* replication_check.c judges a password that stands in the configuration. */
+	/* replication_check.c judges a password that is written in the configuration. */
 	c = sentinel_credentials(pool);
 	fault = c.file != NULL || c.env != NULL ? rule(pool, &c) : NULL;
 	if (fault != NULL)

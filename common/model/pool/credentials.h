@@ -1,6 +1,6 @@
 /* credentials.h - the user and password for a server, and where the password comes from.
  *
- * A pool has `auth`, and each of its servers may have its own. The password stands in the
+ * A pool has `auth`, and each of its servers may have its own. The password is in the
  * configuration, in a file, or in an environment variable. Only the name of the file or variable
  * travels through the tree and the control socket: each process reads the password on its own host.
  *
@@ -48,7 +48,7 @@ char *credentials_read(const struct credentials *c, enum protocol protocol, char
 enum err topology_read_passwords(struct topology *t, const struct topology *before,
 				 struct err_at *where_out);
 
-/* True if a password file of the pool, or of its next ring, holds another password than the pool
+/* True if a password file of the pool, or of its next ring, differs from the password that the pool
  * has read. A file that cannot be used counts as unchanged, and sets trouble_out->why. */
 bool pool_password_file_changed(const struct pool_spec *pool, struct err_at *trouble_out);
 

@@ -10,7 +10,7 @@
 
 /* One fault, while its help is written. */
 struct patient {
-	const struct diagnosis_scene *scene;
+	const struct diagnosis_context *context;
 	const struct server_spec *server; /* NULL: not known, or the fault is the proxy's */
 	const json_t *copies;		  /* the list in the server's report; may be NULL */
 	struct credentials login;
@@ -81,7 +81,7 @@ static void turn_to(struct patient *p, const char *address)
 		    out);
 		put_option("-p", colon + 1, out);
 	}
-	if (p->scene->pool != NULL) put_tls(&p->scene->pool->tls, out);
+	if (p->context->pool != NULL) put_tls(&p->context->pool->tls, out);
 	if (p->login.user != NULL) scratch_puts(out, SLICE(" --user ADMIN"));
 	if (p->login.password != NULL || p->login.file != NULL || p->login.env != NULL)
 		scratch_puts(out, SLICE(" --askpass"));
@@ -98,7 +98,7 @@ static void help_password(struct patient *p)
 {
 	const struct credentials *login = &p->login;
 	p->names.file = login->file != NULL ? login->file : login->env;
-	if (p->scene->source == DIAGNOSIS_OF_DYNOMITE)
+	if (p->context->source == DIAGNOSIS_OF_DYNOMITE)
 		say(p, "put its password into `redis_requirepass` in the file, and send SIGHUP");
 	else if (!p->is_in_tree) say(p, "put its password into the pool's `auth`: " IN_THE_FILE);
 	else if (p->server != NULL && server_has_own_password(p->server))
@@ -109,7 +109,7 @@ static void help_password(struct patient *p)
 	else advise(p, p->is_redis ? ADVICE_SET_PASSWORD : ADVICE_SET_LOGIN);
 }
 
-/* Nobody but the coordinator or Sentinel may change the role of a copy. */
+/* Nobody but the coordinator or Sentinel may change the role of an instance. */
 static void help_readonly(struct patient *p)
 {
 	advise(p, ADVICE_SEE_ROLE);
@@ -162,10 +162,10 @@ static void help_cluster(struct patient *p)
 
 static bool may_add_replica(const struct patient *p)
 {
-	return p->is_replicated && p->is_in_tree && pool_is_coordinated(p->scene->pool);
+	return p->is_replicated && p->is_in_tree && pool_is_coordinated(p->context->pool);
 }
 
-/* Without a report, the spec's copies are all that is known. */
+/* Without a report, the spec's instances are all that is known. */
 static void add_listed_replicas(const struct patient *p, json_t *out)
 {
 	for (uint32_t i = 0; p->is_replicated && i < server_copy_count(p->server); i++) {
@@ -218,7 +218,7 @@ static void help_option(struct patient *p, enum advice which, const char *settin
 {
 	if (p->is_in_tree) {
 		advise(p, which);
-	} else if (p->scene->source == DIAGNOSIS_OF_DYNOMITE) {
+	} else if (p->context->source == DIAGNOSIS_OF_DYNOMITE) {
 		say(p, "change the client: a dyn_o_mite.yml has no option for this");
 	} else {
 		scratch_printf(&p->help, "to allow them, give the pool `%s`: " IN_THE_FILE,
@@ -242,7 +242,7 @@ static void help_keyless(struct patient *p)
 
 static void help_proxy_memory(struct patient *p)
 {
-	if (p->scene->source == DIAGNOSIS_OF_DYNOMITE)
+	if (p->context->source == DIAGNOSIS_OF_DYNOMITE)
 		say(p, "look for large values, and for a node that hangs");
 	else advise_after(p, "raise it, or look for large values: ", ADVICE_SEE_TOP);
 }
@@ -271,7 +271,7 @@ static void help_fault(struct patient *p, json_t *fault)
 	case FAULT_NOPERM:
 		advise(p, ADVICE_SEE_DENIALS);
 		advise(p, p->login.user != NULL ? ADVICE_GRANT_USER : ADVICE_GRANT_DEFAULT);
-		if (p->scene->pool != NULL && p->scene->pool->gutter_ms > 0)
+		if (p->context->pool != NULL && p->context->pool->gutter_ms > 0)
 			say(p, "the gutter needs the rule ~" OWN_GUTTER_PREFIX "*");
 		break;
 	case FAULT_NOREPLICAS:
@@ -352,23 +352,23 @@ static void help_fault(struct patient *p, json_t *fault)
 	}
 }
 
-static struct patient patient_of(const struct diagnosis_scene *scene, const char *server)
+static struct patient patient_of(const struct diagnosis_context *context, const char *server)
 {
-	const struct pool_spec *ring = scene->pool;
-	if (ring != NULL && scene->next != NULL && pool_spec_server(ring, server) == NULL)
-		ring = scene->next;
+	const struct pool_spec *ring = context->pool;
+	if (ring != NULL && context->next != NULL && pool_spec_server(ring, server) == NULL)
+		ring = context->next;
 	struct patient p = {
-		.scene = scene,
+		.context = context,
 		.server = ring != NULL ? pool_spec_server(ring, server) : NULL,
-		.copies = json_object_get(json_object_get(scene->replicated, server), "copies"),
-		.names = { .pool = scene->name, .server = server },
+		.copies = json_object_get(json_object_get(context->replicated, server), "copies"),
+		.names = { .pool = context->name, .server = server },
 		.is_redis = ring == NULL || ring->protocol == PROTOCOL_REDIS,
-		.is_in_tree = scene->source == DIAGNOSIS_IN_TREE,
-		.has_dns = scene->servers == DIAGNOSIS_SERVERS_FROM_DNS,
+		.is_in_tree = context->source == DIAGNOSIS_IN_TREE,
+		.has_dns = context->servers == DIAGNOSIS_SERVERS_FROM_DNS,
 	};
 	p.is_cluster = ring != NULL && pool_is_cluster(ring);
 	p.may_change_ring = p.is_in_tree && !p.is_cluster &&
-			    scene->servers == DIAGNOSIS_SERVERS_LISTED && scene->next == NULL &&
+			    context->servers == DIAGNOSIS_SERVERS_LISTED && context->next == NULL &&
 			    (ring == NULL || !pool_is_single(ring));
 	p.is_replicated = !p.is_cluster && p.server != NULL && p.server->replicas.count > 0;
 	if (ring != NULL) p.login = credentials_of(ring, p.server);
@@ -384,11 +384,11 @@ static json_t *patient_end(struct patient *p)
 	return help;
 }
 
-void diagnosis_add(const struct diagnosis_scene *scene, json_t *fault)
+void diagnosis_add(const struct diagnosis_context *context, json_t *fault)
 {
 	const char *server = text_in(fault, "server");
-	const char *address = text_in(json_object_get(scene->replicated, server), "primary");
-	struct patient p = patient_of(scene, server);
+	const char *address = text_in(json_object_get(context->replicated, server), "primary");
+	struct patient p = patient_of(context, server);
 	if (*address == '\0') address = text_in(fault, "primary");
 	if (*address != '\0') json_object_set_new(fault, "copy", json_string(address));
 	else address = text_in(fault, "address");
@@ -397,9 +397,9 @@ void diagnosis_add(const struct diagnosis_scene *scene, json_t *fault)
 	json_object_set_new(fault, "help", patient_end(&p));
 }
 
-bool diagnosis_is_outdated(const struct diagnosis_scene *scene, const json_t *fault)
+bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t *fault)
 {
-	const json_t *report = json_object_get(scene->replicated, text_in(fault, "server"));
+	const json_t *report = json_object_get(context->replicated, text_in(fault, "server"));
 	const char *seen_at = text_in(fault, "primary"), *primary = text_in(report, "primary");
 	const json_t *copy = NULL;
 	size_t i = 0;
@@ -410,13 +410,13 @@ bool diagnosis_is_outdated(const struct diagnosis_scene *scene, const json_t *fa
 	return false;
 }
 
-json_t *diagnosis_of_copies(const struct diagnosis_scene *scene, const char *server)
+json_t *diagnosis_of_copies(const struct diagnosis_context *context, const char *server)
 {
-	struct patient p = patient_of(scene, server);
+	struct patient p = patient_of(context, server);
 	const json_t *copy = NULL, *refusing = NULL;
 	bool is_login_good = false;
 	size_t i = 0;
-	if (*text_in(json_object_get(scene->replicated, server), "primary") != '\0') return NULL;
+	if (*text_in(json_object_get(context->replicated, server), "primary") != '\0') return NULL;
 	json_array_foreach (p.copies, i, copy) {
 		is_login_good |=
 		    json_is_integer(json_object_get(json_object_get(copy, "data"), "keys"));

@@ -1,9 +1,9 @@
-/* diagnosis.h - says which copy of a server a fault is about, and what helps in this pool.
+/* diagnosis.h - says which instance of a server a fault is about, and what helps in this pool.
  *
  * status, servers, top, the log, the pages and webhooks all get their advice on faults from here.
  *
  * Threads:   any.
- * Ownership: the scene is borrowed. Returned documents are new references.
+ * Ownership: the context is borrowed. Returned documents are new references.
  * Errors:    none; reports may come from the tree, so members of a wrong type count as missing.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_DIAGNOSIS_H
@@ -22,7 +22,7 @@ enum diagnosis_servers {
 	DIAGNOSIS_SERVERS_UNKNOWN,
 };
 
-struct diagnosis_scene {
+struct diagnosis_context {
 	const char *name;
 	const struct pool_spec *pool; /* the ring in force; NULL: it is not known */
 	const struct pool_spec *next; /* the other ring of a transition; NULL: there is none */
@@ -34,13 +34,13 @@ struct diagnosis_scene {
 
 /* Adds "help" to a fault as in fault.h. A server with replicas also gets "copy", the address that
  * the fault is about, and "slow_replicas" if they confirm too late. */
-void diagnosis_add(const struct diagnosis_scene *scene, json_t *fault);
+void diagnosis_add(const struct diagnosis_context *context, json_t *fault);
 
-/* True if the fault was seen at a copy that is no longer the primary. */
-bool diagnosis_is_outdated(const struct diagnosis_scene *scene, const json_t *fault);
+/* True if the fault was seen at an instance that is no longer the primary. */
+bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t *fault);
 
-/* What helps a server without a primary, if one of its copies refuses the coordinator. Else NULL:
- * the reason in its report says what helps. */
-json_t *diagnosis_of_copies(const struct diagnosis_scene *scene, const char *server);
+/* What helps a server without a primary, if one of its instances refuses the coordinator. Else
+ * NULL: the reason in its report says what helps. */
+json_t *diagnosis_of_copies(const struct diagnosis_context *context, const char *server);
 
 #endif

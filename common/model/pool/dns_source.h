@@ -1,6 +1,6 @@
 /* dns_source.h - the option `dns` of a cache pool: which name in DNS lists its servers.
  *
- * The option is no part of struct pool_spec. Rings and topologies hold only the servers that were
+ * The option is not part of struct pool_spec. Rings and topologies hold only the servers that were
  * found, so programs that do not know the option follow such a pool like any other.
  *
  * Threads:   any; a call touches only its arguments.
@@ -19,12 +19,12 @@ struct dns_source {
 	uint32_t interval_ms, settle_ms;
 };
 
-/* In the `spec_sum` of a state, so many characters stand for the text of a spec with `dns`. The
+/* In the `spec_sum` of a state, this many characters stand for the text of a spec with `dns`. The
  * others stand for its servers. */
 enum { DNS_SUM_TEXT_CHARS = 8 };
 
 /* What the document says about the data of the pool. */
-enum dns_pool_kind { DNS_POOL_IS_CACHE, DNS_POOL_MAY_BE_STORE };
+enum dns_pool_kind { DNS_POOL_IS_CACHE, DNS_POOL_MAY_BE_STORAGE };
 
 /* Read `dns` from the mapping of a pool, if it is there, and check that it fits the pool. */
 void dns_source_read(struct dns_source *out, const struct pool_spec *pool, enum dns_pool_kind kind,

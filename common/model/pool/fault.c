@@ -139,7 +139,7 @@ static enum fault refusal_of_line(struct slice line)
 enum fault fault_of_reply(struct slice reply)
 {
 	enum fault f = FAULT_NONE;
-	/* Lines behind the head of a value are data. */
+	/* Lines after the header of a value are data. */
 	while (f == FAULT_NONE && reply.n > 0 && reply.p[0] != '$' && reply.p[0] != '*') {
 		const char *end = memchr(reply.p, '\n', reply.n);
 		const size_t n = end != NULL ? (size_t)(end - reply.p) + 1 : reply.n;
@@ -168,7 +168,7 @@ enum fault fault_quoted_in(const char *text)
 
 enum fault fault_of_probe(const char *why)
 {
-	/* Only Redis begins an error with '-'. What memcached answers to PING is no RESP. */
+	/* Only Redis begins an error with '-'. What memcached answers to PING is not RESP. */
 	if (strstr(why, "version: -") != NULL) return FAULT_IS_REDIS;
 	if (strstr(why, ": invalid or too long") != NULL) return FAULT_PROTOCOL;
 	return fault_quoted_in(why);
@@ -176,7 +176,7 @@ enum fault fault_of_probe(const char *why)
 
 enum fault fault_of_error(enum err e)
 {
-	/* The other errors are caused by a client, or by the end of the proxy. */
+	/* The other errors are caused by a client, or by the proxy's shutdown. */
 	static const uint8_t faults[ERR_MAX] = {
 		[ERR_REFUSED] = FAULT_UNREACHABLE,
 		[ERR_UNRESOLVED] = FAULT_UNREACHABLE,
@@ -249,7 +249,7 @@ static const char *member_text(const json_t *report, const char *key)
 	return text != NULL ? text : "";
 }
 
-/* The date is left out for a moment of today. */
+/* The date is left out for a time of today. */
 void fault_put_since(json_int_t since_ms, struct scratch *out)
 {
 	const time_t since = (time_t)(since_ms / 1000), now = (time_t)(clock_wall_us() / 1000000);

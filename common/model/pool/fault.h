@@ -116,7 +116,7 @@ void fault_put_since(json_int_t since_ms, struct scratch *out);
 
 /* The report of a rack's pool may have the gauges "lacking_keys", "uncompared_servers",
  * "differing_keys" and "flagged_servers". With one of the last two it has "repair": advice with a
- * command. Returns a list of sentences about them; it is empty if the rack is whole. */
+ * command. Returns a list of sentences about them; it is empty if the rack is complete. */
 json_t *fault_rack_sentences(const json_t *report);
 /* Only the sentence about what needs a repair. NULL: nothing does. */
 json_t *fault_differs_sentence(const json_t *report);

@@ -1,6 +1,7 @@
 /* gutter_check.h - which pools may have `gutter_ms`.
  *
- * spec.c refuses it for storage pools, and topology_routes.c for pools below a route with copies.
+ * spec.c refuses it for storage pools, and topology_routes.c for pools below a route that
+ * replicates keys.
  *
  * Threads:   any; the functions are pure.
  * Ownership: texts are static.

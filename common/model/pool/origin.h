@@ -2,7 +2,7 @@
  *
  * A topology does not say that, and older proxies refuse one with an unknown member. So the
  * coordinator writes {POOL: ORIGIN} to ORIGINS_PATH, each agent passes that on to its proxies, and
- * the proxies tell the screens. No program decides by it. An origin has:
+ * the proxies pass it to the screens. No program bases a decision on it. An origin has:
  *
  *	"dns": true                 the pool has the option `dns`
  *	"pods": {SERVER: POD}       for servers that are named by their addresses

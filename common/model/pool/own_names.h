@@ -11,7 +11,7 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_OWN_NAMES_H
 #define TWINRING_COMMON_MODEL_POOL_OWN_NAMES_H
 
-/* Keys that begin so are ours. Clients of a Redis pool cannot name them. */
+/* Keys with this prefix are ours. Clients of a Redis pool cannot name them. */
 #define RESP_OWN_PREFIX "twinring:"
 
 /* In the hash of records (REDIS_MOVED_PREFIX) a value is "1", or the mark under which the key was
@@ -28,7 +28,7 @@
  * Lifetime: until you delete it */
 #define REDIS_LABEL_KEY "twinring:label"
 
-/* Content:  how many copies must have a write, 1 or 2
+/* Content:  how many instances must have a write, 1 or 2
  * Writer:   coordinator
  * Size:     one number
  * Lifetime: while the coordinator manages the replicas */
@@ -136,14 +136,14 @@
  * Content:  the [hints](healing.md#missed-writes) of writes that this rack has missed
  * Writer:   proxies
  * Size:     with the reports, at most 2 % of the memory
- * Lifetime: until the keys are mended or reported */
-#define REDIS_NOTES_PREFIX RESP_OWN_PREFIX "lacks/"
+ * Lifetime: until the keys are repaired or reported */
+#define REDIS_HINTS_PREFIX RESP_OWN_PREFIX "lacks/"
 
 /* Name:     POOL
- * Content:  the reports: hints that healing could not settle
+ * Content:  the reports: hints that healing could not resolve
  * Writer:   proxies
  * Size:     see the hints
- * Lifetime: until the copies are equal or repaired */
+ * Lifetime: until the replicas are equal or repaired */
 #define REDIS_REPORTS_PREFIX RESP_OWN_PREFIX "differs/"
 
 /* Content:  flags, the mark of a restart, and which proxy does the work
@@ -158,7 +158,7 @@
  * Lifetime: at most 10 s after its last change */
 #define REDIS_OPEN_KEY RESP_OWN_PREFIX "open"
 
-/* Content:  which thread mends a key
+/* Content:  which thread repairs a key
  * Writer:   proxies of 0.3.0
  * Size:     a field for each such key
  * Lifetime: at most 10 s after its last change */
@@ -200,7 +200,7 @@
  * Lifetime: at most `gutter_ms` */
 #define REDIS_GUTTER_USED_PREFIX OWN_GUTTER_PREFIX "used/"
 
-/* Content:  the login at a memcached; a server without `-Y` takes it for an item
+/* Content:  the login at a memcached; a server without `-Y` stores it as an item
  * Writer:   proxies
  * Size:     user and password
  * Lifetime: none: it has expired already */
@@ -217,7 +217,7 @@
 #define REDIS_QUIET_CHANNEL RESP_OWN_PREFIX "quiet"
 
 /* Name:     ID
- * Content:  the point at which a subscriber goes over to an upgraded proxy
+ * Content:  the point at which a subscriber switches to an upgraded proxy
  * Writer:   proxies */
 #define MOVE_CHANNEL_PREFIX RESP_OWN_PREFIX "upgrade:"
 
@@ -233,18 +233,18 @@
  * Lifetime: while the coordinator manages the server */
 #define SAVED_USER_PREFIX "twinring-saved-"
 
-/* Content:  says that the copy's file was rewritten while it was a replica
+/* Content:  says that the instance's file was rewritten while it was a replica
  * Lifetime: until the file is rewritten at a master */
 #define REWRITTEN_USER "twinring-rewritten"
 
 /* Name:     COUNT
- * Content:  how many keys the copy had evicted when it became a replica
+ * Content:  how many keys the instance had evicted when it became a replica
  * Lifetime: while the coordinator manages the server */
 #define EVICTED_USER_PREFIX "twinring-evicted-"
 
 /* Name:     RIGHTS-USER
  * Content:  a user from which the coordinator has taken `SYNC` or `PSYNC`
- * Lifetime: while the copy is a primary with replicas */
+ * Lifetime: while the instance is a primary with replicas */
 #define TOOK_USER_PREFIX "twinring-took-"
 
 #endif

@@ -1,9 +1,9 @@
-/* primaries.h - which copy of each server is the primary, and which replicas may have confirmed a
- * write (pools/P/primaries).
+/* primaries.h - which instance of each server is the primary, and which replicas may have confirmed
+ * a write (pools/P/primaries).
  *
- *	{"format": 1, "serial": 12, "coordinator": TOKEN, "servers": {"s0": {"term": 3,
- *	 "primary": "10.0.1.1:6379", "process": RUN_ID, "followers": {"10.0.2.1:6379": RUN_ID},
- *	 "alone": false, "intact_since": 0}}}
+ * 	{"format": 1, "serial": 12, "coordinator": TOKEN, "servers": {"s0": {"term": 3,
+ * 	 "primary": "10.0.1.1:6379", "process": RUN_ID, "followers": {"10.0.2.1:6379": RUN_ID},
+ * 	 "alone": false, "intact_since": 0}}}
  *
  * The rule: unless `alone` is set, each acknowledged write is on one of the followers. Only the
  * coordinator writes the node, by compare-and-set, and each write raises `serial`.
@@ -37,20 +37,20 @@ struct copy_process {
 	char process[COPY_PROCESS_SIZE];
 };
 
-/* How new the data of a copy is: the term in its label, and its REDIS_PROGRESS_KEY. */
+/* How new the data of an instance is: the term in its label, and its REDIS_PROGRESS_KEY. */
 struct data_position {
 	uint64_t term, progress;
 };
 
 enum follower_state {
 	FOLLOWER_ACTIVE,
-	/* It is paused, so it confirms only the writes in a full copy that it has loaded. */
+	/* It is paused, so it confirms only the writes in a full sync that it has loaded. */
 	FOLLOWER_JOINING,
-	/* It is paused, cannot log in for another full copy, and another follower has all that its
-	 * present one has. Promotions do not wait for it. */
+	/* It is paused, cannot log in for another full sync, and another follower has all of its
+	 * data. Promotions do not wait for it. */
 	FOLLOWER_HELD,
-	/* It may have confirmed writes, and confirms no more: the primary sends it nothing, or goes
-	 * on alone. */
+	/* It may have confirmed writes, but no longer does: the primary sends it nothing, or
+	 * continues alone. */
 	FOLLOWER_DISCONNECTED,
 };
 
@@ -60,8 +60,8 @@ struct follower_entry {
 	enum follower_state state; /* as lists of addresses: "joining", "held" ... */
 };
 
-/* A restarted primary went on with the data of position `from`, in term `until_term`. A copy
- * between these may have acknowledged writes that the primary lacks. */
+/* A restarted primary continued with the data of position `from`, in term `until_term`. An instance
+ * between these may have acknowledged writes that the primary is missing. */
 struct data_gap {
 	struct data_position from;
 	uint64_t until_term;
@@ -82,14 +82,16 @@ struct copy_traits {
 struct primary_record {
 	char server[COPY_SERVER_SIZE];
 	uint64_t term; /* rises before each attempt to promote; from 1 */
-	/* The last term whose primary may lack writes that were acknowledged before; 0: none. */
+	/* The last term whose primary may be missing writes that were acknowledged before; 0:
+	 * none. */
 	uint64_t intact_since;
 	struct copy_process primary;
 	struct follower_entry followers[PRIMARIES_FOLLOWERS_MAX];
 	uint32_t follower_count;
 	bool alone; /* the primary may have acknowledged writes that no follower has */
 	/* The record may be older than the servers, as in a tree from a backup. Nothing is changed
-	 * by it until all copies have answered. The key is "doubted", and is left out when false.
+	 * based on it until all instances have answered. The key is "doubted", and is left out when
+	 * false.
 	 */
 	bool is_doubted;
 
@@ -98,15 +100,16 @@ struct primary_record {
 	char heir_of[COPY_PROCESS_SIZE]; /* these two are for the label: label.h */
 	uint64_t heir_since;
 	struct copy_traits traits; /* of the primary; a replica must be as good */
-	/* Data of this position has all that any copy has, but for the followers that are
-	 * connected. Term 0: not known. */
+	/* Data at this position includes all writes of every instance, except the connected
+	 * followers. Term 0: not known. */
 	struct data_position cutoff;
 	/* Some writers do not raise the progress counter, such as proxies of release 0.2.0. Two
-	 * copies at the same position may then differ. */
+	 * instances at the same position may then differ. */
 	bool has_uncounted_writes;
 	struct data_gap gaps[PRIMARIES_GAPS_MAX]; /* the oldest first */
 	uint32_t gap_count;
-	/* These copies have skipped or evicted writes. They need a full copy, also after a restart.
+	/* These instances have skipped or evicted writes. They need a full sync, also after a
+	 * restart.
 	 */
 	char damaged[PRIMARIES_FOLLOWERS_MAX + 1][COPY_ADDRESS_SIZE];
 	uint32_t damaged_count;
@@ -139,7 +142,7 @@ void primaries_fini(struct primaries *p);
 /* NULL: no follower has this address. */
 const struct follower_entry *primary_record_follower(const struct primary_record *r,
 						     const char *address);
-/* Add a follower, or change the one with this address. The record has room for it. */
+/* Add a follower, or change the one with this address. The record must not be full. */
 void primary_record_set_follower(struct primary_record *r, const struct copy_process *copy,
 				 enum follower_state state);
 bool primary_record_is_damaged(const struct primary_record *r, const char *address);

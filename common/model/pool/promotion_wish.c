@@ -6,7 +6,8 @@ static const char *const outcome_names[] = {
 	[PROMOTION_REFUSED] = "refused",
 };
 
-/* A member that is missing or null leaves `out` as it is. False: it is no text, or too long. */
+/* A member that is missing or null leaves `out` as it is. False: it is not a string, or too
+ * long. */
 static bool take_text(const json_t *doc, const char *key, char *out, size_t size)
 {
 	const json_t *value = json_object_get(doc, key);

@@ -1,15 +1,15 @@
 /* promotion_wish.h - an operator's request for a promotion, and its outcome (pools/P/promote/S).
  *
- *	{"process": RUN_ID, "to": "10.0.2.1:6379", "lose_writes": false, "outcome": "open",
- *	 "why": null}
+ * 	{"process": RUN_ID, "to": "10.0.2.1:6379", "lose_writes": false, "outcome": "open",
+ * 	 "why": null}
  *
  * twinringctl creates the node, or replaces one whose outcome is not "open". S is node_name() of
  * the server. The coordinator answers in the same node, by compare-and-set: "done" when the new
  * primary takes writes, or "refused". It leaves the node there, so that twinringctl can read it.
  *
  * Threads:   none shared; the functions are pure.
- * Ownership: a wish has no pointers.
- * Errors:    a text that is no wish returns false.
+ * Ownership: a request has no pointers.
+ * Errors:    a text that is not such a request returns false.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_PROMOTION_WISH_H
 #define TWINRING_COMMON_MODEL_POOL_PROMOTION_WISH_H
@@ -19,8 +19,8 @@
 enum promotion_outcome { PROMOTION_OPEN, PROMOTION_DONE, PROMOTION_REFUSED };
 
 struct promotion_wish {
-	/* The primary that is to be replaced: `process` of the server's record in primaries.h.
-	 * A wish never replaces another process, however late the coordinator reads it. */
+	/* The primary that is to be replaced: `process` of the server's record in primaries.h. A
+	 * request never replaces another process, however late the coordinator reads it. */
 	char process[COPY_PROCESS_SIZE];
 	/* "": the coordinator chooses, null. With PROMOTION_DONE it is the new primary. */
 	char to[COPY_ADDRESS_SIZE];
@@ -32,7 +32,7 @@ struct promotion_wish {
 
 /* Unknown keys are ignored. Only `process` is required. */
 bool promotion_wish_parse(struct slice text, struct promotion_wish *out);
-/* Replaces the content of *out. The texts of the wish must be valid UTF-8. */
+/* Replaces the content of *out. The texts of the request must be valid UTF-8. */
 void promotion_wish_print(const struct promotion_wish *w, struct scratch *out);
 
 #endif

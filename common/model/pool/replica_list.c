@@ -13,7 +13,7 @@ enum { HOST_BYTES_MAX = 255, PRIMARY_RACKS_MAX = 64 };
 const char *promoted_by_name(enum promoted_by who)
 {
 	switch (who) {
-	case PROMOTED_BY_UNSAID: break;
+	case PROMOTED_BY_UNSET: break;
 	case PROMOTED_BY_AGENT: return "agent";
 	case PROMOTED_BY_OPERATOR: return "operator";
 	case PROMOTED_BY_SENTINEL: return "sentinel";

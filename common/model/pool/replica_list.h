@@ -1,7 +1,7 @@
 /* replica_list.h - the settings for replicas: lists of addresses and racks, and words.
  *
- * A copy is one Redis process that has the keys of a server: its primary or one of its replicas.
- * replication.h gives the settings their meaning.
+ * An instance (`copy` in identifiers) is one Redis process that has the keys of a server: its
+ * primary or one of its replicas. replication.h gives the settings their meaning.
  *
  * Threads:   any; nothing is shared.
  * Ownership: a list owns its texts. settings_copy() and settings_fini() copy and free it.
@@ -18,14 +18,14 @@ enum { REPLICAS_MAX = 15, SENTINELS_MAX = 16, RACK_BYTES_MAX = 64 };
 
 /* Who makes a replica the primary. */
 enum promoted_by {
-	PROMOTED_BY_UNSAID,   /* only in the field: pool_promoted_by() gives the default */
+	PROMOTED_BY_UNSET,    /* only in the field: pool_promoted_by() gives the default */
 	PROMOTED_BY_AGENT,    /* the coordinator */
 	PROMOTED_BY_OPERATOR, /* the coordinator, but only at `twinringctl promote` */
 	PROMOTED_BY_SENTINEL,
 	PROMOTED_BY_OTHER,
 };
 
-/* Which copy answers a read. */
+/* Which instance answers a read. */
 enum read_from { READS_PRIMARY, READS_CONFIRMED, READS_NEAR, READS_REPLICAS };
 
 struct replica_spec {
@@ -43,7 +43,7 @@ struct rack_list {
 	uint32_t count;
 };
 
-/* NULL for PROMOTED_BY_UNSAID. */
+/* NULL for PROMOTED_BY_UNSET. */
 const char *promoted_by_name(enum promoted_by who);
 /* NULL beyond the last value of enum read_from. */
 const char *reads_name(unsigned reads);

@@ -1,15 +1,15 @@
-/* replica_report.h - what the coordinator tells operators about servers with replicas
+/* replica_report.h - what the coordinator reports to operators about servers with replicas
  * (pools/P/copies).
  *
- *	{"time": MS, "servers": {"s0": {"primary": "10.0.1.1:6379", "term": 3, "protected": true,
- *	 "why": null, "needs_operator": false, "copies": [{"address": "10.0.1.1:6379", "rack": "a",
- *	 "role": "primary", "lag_bytes": 0, "problem": null}, ...]}}}
+ * 	{"time": MS, "servers": {"s0": {"primary": "10.0.1.1:6379", "term": 3, "protected": true,
+ * 	 "why": null, "needs_operator": false, "copies": [{"address": "10.0.1.1:6379", "rack": "a",
+ * 	 "role": "primary", "lag_bytes": 0, "problem": null}, ...]}}}
  *
- * While the primary has failed, the server also has "newest", and each copy has "data".
+ * While the primary has failed, the server also has "newest", and each instance has "data".
  *
- * The node is for people: no program decides by it. The coordinator writes it for pools with
- * `promoted_by: agent` or `operator`. It writes at once when anything but a lag changes, and at
- * most every REPLICA_REPORT_LAG_MS for a lag alone.
+ * The node is for people: no program bases a decision on it. The coordinator writes it for pools
+ * with `promoted_by: agent` or `operator`. It writes at once when anything but a lag changes, and
+ * at most every REPLICA_REPORT_LAG_MS for a lag alone.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: a report has no pointers. JSON that is returned is a new reference.
@@ -26,12 +26,12 @@ enum { REPLICA_REPORT_LAG_MS = 2000, REPORT_WHY_SIZE = 600, COPY_RACK_SIZE = 256
 
 enum replica_role {
 	REPLICA_ROLE_PRIMARY,
-	REPLICA_ROLE_REPLICA, /* in step with the primary                            */
-	REPLICA_ROLE_SYNCING, /* has been told to follow, and is not in step yet     */
+	REPLICA_ROLE_REPLICA, /* in sync with the primary */
+	REPLICA_ROLE_SYNCING, /* has been told to follow, and is not in sync yet */
 	REPLICA_ROLE_AWAY,    /* does not answer, or cannot follow: see its problem  */
 };
 
-/* What a copy has. */
+/* The data of an instance. */
 struct replica_data {
 	bool is_reported;
 	bool is_loading;
@@ -39,7 +39,7 @@ struct replica_data {
 	uint64_t key_count;
 	struct data_position position;
 	bool has_proof;	    /* it is known to have every acknowledged write */
-	bool may_have_more; /* than the newest copy */
+	bool may_have_more; /* than the newest instance */
 };
 
 struct replica_report {
@@ -53,7 +53,7 @@ struct replica_report {
 };
 
 struct replica_set_report {
-	char primary[COPY_ADDRESS_SIZE]; /* "": no copy takes writes now, null */
+	char primary[COPY_ADDRESS_SIZE]; /* "": no instance takes writes now, null */
 	uint64_t term;			 /* 0: replication is not set up yet */
 	bool is_protected;		 /* the primary can fail, and no write is lost */
 	char why[REPORT_WHY_SIZE];	 /* why it is not protected, or has no primary; "": null */

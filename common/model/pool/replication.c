@@ -4,7 +4,7 @@
 
 enum promoted_by pool_promoted_by(const struct pool_spec *p)
 {
-	if (p->promoted_by != PROMOTED_BY_UNSAID) return p->promoted_by;
+	if (p->promoted_by != PROMOTED_BY_UNSET) return p->promoted_by;
 	return p->sentinels.count > 0 ? PROMOTED_BY_SENTINEL : PROMOTED_BY_AGENT;
 }
 
@@ -72,7 +72,7 @@ const char *pool_replication_setting(const struct pool_spec *p)
 		if (p->servers[i].replicas.count > 0) return "replicas";
 		if (p->servers[i].rack != NULL) return "rack";
 	}
-	if (p->promoted_by != PROMOTED_BY_UNSAID) return "promoted_by";
+	if (p->promoted_by != PROMOTED_BY_UNSET) return "promoted_by";
 	if (p->sentinels.count > 0) return "sentinels";
 	if (pool_has_sentinel_auth(p)) return "sentinel_auth";
 	if (p->write_copies != 0) return "write_copies";

@@ -1,7 +1,8 @@
 /* replication.h - what the settings of a pool say about its primaries and replicas.
  *
- * A server of the ring has one or more copies. Copy 0 is its `host` and `port`, the others are its
- * `replicas`. The order says nothing about which copy is the primary now.
+ * A server of the ring has one or more instances (`copy` in identifiers). Instance 0 is its `host`
+ * and `port`, the others are its `replicas`. The order says nothing about which instance is the
+ * primary now.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results borrow their texts from the pool or the server.
@@ -13,17 +14,18 @@
 #include "common/model/pool/own_names.h"
 #include "common/model/pool/topology.h"
 
-/* The coordinator starts the progress counter above this. So a lower one was made anew after a
+/* The coordinator starts the progress counter above this. So a lower one was recreated after a
  * flush, or under a coordinator of release 0.2.0, and says nothing. */
 #define PROGRESS_MIN 1000000000000000
 
-/* How the names of the coordinator's connections to the copies begin. A new mark leaves them open.
+/* How the names of the coordinator's connections to the instances begin. A new mark leaves them
+ * open.
  */
 #define COORDINATOR_CLIENT_PREFIX "twinring-coordinator"
 
 enum { COPIES_MAX = REPLICAS_MAX + 1 };
 
-/* A slow command may keep a primary from answering for so long before it is replaced. */
+/* A slow command may keep a primary from answering for this long before it is replaced. */
 enum { BUSY_PRIMARY_MS = 15000 };
 
 /* The values in force, with their defaults. `write_copies_min` and `reads` are plain fields. */
@@ -53,7 +55,7 @@ bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s
 /* True if server_is_replicated() is true for any server of this ring. */
 bool pool_is_replicated(const struct pool_spec *p);
 
-/* True if a key that moves to or from `s` must have reached a replica before the move goes on.
+/* True if a key that moves to or from `s` must have reached a replica before the move continues.
  * Proxies and the mover follow the same rule. It also holds with `write_copies: 1`: a ring change
  * must not lose keys that were stored long ago. */
 bool server_moves_wait_for_replica(const struct pool_spec *p, const struct server_spec *s);
@@ -62,14 +64,14 @@ bool server_moves_wait_for_replica(const struct pool_spec *p, const struct serve
  * "reads". NULL: it has none, so programs that do not know replicas understand all of it. */
 const char *pool_replication_setting(const struct pool_spec *p);
 
-/* Walk all copies: for (i = 0; i < server_copy_count(s); i++) server_copy_at(s, i). */
+/* Iterate over all instances: for (i = 0; i < server_copy_count(s); i++) server_copy_at(s, i). */
 uint32_t server_copy_count(const struct server_spec *s);
 struct replica_spec server_copy_at(const struct server_spec *s, uint32_t index);
-/* The index of the copy with this endpoint, or -1. */
+/* The index of the instance with this endpoint, or -1. */
 int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint);
-/* True if both servers have the same copies in the same order, with the same racks. */
+/* True if both servers have the same instances in the same order, with the same racks. */
 bool server_copies_equal(const struct server_spec *a, const struct server_spec *b);
-/* True if a copy of `a` has the address of a copy of `b`. */
+/* True if an instance of `a` has the address of an instance of `b`. */
 bool servers_share_address(const struct server_spec *a, const struct server_spec *b);
 /* True if `a` and `b`, servers of two rings of `pool`, are one Redis server: they have an address
  * in common, or they are the same master at the Sentinels. */

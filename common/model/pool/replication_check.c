@@ -30,7 +30,8 @@ static int owned_copy_cmp(const void *a, const void *b)
 	return x->port == 0 ? strcmp(x->host, y->host) : strcasecmp(x->host, y->host);
 }
 
-/* One process cannot be two copies. Servers without replicas may share an address, as ever. */
+/* One process cannot be two instances. Servers without replicas may share an address, as they
+ * always could. */
 static void check_addresses(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	size_t count = 0;
@@ -142,7 +143,7 @@ void pool_check_no_coordinator(const struct pool_spec *p, const char *needs, con
 {
 	if (p->protocol != PROTOCOL_REDIS || !pool_is_coordinated(p)) return;
 	if (has_bad_sentinels(p, at, r)) return;
-	const bool said = p->promoted_by != PROMOTED_BY_UNSAID;
+	const bool said = p->promoted_by != PROMOTED_BY_UNSET;
 	if (!said && !pool_is_replicated(p)) return;
 	REFUSE(
 	    "promoted_by",

@@ -1,6 +1,6 @@
 /* secret_mask.h - hide the passwords of pools where people read configuration.
  *
- * SECRET_MASK stands in their place.
+ * SECRET_MASK replaces them.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.

@@ -33,7 +33,7 @@ void server_set_give(struct server_set set, struct pool_spec *pool);
 
 /* True if both have the same names and addresses, in the same order. */
 bool server_set_equal(struct server_set a, struct server_set b);
-/* How many servers of `set` have a name that `other` lacks. */
+/* How many servers of `set` have a name that is not in `other`. */
 uint32_t server_set_count_missing(struct server_set set, struct server_set other);
 
 void server_set_fini(struct server_set *set);

@@ -20,7 +20,7 @@
 void pool_check_single(const struct pool_spec *p, const struct node *at, struct report *r);
 
 /* False if one of the two pools has the option, and the other one uses its server: by the address
- * of any copy, by the name at a Sentinel, or through `failover`. */
+ * of any instance, by the name at a Sentinel, or through `failover`. */
 bool pools_keep_single_apart(const struct pool_spec *pool, const struct pool_spec *other,
 			     struct err_at *why_out);
 /* The same for all pools of a file, which were read from the mapping `pools`. A topology from an

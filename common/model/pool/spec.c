@@ -522,8 +522,8 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 	spec_finish(s, doc);
 	if (pool_is_cluster(s->pool)) spec_finish_cluster(s, doc, r);
 	const bool is_cache = s->mode == MODE_CACHE && !s->mode_assumed;
-	dns_source_read(&s->dns, s->pool, is_cache ? DNS_POOL_IS_CACHE : DNS_POOL_MAY_BE_STORE, doc,
-			r);
+	dns_source_read(&s->dns, s->pool, is_cache ? DNS_POOL_IS_CACHE : DNS_POOL_MAY_BE_STORAGE,
+			doc, r);
 	spec_read_pins(s, doc, r);
 	spec_read_has_data(s, doc, r);
 	spec_check_servers(s, doc, r);

@@ -19,7 +19,7 @@ struct rack_layout {
 	bool spools;
 };
 
-/* Racks are counted from the own one. So the proxies of different racks fail over to different
+/* Racks are counted from the local one. So the proxies of different racks fail over to different
  * racks. */
 static const struct rack_place *rack_at(const struct rack_layout *l, uint32_t i)
 {
@@ -53,7 +53,7 @@ static json_t *add_site(const struct rack_layout *l, uint32_t first, json_t *chi
 	return children;
 }
 
-/* Append a route for each rack outside the own site. Returns `children`. */
+/* Append a route for each rack outside the local site. Returns `children`. */
 static json_t *add_other_sites(const struct rack_layout *l, json_t *children)
 {
 	for (uint32_t i = 1; i < l->count; i++)
@@ -104,7 +104,7 @@ json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		   bool spools)
 {
 	struct rack_layout layout = { racks, count, own, false };
-	/* One copy cannot differ from another, so no command needs to be refused. */
+	/* A single replica cannot diverge, so no command needs to be refused. */
 	if (count == 1) return json_pack("{s:s, s:s}", "type", "PoolRoute", "pool", racks[0].pool);
 	json_t *reads = read_route(&layout, read);
 	layout.spools = spools && protocol == PROTOCOL_MEMCACHED;
@@ -113,7 +113,7 @@ json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		return json_pack("{s:s, s:o, s:{s:o}}", "type", "RoutingGroupRoute",
 				 "default_policy", writes, "routing_group_policies", "get_like",
 				 reads);
-	/* `gat` is in the group of reads, but it changes the lifetime in every copy. */
+	/* `gat` is in the group of reads, but it changes the TTL in every replica. */
 	return json_pack("{s:s, s:o, s:{s:O, s:o}}", "type", "OperationSelectorRoute",
 			 "default_policy", writes, "operation_policies", "get", reads, "gets",
 			 reads);

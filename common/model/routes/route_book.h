@@ -1,6 +1,6 @@
 /* route_book.h - the named routes of one document, and how much of them may still be read.
  *
- * A route is read anew wherever its name stands. So a few lines can stand for billions of values.
+ * A route is read again wherever its name appears. So a few lines can stand for billions of values.
  * All readings of one book share a budget, which bounds their time and their memory.
  *
  * Threads:   one owner.
@@ -14,7 +14,7 @@
 
 enum {
 	ROUTE_VALUES_MAX = 2 << 20, /* as many as a file may have */
-	ROUTE_VALUE_BYTES = 64,	    /* a text counts once more for so many bytes */
+	ROUTE_VALUE_BYTES = 64,	    /* a text counts once more per this many bytes */
 };
 
 /* All zero: a book without routes. */

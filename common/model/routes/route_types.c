@@ -141,8 +141,8 @@ static void by_size_check(const struct route_spec *s, const struct node *n, stru
 			     route_type_name(s->type));
 }
 
-/* Redis gets the lifetime as a second command, which must reach the server of the write. */
-static const char *lifetime_misfit(const struct route_spec *s, uint32_t first_child)
+/* Redis gets the TTL as a second command, which must reach the server of the write. */
+static const char *ttl_misfit(const struct route_spec *s, uint32_t first_child)
 {
 	for (uint32_t i = first_child; i < s->count; i++)
 		if (s->children[i].route->type != ROUTE_POOL)
@@ -152,12 +152,12 @@ static const char *lifetime_misfit(const struct route_spec *s, uint32_t first_ch
 
 static const char *exptime_misfit(const struct route_spec *s)
 {
-	return lifetime_misfit(s, 0);
+	return ttl_misfit(s, 0);
 }
 
 static const char *failover_exptime_misfit(const struct route_spec *s)
 {
-	return lifetime_misfit(s, 1);
+	return ttl_misfit(s, 1);
 }
 
 /* --- the table ------------------------------------------------------------------------------- */

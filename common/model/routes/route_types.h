@@ -61,7 +61,7 @@ enum route_spread {
 	SPREAD_NOWHERE,
 	SPREAD_ERROR,
 	SPREAD_RENAMED,	   /* the first child, by route_modify_key() */
-	SPREAD_AFTER_MISS, /* the first child; reads go on to the others */
+	SPREAD_AFTER_MISS, /* the first child; reads continue to the others */
 	SPREAD_ALL,
 	SPREAD_WRITES_TO_ALL, /* reads go to the first child */
 	SPREAD_BY_HASH,

@@ -31,25 +31,26 @@ const struct pool_spec *route_stand_in_pool(const struct topology *t, const char
 /* The first pool of `t` that the tree names, or NULL. */
 const struct pool_spec *route_spec_first_pool(const struct topology *t, const struct route_spec *s);
 
-/* Is there such a one in the route `name`? */
+/* Is there a route of this type in the route `name`? */
 bool route_has_type(const struct topology *t, const char *name, enum route_type type);
 
-/* Check the mapping NAME -> route against t's pools and keep it in t->routes. The first route
- * that passes a limit ends that. */
+/* Check the mapping NAME -> route against t's pools and keep it in t->routes. The first route that
+ * exceeds a limit ends the check. */
 void topology_read_routes(struct topology *t, const struct node *routes, struct report *r);
 /* The same, but only for the names that `t` has already. */
 void topology_read_routes_again(struct topology *t, const struct node *routes, struct report *r);
-/* The same for the tree's: one that is wrong, or whose pool was removed, is left out, and the log
- * says why. It must not keep the pools from all proxies. */
+/* The same for the routes of the tree. A route that is wrong, or whose pool was removed, is left
+ * out, and the log says why. It must not keep the pools from all proxies. */
 void topology_read_good_routes(struct topology *t, const struct node *routes);
 /* Check one more and add it as `name`; at `n` is the route. It may name those of `routes`, which
  * may be NULL. */
 void topology_read_route(struct topology *t, const char *name, const struct node *n,
 			 const struct node *routes, struct report *r);
 
-/* False: the pool cannot be a copy, because it is a Redis Cluster or has a gutter. */
+/* False: the pool cannot be a replica, because it is a Redis Cluster or has a gutter. */
 bool routes_allow_anywhere(const struct pool_spec *pool);
-/* False with *where_out: one of these named routes has such a pool as a copy. `routes` may be NULL.
+/* False with *where_out: one of these named routes has such a pool as a replica. `routes` may be
+ * NULL.
  */
 bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_at *where_out);
 

@@ -36,7 +36,7 @@ static uint32_t range_end(const json_t *range, size_t which)
 	return (uint32_t)json_integer_value(json_array_get(range, which)) % SLOT_COUNT;
 }
 
-/* "0-99, 200 and 7 more". `slot_count`: of all ranges, also of those that the list lacks. */
+/* "0-99, 200 and 7 more". `slot_count`: of all ranges, also of those that are not in the list. */
 static json_t *ranges_text(const json_t *ranges, uint32_t slot_count)
 {
 	struct scratch text = { 0 };
@@ -68,7 +68,7 @@ const json_t *cluster_report_owner(const json_t *report, uint32_t slot)
 
 /* --- words --------------------------------------------------------------------------------- */
 
-/* The hosts whose proxies have a map that may be old, or have none. */
+/* The hosts whose proxies have a map that may be stale, or have none. */
 static void say_hosts(const json_t *report, bool has_map, json_t *lines)
 {
 	const json_t *host = NULL;
@@ -234,7 +234,7 @@ json_t *cluster_report_servers(const json_t *report, const json_t *measured)
 /* --- several reports ----------------------------------------------------------------------- */
 
 /* The higher, the less the report can be trusted. */
-static int doubt_of(const json_t *report)
+static int distrust_of(const json_t *report)
 {
 	if (is_set(report, "has_map")) return has_trouble(report) ? 1 : 0;
 	return has_trouble(report) ? 3 : 2;
@@ -242,7 +242,7 @@ static int doubt_of(const json_t *report)
 
 static bool is_newer(const json_t *report, const json_t *than)
 {
-	return doubt_of(report) == doubt_of(than) &&
+	return distrust_of(report) == distrust_of(than) &&
 	       figure_of(report, "epoch") > figure_of(than, "epoch");
 }
 
@@ -252,7 +252,8 @@ void cluster_reports_add(json_t *sum, json_t *reports)
 	json_t *report = NULL;
 	json_object_foreach (reports, pool, report) {
 		const json_t *known = json_object_get(sum, pool);
-		if (known == NULL || doubt_of(report) > doubt_of(known) || is_newer(report, known))
+		if (known == NULL || distrust_of(report) > distrust_of(known) ||
+		    is_newer(report, known))
 			json_object_set(sum, pool, report);
 	}
 }
@@ -265,7 +266,8 @@ json_t *cluster_report_of_hosts(const json_t *agents, const char *pool)
 	json_array_foreach (agents, i, agent) {
 		json_t *report = json_object_get(json_object_get(agent, "clusters"), pool);
 		if (!json_is_object(report)) continue;
-		if (best == NULL || doubt_of(report) < doubt_of(best) || is_newer(report, best))
+		if (best == NULL || distrust_of(report) < distrust_of(best) ||
+		    is_newer(report, best))
 			best = report;
 		if (has_trouble(report))
 			json_array_append_new(troubled,

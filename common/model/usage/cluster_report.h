@@ -27,7 +27,7 @@ enum { CLUSTER_RANGES_MAX = 16, CLUSTER_MOVES_MAX = 16 };
 enum cluster_condition {
 	CLUSTER_DOWN,	  /* no request works */
 	CLUSTER_DEGRADED, /* some requests fail */
-	CLUSTER_AT_RISK,  /* the map may be old */
+	CLUSTER_AT_RISK,  /* the map may be stale */
 	CLUSTER_MOVING,
 	CLUSTER_WARNING,
 };

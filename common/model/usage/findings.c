@@ -223,7 +223,7 @@ static void find_values(struct writer *w)
 	}
 }
 
-/* Neither the only client of a pool is a finding, nor one of two that are alike. */
+/* Do not report the only client of a pool, or one of two similar clients. */
 static void find_client(struct writer *w)
 {
 	size_t i = 0;

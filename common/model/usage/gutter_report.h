@@ -1,5 +1,5 @@
-/* gutter_report.h - adds up which servers of a pool are away and which deletes wait, and puts that
- * into words.
+/* gutter_report.h - adds up which servers of a pool are down and which deletes are pending, and
+ * puts that into words.
  *
  * The status of a pool gets the member "gutter": {SERVER: {"is_away", "since": MS or null, "hosts",
  * "host_count", "waiting_deletes", "has_lost_deletes", "lost_hosts"}}. "hosts" have the server's
@@ -41,7 +41,7 @@ bool gutter_report_is_away(const json_t *pool, const char *server);
 
 enum gutter_condition {
 	GUTTER_AWAY,	/* keys are at the gutter */
-	GUTTER_AT_RISK, /* a server may have old values */
+	GUTTER_AT_RISK, /* a server may have stale values */
 	GUTTER_WARNING, /* a proxy without an agent has lost deletes */
 };
 

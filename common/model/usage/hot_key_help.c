@@ -50,5 +50,5 @@ json_t *hot_key_help(const json_t *entry)
 				    "`local_cache: {}` in the proxy's file, and reload%s",
 				    caveat);
 	if (is_redis) return json_string(ADVISE(CACHE_HOT_KEYS, .pool = pool));
-	return json_string(ADVISE(CACHE_OLD_VALUES, .pool = pool));
+	return json_string(ADVISE(CACHE_STALE_VALUES, .pool = pool));
 }

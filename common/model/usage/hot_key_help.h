@@ -1,6 +1,6 @@
 /* hot_key_help.h - says whether the option `local_cache` would take a hot key off its server.
  *
- * The proxy notes facts in its report. The reader of the report makes the advice from them, so no
+ * The proxy records facts in its report. The reader of the report makes the advice from them, so no
  * command comes from the tree.
  *
  * Threads:   any; the functions are pure.

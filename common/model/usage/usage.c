@@ -173,7 +173,8 @@ static void add_entry(const struct list_kind *kind, json_t *to, const json_t *en
 	if (host != NULL) figure_add_host(to, host);
 }
 
-/* Takes the sorted `list`, and returns a new one. The weightiest of a kind names the server. */
+/* Takes the sorted `list`, and returns a new one. The highest-ranked entry of a kind names the
+ * server. */
 static json_t *joined(const struct list_kind *kind, json_t *list)
 {
 	json_t *out = json_array(), *seen = json_object(), *entry = NULL;

@@ -18,8 +18,8 @@
 json_t *usage_new(void);
 /* Add a report to it. `host` has made the report; or "". */
 void usage_add(json_t *sum, const json_t *report, const char *host);
-/* After the last report: compute shares and means, sort the lists with the weightiest entry first,
- * and shorten them. `pool`: keep only this one; NULL: all. */
+/* After the last report: compute shares and means, sort the lists with the highest-ranked entry
+ * first, and shorten them. `pool`: keep only this one; NULL: all. */
 void usage_finish(json_t *sum, const char *pool);
 
 /* Replace every key of the report by "(hidden)". Such an entry gets "is_hidden". */

@@ -11,8 +11,8 @@
 enum parse_result mc_refusal_of_mcrouter(const struct mc_request *r, enum parse_result how,
 					 struct slice *text);
 
-/* What they need to know of a request, and what they change in it. Behind the line of a head there
- * may be a value: that stays as it is. */
+/* What routes read and change in a request. A value may follow the line of a head; it is never
+ * changed. */
 
 enum op_group mc_group(const struct op_info *info);
 /* The text command that a meta command stands for; all others stand for themselves. */
@@ -23,24 +23,24 @@ bool mc_put_empty(const struct op_info *info, struct slice head, uint32_t key_co
 		  struct scratch *out);
 bool mc_is_servers_fault(struct slice error);
 
-/* May a request of this kind set a lifetime? */
+/* May a request of this kind set a TTL? */
 bool mc_has_exptime(const struct op_info *info);
-/* What a request has to say for a value that is to live for `left_s` more seconds, at least 1. */
+/* The exptime for a value that is to live for `left_s` more seconds, at least 1. */
 int32_t mc_exptime_of(uint64_t left_s, uint64_t now_s);
-/* The other way. Not above 0: it has expired; `exptime` is not 0. */
+/* The inverse. Not above 0: it has expired; `exptime` is not 0. */
 int64_t mc_seconds_left(int32_t exptime, uint64_t now_s);
-/* Append `head` with this lifetime in seconds (0: for ever; negative: expired), or, with `lowers`,
- * with the shorter of both. */
+/* Append `head` with this TTL in seconds (0: for ever; negative: expired), or, with `lowers`, with
+ * the shorter of both. */
 void mc_put_exptime(const struct op_info *info, struct slice head, int32_t exptime, bool lowers,
 		    uint64_t now_s, struct scratch *out);
 
 /* Append `head`, whose one key is `from`, with the key `to`. False, and nothing is appended: the
- * key stands there in base64. */
+ * key is in base64. */
 bool mc_put_key(const struct op_info *info, struct slice head, struct slice from, struct slice to,
 		struct scratch *out);
 /* Split the line of `head` into its words, `most` of them at most; returns how many there are. */
 uint32_t mc_split_line(struct slice head, uint32_t most, struct slice *words_out);
-/* The same for a read of so many keys, which are the last words. */
+/* The same for a read of this many keys, which are the last words. */
 uint32_t mc_split_keys(const struct op_info *info, struct slice head, uint32_t keys,
 		       struct slice *words_out);
 /* Append `head`, a read, with each key without its first `n` bytes. */

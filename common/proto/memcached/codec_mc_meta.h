@@ -23,7 +23,7 @@ enum parse_result mc_parse_noop(struct mc_request *r);
  * 	md KEY flags*            HD | EX | NF, flags*
  * 	ma KEY flags*            HD | VA | NS | EX | NF, flags*
  *
- * A flag is one letter with its token right behind it. Pure; slices point into the line. */
+ * A flag is one letter with its token right after it. Pure; slices point into the line. */
 
 enum { MC_META_FLAGS_MAX = 24 };
 
@@ -33,9 +33,9 @@ struct mc_flags {
 	uint32_t n;
 };
 
-/* False: more than there is room for. */
+/* False: there are too many. */
 bool mc_flags_split(struct slice text, struct mc_flags *out);
-/* The token behind this letter (perhaps empty), or NULL. *room is its memory. */
+/* The token after this letter (perhaps empty), or NULL. *room is its memory. */
 const struct slice *mc_flags_find(const struct mc_flags *f, char letter, struct slice *room);
 static inline bool mc_flags_has(const struct mc_flags *f, char letter)
 {
@@ -45,7 +45,7 @@ static inline bool mc_flags_has(const struct mc_flags *f, char letter)
 
 /* Cut the next word off *rest. Empty: there is none. */
 struct slice mc_next_word(struct slice *rest);
-/* Append the key that `text` encodes. False: it is no base64. */
+/* Append the key that `text` encodes. False: it is not base64. */
 bool mc_base64(struct slice text, struct scratch *out);
 /* Append `key` in base64, as a command with the flag b names it. */
 void mc_put_base64(struct slice key, struct scratch *out);
@@ -53,8 +53,8 @@ void mc_put_base64(struct slice key, struct scratch *out);
 /* What a reply says. */
 struct mc_item {
 	char code[2];	    /* VA, HD, EN, NS, NF, EX; zero: an error              */
-	struct slice value; /* VA: with the CRLF behind it                         */
-	struct slice flags; /* the text behind code and size                       */
+	struct slice value; /* VA: with the CRLF after it */
+	struct slice flags; /* the text after code and size */
 	uint64_t size;	    /* s, or of the value                                  */
 	uint64_t cas;	    /* c                                                   */
 	uint32_t client;    /* f                                                   */
@@ -68,8 +68,8 @@ static inline bool mc_item_is(const struct mc_item *i, const char *code)
 {
 	return memcmp(i->code, code, 2) == 0;
 }
-/* Somebody's promise to put a value there, made by `mg N`: no value, whatever a classic command
- * says of it. A stale value is one. */
+/* A placeholder that `mg N` has created. It is not a value, whatever a classic command says. A
+ * stale value does count as a value. */
 static inline bool mc_item_is_placeholder(const struct mc_item *i)
 {
 	return (i->won || i->leased) && !i->stale && i->size == 0;

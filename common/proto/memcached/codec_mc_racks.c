@@ -40,7 +40,7 @@ bool mc_has_token(const struct op_info *info, struct slice head)
 	       (info->access == OP_WRITE && find_flag(info, head, 'C').p != NULL);
 }
 
-/* Append `text` without `word`, which lies in it behind a blank. */
+/* Append `text` without `word`, which lies in it after a space. */
 static void put_without(struct slice text, struct slice word, struct scratch *out)
 {
 	const char *behind = word.p + word.n;
@@ -79,7 +79,7 @@ uint64_t mc_reply_digest(const struct op_info *info, struct slice reply)
 	struct mc_item item = { 0 };
 	if (mc_shape_is_values(info->shape) && mc_read_value(reply, &value))
 		return XXH3_64bits_withSeed(value.body.p, value.body.n, value.flags);
-	/* All that `me` tells belongs to the one server. */
+	/* The whole reply to `me` is specific to one server. */
 	if (info->id == MC_ME && slice_begins(reply, SLICE("ME "))) return 0;
 	if (mc_shape_is_meta(info->shape)) mc_item_parse(reply, &item);
 	if (item.code[0] == 0) return XXH3_64bits(reply.p, reply.n);

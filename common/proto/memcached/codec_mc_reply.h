@@ -30,7 +30,7 @@ bool mc_parse_u64(struct slice s, uint64_t *out, bool *plain);
 /* Does memcached of the version that `text` begins with, such as 1.6.18, know the meta commands as
  * we send them? Before 1.6.10 `ms` had the length of its value in a flag, and a server that does
  * not find it there runs the value as commands. Other programs count their versions in other ways,
- * and are taken not to know them. */
+ * and are assumed not to know them. */
 bool mc_version_has_meta(struct slice text);
 
 #endif

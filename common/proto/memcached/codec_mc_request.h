@@ -23,7 +23,7 @@ const struct mc_verb *mc_verb_find(struct slice verb);
 
 void mc_args_split(struct mc_request *r, struct mc_args *args);
 
-/* As memcached has it: a last argument of "noreply" counts, wherever it stands, and silences even
+/* As memcached has it: a last argument of "noreply" counts, wherever it is, and silences even
  * errors. Sets CMD_NOREPLY. */
 void mc_args_noreply(struct mc_request *r, const struct mc_args *args);
 
@@ -34,10 +34,10 @@ bool mc_key_is_missing(const struct mc_request *r);
 /* Answer `text` (nothing if the client wants no reply) to the line. */
 enum parse_result mc_refuse(struct mc_request *r, enum parse_result how, struct slice text);
 
-/* The same as mc_refuse(), and drop the body: nothing in it may ever be taken for a command. */
+/* The same as mc_refuse(), and drop the body: nothing in it may ever be parsed as a command. */
 enum parse_result mc_refuse_body(struct mc_request *r, uint32_t bytes, struct slice text);
-/* The value is too large. As memcached does, so that nobody reads the old value for the new one,
- * the key is deleted: cmd->info, key and head say how. */
+/* The value is too large. As memcached does, so that nobody reads a stale value, the key is
+ * deleted: cmd->info, key and head say how. */
 enum parse_result mc_refuse_value(struct mc_request *r, uint32_t bytes);
 
 /* The command has this one key. */

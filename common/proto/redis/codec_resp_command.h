@@ -8,7 +8,7 @@
 #include "common/proto/redis/codec_resp_types.h"
 
 /* `text` goes to p->tmp as a whole error reply, without moving what p->tmp already holds when
- * RESP_ERROR_MAX bytes were reserved behind it. */
+ * RESP_ERROR_MAX bytes were reserved after it. */
 struct slice resp_error(struct parser *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -38,7 +38,7 @@ bool resp_count(struct slice s, uint64_t max, uint64_t *value_out);
  * them; this one is EXEC's, or the error to MULTI. `sent`: the request. `reply`: whole and legal.
  *
  * With RESP_TRANSACTION_PARTS each command may go to another server, as if it were a key:
- * command_key() is what it is routed by, and the argument behind that is its text. */
+ * command_key() is what it is routed by, and the argument after that is its text. */
 struct slice resp_exec_result(struct slice sent, struct slice reply);
 /* How many values that are: MULTI's and EXEC's count. */
 uint64_t resp_count_commands(struct slice sent);

@@ -34,7 +34,7 @@ bool resp_put_empty(const struct op_info *info, struct slice head, uint32_t key_
 bool resp_refuses_only_writes(struct slice error);
 bool resp_is_servers_fault(struct slice error);
 
-/* What is sent behind the request; static. */
+/* What is sent after the request; static. */
 struct slice resp_fence(void);
 /* How many bytes of data[0..n) are the reply; 0: not all is here yet. *end_out: where the reply to
  * the fence ends. *seen: 0 at first, kept from call to call while more comes. */

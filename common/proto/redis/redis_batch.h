@@ -6,11 +6,11 @@
  * keys, so that it does not keep the server from its clients. Any other answer than an array counts
  * for all keys: the server has another mark, for instance.
  *
- * Dump has shorter answers for a key that has no lifetime and is not `given`: the text of a short
+ * Dump has shorter answers for a key that has no TTL and is not `given`: the text of a short
  * string, or else an array with only the dump. Restore writes all such strings with one command.
- * And it has a longer answer, with a fourth element: "p" for the text of a short string with a
- * lifetime; or, if `usage` of struct redis_import asks for that, "i" and the key's idle time, or
- * "f" and its frequency. Restore gives the key the same.
+ * And it has a longer answer, with a fourth element: "p" for the text of a short string with a TTL;
+ * or, if `usage` of struct redis_import asks for that, "i" and the key's idle time, or "f" and its
+ * frequency. Restore gives the key the same.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -30,7 +30,7 @@ enum redis_batch_step {
 };
 
 /* Begin the request for `key_count` keys. Each key follows as a bulk string, and with BATCH_RESTORE
- * its value behind it. max_bytes: see redis_import_put_dump(). */
+ * its value after it. max_bytes: see redis_import_put_dump(). */
 void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
 			  const struct redis_import *im, uint64_t max_bytes, uint32_t key_count);
 /* As redis_import_read(), for one key's answer to BATCH_DUMP. */

@@ -1,23 +1,23 @@
-/* redis_checkpoint.h - the scripts with which a store frees kept copies and records while keys
- * move.
+/* redis_checkpoint.h - the scripts with which a storage pool frees kept copies and records while
+ * keys move.
  *
  * A record (redis_import.h) is needed only while the source has the key or a kept copy, in memory
- * or on disk, or while a dump of the key is on its way. A kept copy is needed until the target has
+ * or on disk, or while a dump of the key is in flight. A kept copy is needed until the target has
  * the key on disk, and at a replica. agent/move/chores/checkpoint.c takes these steps:
  *
  *   1. The targets list their records. Only these keys take part.
  *   2. Their replicas get the keys, and they save: now no crash loses one of these keys.
  *   3. `drop`: the sources delete the kept copies of the listed keys that they no longer have.
  *   4. Their replicas get that, and they save: now no crash brings one of these keys back.
- *   5. `note`: a source that never evicts writes down that it has saved. From now on a key that it
- *      lacks needs no record, so clients that write new keys add none.
- *   6. `free`: the targets delete the records. These get a new id, which refuses the dumps that
- *      are still on their way.
+ *   5. `note`: a source that never evicts records that it has saved. From now on a key that it does
+ *      not have needs no record, so clients that write new keys add none.
+ *   6. `free`: the targets delete the records. These get a new id, which refuses the dumps that are
+ *      still in flight.
  *
  * A server that refuses BGSAVE counts as saved: deploy/doc/reference/servers.md has that limit.
  *
- * Proxies up to 0.3.0 name no id of a store's records, so their dumps cannot be refused. There must
- * be no checkpoint while such a proxy runs.
+ * Proxies up to 0.3.0 name no id of a storage pool's records, so their dumps cannot be refused.
+ * There must be no checkpoint while such a proxy runs.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -35,7 +35,7 @@ enum {
 };
 
 enum {
-	/* A checkpoint is due at the latest when a server uses so much of its maxmemory ... */
+	/* A checkpoint is due at the latest when a server uses this much of its maxmemory ... */
 	CHECKPOINT_FULL_PERCENT = 95,
 	/* ... and records and names take a hundredth of it, but at least this. */
 	CHECKPOINT_MIN_BYTES = 64 << 10,

@@ -1,9 +1,9 @@
-/* redis_clock.h - what the clock of a Redis server shows, as far as its last answer to TIME tells.
+/* redis_clock.h - what the clock of a Redis server shows, estimated from its last reply to TIME.
  *
- * A lifetime moves as the time that is left, because the clocks of two servers may differ. The
- * target must count it from the moment when the value was read, however long the value was on its
- * way. So whoever moves a value with a lifetime names that moment by the target's clock. The
- * estimate is rather too late than too early: no key expires before its time.
+ * A TTL moves as the time that is left, because the clocks of two servers may differ. The target
+ * must count it from the moment when the value was read, however long the value was in flight. So
+ * code that moves a value with a TTL names that moment by the target's clock. The estimate errs on
+ * the late side: no key expires before its time.
  *
  * Threads:   one for each struct.
  * Ownership: nothing is kept. A zeroed struct knows nothing.

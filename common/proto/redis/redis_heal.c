@@ -4,40 +4,41 @@
 
 enum { RUN_CHARS = 8 };
 
-/* parts/heal_kinds.lua does the same in the stores. */
-unsigned heal_note_kinds(struct slice note, struct slice run_id)
+/* parts/heal_kinds.lua does the same in the servers. */
+unsigned heal_hint_kinds(struct slice hint, struct slice run_id)
 {
-	static const char letters[] = NOTE_LETTERS;
-	const char *at = note.n > 0 ? memchr(note.p, ':', note.n) : NULL, *letter;
+	static const char letters[] = HINT_LETTERS;
+	const char *at = hint.n > 0 ? memchr(hint.p, ':', hint.n) : NULL, *letter;
 	unsigned kinds = 0;
-	if (at == NULL) return NOTE_OLD;
-	const char *const end = note.p + note.n;
+	if (at == NULL) return HINT_OLD;
+	const char *const end = hint.p + hint.n;
 	while (++at < end && (letter = memchr(letters, *at, sizeof(letters) - 1)) != NULL)
 		kinds |= 1U << (letter - letters);
-	if (!(kinds & (NOTE_LACKS | NOTE_DOUBT)) || end - at <= RUN_CHARS || *at != '-')
-		return NOTE_OLD;
+	if (!(kinds & (HINT_ANY_MISSED | HINT_UNVERIFIED)) || end - at <= RUN_CHARS || *at != '-')
+		return HINT_OLD;
 	if (run_id.n >= RUN_CHARS && memcmp(at + 1, run_id.p, RUN_CHARS) == 0) return kinds;
-	return (kinds & (NOTE_DOUBT | NOTE_FAILED) ? NOTE_DOUBT : 0) |
-	       (kinds & NOTE_LACKS & ~NOTE_FAILED ? NOTE_OLD : 0);
+	return (kinds & (HINT_UNVERIFIED | HINT_FAILED) ? HINT_UNVERIFIED : 0) |
+	       (kinds & HINT_ANY_MISSED & ~HINT_FAILED ? HINT_OLD : 0);
 }
 
 void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds)
 {
-	if (kinds & (NOTE_MISSED | NOTE_OLD | NOTE_CREATED)) e->lacking |= rack_bit(named);
-	if (kinds & NOTE_FAILED) e->failed |= rack_bit(named);
-	if (kinds & NOTE_DOUBT) e->doubted |= rack_bit(named);
-	if (kinds & NOTE_OLD) e->doubted |= rack_bit(holder);
+	if (kinds & (HINT_MISSED | HINT_OLD | HINT_CREATED)) e->lacking |= rack_bit(named);
+	if (kinds & HINT_FAILED) e->failed |= rack_bit(named);
+	if (kinds & HINT_UNVERIFIED) e->unverified |= rack_bit(named);
+	if (kinds & HINT_OLD) e->unverified |= rack_bit(holder);
 	if (holder == named) return;
-	if (holder == e->target && kinds & (NOTE_MISSED | NOTE_OLD | NOTE_CREATED | NOTE_DOUBT))
+	if (holder == e->target &&
+	    kinds & (HINT_MISSED | HINT_OLD | HINT_CREATED | HINT_UNVERIFIED))
 		e->spared |= rack_bit(named);
-	if (kinds & NOTE_DELETED && (holder == e->target || named == e->target))
+	if (kinds & HINT_DELETED && (holder == e->target || named == e->target))
 		e->deleters |= rack_bit(holder);
 	/* Of two clients that race for a lock, the holder may have had the loser first. */
 	const unsigned proofs =
-	    NOTE_MISSED | NOTE_FAILED | (e->digests[named] == 0 ? NOTE_CREATED : 0);
+	    HINT_MISSED | HINT_FAILED | (e->digests[named] == 0 ? HINT_CREATED : 0);
 	if (named != e->target || !(kinds & proofs)) return;
 	e->witnesses |= rack_bit(holder);
-	if (kinds & NOTE_REPLACED) e->replacers |= rack_bit(holder);
+	if (kinds & HINT_REPLACED) e->replacers |= rack_bit(holder);
 }
 
 static uint32_t racks_with(const struct heal_evidence *e, uint32_t among, uint64_t digest)
@@ -47,13 +48,13 @@ static uint32_t racks_with(const struct heal_evidence *e, uint32_t among, uint64
 	return among;
 }
 
-/* `fit`: no note says that they lack a write. */
+/* `fit`: no hint says that they have missed a write. */
 static uint32_t source_among(const struct heal_evidence *e, uint32_t fit)
 {
 	const uint32_t absent = racks_with(e, fit, 0);
-	const uint32_t unsure = e->filling | e->restarted | e->doubted;
+	const uint32_t unsure = e->filling | e->restarted | e->unverified;
 	const bool is_new = e->digests[e->target] == 0 && e->deleters == 0 && e->witnesses != 0;
-	/* A store that may hold a fragment counts after a write of the whole key. One that only
+	/* A server that may hold a fragment counts after a write of the whole key. One that only
 	 * evicts takes nothing from a target without the key. */
 	uint32_t sure = fit & ~unsure & ~e->evicting;
 	if (!(sure & e->witnesses))
@@ -70,8 +71,8 @@ uint32_t heal_proven_source(const struct heal_evidence *e)
 	const uint32_t target = rack_bit(e->target);
 	const uint32_t fit = e->seen & ~e->barred & ~e->lacking & ~target;
 	if (fit & ~e->failed) return source_among(e, fit & ~e->failed);
-	/* No client counts on a failed write. Of two racks that lack only such writes, the first
-	 * one stays. */
+	/* No client counts on a failed write. Of two racks that have missed only such writes, the
+	 * first one stays. */
 	return source_among(e, e->lacking & target ? fit : fit & (target - 1));
 }
 
@@ -79,7 +80,7 @@ uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool
 {
 	const uint32_t objections[] = { e->filling, e->lacking | e->barred };
 	uint32_t best = HEAL_NO_SOURCE, most = 0;
-	/* That such a store lacks the key does not say that it was deleted. */
+	/* If the key is missing from such a server, that does not prove that it was deleted. */
 	voters &= e->seen & ~(racks_with(e, e->filling | e->evicting, 0) & ~e->deleters);
 	for (size_t i = 0; i < sizeof(objections) / sizeof(objections[0]); i++)
 		if (voters & ~objections[i]) voters &= ~objections[i];
@@ -87,10 +88,10 @@ uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool
 	RACKS_FOREACH (rack, voters) {
 		const uint32_t alike = racks_with(e, voters, e->digests[rack]);
 		const uint32_t votes = (uint32_t)__builtin_popcount(alike);
-		/* In a tie a store without doubts comes first, then one with the key, and then
-		 * one with the target's value. */
-		const bool is_doubted = (e->restarted | e->doubted) & rack_bit(rack);
-		const uint32_t rank = 8 * votes + 4 * !is_doubted + 2 * (e->digests[rack] != 0) +
+		/* In a tie, a server whose value is not marked as unverified comes first, then one
+		 * with the key, and then one with the target's value. */
+		const bool is_unverified = (e->restarted | e->unverified) & rack_bit(rack);
+		const uint32_t rank = 8 * votes + 4 * !is_unverified + 2 * (e->digests[rack] != 0) +
 				      (e->digests[rack] == e->digests[e->target]);
 		if (rank <= most) continue;
 		best = rack;

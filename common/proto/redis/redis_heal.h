@@ -1,12 +1,14 @@
-/* redis_heal.h - what the stores of racks know of missed writes, and which copy of a key is right.
+/* redis_heal.h - what the servers of racks know about missed writes, and which replica of a key is
+ * right.
  *
- * A note names a key and a rack. It lies in a store that has the write: in the hash
- * REDIS_NOTES_PREFIX + the rack's pool while healing works on it, and in REDIS_REPORTS_PREFIX +
- * that pool when healing could not settle it. The whole design: deploy/doc/reference/healing.md.
+ * A hint, as in hinted handoff, names a key and a rack. It is stored in a server that has the
+ * write, its holder: in the hash REDIS_HINTS_PREFIX + the rack's pool while healing works on it,
+ * and in REDIS_REPORTS_PREFIX + that pool when healing could not resolve it. The whole design:
+ * deploy/doc/reference/healing.md.
  *
- * In format 5 a note is "STAMP:KINDS-RUN-UNIQUE". KINDS has a letter of NOTE_LETTERS for each
- * enum note_kind. RUN is the start of the run id of the store that took the note. Only proxies of
- * 0.3.0 read STAMP. Their own notes, of format 4, have a number in place of KINDS.
+ * In format 5 a hint is "STAMP:KINDS-RUN-UNIQUE". KINDS has a letter of HINT_LETTERS for each enum
+ * hint_kind. RUN is the start of the run id of the server that stored the hint. Only proxies of
+ * 0.3.0 read STAMP. Their own hints, of format 4, have a number in place of KINDS.
  *
  * Healing and `twinringctl copies repair` both decide by the functions of this file.
  *
@@ -22,29 +24,29 @@
 #include "common/proto/redis/codec_resp_types.h"
 
 /* REDIS_HEAL_KEY is a hash with these fields:
- *   restart     "RUN_ID TIME": the store is to be compared. With HEAL_MARK_EMPTY: to be filled.
+ *   restart     "RUN_ID TIME": the server is to be compared. With HEAL_MARK_EMPTY: to be filled.
  *               With HEAL_MARK_RANGE before that: its range has grown.
  *   run         the run id of the last restart that was noticed
- *   birth       in a store that evicts: a text that is new when this hash is new
- *   evicted     the store has evicted keys, perhaps before its last start
- *   lease/      the worker that fills, compares and mends this store, and until when
- *   lease/POOL  the store has notes or reports for that rack; it changes with them
- *   flag/POOL   there was no room for a note. The value has the form of a note, and stands for
- *               every key of this store. Only a repair, or filling that rack's store, ends it. */
+ *   birth       in a server that evicts: a text that is new when this hash is new
+ *   evicted     the server has evicted keys, perhaps before its last start
+ *   lease/      the worker that fills, compares and repairs this server, and until when
+ *   lease/POOL  the server has hints or reports for that rack; it changes with them
+ *   flag/POOL   the server could not store a hint. The value has the form of a hint, and stands for
+ *               every key of this server. Only a repair, or filling that rack's server, ends it. */
 #define HEAL_FLAG_FIELD "flag/"
 #define HEAL_MARK_EMPTY " empty"
 #define HEAL_MARK_RANGE " range"
 
-/* Notes and reports take at most this share of a store's memory. */
-#define HEAL_NOTES_PERCENT  2
-/* A poll lists at most so many keys for each rack. */
+/* Hints and reports take at most this share of a server's memory. */
+#define HEAL_HINTS_PERCENT  2
+/* A poll lists at most this many keys for each rack. */
 #define HEAL_LISTED_MAX	    4096
-/* One script looks at no more keys when it has dumped so much. */
+/* A script stops checking keys once it has dumped this much. */
 #define HEAL_DUMP_BYTES	    262144
-/* The dump of a larger key stalls its store. So only filling reads it, and only once ... */
+/* The dump of a larger key stalls its server. So only filling reads it, and only once ... */
 #define HEAL_LARGE_BYTES    16777216
 #define HEAL_LARGE_ELEMENTS 100000
-/* ... up to this size, and if the store has room for the reply. */
+/* ... up to this size, and if the server has memory for the reply. */
 #define HEAL_FILLED_BYTES   134217728
 
 enum { HEAL_RACKS_MAX = 32 }; /* a set of racks is a uint32_t */
@@ -62,61 +64,62 @@ static inline uint32_t rack_bit(uint32_t rack)
 	return UINT32_C(1) << rack;
 }
 
-/* Does the field `restart` say that the store is to be filled? */
+/* Does the field `restart` say that the server is to be filled? */
 static inline bool heal_mark_is_of_empty(struct slice mark)
 {
 	const struct slice end = SLICE(HEAL_MARK_EMPTY);
 	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
 }
 
-/* What a note says of the rack that it names. A note can be of several kinds. */
-enum note_kind {
-	NOTE_MISSED = 1,    /* it has missed an acknowledged write that the holder has */
-	NOTE_FAILED = 2,    /* the same, but the client got an error */
-	NOTE_OLD = 4,	    /* it may lack a write, says 0.3.0 or an earlier run of the holder */
-	NOTE_DOUBT = 8,	    /* it may differ, and nothing says which copy is right */
-	NOTE_REPLACED = 16, /* the holder has since run a write of the whole key, such as SET */
-	NOTE_DELETED = 32,  /* the last such write was a delete */
-	NOTE_CREATED = 64,  /* it has missed a write that does nothing to a key that exists */
-	NOTE_OVERWRITTEN = 128, /* it has since run a write of the whole key, so it answers again */
+/* What a hint says about the rack that it names. A hint can be of several kinds. */
+enum hint_kind {
+	HINT_MISSED = 1,	/* it has missed an acknowledged write that the holder has */
+	HINT_FAILED = 2,	/* the same, but the client got an error */
+	HINT_OLD = 4,		/* a possible miss, from 0.3.0 or an earlier run of the holder */
+	HINT_UNVERIFIED = 8,	/* it may differ, and nothing says which replica is right */
+	HINT_REPLACED = 16,	/* the holder has since run a write of the whole key, such as SET */
+	HINT_DELETED = 32,	/* the last such write was a delete */
+	HINT_CREATED = 64,	/* it has missed a write that does nothing to a key that exists */
+	HINT_OVERWRITTEN = 128, /* it has since run a write of the whole key, so it answers again */
 
-	NOTE_LACKS = NOTE_MISSED | NOTE_FAILED | NOTE_OLD | NOTE_CREATED,
+	HINT_ANY_MISSED = HINT_MISSED | HINT_FAILED | HINT_OLD | HINT_CREATED,
 };
 
-#define NOTE_LETTERS "mfocwdns"
+#define HINT_LETTERS "mfocwdns"
 
-/* The kinds of a note or flag in the store with this run id. Never 0. */
-unsigned heal_note_kinds(struct slice note, struct slice run_id);
+/* The kinds of a hint or flag in the server with this run id. Never 0. */
+unsigned heal_hint_kinds(struct slice hint, struct slice run_id);
 
 /* What is known of one key. Begin with zeros. Each set has a bit for each rack. */
 struct heal_evidence {
 	uint32_t target;		  /* the rack that may be changed; always a valid one */
-	uint64_t digests[HEAL_RACKS_MAX]; /* equal for equal copies; 0: there is no such key */
+	uint64_t digests[HEAL_RACKS_MAX]; /* equal for equal replicas; 0: there is no such key */
 	uint32_t seen;			  /* they have answered */
 	uint32_t filling;		  /* they began empty, and do not have all keys yet */
 	uint32_t restarted;		  /* they began with data, and are not compared yet */
 	uint32_t evicting;		  /* they have evicted keys */
-	uint32_t barred;		  /* no sources, such as flagged racks */
+	uint32_t barred;		  /* never sources, such as flagged racks */
 
 	/* Set by heal_evidence_add(). */
-	uint32_t lacking, failed, doubted;
+	uint32_t lacking, failed, unverified;
 	uint32_t witnesses; /* they hold proof that the target has missed a write ... */
 	uint32_t replacers; /* ... of the whole key ... */
 	uint32_t deleters;  /* ... that was a delete */
-	uint32_t spared;    /* the target has a write that they may lack */
+	uint32_t spared;    /* the target has a write that they may have missed */
 };
 
-/* The store of the rack `holder` has a note of the key that names the rack `named`. The target's
+/* The server of the rack `holder` has a hint for the key that names the rack `named`. The target's
  * digest must be set. */
 void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds);
 
-/* The rack that is known to have all writes of the key, if the target is known to lack one. Else
- * HEAL_NO_SOURCE. */
+/* The rack that is known to have all writes of the key, if the target is known to have missed one.
+ * Else HEAL_NO_SOURCE. */
 uint32_t heal_proven_source(const struct heal_evidence *e);
 
-/* A source without proof, for an empty store and for a repair: the value that most racks have,
- * among those with the least against them. Each rack of `voters` may be chosen. HEAL_NO_SOURCE:
- * none has a vote. `*is_majority_out`: more than half of those with a vote agree. */
+/* A source without proof, for an empty server and for a repair: the value that most racks have,
+ * among the racks with the least evidence against them. Each rack of `voters` may be chosen.
+ * HEAL_NO_SOURCE: none has a vote. `*is_majority_out`: more than half of those with a vote
+ * agree. */
 uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool *is_majority_out);
 
 #endif

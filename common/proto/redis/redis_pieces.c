@@ -51,7 +51,7 @@ enum redis_piece_result redis_pieces_on_write(struct slice reply, struct slice *
 	return cursor_out->p ? PIECE_MORE : read_error(reply);
 }
 
-bool redis_pieces_has_lifetime(const struct redis_texts *piece)
+bool redis_pieces_has_ttl(const struct redis_texts *piece)
 {
 	struct slice rest = piece->bytes, head[PIECE_HEAD_TEXTS];
 	uint64_t left_ms = 0;

@@ -9,14 +9,14 @@
  *
  * Nobody writes to the key at the source meanwhile, so the pieces fit together. The target keeps
  * the cursor, and takes only the piece that begins there. So proxies and the mover may copy one key
- * at the same time, and each goes on where another has stopped. A new mark begins the copy again.
+ * at the same time, and each continues where another has stopped. A new mark begins the copy again.
  * So does a copy that the target has evicted, or that has another length than the original.
  *
- * Strings, lists, sets, sorted sets, hashes with the lifetimes of their fields, and streams with
- * their groups, consumers and pending entries go in this way between any two versions. A module's
- * type goes as one dump, and so does a stream that has more than commands can carry.
+ * Strings, lists, sets, sorted sets, hashes with the TTLs of their fields, and streams with their
+ * groups, consumers and pending entries go in this way between any two versions. A module's type
+ * goes as one dump, and so does a stream that has more than commands can carry.
  *
- * A half copy goes when its key is recorded as moved, and expires with it.
+ * A partial copy is deleted when its key is recorded as moved, and expires with it.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -35,10 +35,11 @@ void redis_pieces_put_read(struct scratch *out, struct slice key, const struct r
 void redis_pieces_put_write(struct scratch *out, struct slice key, const struct redis_import *im,
 			    const struct redis_texts *piece);
 
-/* Deletes the half copies that nobody can finish: of an earlier mark, of an aborted change, or of a
- * key that is recorded as moved. The answer has the keys of the others, in the form of SCAN's. */
+/* Deletes the partial copies that nobody can finish: of an earlier mark, of an aborted change, or
+ * of a key that is recorded as moved. The answer has the keys of the others, in the form of
+ * SCAN's. */
 void redis_pieces_put_list(struct scratch *out, const struct redis_import *im, struct slice cursor);
-/* Deletes the half copy of a key. That never loses data: a copy would begin again. */
+/* Deletes the partial copy of a key. That never loses data: a copy would begin again. */
 void redis_pieces_put_drop(struct scratch *out, struct slice key, const struct redis_import *im);
 
 enum redis_piece_result {
@@ -53,7 +54,7 @@ enum redis_piece_result {
 /* `reply`: whole and legal. The results point into it. */
 enum redis_piece_result redis_pieces_on_read(struct slice reply, struct redis_texts *piece_out);
 enum redis_piece_result redis_pieces_on_write(struct slice reply, struct slice *cursor_out);
-/* Has the key a lifetime, or one of its fields? `piece`: from redis_pieces_on_read(). */
-bool redis_pieces_has_lifetime(const struct redis_texts *piece);
+/* Does the key, or one of its fields, have a TTL? `piece`: from redis_pieces_on_read(). */
+bool redis_pieces_has_ttl(const struct redis_texts *piece);
 
 #endif

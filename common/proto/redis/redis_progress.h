@@ -1,7 +1,8 @@
 /* redis_progress.h - raise the progress counter (REDIS_PROGRESS_KEY) of a primary.
  *
- * INCR does it. A full server refuses INCR but still deletes, and a pool's user may lack INCR. A
- * script counts then. If the server refuses the script too, writes go on without being counted.
+ * INCR does it. A full server refuses INCR but still deletes, and a pool's user may lack INCR. In
+ * those cases a script raises the counter. If the server refuses the script too, writes continue
+ * without being counted.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the requests are constants.

@@ -13,11 +13,11 @@
 
 /* --- errors -------------------------------------------------------------------------------- */
 
-/* True if the reply says that the command is unknown or forbidden, so that asking again is of no
- * use. */
+/* True if the reply says that the command is unknown or forbidden, so that asking again is
+ * useless. */
 bool redis_refuses_command(struct slice reply);
-/* True if the server cannot answer any question now: it loads its data, runs a script, is cut off,
- * is full of clients, or wants a login. Such a reply says nothing about the command. */
+/* True if the server cannot answer any query now: it loads its data, runs a script, is cut off, has
+ * too many clients, or wants a login. Such a reply says nothing about the command. */
 bool redis_must_ask_again(struct slice reply);
 
 /* --- INFO ---------------------------------------------------------------------------------- */
@@ -39,10 +39,10 @@ struct slice redis_info_field(struct slice info, struct slice name);
 bool redis_info_is(struct slice info, const char *name, const char *value);
 /* Copy the value as a C string, cut to `size` - 1 bytes. False: there is no such line. */
 bool redis_info_copy(struct slice info, const char *name, char *out, size_t size);
-/* True if the server has written or loaded a snapshot. Before 7.0, Redis tells only of one that it
+/* True if the server has written or loaded a snapshot. Before 7.0, Redis reports only one that it
  * has written in the background. */
 bool redis_info_shows_snapshot(struct slice info);
-/* The number behind `name` in a value such as "calls=3,usec=17". 0: there is none. */
+/* The number after `name` in a value such as "calls=3,usec=17". 0: there is none. */
 uint64_t redis_info_part(struct slice value, const char *name);
 
 /* "db0:keys=12,expires=1,avg_ttl=5000" */
@@ -74,7 +74,7 @@ struct scan_page {
 	struct resp_cursor elements;
 };
 
-/* `reply`: whole and legal. False: it is no such reply, and *out is an empty last page. */
+/* `reply`: whole and legal. False: it is not such a reply, and *out is an empty last page. */
 bool redis_scan_read(struct slice reply, struct scan_page *out);
 
 /* --- CLIENT LIST and CLIENT INFO ----------------------------------------------------------- */

@@ -120,7 +120,7 @@ void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 	scratch_fini(&text);
 }
 
-bool redis_tags_have_lifetime(const struct redis_texts *dumps)
+bool redis_tags_have_ttl(const struct redis_texts *dumps)
 {
 	enum { LEFT_MS = 1, TEXTS_OF_A_KEY = 4 }; /* see lua/tags_dump.lua */
 	struct slice rest = dumps->bytes;

@@ -28,8 +28,8 @@
 
 #include "common/proto/redis/redis_import.h"
 
-/* Keys that move together. If the hash tag is another in the next ring, the keys of one tag may
- * have several sources and slices. */
+/* Keys that move together. If the hash tag differs in the next ring, the keys of one tag may have
+ * several sources and slices. */
 struct redis_tag {
 	struct slice name;
 	const struct server_spec *source;
@@ -38,11 +38,11 @@ struct redis_tag {
 
 enum { REDIS_ALL_SLICES = TRANSITION_SLICES };
 
-/* What says the tag of a key in this transition. NULL: no script depends on tags. */
+/* The delimiters of a key's tag in this transition. NULL: no script depends on tags. */
 const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct pool_spec *next);
 
 /* True if scripts depend on tags, and the two rings have other tags. Then the keys of one tag may
- * come from any server, so all slices must change hands together. */
+ * come from any server, so all slices must switch together. */
 bool redis_tags_change(const struct pool_spec *ring, const struct pool_spec *next);
 
 /* --- for the coordinator; `run` names one attempt to make the list ------------------------- */
@@ -83,8 +83,8 @@ enum { TAGS_NO_LIST = 0, TAGS_NOT_SEALED = 1 };
 void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 			 const struct redis_import *im, const struct redis_tag *tag,
 			 uint64_t max_bytes, const struct redis_texts *last);
-/* Has a key in this answer to TAGS_DUMP a lifetime? */
-bool redis_tags_have_lifetime(const struct redis_texts *dumps);
+/* Does a key in this answer to TAGS_DUMP have a TTL? */
+bool redis_tags_have_ttl(const struct redis_texts *dumps);
 /* Without a list: SCAN for names in which the tag appears. With `records_mark`: HSCAN for such
  * names among the records of the way forward. */
 void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor,

@@ -1,13 +1,13 @@
 /* redis_text_read.h - the dump step of redis_import.h for short strings, without a script.
  *
  * A script costs a source as much as a dozen plain commands. So a proxy reads such keys with
- * GETRANGE and PTTL, and behind them the server's mark. Nobody writes at a source on the way
- * forward. So if the mark is ours, each text and its lifetime belong together, as those of a dump
- * do (tests/model/transition_storage.pml, TEXT_READS). All other keys need the script.
+ * GETRANGE and PTTL, and after them the server's mark. Nobody writes at a source on the way
+ * forward. So if the mark is ours, each text and its TTL belong together, as those of a dump do
+ * (tests/model/transition_storage.pml, TEXT_READS). All other keys need the script.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
- * Errors:    a key with any error counts as no short string.
+ * Errors:    a key with any error does not count as a short string.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_TEXT_READ_H
 #define TWINRING_COMMON_PROTO_REDIS_REDIS_TEXT_READ_H

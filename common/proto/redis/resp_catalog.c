@@ -5,7 +5,7 @@
 #include "common/proto/redis/resp_learnt.h"
 #include "common/proto/redis/resp_value.h"
 
-/* A name that our table lacks. */
+/* A name that is not in our table. */
 struct catalog_entry {
 	char name[LEARNT_NAME_BYTES]; /* in lower case, zero-filled */
 	struct scratch description;   /* empty: no server has it, or it is refused */

@@ -1,7 +1,7 @@
 /* resp_catalog.h - which commands the servers of a pool have, from their replies to COMMAND.
  *
- * A command counts if one server has it. Of a command that our table lacks, the catalog keeps the
- * first description, unless the proxy would always refuse the command.
+ * A command counts if one server has it. Of a command that is not in our table, the catalog keeps
+ * the first description, unless the proxy would always refuse the command.
  *
  * Threads:   one at a time.
  * Ownership: replies are copied; they must be whole, legal RESP2. Results are the catalog's.
@@ -22,19 +22,19 @@ void resp_catalog_free(struct resp_catalog **catalog);
 /* Add one server's list of all its commands. False: the reply lists none. */
 bool resp_catalog_add(struct resp_catalog *catalog, struct slice reply);
 
-/* A server lists a renamed command under its old name, and tells of the new one only when asked.
+/* A server lists a renamed command under its old name, and reports the new one only when asked.
  * Append COMMAND INFO for the names that nobody has asked for yet. False: there is no such name. */
 bool resp_catalog_put_question(struct resp_catalog *catalog, const struct slice *names,
 			       uint32_t count, struct scratch *question);
-/* Add one server's reply to that question. */
+/* Add one server's reply to that query. */
 void resp_catalog_add_answer(struct resp_catalog *catalog, struct slice question,
 			     struct slice reply);
 
 bool resp_catalog_has_row(const struct resp_catalog *catalog, const struct resp_command *row);
-/* A command or subcommand that our table lacks. False: it would not run. */
+/* A command or subcommand that is not in our table. False: it would not run. */
 bool resp_catalog_find(const struct resp_catalog *catalog, struct slice name,
 		       struct description *out);
-/* The descriptions of all listed commands that our table lacks, for resp_next_value(). */
+/* The descriptions of all listed commands that is not in our table, for resp_next_value(). */
 struct slice resp_catalog_others(const struct resp_catalog *catalog);
 
 #endif

@@ -43,7 +43,7 @@ static const uint8_t kinds[RESP_COUNT] = {
 	[RESP_EVAL] = KIND_TELLS, [RESP_EVALSHA] = KIND_TELLS, [RESP_FCALL] = KIND_TELLS,
 	[RESP_GETSET] = KIND_TELLS, [RESP_HGETDEL] = KIND_TELLS, [RESP_XCLAIM] = KIND_TELLS,
 	[RESP_XAUTOCLAIM] = KIND_TELLS,
-	[RESP_INCREX] = KIND_TELLS, /* its reply says whether a limit lets the client go on */
+	[RESP_INCREX] = KIND_TELLS, /* its reply says whether a limit lets the client continue */
 	[RESP_ZREM] = KIND_TELLS, [RESP_SREM] = KIND_TELLS, /* queues claim a job with them */
 	[RESP_RENAME] = KIND_TELLS, /* a second try would overwrite what the first has moved */
 	[RESP_LTRIM] = KIND_TELLS, [RESP_ZREMRANGEBYRANK] = KIND_TELLS, /* it would remove more */
@@ -93,7 +93,7 @@ static enum write_kind kind_of(const struct op_info *info)
 	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_TELLS;
 }
 
-/* A condition may be met in one copy only. With GET, the reply does not tell. */
+/* A condition may be met in one replica only. With GET, the reply does not tell. */
 static enum resp_effect effect_of_set(unsigned options, bool is_blank)
 {
 	if (is_blank && !(options & SET_GET)) return EFFECT_NONE;

@@ -1,7 +1,7 @@
-/* resp_effects.h - what a write has done to one of its keys, as far as its words and reply tell.
+/* resp_effects.h - what a write has done to one of its keys, judged by its arguments and reply.
  *
- * Healing notes the writes that a copy has missed. A command that has only read the key, or whose
- * client was told that nothing happened, is no such write.
+ * Healing stores hints for the writes that a replica has missed. A command that has only read the
+ * key, or whose client was told that nothing happened, does not count.
  *
  * Threads:   any.
  * Ownership: arguments are borrowed.
@@ -16,7 +16,7 @@ enum resp_effect {
 	EFFECT_NONE,
 	EFFECT_CREATES,	 /* it does nothing if the key exists */
 	EFFECT_CHANGES,	 /* the new value may depend on the old one */
-	EFFECT_REPLACES, /* the old value plays no part */
+	EFFECT_REPLACES, /* the old value does not matter */
 	EFFECT_DELETES,
 };
 

@@ -58,16 +58,16 @@ const char *resp_why_racks_differ(const struct command *cmd)
 
 /* --- replies --------------------------------------------------------------------------------- */
 
-/* What is the same in the replies of equal copies. */
+/* What is the same in the replies of equal replicas. */
 enum sameness {
 	SAME_BYTES,
 	SAME_MEMBERS, /* the elements, in any order */
 	SAME_PAIRS,   /* pairs of elements, in any order */
-	SAME_SECONDS, /* a lifetime, or a negative code */
+	SAME_SECONDS, /* a TTL, or a negative code */
 	SAME_MS,
-	SAME_LIFETIMES, /* a list of those */
-	SAME_TYPE,	/* only the type of the reply, and whether it is empty */
-	SAME_CURSOR,	/* only the type: the other copies have other cursors */
+	SAME_TTLS,   /* a list of those */
+	SAME_TYPE,   /* only the type of the reply, and whether it is empty */
+	SAME_CURSOR, /* only the type: the other replicas have other cursors */
 };
 
 static const uint8_t sameness[RESP_COUNT] = {
@@ -82,15 +82,15 @@ static const uint8_t sameness[RESP_COUNT] = {
 	[RESP_EXPIRETIME] = SAME_SECONDS,
 	[RESP_PTTL] = SAME_MS,
 	[RESP_PEXPIRETIME] = SAME_MS,
-	[RESP_HTTL] = SAME_LIFETIMES,
-	[RESP_HPTTL] = SAME_LIFETIMES,
-	[RESP_HEXPIRETIME] = SAME_LIFETIMES,
-	[RESP_HPEXPIRETIME] = SAME_LIFETIMES,
+	[RESP_HTTL] = SAME_TTLS,
+	[RESP_HPTTL] = SAME_TTLS,
+	[RESP_HEXPIRETIME] = SAME_TTLS,
+	[RESP_HPEXPIRETIME] = SAME_TTLS,
 	[RESP_SRANDMEMBER] = SAME_TYPE,
 	[RESP_HRANDFIELD] = SAME_TYPE,
 	[RESP_ZRANDMEMBER] = SAME_TYPE,
 	[RESP_VRANDMEMBER] = SAME_TYPE,
-	/* Each copy builds the graph of a vector set with its own random numbers. */
+	/* Each replica builds the graph of a vector set with its own random numbers. */
 	[RESP_VSIM] = SAME_TYPE,
 	[RESP_VLINKS] = SAME_TYPE,
 	[RESP_VINFO] = SAME_TYPE,
@@ -142,8 +142,8 @@ static uint64_t digest_unordered(struct slice reply, bool has_pairs)
 	return sum;
 }
 
-/* The negative codes stay apart: no such key, and no lifetime. */
-static uint64_t digest_lifetime(struct slice reply, int64_t unit_ms, int64_t *ms_out)
+/* The negative codes stay apart: no such key, and no TTL. */
+static uint64_t digest_ttl(struct slice reply, int64_t unit_ms, int64_t *ms_out)
 {
 	int64_t number;
 	if (!resp_integer(reply, &number) || number < 0) return XXH3_64bits(reply.p, reply.n);
@@ -151,12 +151,12 @@ static uint64_t digest_lifetime(struct slice reply, int64_t unit_ms, int64_t *ms
 	return 0;
 }
 
-static uint64_t digest_lifetimes(struct slice reply)
+static uint64_t digest_ttls(struct slice reply)
 {
 	uint64_t digest = 0;
 	int64_t ms;
 	for (struct slice rest = resp_contents(reply); rest.n > 0;)
-		digest = digest_on(digest, digest_lifetime(resp_next_value(&rest), 1, &ms));
+		digest = digest_on(digest, digest_ttl(resp_next_value(&rest), 1, &ms));
 	return digest;
 }
 
@@ -175,10 +175,10 @@ uint64_t resp_reply_digest(const struct op_info *info, struct slice reply, int64
 	case SAME_PAIRS:
 		if (has_elements(reply)) return digest_unordered(reply, same == SAME_PAIRS);
 		break;
-	case SAME_SECONDS: return digest_lifetime(reply, 1000, ms_out);
-	case SAME_MS: return digest_lifetime(reply, 1, ms_out);
-	case SAME_LIFETIMES:
-		if (has_elements(reply)) return digest_lifetimes(reply);
+	case SAME_SECONDS: return digest_ttl(reply, 1000, ms_out);
+	case SAME_MS: return digest_ttl(reply, 1, ms_out);
+	case SAME_TTLS:
+		if (has_elements(reply)) return digest_ttls(reply);
 		break;
 	case SAME_TYPE:
 	case SAME_CURSOR: return digest_type(reply);

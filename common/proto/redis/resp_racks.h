@@ -1,7 +1,7 @@
-/* resp_racks.h - Redis commands that go to several copies of the same keys.
+/* resp_racks.h - Redis commands that go to several replicas of the same keys.
  *
- * Some commands would leave the copies with different data. And copies with the same data can give
- * different replies: in another order, or with a lifetime that is a millisecond shorter.
+ * Some commands would leave the replicas with different data. And replicas with the same data can
+ * give different replies: in another order, or with a TTL that is a millisecond shorter.
  *
  * Threads:   any.
  * Ownership: arguments are borrowed; texts are static.
@@ -14,14 +14,15 @@
 
 /* False: resp_why_racks_differ() is NULL for all such commands, whatever their arguments are. */
 bool resp_may_make_racks_differ(const struct op_info *info);
-/* Why each copy would do something else for this command, as a sentence; NULL: all do the same. */
+/* Why each replica would do something else for this command, as a sentence; NULL: all do the
+ * same. */
 const char *resp_why_racks_differ(const struct command *cmd);
 
-/* True if the reply has a cursor, which only the copy that has made it understands. */
+/* True if the reply has a cursor, which only the replica that made it understands. */
 bool resp_reply_has_cursor(const struct op_info *info);
 
-/* A number that is equal for the replies of copies with the same data. If the reply is a lifetime,
- * the digest says only that there is one, and *ms_out is its value; else *ms_out is 0. */
+/* A number that is equal for the replies of replicas with the same data. If the reply is a TTL, the
+ * digest says only that there is one, and *ms_out is its value; else *ms_out is 0. */
 uint64_t resp_reply_digest(const struct op_info *info, struct slice reply, int64_t *ms_out);
 /* The same for EXEC's `result` of the transaction `sent`. `p` is a parser of the caller's own. */
 uint64_t resp_result_digest(struct parser *p, const struct codec_limits *limits, struct slice sent,

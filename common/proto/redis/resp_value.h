@@ -38,7 +38,7 @@ static inline bool resp_is_nil(struct slice value)
 /* A line of the form ":123\r\n"; false when it is something else or out of range. */
 bool resp_integer(struct slice reply, int64_t *value_out);
 
-/* What is inside "$3\r\nabc\r\n"; p is NULL for nil, and for what is no bulk string. */
+/* What is inside "$3\r\nabc\r\n"; p is NULL for nil, and for anything but a bulk string. */
 struct slice resp_text(struct slice reply);
 
 /* --- several values ------------------------------------------------------------------------ */
@@ -66,7 +66,7 @@ struct slice resp_element(struct slice array, uint64_t i);
 /* What follows the head of an array, a set or a map, for resp_next_value(). A map has names and
  * values in turn. Empty for any other value. */
 struct slice resp_contents(struct slice aggregate);
-/* The value behind `name` in a map, or in an array of names and values. Empty: there is none. */
+/* The value after `name` in a map, or in an array of names and values. Empty: there is none. */
 struct slice resp_member(struct slice pairs, struct slice name);
 
 /* --- writing ------------------------------------------------------------------------------- */

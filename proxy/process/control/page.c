@@ -183,13 +183,13 @@ static void describe_fault(const struct proxy *p, const struct server_pool *pool
 	json_t *copies = spec ? pool->servers[spec - pool->spec->servers].stats->copies : NULL;
 	json_t *replicated = copies ? json_pack("{s:O}", name, copies) : NULL;
 	json_t *origins = proxy_origins(p);
-	const struct diagnosis_scene scene = { .name = pool->spec->name,
-					       .pool = pool->spec,
-					       .next = pool->next ? pool->next->spec : NULL,
-					       .source = p->pushed ? DIAGNOSIS_IN_TREE : file,
-					       .servers =
-						   origins_servers(origins, pool->spec->name),
-					       .replicated = replicated };
+	const struct diagnosis_context scene = { .name = pool->spec->name,
+						 .pool = pool->spec,
+						 .next = pool->next ? pool->next->spec : NULL,
+						 .source = p->pushed ? DIAGNOSIS_IN_TREE : file,
+						 .servers =
+						     origins_servers(origins, pool->spec->name),
+						 .replicated = replicated };
 	diagnosis_add(&scene, fault);
 	json_decref(origins);
 	json_decref(replicated);

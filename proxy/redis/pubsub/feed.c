@@ -105,9 +105,9 @@ static void feed_greet(struct feed *f, const struct dest *d)
 	f->sent = f->answered = 0;
 	f->greeting_info =
 	    f->trial.owes_check
-		? greeting_put_check(&codec_resp, &f->batch)
-		: greeting_next(&codec_resp, d->pool->spec, d->server->spec, &d->quirks.greeting,
-				f->core->client_name, 2, &f->greeting, &f->batch);
+		? handshake_put_check(&codec_resp, &f->batch)
+		: handshake_next(&codec_resp, d->pool->spec, d->server->spec, &d->quirks.greeting,
+				 f->core->client_name, 2, &f->greeting, &f->batch);
 	if (f->greeting_info) {
 		f->state = FEED_GREETING;
 		io_timer_set(&f->timer, CONNECT_MS * 1000ull);
@@ -153,7 +153,7 @@ static void feed_dial(struct feed *f)
 	io_timer_set(&f->timer, CONNECT_MS * 1000ull);
 	reply_resume_reset(&f->resume);
 	f->greeting = 0;
-	greeting_on_connected(&f->trial);
+	handshake_trial_on_connected(&f->trial);
 	f->state = FEED_CONNECTING;
 	if (pending) io_watch_set(&f->watch, IO_WRITE);
 	else feed_greet(f, d);
@@ -161,7 +161,7 @@ static void feed_dial(struct feed *f)
 
 void feed_connect(struct feed *f)
 {
-	f->trial = (struct greeting_trial){ 0 };
+	f->trial = (struct handshake_trial){ 0 };
 	dial_begin(&f->dial);
 	feed_dial(f);
 }
@@ -181,7 +181,7 @@ static void feed_on_end(struct feed *f, const char *why)
 	const bool tries_again =
 	    d && f->state == FEED_GREETING &&
 	    quirks_on_hangup(&d->quirks, d->pool, d->server, &f->trial,
-			     greeting_step_of(d->pool->spec, d->server->spec, f->greeting_info));
+			     handshake_step_of(d->pool->spec, d->server->spec, f->greeting_info));
 	feed_close(f, tries_again ? NULL : why);
 	if (tries_again) {
 		dial_begin(&f->dial);
@@ -284,9 +284,9 @@ static bool feed_on_greeting(struct feed *f, struct slice value, const struct re
 {
 	struct dest *d = feed_dest(f);
 	if (!d) return true;
-	const enum greeting_step step =
-	    greeting_step_of(d->pool->spec, d->server->spec, f->greeting_info);
-	if (greeting_on_reply(&d->quirks.greeting, &f->trial, step, value)) {
+	const enum handshake_step step =
+	    handshake_step_of(d->pool->spec, d->server->spec, f->greeting_info);
+	if (handshake_trial_on_reply(&d->quirks.greeting, &f->trial, step, value)) {
 		if (reply->kind == REPLY_ERROR &&
 		    !quirks_forgive_error(&d->quirks, d->pool, d->server, f->greeting_info,
 					  value)) {
@@ -302,9 +302,9 @@ static bool feed_on_greeting(struct feed *f, struct slice value, const struct re
 /* True if the server asks for the pool's password. The next connection then sends it. */
 static bool feed_lacks_login(const struct feed *f, struct slice value)
 {
-	struct dest *d = greeting_wants_login(value) ? feed_dest(f) : NULL;
+	struct dest *d = handshake_wants_login(value) ? feed_dest(f) : NULL;
 	if (!d || !credentials_of(d->pool->spec, d->server->spec).password) return false;
-	greeting_restore_login(&d->quirks.greeting);
+	handshake_restore_login(&d->quirks.greeting);
 	return true;
 }
 

@@ -11,7 +11,7 @@
 #define TWINRING_PROXY_REDIS_PUBSUB_FEED_H
 
 #include "common/base/list.h"
-#include "common/proto/greeting.h"
+#include "common/proto/handshake_steps.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/server/destination.h"
 #include "proxy/server/base/dial.h"
@@ -61,7 +61,7 @@ struct feed {
 	bool is_quiet; /* see channel_hides_message() */
 	struct dial dial;
 	uint32_t greeting;
-	struct greeting_trial trial;
+	struct handshake_trial trial;
 	const struct op_info *greeting_info;
 	struct buf *in;
 	struct reply_resume resume;

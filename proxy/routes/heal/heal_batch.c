@@ -148,7 +148,7 @@ static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
 	struct key_missed missed = { 0 };
 	missed_of_key(b->healer, scratch_slice(&k->name), &missed);
-	const uint32_t unsure = missed.lacking | missed.doubted | missed.restarted |
+	const uint32_t unsure = missed.lacking | missed.unverified | missed.restarted |
 				(missed.filling & rack_bit(b->order.source));
 	return (unsure & ~rack_bit(b->order.target)) != 0;
 }

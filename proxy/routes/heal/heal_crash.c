@@ -21,9 +21,9 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	/* If no replica had confirmed the write, any of them will do. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
 	/* A write without an acknowledgement may be a pop, which must not spread. */
-	unsigned kinds = NOTE_DOUBT;
+	unsigned kinds = HINT_UNVERIFIED;
 	if (e->proof != PROOF_NONE && !h->has_older_peer)
-		kinds = e->proof == PROOF_CREATED ? NOTE_CREATED : NOTE_MISSED;
+		kinds = e->proof == PROOF_CREATED ? HINT_CREATED : HINT_MISSED;
 	hints_add(
 	    h, key,
 	    (struct heal_hint){ holders, e->asked & ~holders, kinds, PLACE_HINT, e->start_us });

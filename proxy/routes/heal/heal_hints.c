@@ -83,10 +83,10 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 static void put_hint(struct heal_args *args, const struct heal_rack *rack, const char *place,
 		     uint64_t age_ms, unsigned kinds, struct slice key)
 {
-	char letters[sizeof(NOTE_LETTERS)];
+	char letters[sizeof(HINT_LETTERS)];
 	size_t count = 0;
 	for (size_t i = 0; i + 1 < sizeof(letters); i++)
-		if (kinds & 1U << i) letters[count++] = NOTE_LETTERS[i];
+		if (kinds & 1U << i) letters[count++] = HINT_LETTERS[i];
 	heal_arg(args, slice_of(rack->name));
 	heal_arg(args, slice_of(place));
 	heal_arg_number(args, age_ms);
@@ -108,7 +108,7 @@ static void put_queued_hints(const struct heal_server *s, struct heal_args *args
 					    ? (core_now(s->healer->core) - q.start_us) / 1000 + 1
 					    : 0;
 		put_hint(args, &s->healer->racks[q.rack], places[q.place], age_ms,
-			 may_be_lost ? NOTE_DOUBT | (q.kinds & NOTE_DELETED) : q.kinds,
+			 may_be_lost ? HINT_UNVERIFIED | (q.kinds & HINT_DELETED) : q.kinds,
 			 (struct slice){ at + sizeof(q), q.key_bytes });
 		if (q.place == PLACE_SPARE) call->spared |= rack_bit(q.rack);
 		call->named |= rack_bit(q.rack);
@@ -156,7 +156,7 @@ void hints_send(struct heal_server *s)
 	call->dropped = s->dropped;
 	s->dropped = 0;
 	RACKS_FOREACH (rack, call->dropped)
-		put_hint(&hints, &s->healer->racks[rack], "flag", 0, NOTE_MISSED, SLICE(""));
+		put_hint(&hints, &s->healer->racks[rack], "flag", 0, HINT_MISSED, SLICE(""));
 	heal_arg(&args, slice_of(s->healer->worker));
 	heal_arg_unique(&args, s->healer);
 	heal_arg(&args, slice_of(s->facts.run_id));
@@ -198,8 +198,8 @@ static struct journal_entry *journal_hint(const struct heal_server *s, const str
 	e->start_us = q->start_us;
 	e->first_rack = (uint8_t)s->rack;
 	e->confirmed = rack_bit(s->rack);
-	if (q->kinds & NOTE_MISSED) e->proof = PROOF_WRITTEN;
-	else e->proof = q->kinds & NOTE_CREATED ? PROOF_CREATED : PROOF_NONE;
+	if (q->kinds & HINT_MISSED) e->proof = PROOF_WRITTEN;
+	else e->proof = q->kinds & HINT_CREATED ? PROOF_CREATED : PROOF_NONE;
 	e->asked = q->rack == s->rack ? h->all : e->confirmed | rack_bit(q->rack);
 	return e;
 }

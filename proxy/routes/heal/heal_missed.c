@@ -48,14 +48,14 @@ void missed_of_key(const struct healer *h, struct slice key, struct key_missed *
 	sum->listed |= (uint32_t)bits;
 	bits |= of_all_keys;
 	sum->lacking |= (uint32_t)bits;
-	sum->doubted |= (uint32_t)(bits >> 32);
+	sum->unverified |= (uint32_t)(bits >> 32);
 }
 
 uint32_t missed_stand_ins(const struct healer *h, const struct key_missed *missed)
 {
 	const uint32_t whole =
 	    h->all & ~(missed->lacking | missed->filling | missed->unknown | missed->down);
-	const uint32_t verified = whole & ~missed->doubted;
+	const uint32_t verified = whole & ~missed->unverified;
 	const uint32_t best = verified & ~missed->restarted;
 	if (best != 0) return best;
 	/* An unverified replica is used only if the alternative is an empty one. */

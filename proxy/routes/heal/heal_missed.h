@@ -17,8 +17,8 @@ void missed_add(struct healer *h, struct slice key, uint64_t bits);
 
 /* Sets of racks. */
 struct key_missed {
-	uint32_t lacking, doubted; /* a hint or a flag names them */
-	uint32_t listed;	   /* a hint for this very key says that they missed a write */
+	uint32_t lacking, unverified; /* a hint or a flag names them */
+	uint32_t listed;	      /* a hint for this very key says that they missed a write */
 	uint32_t filling;
 	uint32_t restarted; /* with data, and they are not compared yet */
 	uint32_t unknown;   /* they were unreachable, and no poll has shown yet what they missed */

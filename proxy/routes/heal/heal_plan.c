@@ -91,12 +91,12 @@ static void add_hints(struct key_view *v, uint32_t holder)
 	const struct looked_copy *c = &v->key->copies[holder];
 	struct slice hints = scratch_slice(&c->hints), hint;
 	for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);) {
-		const unsigned kinds = heal_note_kinds(hint, slice_of(c->server->facts.run_id));
+		const unsigned kinds = heal_hint_kinds(hint, slice_of(c->server->facts.run_id));
 		heal_evidence_add(&v->e, holder, named, kinds);
-		v->has_replaced |= holder == v->e.target && kinds & NOTE_REPLACED;
+		v->has_replaced |= holder == v->e.target && kinds & HINT_REPLACED;
 		if (named != v->e.target) continue;
 		v->holders |= rack_bit(holder);
-		if (kinds & NOTE_LACKS) v->blamers |= rack_bit(holder);
+		if (kinds & HINT_ANY_MISSED) v->blamers |= rack_bit(holder);
 	}
 }
 
@@ -201,7 +201,7 @@ static void inherit_hints(const struct key_view *v, uint32_t source)
 	const struct looked_copy *c = &v->key->copies[source];
 	struct slice hints = scratch_slice(&c->hints), hint;
 	for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);) {
-		const unsigned kinds = heal_note_kinds(hint, slice_of(c->server->facts.run_id));
+		const unsigned kinds = heal_hint_kinds(hint, slice_of(c->server->facts.run_id));
 		const uint32_t racks = rack_bit(named) & ~v->target & ~rack_bit(source);
 		hints_add(v->healer, name_of(v->key),
 			  (struct heal_hint){ v->target, racks, kinds, PLACE_HINT, 0 });
@@ -241,11 +241,11 @@ static void mark_divided_sources(const struct key_view *v, uint32_t behind)
 {
 	const struct heal_evidence *e = &v->e;
 	const uint32_t sources = e->seen & ~v->target & ~behind & ~e->filling & ~e->restarted &
-				 ~e->doubted & ~e->evicting;
+				 ~e->unverified & ~e->evicting;
 	RACKS_FOREACH (rack, e->witnesses != 0 ? sources : 0) {
 		if (e->digests[rack] == e->digests[__builtin_ctz(sources)]) continue;
 		hints_add(v->healer, name_of(v->key),
-			  (struct heal_hint){ sources, e->lacking & v->target, NOTE_OLD,
+			  (struct heal_hint){ sources, e->lacking & v->target, HINT_OLD,
 					      PLACE_REPORT, 0 });
 		return;
 	}
@@ -299,8 +299,9 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 		wait_for_racks(v->key);
 	} else if (job == JOB_COMPARE && e->failed & ~e->lacking & v->target) {
 		/* It may have lost more than that failed write, and must not become a source. */
-		hints_add(v->healer, name_of(v->key),
-			  (struct heal_hint){ v->target, v->target, NOTE_DOUBT, PLACE_HINT, 0 });
+		hints_add(
+		    v->healer, name_of(v->key),
+		    (struct heal_hint){ v->target, v->target, HINT_UNVERIFIED, PLACE_HINT, 0 });
 	} else if (!(e->seen & v->target) || (named | e->barred) & v->target ||
 		   v->unused & ~v->target) {
 		return; /* its hints or its flag decide, or a cache has not used the key for long */
@@ -308,14 +309,15 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 		/* A server has missed the writes to a range while it did not own that range. */
 		const char *mark = v->key->copies[e->target].server->facts.mark;
 		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
-			report(v, v->target, strstr(mark, HEAL_MARK_RANGE) ? NOTE_OLD : NOTE_DOUBT);
-	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->doubted)) {
+			report(v, v->target,
+			       strstr(mark, HEAL_MARK_RANGE) ? HINT_OLD : HINT_UNVERIFIED);
+	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->unverified)) {
 		/* No rack confirms its value. So its hints prove nothing, also when its mark is
 		 * gone. */
 		hints_add(v->healer, name_of(v->key),
-			  (struct heal_hint){ v->target, e->lacking & ~v->equal, NOTE_OLD,
+			  (struct heal_hint){ v->target, e->lacking & ~v->equal, HINT_OLD,
 					      PLACE_HINT, 0 });
-		if (e->failed & ~e->lacking & ~v->equal) report(v, v->target, NOTE_DOUBT);
+		if (e->failed & ~e->lacking & ~v->equal) report(v, v->target, HINT_UNVERIFIED);
 	}
 }
 
@@ -326,7 +328,7 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	const struct heal_evidence *e = &v->e;
 	const bool has_own = e->digests[e->target] != 0 || e->deleters & v->target;
 	const uint32_t proven = heal_proven_source(e);
-	const uint32_t unsure = e->restarted | e->doubted | e->lacking | e->barred;
+	const uint32_t unsure = e->restarted | e->unverified | e->lacking | e->barred;
 	uint32_t voters = e->seen & ~v->target;
 	bool is_majority;
 	if (proven != HEAL_NO_SOURCE) return proven;
@@ -363,10 +365,10 @@ static void end_fill(const struct key_view *v, uint32_t source)
 		inherit_hints(v, rack);
 	/* A value copied from a source that may hold only part of the key must not count as
 	 * complete. */
-	const uint32_t unsure = e->restarted | e->doubted | e->evicting;
+	const uint32_t unsure = e->restarted | e->unverified | e->evicting;
 	const bool is_sure = is_whole && (source == HEAL_NO_SOURCE || !(unsure & rack_bit(source)));
 	if (e->seen & ~v->alike & ~(is_sure ? behind : 0) & ~(e->filling & v->absent))
-		report(v, v->target, is_whole ? NOTE_DOUBT : NOTE_OLD);
+		report(v, v->target, is_whole ? HINT_UNVERIFIED : HINT_OLD);
 }
 
 static void plan_fill(const struct key_view *v, const struct batch_order *order)
@@ -377,7 +379,7 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	struct looked_key *k = v->key;
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
-	const bool is_plain = (e->lacking | e->failed | e->doubted) == 0;
+	const bool is_plain = (e->lacking | e->failed | e->unverified) == 0;
 	/* The target has restarted during this scan, so we can no longer tell which sources have
 	 * restarted since it lost its data. The next scan handles the key. */
 	if (strcmp(order->mark, k->copies[e->target].server->facts.mark) != 0) {
@@ -414,7 +416,7 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 		/* The key is busy, or the target refuses it. Leave the repair to hints. */
 		const uint32_t holders = others & ~e->filling ? others & ~e->filling : others;
 		hints_add(v->healer, name_of(k),
-			  (struct heal_hint){ holders, v->target, NOTE_MISSED, PLACE_HINT, 0 });
+			  (struct heal_hint){ holders, v->target, HINT_MISSED, PLACE_HINT, 0 });
 	}
 }
 
@@ -432,5 +434,5 @@ void plan_key(struct healer *h, const struct batch_order *order, struct looked_k
 	if (order->job == JOB_FILL && k->step == STEP_DONE && k->is_ours &&
 	    v.e.filling & rack_bit(k->source))
 		hints_add(h, name_of(k),
-			  (struct heal_hint){ v.target, v.target, NOTE_DOUBT, PLACE_HINT, 0 });
+			  (struct heal_hint){ v.target, v.target, HINT_UNVERIFIED, PLACE_HINT, 0 });
 }

@@ -62,7 +62,7 @@ static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint3
 				 bool has_missed)
 {
 	const bool yields = has_missed && !evicts && is_in_site(s, rack);
-	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
+	return heal_bits(rack_bit(rack), yields ? HINT_MISSED : HINT_UNVERIFIED);
 }
 
 /* `pairs` are all hints of one hash, or a sample. Returns the bits that apply to all other keys. */
@@ -73,19 +73,19 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enu
 	uint64_t listed = 0, lacking = 0;
 	for (; pairs.n > 0; listed++) {
 		const struct slice key = heal_next_text(&pairs);
-		unsigned kinds = heal_note_kinds(heal_next_text(&pairs), slice_of(s->facts.run_id));
-		if (kinds == NOTE_OLD && s->settled & rack_bit(rack)) kinds = NOTE_DOUBT;
-		if (is_far_report && !(kinds & NOTE_OLD)) kinds = NOTE_DOUBT;
+		unsigned kinds = heal_hint_kinds(heal_next_text(&pairs), slice_of(s->facts.run_id));
+		if (kinds == HINT_OLD && s->settled & rack_bit(rack)) kinds = HINT_UNVERIFIED;
+		if (is_far_report && !(kinds & HINT_OLD)) kinds = HINT_UNVERIFIED;
 		if (s->facts.list == NULL) {
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
 		}
 		/* The holder may have evicted the key before the write, and so have only part of
 		 * it. */
-		const bool is_whole = !evicts || kinds & (NOTE_REPLACED | NOTE_OLD | NOTE_CREATED);
+		const bool is_whole = !evicts || kinds & (HINT_REPLACED | HINT_OLD | HINT_CREATED);
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
 			      heal_bits(rack_bit(rack), kinds) |
-				  (is_whole ? 0 : heal_bits(rack_bit(s->rack), NOTE_DOUBT)));
+				  (is_whole ? 0 : heal_bits(rack_bit(s->rack), HINT_UNVERIFIED)));
 		lacking += (uint32_t)heal_bits(1, kinds);
 	}
 	return listed < count ? bits_of_all_keys(s, evicts, rack, 2 * lacking >= listed) : 0;
@@ -118,9 +118,9 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		if (flag.n == 0) continue;
 		/* A server that may have lost writes since must not answer for all keys of another
 		 * rack. */
-		const unsigned kinds = heal_note_kinds(flag, slice_of(facts->run_id));
+		const unsigned kinds = heal_hint_kinds(flag, slice_of(facts->run_id));
 		facts->of_all_keys |=
-		    bits_of_all_keys(s, evicts, rack, (kinds & (NOTE_MISSED | NOTE_CREATED)) != 0);
+		    bits_of_all_keys(s, evicts, rack, (kinds & (HINT_MISSED | HINT_CREATED)) != 0);
 	}
 }
 

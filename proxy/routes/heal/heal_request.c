@@ -35,7 +35,7 @@ uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan 
 	const struct key_missed missed = missed_of_request(copies->healer, f);
 	*may_side_out =
 	    (f->info->access == OP_WRITE || f->key_count == 1) &&
-	    ((missed.lacking | missed.doubted | missed.restarted) & ~missed.filling) == 0;
+	    ((missed.lacking | missed.unverified | missed.restarted) & ~missed.filling) == 0;
 	return copies_in(copies, missed.filling);
 }
 
@@ -93,7 +93,7 @@ void heal_outvoted(const struct heal_copies *copies, const struct fan *f, uint32
 	struct fan_keys keys;
 	if (!h->has_quorum_writes || !h->is_in_use) return;
 	const struct key_missed missed = missed_of_request(h, f);
-	if ((missed.lacking | missed.doubted | missed.filling | missed.restarted) != 0) return;
+	if ((missed.lacking | missed.unverified | missed.filling | missed.restarted) != 0) return;
 	fan_keys_init(&keys, f);
 	RACKS_FOREACH (copy, key < keys.count ? outvoted : 0)
 		batches_suspect(h, copies->racks[copy], fan_keys_at(&keys, key));
@@ -253,7 +253,7 @@ void heal_write_acknowledge(struct heal_write *w, struct slice reply)
 static void hint_keys(const struct heal_write *w, struct heal_hint hint, bool has_run)
 {
 	static const unsigned kinds_of[] = {
-		[EFFECT_REPLACES] = NOTE_REPLACED, [EFFECT_DELETES] = NOTE_REPLACED | NOTE_DELETED
+		[EFFECT_REPLACES] = HINT_REPLACED, [EFFECT_DELETES] = HINT_REPLACED | HINT_DELETED
 	};
 	const unsigned kinds = hint.kinds;
 	struct fan_keys keys;
@@ -270,8 +270,8 @@ static void hint_keys(const struct heal_write *w, struct heal_hint hint, bool ha
 		const enum resp_effect effect =
 		    is_created ? EFFECT_CREATES : effect_on(w, &keys, i);
 		hint.kinds = kinds | (has_run ? kinds_of[effect] : 0);
-		if (has_run && effect == EFFECT_CREATES && kinds == NOTE_MISSED)
-			hint.kinds = NOTE_CREATED;
+		if (has_run && effect == EFFECT_CREATES && kinds == HINT_MISSED)
+			hint.kinds = HINT_CREATED;
 		if (effect != EFFECT_NONE)
 			hints_add(w->copies->healer, fan_keys_at(&keys, i), hint);
 	}
@@ -283,10 +283,10 @@ static void hint_keys(const struct heal_write *w, struct heal_hint hint, bool ha
 static void mark_unverified(const struct heal_write *w, uint32_t racks)
 {
 	RACKS_FOREACH (rack, racks)
-		hint_keys(
-		    w,
-		    (struct heal_hint){ rack_bit(rack), rack_bit(rack), NOTE_DOUBT, PLACE_HINT, 0 },
-		    false);
+		hint_keys(w,
+			  (struct heal_hint){ rack_bit(rack), rack_bit(rack), HINT_UNVERIFIED,
+					      PLACE_HINT, 0 },
+			  false);
 }
 
 /* A script may have written before it ended in an error. */
@@ -300,10 +300,10 @@ void heal_write_hint(struct heal_write *w)
 	const uint32_t holders = racks_with_write(w);
 	if (!w->is_acknowledged || holders == 0) return;
 	hint_keys(
-	    w, (struct heal_hint){ w->holders, w->failed & ~w->missed, NOTE_MISSED, PLACE_HINT, 0 },
+	    w, (struct heal_hint){ w->holders, w->failed & ~w->missed, HINT_MISSED, PLACE_HINT, 0 },
 	    true);
 	hint_keys(
-	    w, (struct heal_hint){ holders & ~w->holders, w->failed, NOTE_MISSED, PLACE_HINT, 0 },
+	    w, (struct heal_hint){ holders & ~w->holders, w->failed, HINT_MISSED, PLACE_HINT, 0 },
 	    true);
 	w->holders = holders;
 	w->missed = w->failed;
@@ -318,7 +318,7 @@ static void hint_failed_write(const struct heal_write *w)
 	else
 		hint_keys(
 		    w,
-		    (struct heal_hint){ holders, w->failed & ~holders, NOTE_FAILED, PLACE_HINT, 0 },
+		    (struct heal_hint){ holders, w->failed & ~holders, HINT_FAILED, PLACE_HINT, 0 },
 		    w->good != 0);
 }
 
@@ -333,9 +333,9 @@ static void hint_misled(const struct heal_write *w)
 	const uint32_t behind = (missed.lacking | missed.filling) & answered;
 	const uint32_t whole = answered & ~behind;
 	if (behind != 0)
-		hint_keys(w, (struct heal_hint){ whole, behind, NOTE_MISSED, PLACE_HINT, 0 },
+		hint_keys(w, (struct heal_hint){ whole, behind, HINT_MISSED, PLACE_HINT, 0 },
 			  false);
-	mark_unverified(w, (missed.doubted & answered) | (whole == 0 ? behind : 0) |
+	mark_unverified(w, (missed.unverified & answered) | (whole == 0 ? behind : 0) |
 			       (whole & w->good ? whole & w->refused : 0));
 }
 
@@ -357,7 +357,7 @@ static void hint_divided_grant(const struct heal_write *w)
 		hints_add(h, f->key,
 			  (struct heal_hint){ w->idle & ~missed.filling,
 					      granters & (missed.lacking | missed.filling),
-					      NOTE_MISSED, PLACE_HINT, w->start_us });
+					      HINT_MISSED, PLACE_HINT, w->start_us });
 	else if (w->is_acknowledged &&
 		 has_winner) /* Filling must not overwrite the winner's lock. */
 		mark_unverified(w, emptied);
@@ -368,8 +368,9 @@ static void hint_divided_grant(const struct heal_write *w)
 static void hint_late_copies(const struct heal_write *w)
 {
 	const uint32_t holders = w->on_time != 0 ? w->on_time : w->good & -w->good;
-	hint_keys(w, (struct heal_hint){ holders, w->good & ~holders, NOTE_DOUBT, PLACE_SPARE, 0 },
-		  false);
+	hint_keys(
+	    w, (struct heal_hint){ holders, w->good & ~holders, HINT_UNVERIFIED, PLACE_SPARE, 0 },
+	    false);
 }
 
 /* All replicas have run the write. A replica that missed earlier writes of the key can answer for
@@ -386,7 +387,7 @@ static __attribute__((noinline)) void hint_overwritten(const struct heal_write *
 		missed_of_key(h, fan_keys_at(&keys, i), &missed);
 		hints_add(h, fan_keys_at(&keys, i),
 			  (struct heal_hint){ w->good, missed.listed & w->good & ~w->idle,
-					      NOTE_OVERWRITTEN, PLACE_OLDER, w->start_us });
+					      HINT_OVERWRITTEN, PLACE_OLDER, w->start_us });
 	}
 	fan_keys_fini(&keys);
 }

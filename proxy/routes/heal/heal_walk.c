@@ -112,7 +112,7 @@ static void move_hint(const struct heal_walk *w, struct slice key, struct slice 
 {
 	struct healer *h = w->at->healer;
 	if (!heal_server_is_ready(heal_owner(h, w->at->rack, key))) return;
-	const unsigned kinds = heal_note_kinds(hint, slice_of(w->at->facts.run_id));
+	const unsigned kinds = heal_hint_kinds(hint, slice_of(w->at->facts.run_id));
 	hints_add(h, key,
 		  (struct heal_hint){ rack_bit(w->at->rack), rack_bit(rack_of_part(w->part)), kinds,
 				      has_reports(w->part) ? PLACE_REPORT : PLACE_HINT, 0 });
@@ -182,7 +182,7 @@ static void go_on(struct heal_walk *w)
 		return;
 	if (w->part != PART_KEYS)
 		scratch_printf(&hash, "%s%s",
-			       has_reports(w->part) ? REDIS_REPORTS_PREFIX : REDIS_NOTES_PREFIX,
+			       has_reports(w->part) ? REDIS_REPORTS_PREFIX : REDIS_HINTS_PREFIX,
 			       w->at->healer->racks[rack_of_part(w->part)].name);
 	heal_arg(&args, scratch_slice(&hash));
 	heal_arg(&args, slice_of(w->cursor));

@@ -196,9 +196,9 @@ struct heal_copies {
  * racks that may differ for other reasons. */
 static inline uint64_t heal_bits(uint32_t racks, unsigned kinds)
 {
-	if (kinds & NOTE_OVERWRITTEN) kinds = NOTE_DOUBT;
-	return (kinds & NOTE_LACKS & ~NOTE_FAILED ? racks : 0) |
-	       (kinds & (NOTE_DOUBT | NOTE_FAILED) ? (uint64_t)racks << 32 : 0);
+	if (kinds & HINT_OVERWRITTEN) kinds = HINT_UNVERIFIED;
+	return (kinds & HINT_ANY_MISSED & ~HINT_FAILED ? racks : 0) |
+	       (kinds & (HINT_UNVERIFIED | HINT_FAILED) ? (uint64_t)racks << 32 : 0);
 }
 
 /* NULL: the rack has no server for the key. */

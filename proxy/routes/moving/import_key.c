@@ -118,7 +118,7 @@ static void on_piece_read(struct flow *flow, const struct answer *a)
 		return;
 	}
 	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
-	const bool is_timed = result == PIECE_MORE && redis_pieces_has_lifetime(&piece);
+	const bool is_timed = result == PIECE_MORE && redis_pieces_has_ttl(&piece);
 	if (is_timed && !import_clock_stamp(&f->key.turn, ask_cursor)) return;
 	if (result == PIECE_MORE) write_piece(f, &piece, a->buf);
 	else if (result == PIECE_OVER) dump(f); /* it has expired, or somebody else has moved it */

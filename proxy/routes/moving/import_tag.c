@@ -162,7 +162,7 @@ static void on_step(struct flow *flow, const struct answer *a)
 		on_taken(f, &texts, a->buf);
 	} else if (texts.count == 0) {
 		next_key(f); /* no key of the batch can go as a dump */
-	} else if (step != TAGS_DUMP || !redis_tags_have_lifetime(&texts) ||
+	} else if (step != TAGS_DUMP || !redis_tags_have_ttl(&texts) ||
 		   import_clock_stamp(&f->tag.turn, take)) {
 		run_step(f, step == TAGS_UNLINK ? TAGS_TAKE : step + 1, &texts, a->buf);
 	}

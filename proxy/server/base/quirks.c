@@ -13,14 +13,14 @@ enum {
 };
 
 bool quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
-		      const struct pool_server *server, struct greeting_trial *trial,
-		      enum greeting_step step)
+		      const struct pool_server *server, struct handshake_trial *trial,
+		      enum handshake_step step)
 {
-	const bool tries_again = greeting_on_hangup(&q->greeting, trial, step);
+	const bool tries_again = handshake_trial_on_hangup(&q->greeting, trial, step);
 	if (trial->proven & ~q->logged_steps)
 		log_notice(
 		    "pool %s: server %s closes connections on %s; continuing without that command",
-		    pool->spec->name, server->spec->ring_name, greeting_step_name(trial->proven));
+		    pool->spec->name, server->spec->ring_name, handshake_step_name(trial->proven));
 	q->logged_steps |= trial->proven;
 	return tries_again;
 }
@@ -29,9 +29,9 @@ bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 			  const struct pool_server *server, const struct op_info *info,
 			  struct slice error)
 {
-	const enum greeting_step step = greeting_step_of(pool->spec, server->spec, info);
-	if (step == GREETING_STATS) return !greeting_must_ask_again(error);
-	if (step != GREETING_AUTH || !greeting_needs_no_password(error)) return false;
+	const enum handshake_step step = handshake_step_of(pool->spec, server->spec, info);
+	if (step == HANDSHAKE_STATS) return !handshake_must_ask_again(error);
+	if (step != HANDSHAKE_AUTH || !handshake_needs_no_password(error)) return false;
 	if (!q->has_logged_password)
 		log_warn(
 		    "pool %s: server %s has no password; the pool's password guards only the proxy",
@@ -92,7 +92,7 @@ bool quirks_close_for_readonly(struct quirks *q, const struct server_pool *pool,
 
 void quirks_forget(struct quirks *q, const struct pool_server *server)
 {
-	q->greeting = (struct greeting_quirks){ 0 };
+	q->greeting = (struct handshake_quirks){ 0 };
 	q->refuses_digests = false;
 	__atomic_store_n(&server->stats->is_cluster_node, false, __ATOMIC_RELAXED);
 }

@@ -1,8 +1,8 @@
 /* quirks.h - peculiarities that a server reveals by closing connections, or by its errors.
  *
- * It may close connections on a handshake command that it does not know (common/proto/greeting.h),
- * need no password, have become a replica, or be a node of a Redis Cluster. Each gets a line in the
- * log.
+ * It may close connections on a handshake command that it does not know
+ * (common/proto/handshake_steps.h), need no password, have become a replica, or be a node of a
+ * Redis Cluster. Each gets a line in the log.
  *
  * Threads:   the worker's own.
  * Ownership: the state is dest.quirks. stats_server.is_cluster_node is shared by all workers.
@@ -11,12 +11,12 @@
 #ifndef TWINRING_PROXY_SERVER_BASE_QUIRKS_H
 #define TWINRING_PROXY_SERVER_BASE_QUIRKS_H
 
-#include "common/proto/greeting.h"
+#include "common/proto/handshake_steps.h"
 #include "proxy/core/server_pool.h"
 
 struct quirks {
-	struct greeting_quirks greeting;
-	uint8_t logged_steps; /* set of enum greeting_step */
+	struct handshake_quirks greeting;
+	uint8_t logged_steps; /* set of enum handshake_step */
 	bool has_logged_password;
 	bool refuses_digests;	     /* EVALSHA: our own scripts go as text */
 	uint64_t readonly_us;	     /* when -READONLY last ended a connection; or 0 */
@@ -28,10 +28,10 @@ struct quirks {
 	"is a node of a Redis Cluster, so keys of other nodes fail. Give the pool " \
 	"`distribution: redis_cluster`, or use servers with cluster-enabled no"
 
-/* As greeting_on_hangup(), with a line in the log. */
+/* As handshake_trial_on_hangup(), with a line in the log. */
 bool quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
-		      const struct pool_server *server, struct greeting_trial *trial,
-		      enum greeting_step step);
+		      const struct pool_server *server, struct handshake_trial *trial,
+		      enum handshake_step step);
 /* True if the handshake may continue after this error reply to the request `info`. */
 bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 			  const struct pool_server *server, const struct op_info *info,

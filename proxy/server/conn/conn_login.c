@@ -2,7 +2,7 @@
 
 #include "common/base/log.h"
 #include "common/model/pool/credentials.h"
-#include "common/proto/greeting.h"
+#include "common/proto/handshake_steps.h"
 #include "proxy/server/conn/conn_own.h"
 
 void conn_login_on_update(struct dest *d, const struct server_pool *pool,
@@ -21,17 +21,17 @@ void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 void conn_login_see_error(struct conn *c, struct slice error)
 {
 	struct dest *d = c->dest;
-	if (!greeting_wants_login(error) ||
+	if (!handshake_wants_login(error) ||
 	    credentials_of(d->pool->spec, d->server->spec).password == NULL)
 		return;
-	greeting_restore_login(&d->quirks.greeting);
+	handshake_restore_login(&d->quirks.greeting);
 	c->owes_login = c->inspects_requests = true;
 }
 
 static void on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct dest *d = f->owner;
-	if (a->err == ERR_NONE && a->kind == REPLY_ERROR && !greeting_needs_no_password(a->bytes))
+	if (a->err == ERR_NONE && a->kind == REPLY_ERROR && !handshake_needs_no_password(a->bytes))
 		log_warn("pool %s: server %s refuses the new password: open connections still "
 			 "work, new ones fail",
 			 d->pool->spec->name, d->server->spec->ring_name);
@@ -44,7 +44,7 @@ void conn_login_before(struct conn *c, const struct request *req)
 	/* The connection's own requests come in groups that nothing may split. */
 	if (req->view == NULL) return;
 	c->owes_login = false;
-	if (c->is_site_link || (d->quirks.greeting.left_out & GREETING_AUTH)) return;
+	if (c->is_site_link || (d->quirks.greeting.left_out & HANDSHAKE_AUTH)) return;
 	struct scratch head = { 0 };
 	const struct pool_spec login = pool_spec_for_server(d->pool->spec, d->server->spec);
 	/* With a password, the first request of a handshake in RESP2 is AUTH. */

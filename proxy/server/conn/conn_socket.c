@@ -47,7 +47,7 @@ void conn_socket_hold_name(struct conn *c)
 
 void conn_socket_doubt_name(const struct conn *c)
 {
-	open_name_doubt(c->socket.open_name);
+	open_name_mark_broken(c->socket.open_name);
 }
 
 void conn_socket_close(struct conn *c)

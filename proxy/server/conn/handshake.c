@@ -41,7 +41,7 @@ struct handshake {
 	uint64_t step_due_us;	     /* and does so no longer than this; 0: it never had to */
 	uint64_t kill_id;	     /* CONN_ASKS_KILL: which connection is to be closed */
 	struct outq out;
-	struct greeting_trial trial;
+	struct handshake_trial trial;
 	bool is_selecting; /* the last step is under way */
 };
 
@@ -194,7 +194,7 @@ static const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	struct handshake *h = c->handshake;
 	const struct server_copy *copy = c->dest->server->copy;
 	if (h->question == CONN_ASKS_NOTHING && dest_lane_is_for_looks(c->dest, c->lane) &&
-	    !(c->dest->quirks.greeting.left_out & GREETING_NO_TOUCH)) {
+	    !(c->dest->quirks.greeting.left_out & HANDSHAKE_NO_TOUCH)) {
 		h->question = CONN_ASKS_NO_TOUCH;
 		return resp_put_no_touch(out);
 	}
@@ -205,7 +205,7 @@ static const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	/* A coordinator closes connections only at primaries. */
 	if (h->question == CONN_ASKS_LABEL && copy && copy->is_replica) conn_begin_rereading(c);
 	if (h->question < CONN_ASKS_LABEL &&
-	    (c->dest->quirks.greeting.left_out & (GREETING_ID | GREETING_KILL))) {
+	    (c->dest->quirks.greeting.left_out & (HANDSHAKE_ID | HANDSHAKE_KILL))) {
 		h->question = CONN_ASKS_LABEL;
 		conn_begin_rereading(c);
 	}
@@ -308,7 +308,7 @@ static const struct op_info *conn_ask(struct conn *c, struct scratch *out)
 	if (!codec->knows_meta) return conn_redis_ask(c, out);
 	if (c->dest->meta == DEST_META_UNASKED || c->handshake->question == CONN_HAS_ASKED)
 		return NULL;
-	if (c->dest->quirks.greeting.left_out & GREETING_VERSION) return NULL;
+	if (c->dest->quirks.greeting.left_out & HANDSHAKE_VERSION) return NULL;
 	c->handshake->question = CONN_ASKS_VERSION;
 	return codec->probe(out);
 }
@@ -330,10 +330,10 @@ static void conn_greet(struct conn *c)
 	scratch_clear(&core->aside);
 	const struct server_pool *pool = c->dest->pool;
 	h->info = h->trial.owes_check
-		      ? greeting_put_check(pool->codec, &core->aside)
-		      : greeting_next(pool->codec, pool->spec, c->dest->server->spec,
-				      &c->dest->quirks.greeting, core->client_name, conn_dialect(c),
-				      &h->step, &core->aside);
+		      ? handshake_put_check(pool->codec, &core->aside)
+		      : handshake_next(pool->codec, pool->spec, c->dest->server->spec,
+				       &c->dest->quirks.greeting, core->client_name,
+				       conn_dialect(c), &h->step, &core->aside);
 	if (!h->info) h->info = conn_ask(c, &core->aside);
 	const int32_t database = database_of_lane(c->dest, c->lane);
 	h->is_selecting = !h->info && database > 0;
@@ -359,7 +359,7 @@ static enum err conn_on_select(struct conn *c, struct slice bytes)
 
 void handshake_begin(struct conn *c)
 {
-	greeting_on_connected(&c->handshake->trial);
+	handshake_trial_on_connected(&c->handshake->trial);
 	conn_greet(c);
 }
 
@@ -384,7 +384,7 @@ static enum err conn_on_version(struct conn *c, struct slice bytes)
 {
 	struct dest *d = c->dest;
 	bool was_lacking = d->meta == DEST_META_LACKING;
-	if (greeting_must_ask_again(bytes)) return quirks_refusal_of(bytes);
+	if (handshake_must_ask_again(bytes)) return quirks_refusal_of(bytes);
 	c->handshake->question = CONN_HAS_ASKED;
 	dest_on_version(d, bytes);
 	if (d->meta == DEST_META_LACKING && !was_lacking && conn_holds_meta(c)) return ERR_NO_META;
@@ -396,25 +396,25 @@ enum err handshake_on_reply(struct conn *c, struct slice bytes, const struct rep
 {
 	struct handshake *h = c->handshake;
 	struct dest *d = c->dest;
-	const enum greeting_step step = greeting_step_of(d->pool->spec, d->server->spec, h->info);
+	const enum handshake_step step = handshake_step_of(d->pool->spec, d->server->spec, h->info);
 	/* A server that answers each step makes progress. A probe waits for all of them. */
 	conn_note_progress(c, core_now(c->core));
 	c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
 	conn_report(c, CONN_GOT_GREETING);
 	if (h->is_selecting) return conn_on_select(c, bytes);
-	if (!greeting_on_reply(&d->quirks.greeting, &h->trial, step, bytes)) {
+	if (!handshake_trial_on_reply(&d->quirks.greeting, &h->trial, step, bytes)) {
 		conn_greet(c);
 		return ERR_NONE;
 	}
 	quirks_see_error(d->pool, d->server, bytes);
 	/* Of a step that may be left out, an error is no REPLY_ERROR. */
 	const enum fault f = faults_note_reply(d->server->stats, bytes);
-	if (f == FAULT_NOPERM && step == GREETING_NEEDED && h->question == CONN_ASKS_NOTHING)
+	if (f == FAULT_NOPERM && step == HANDSHAKE_NEEDED && h->question == CONN_ASKS_NOTHING)
 		faults_note_no_right(d->server->stats);
 	/* The server is about to hang up, and this step is not the reason. */
 	if (f == FAULT_MAXCLIENTS || f == FAULT_DENIED) return ERR_CLOSED;
 	/* A coordinator knows the connections of a proxy by their name. */
-	if (step == GREETING_SETNAME && d->pool->checks_labels && greeting_must_ask_again(bytes))
+	if (step == HANDSHAKE_SETNAME && d->pool->checks_labels && handshake_must_ask_again(bytes))
 		return conn_redis_ask_later(c, bytes);
 	if (h->question == CONN_ASKS_VERSION) return conn_on_version(c, bytes);
 	if (h->question != CONN_ASKS_NOTHING) {
@@ -446,22 +446,22 @@ bool handshake_on_hangup(struct conn *c, enum err *err_out)
 	struct handshake *h = c->handshake;
 	struct dest *d = c->dest;
 	const bool is_greeting = c->state == CONN_GREETING;
-	const enum greeting_step step =
-	    is_greeting ? greeting_step_of(d->pool->spec, d->server->spec, h->info)
-			: GREETING_NEEDED;
+	const enum handshake_step step =
+	    is_greeting ? handshake_step_of(d->pool->spec, d->server->spec, h->info)
+			: HANDSHAKE_NEEDED;
 	if (!quirks_on_hangup(&d->quirks, d->pool, d->server, &h->trial, step) || !is_greeting)
 		return false;
 	const unsigned left_out = h->trial.proven;
-	if (left_out == GREETING_VERSION) dest_on_version(d, SLICE("ERROR\r\n"));
-	if (left_out == GREETING_HELLO) dest_resp3_on_hello(d, SLICE("-NOPROTO\r\n"));
-	if (left_out == GREETING_HELLO) *err_out = ERR_NO_RESP3;
-	else if (left_out == GREETING_VERSION && conn_holds_meta(c)) *err_out = ERR_NO_META;
+	if (left_out == HANDSHAKE_VERSION) dest_on_version(d, SLICE("ERROR\r\n"));
+	if (left_out == HANDSHAKE_HELLO) dest_resp3_on_hello(d, SLICE("-NOPROTO\r\n"));
+	if (left_out == HANDSHAKE_HELLO) *err_out = ERR_NO_RESP3;
+	else if (left_out == HANDSHAKE_VERSION && conn_holds_meta(c)) *err_out = ERR_NO_META;
 	return true;
 }
 
 /* A server that serves nothing even without those steps has hung up for another reason. */
 void handshake_on_failure(const struct conn *c)
 {
-	if (c->handshake->trial.refused == GREETING_NEEDED)
-		c->dest->quirks.greeting = (struct greeting_quirks){ 0 };
+	if (c->handshake->trial.refused == HANDSHAKE_NEEDED)
+		c->dest->quirks.greeting = (struct handshake_quirks){ 0 };
 }

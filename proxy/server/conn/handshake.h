@@ -1,7 +1,7 @@
 /* handshake.h - what a new connection sends and learns before it carries requests.
  *
- * First come the codec's steps: common/proto/greeting.h. A memcached is then asked for its version
- * if a client has used meta commands. A Redis in a pool with `checks_labels` is asked:
+ * First come the codec's steps: common/proto/handshake_steps.h. A memcached is then asked for its
+ * version if a client has used meta commands. A Redis in a pool with `checks_labels` is asked:
  *
  *   CLIENT ID            the number that the server gives this connection
  *   CLIENT KILL ID none  closes nothing, and shows whether a coordinator could close this one

@@ -162,7 +162,7 @@ START_TEST(noauth_brings_the_login_back)
 {
 	struct server_peer peer = peer_of(PROTOCOL_REDIS);
 	peer.login.password = "p";
-	peer.quirks = &(struct greeting_quirks){ .left_out = GREETING_AUTH };
+	peer.quirks = &(struct handshake_quirks){ .left_out = HANDSHAKE_AUTH };
 	struct server_conn *c = open_conn(&peer);
 	fake.replies[0] = "-NOAUTH Authentication required.\r\n";
 	server_conn_command(c, on_answer, NULL, "PING");

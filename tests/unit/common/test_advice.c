@@ -47,7 +47,7 @@ static const char replicated[] =
 START_TEST(a_fault_is_about_the_present_primary)
 {
 	json_t *copies = json_loads(replicated, 0, NULL);
-	const struct diagnosis_scene scene = { .name = "p", .replicated = copies };
+	const struct diagnosis_context scene = { .name = "p", .replicated = copies };
 	json_t *fault = json_pack("{s:s, s:s, s:s, s:s}", "error", "BUSY", "server", "s", "address",
 				  "h:1", "primary", "h:1");
 	ck_assert(diagnosis_is_outdated(&scene, fault));

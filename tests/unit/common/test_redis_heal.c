@@ -7,9 +7,9 @@
 #define NONE HEAL_NO_SOURCE
 
 enum {
-	MISSED = NOTE_MISSED,
-	SET = NOTE_MISSED | NOTE_REPLACED,
-	DEL = SET | NOTE_DELETED,
+	MISSED = HINT_MISSED,
+	SET = HINT_MISSED | HINT_REPLACED,
+	DEL = SET | HINT_DELETED,
 	SECOND = 2, /* sets of racks */
 	THIRD = 4,
 	BOTH = 6,
@@ -34,17 +34,17 @@ static const struct rule_case {
 	  { { 1, 0, SET }, { 0, 1, SET }, { 0, 2, SET } }, NONE, 1 },
 	{ "whole racks disagree", { .digests = { 1, 2, 3 } },
 	  { { 1, 0, MISSED }, { 2, 0, MISSED } }, NONE, 1 },
-	{ "an old note", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_OLD } }, NONE, 2 },
-	{ "a missed lock", { .digests = { 0, 2, 2 } }, { { 1, 0, NOTE_CREATED } }, 1, 1 },
-	{ "another lock", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_CREATED } }, NONE, 1 },
-	{ "a doubt", { .digests = { 1, 2, 2 } }, { { 1, 0, NOTE_DOUBT } }, NONE, 1 },
+	{ "an old note", { .digests = { 1, 2, 2 } }, { { 1, 0, HINT_OLD } }, NONE, 2 },
+	{ "a missed lock", { .digests = { 0, 2, 2 } }, { { 1, 0, HINT_CREATED } }, 1, 1 },
+	{ "another lock", { .digests = { 1, 2, 2 } }, { { 1, 0, HINT_CREATED } }, NONE, 1 },
+	{ "a doubt", { .digests = { 1, 2, 2 } }, { { 1, 0, HINT_UNVERIFIED } }, NONE, 1 },
 	{ "a flagged holder", { .digests = { 1, 2, 3 }, .barred = SECOND }, { { 1, 0, SET } }, NONE, 2 },
 	{ "a failed write yields", { .digests = { 1, 2, 2 } },
-	  { { 1, 0, MISSED }, { 0, 1, NOTE_FAILED }, { 0, 2, NOTE_FAILED } }, 1, 1 },
+	  { { 1, 0, MISSED }, { 0, 1, HINT_FAILED }, { 0, 2, HINT_FAILED } }, 1, 1 },
 	{ "only failed writes", { .digests = { 1, 2, 2 } },
-	  { { 1, 0, NOTE_FAILED }, { 0, 1, NOTE_FAILED }, { 0, 2, NOTE_FAILED } }, NONE, 1 },
+	  { { 1, 0, HINT_FAILED }, { 0, 1, HINT_FAILED }, { 0, 2, HINT_FAILED } }, NONE, 1 },
 	{ "a failed pop", { .digests = { 1, 2, 2 } },
-	  { { 1, 0, MISSED }, { 1, 1, NOTE_DOUBT }, { 2, 2, NOTE_DOUBT } }, NONE, 1 },
+	  { { 1, 0, MISSED }, { 1, 1, HINT_UNVERIFIED }, { 2, 2, HINT_UNVERIFIED } }, NONE, 1 },
 	{ "restarted: a part", { .digests = { 1, 2, 2 }, .restarted = BOTH }, { { 1, 0, MISSED } },
 	  NONE, 1 },
 	{ "restarted: all", { .digests = { 1, 2, 2 }, .restarted = BOTH }, { { 1, 0, SET } }, 1, 1 },
@@ -61,7 +61,7 @@ static const struct rule_case {
 	  2, 2 },
 	{ "evicting: deleted", { .digests = { 1, 0, 0 }, .evicting = BOTH }, { { 1, 0, DEL } }, 1, 1 },
 	{ "a tie goes to the key", { .digests = { 0, 0, 2 } }, { { 0 } }, NONE, 2 },
-	{ "but not to a doubted one", { .digests = { 0, 0, 2 } }, { { 2, 2, NOTE_DOUBT } }, NONE, 1 },
+	{ "but not to a doubted one", { .digests = { 0, 0, 2 } }, { { 2, 2, HINT_UNVERIFIED } }, NONE, 1 },
 	{ "emptied racks have no vote", { .digests = { 0, 1, 2 }, .filling = SECOND }, { { 0 } },
 	  NONE, 2 },
 	/* clang-format on */
@@ -84,7 +84,7 @@ START_TEST(a_doubt_does_not_stop_a_majority)
 {
 	struct heal_evidence e = { .digests = { 1, 2, 2 }, .seen = 7 };
 	bool is_majority;
-	heal_evidence_add(&e, 1, 1, NOTE_DOUBT);
+	heal_evidence_add(&e, 1, 1, HINT_UNVERIFIED);
 	ck_assert_uint_eq(heal_likely_source(&e, 7, &is_majority), 2);
 	ck_assert(is_majority);
 	heal_likely_source(&e, 1 | THIRD, &is_majority);
@@ -95,14 +95,14 @@ END_TEST
 START_TEST(only_a_note_of_this_run_is_proof)
 {
 	const struct slice run = SLICE("0123abcd9999");
-	ck_assert_uint_eq(heal_note_kinds(SLICE("34:mwd-0123abcd-x1"), run), DEL);
-	ck_assert_uint_eq(heal_note_kinds(SLICE("34:mwd-0123abce-x1"), run), NOTE_OLD);
-	ck_assert_uint_eq(heal_note_kinds(SLICE("34:c-0123abce-x1"), run), NOTE_DOUBT);
-	ck_assert_uint_eq(heal_note_kinds(SLICE("3400000000001:1700000000000:ab1"), run), NOTE_OLD);
-	ck_assert_uint_eq(heal_note_kinds(SLICE("34:f-0123abce-x1"), run), NOTE_DOUBT);
-	ck_assert_uint_eq(heal_note_kinds(SLICE("34:m-0123"), run), NOTE_OLD);
-	ck_assert_uint_eq(heal_note_kinds(SLICE("34:"), run), NOTE_OLD);
-	ck_assert_uint_eq(heal_note_kinds((struct slice){ 0 }, run), NOTE_OLD);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:mwd-0123abcd-x1"), run), DEL);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:mwd-0123abce-x1"), run), HINT_OLD);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:c-0123abce-x1"), run), HINT_UNVERIFIED);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("3400000000001:1700000000000:ab1"), run), HINT_OLD);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:f-0123abce-x1"), run), HINT_UNVERIFIED);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:m-0123"), run), HINT_OLD);
+	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:"), run), HINT_OLD);
+	ck_assert_uint_eq(heal_hint_kinds((struct slice){ 0 }, run), HINT_OLD);
 }
 END_TEST
 

@@ -22,7 +22,7 @@ START_TEST(a_map_has_owners_replicas_and_moves)
 	struct cluster_map *map = cluster_map_read(slice_of(nodes), "seed", NODES_BY_IP);
 	ck_assert_uint_eq(map->node_count, 3);
 	ck_assert_uint_eq(map->served_count, 51 + 1 + 16283);
-	ck_assert_str_eq(map->nodes[map->teller].id, A);
+	ck_assert_str_eq(map->nodes[map->reporter].id, A);
 	ck_assert_str_eq(map->nodes[map->owners[99]].id, A);
 	ck_assert_str_eq(map->nodes[map->owners[16383]].endpoint.host, "::1");
 	ck_assert_uint_eq(map->owners[60], NO_NODE);

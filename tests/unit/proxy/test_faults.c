@@ -44,7 +44,7 @@ START_TEST(each_fault_has_words)
 	for (int f = FAULT_NONE + 1; f < FAULT_MAX; f++) {
 		json_t *report = json_pack("{s:s, s:s, s:s}", "error", fault_name(f), "server",
 					   "s%p", "address", "[::1]:6379");
-		diagnosis_add(&(struct diagnosis_scene){ .name = "p" }, report);
+		diagnosis_add(&(struct diagnosis_context){ .name = "p" }, report);
 		const json_t *help = json_object_get(report, "help");
 		ck_assert_int_eq(fault_by_name(fault_name(f)), f);
 		ck_assert_uint_gt(json_string_length(help), 0);

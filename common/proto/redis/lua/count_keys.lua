@@ -46,7 +46,7 @@ leave_out(REDIS_HEAL_KEY, REDIS_OPEN_KEY, REDIS_WRITERS_KEY, REDIS_POSITIONS_KEY
 for _, field in ipairs(redis.call('HKEYS', REDIS_HEAL_KEY)) do
 	local rack = field:match('^lease/(.+)')
 	if rack then
-		leave_out(REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack)
+		leave_out(REDIS_HINTS_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack)
 	end
 end
 

@@ -14,7 +14,7 @@ write_even_if_full()
 local added = {}
 for i = 2, #ARGV, 4 do
 	local what, rack, key, value = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
-	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
+	local notes, reports = REDIS_HINTS_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
 	if what == 'field' then
 		clear(REDIS_HEAL_KEY, key, value)
 	elseif what == 'mark' then

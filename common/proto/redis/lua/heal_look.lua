@@ -77,7 +77,7 @@ for rack = 0, rack_count - 1 do
 	local name = ARGV[rack + 4]
 	reply[4] = reply[4] + redis.call('HEXISTS', REDIS_HEAL_KEY, 'flag/' .. name) * 2 ^ rack
 	reply[5] = reply[5] + (awaited[name] and 2 ^ rack or 0)
-	if redis.call('EXISTS', REDIS_NOTES_PREFIX .. name, REDIS_REPORTS_PREFIX .. name) > 0 then
+	if redis.call('EXISTS', REDIS_HINTS_PREFIX .. name, REDIS_REPORTS_PREFIX .. name) > 0 then
 		noted[#noted + 1] = rack
 	end
 end

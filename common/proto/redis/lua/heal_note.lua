@@ -27,10 +27,10 @@ local function free_bytes()
 		all = math.min(number_in(info, 'total_system_memory') or 2 ^ 30,
 			math.max(2 ^ 31, 5 * (number_in(info, 'used_memory') or 0)))
 	end
-	local free = math.max(all * HEAL_NOTES_PERCENT / 100, LEAST_BYTES)
+	local free = math.max(all * HEAL_HINTS_PERCENT / 100, LEAST_BYTES)
 	for _, field in ipairs(redis.call('HKEYS', REDIS_HEAL_KEY)) do
 		local rack = string.match(field, '^lease/(.+)')
-		for _, prefix in ipairs(rack and {REDIS_NOTES_PREFIX, REDIS_REPORTS_PREFIX} or {}) do
+		for _, prefix in ipairs(rack and {REDIS_HINTS_PREFIX, REDIS_REPORTS_PREFIX} or {}) do
 			local size = redis.pcall('MEMORY', 'USAGE', prefix .. rack)
 			free = free - (tonumber(size) or 2 * NOTE_BYTES * redis.call('HLEN', prefix .. rack))
 		end
@@ -68,7 +68,7 @@ end
 local free, added, result = first <= #ARGV and free_bytes(), {}, 1
 for i = first, #ARGV, 5 do
 	local rack, place, age, kinds, key = unpack(ARGV, i, i + 4)
-	local notes, reports = REDIS_NOTES_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
+	local notes, reports = REDIS_HINTS_PREFIX .. rack, REDIS_REPORTS_PREFIX .. rack
 	local note = redis.call('HGET', notes, key)
 	local before = note or redis.call('HGET', reports, key)
 	free = free - ((before or place == 'older') and 0 or NOTE_BYTES + #key)

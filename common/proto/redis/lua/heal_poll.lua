@@ -113,7 +113,7 @@ if has_counted_evictions() and field('evicted') == '' then
 end
 local ours = {REDIS_HEAL_KEY}
 for i = 7, #ARGV, 2 do
-	ours[#ours + 1] = REDIS_NOTES_PREFIX .. ARGV[i]
+	ours[#ours + 1] = REDIS_HINTS_PREFIX .. ARGV[i]
 	ours[#ours + 1] = REDIS_REPORTS_PREFIX .. ARGV[i]
 end
 local found = redis.call('EXISTS', unpack(ours))
@@ -134,7 +134,7 @@ local mark, evicting = field('restart'), evicts()
 local has_work, version = lease == '2' or (lease == '1' and mark ~= ''), run .. evicting
 local reply = {run, keys, flushes, birth, mark, has_lease(has_work), evicting, ''}
 for i = 7, #ARGV, 2 do
-	local notes = redis.call('HLEN', REDIS_NOTES_PREFIX .. ARGV[i])
+	local notes = redis.call('HLEN', REDIS_HINTS_PREFIX .. ARGV[i])
 	local reports = redis.call('HLEN', REDIS_REPORTS_PREFIX .. ARGV[i])
 	local index, flag = renew_index(ARGV[i], notes + reports), field('flag/' .. ARGV[i])
 	version = table.concat({version, index, flag, notes, ARGV[i + 1]}, ' ')
@@ -146,7 +146,7 @@ reply[8] = redis.sha1hex(version)
 for rack = 0, reply[8] ~= ARGV[5] and (#ARGV - 8) / 2 or -1 do
 	local name, at = ARGV[7 + 2 * rack], 10 + 5 * rack
 	local is_wanted = ARGV[8 + 2 * rack] == '1'
-	reply[at + 1] = list(REDIS_NOTES_PREFIX .. name, reply[at], is_wanted)
+	reply[at + 1] = list(REDIS_HINTS_PREFIX .. name, reply[at], is_wanted)
 	reply[at + 3] = list(REDIS_REPORTS_PREFIX .. name, reply[at + 2], is_wanted)
 end
 return reply

@@ -22,7 +22,7 @@ def notes(holder, node):
 
 
 def put_note(store, pool, key, kinds):
-    """As a proxy does, with the letters of NOTE_LETTERS."""
+    """As a proxy does, with the letters of HINT_LETTERS."""
     run_id = store.call("INFO", "server").partition(b"run_id:")[2][:8].decode()
     store.call("HSET", f"twinring:lacks/{pool}", key, f"3400000000000:{kinds}-{run_id}-1")
 

@@ -2,7 +2,7 @@
 --include parts/heal_now.lua
 
 local function count_notes(rack)
-	return redis.call('HLEN', REDIS_NOTES_PREFIX .. rack) +
+	return redis.call('HLEN', REDIS_HINTS_PREFIX .. rack) +
 		redis.call('HLEN', REDIS_REPORTS_PREFIX .. rack)
 end
 

@@ -1,4 +1,4 @@
--- The letters of a note in the store with the run id `run`, as heal_note_kinds() reads them.
+-- The letters of a note in the store with the run id `run`, as heal_hint_kinds() reads them.
 local function kinds_of(note, run)
 	local kinds, of_run = string.match(note, '^%d+:(%l+)%-(%x+)%-')
 	if not kinds then

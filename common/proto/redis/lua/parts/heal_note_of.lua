@@ -1,4 +1,4 @@
 local function note_of(rack, key)
-	return redis.call('HGET', REDIS_NOTES_PREFIX .. rack, key) or
+	return redis.call('HGET', REDIS_HINTS_PREFIX .. rack, key) or
 		redis.call('HGET', REDIS_REPORTS_PREFIX .. rack, key)
 end

@@ -38,9 +38,9 @@ groups:
         annotations:
           summary: >-
             The proxy at {{ $labels.instance }} refused its new configuration and keeps the old one.
-            The mistake, with its line: twinring-proxy -t -c /etc/twinring/proxy.yml
+            To see the error and its line: twinring-proxy -t -c /etc/twinring/proxy.yml
 
-      # Both programs try again, so the gauges go back to 0 when the disk has room.
+      # Both programs try again, so the gauges go back to 0 when the disk has free space.
       - alert: TwinringCannotSave
         #> A proxy or agent cannot write its files, so it would need ZooKeeper after a restart. Free
         #> disk space; the program retries automatically.
@@ -82,7 +82,7 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: the proxy at {{ $labels.instance }} has lost deletes, so servers may
-            have old values. Its memory for them or its disk is full.
+            have stale values. Its memory for pending deletes, or its disk, is full.
             On that host: journalctl -u twinring-proxy
 
       # Older proxies count only the errors that they make themselves, as kind="forward".
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: {{ $value | humanizePercentage }} of all requests fail.
-            Which servers are the reason: twinringctl status {{ $labels.pool }}
+            To see which servers cause it: twinringctl status {{ $labels.pool }}
 
       # Refusals have names in capitals.
       - alert: TwinringServerRefuses
@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: the keys of server {{ $labels.server }} are at the gutter.
-            Proxies that cannot use it: {{ $value }}. Deletes that wait:
+            Proxies that cannot use it: {{ $value }}. Pending deletes:
             {{ range printf "sum(twinring_server_waiting_deletes{pool=%q, server=%q}) or vector(0)"
             $labels.pool $labels.server | query }}{{ .Value | printf "%.0f" }}{{ end }}.
             Which hosts: twinringctl status {{ $labels.pool }}
@@ -171,11 +171,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Pool {{ $labels.pool }}: its hits have collapsed, so the database gets more reads.
+            Pool {{ $labels.pool }}: its hit rate has collapsed, so the database gets more reads.
             Since when, and which servers restarted: twinringctl status {{ $labels.pool }}
 
   # The metrics of pools come from the coordinator alone: one of the agents, elected. The alerts leave
-  # its name out, so that an alert goes on when another agent is elected.
+  # its name out, so that an alert keeps firing when another agent is elected.
   - name: twinring-agent
     rules:
       - alert: TwinringNoCoordinator
@@ -207,7 +207,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            The agent at {{ $labels.instance }} has no connection to ZooKeeper. Its proxies go on with
+            The agent at {{ $labels.instance }} has no connection to ZooKeeper. Its proxies keep using
             the last pools that they had. On that host: journalctl -u twinring-agent
 
       - alert: TwinringProxyDead
@@ -218,7 +218,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            A proxy beside the agent at {{ $labels.instance }} is dead, and its clients get no connection.
+            A proxy beside the agent at {{ $labels.instance }} is dead, and its clients cannot connect.
             On that host: systemctl restart twinring-proxy
 
       - alert: TwinringHostSilent
@@ -274,7 +274,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            Pool {{ $labels.pool }}: its state in the tree cannot be used. Proxies go on with the last good
+            Pool {{ $labels.pool }}: its state in the tree cannot be used. Proxies keep the last good
             one, but failing servers are not ejected. Why: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringSpecRejected
@@ -286,7 +286,7 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: its new spec is refused, and the last good one stays in force.
-            The mistake, with its line: twinringctl status {{ $labels.pool }}
+            To see the error and its line: twinringctl status {{ $labels.pool }}
 
       - alert: TwinringTransitionStalled
         #> A ring change has [made no progress](troubleshooting.md#a-transition-makes-no-progress)
@@ -307,7 +307,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Agents that have not followed the latest change of a pool: {{ $value }}. The next change
+            Agents that have not applied the latest change of a pool: {{ $value }}. The next change
             waits for them. Which ones: twinringctl status. If a host is gone for good:
             twinringctl agent deregister AGENT
 
@@ -347,7 +347,7 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: no replica of {{ $labels.server }} could take over from its primary.
-            Start or mend a replica. Which one: twinringctl servers {{ $labels.pool }}
+            Start or fix a replica. Which one: twinringctl servers {{ $labels.pool }}
 
       - alert: TwinringReplicaAway
         #> A replica is down or out of sync. [Bring it back, or remove
@@ -360,7 +360,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Pool {{ $labels.pool }}: the copy {{ $labels.address }} of {{ $labels.server }} is away, or not in step.
+            Pool {{ $labels.pool }}: the instance {{ $labels.address }} of {{ $labels.server }} is down, or not in sync.
             Why: twinringctl servers {{ $labels.pool }}
 
       # A single promotion causes such errors for seconds, and does not make this fire.
@@ -373,7 +373,7 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: clients of {{ $labels.server }} keep getting UNCONFIRMED, so they do not know
-            whether their writes stay. Look for a slow replica: twinringctl servers {{ $labels.pool }}
+            whether their writes will survive. Look for a slow replica: twinringctl servers {{ $labels.pool }}
 
       - alert: TwinringRackLacksKeys
         #> A Redis rack is still missing writes. Start every node that is down, and check [what
@@ -386,9 +386,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Rack {{ $labels.pool }} still lacks writes that other racks have. How many: twinringctl status
+            Rack {{ $labels.pool }} is still missing writes that other racks have. How many: twinringctl status
 
-      # Healing may still settle a key that it has reported because clients kept writing it.
+      # Healing may still repair a key that it has reported because clients kept writing it.
       - alert: TwinringRackKeysDiffer
         #> Some keys differ between Redis racks, and cannot be repaired automatically. [Resolve
         #> them](compare-and-repair.md#settle-what-healing-reports).
@@ -397,7 +397,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Rack {{ $labels.pool }}: {{ $value }} keys differ, and healing cannot mend them. To settle that:
+            Rack {{ $labels.pool }}: {{ $value }} keys differ, and healing cannot repair them. To resolve that:
             twinringctl copies repair {{ $labels.pool }} --reported. Without agents, the proxy's log has the command.
 
       - alert: TwinringRackNeedsRepair
@@ -408,7 +408,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Rack {{ $labels.pool }}: {{ $value }} servers had no room for more notes on it. When all its nodes run:
+            Rack {{ $labels.pool }}: {{ $value }} servers could not store more hints for it. When all its nodes run:
             twinringctl copies repair {{ $labels.pool }} --reported. Without agents, the proxy's log has the command.
 
       - alert: TwinringClusterSlotsWithoutOwner
