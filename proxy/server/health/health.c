@@ -28,10 +28,18 @@ static struct health_step probe_after(const struct health *h, uint64_t us)
 	return (struct health_step){ .was = h->state, .probe_us = us };
 }
 
+/* Requests to a server that is marked down fail without counting. So after a refusal, probes must
+ * reach the limit for an ejection as quickly as twemproxy's requests would. */
+static bool awaits_ejection(const struct health *h, struct health_input in)
+{
+	return in.policy->ejects && h->last_error == ERR_REFUSED &&
+	       h->failures < in.policy->failure_limit;
+}
+
 static uint64_t first_probe_us(struct health *h, struct health_input in)
 {
 	h->probe_delay_ms = in.policy->probe_initial_ms;
-	return h->probes_often ? 0 : with_jitter(in, h->probe_delay_ms);
+	return h->probes_often || awaits_ejection(h, in) ? 0 : with_jitter(in, h->probe_delay_ms);
 }
 
 static struct health_step enter(struct health *h, enum dest_state state, const char *why)
@@ -201,6 +209,7 @@ void health_on_failed_probe(struct health *h, struct health_input in)
 	const uint64_t grown_ms = ms + (ms * in.policy->marking->growth_percent + 99) / 100;
 	h->answered_us = 0;
 	h->heard_up = false;
+	if (awaits_ejection(h, in)) return;
 	h->probe_delay_ms = (uint32_t)MIN(grown_ms, in.policy->probe_max_ms);
 }
 
@@ -210,6 +219,7 @@ struct health_step health_plan_probe(struct health *h, struct health_input in)
 	if (h->probes_often)
 		return probe_after(h,
 				   waited_us < GUTTER_PROBE_US ? GUTTER_PROBE_US - waited_us : 0);
+	if (awaits_ejection(h, in)) return probe_after(h, 0);
 	/* Writes wait for the probes of all workers. A probe that times out is slow enough. */
 	if (in.has_late_writes &&
 	    (h->last_error == ERR_TIMEOUT || h->last_error == ERR_CONNECT_TIMEOUT))

@@ -490,6 +490,16 @@ def test_auto_eject_as_twemproxy_spells_it(as_nutcracker, world):
         wait_for(back, 20, "the server to return", every=0.1)
 
 
+def test_a_killed_server_reaches_a_high_failure_limit_at_once(as_nutcracker, world):
+    servers = world.memcached(3)
+    addr, pools = simple(servers, auto_eject_hosts=True, server_failure_limit=30, timeout=2000)
+    start_as(world, as_nutcracker, write(world, pools), addr)
+    key = by_server("memcached", addr, servers, 5)[servers[1]][0]
+    servers[1].kill()
+    with Raw(addr) as c:
+        wait_for(lambda: c.mc_set(key, b"y") == b"STORED\r\n", 10, "the ejection")
+
+
 def test_preconnect_keepalive_reuseport_backlog(as_nutcracker, world):
     """All accepted, and real."""
     servers = world.memcached(2)
