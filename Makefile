@@ -412,6 +412,7 @@ uninstall: ## remove what install put there, configuration and data excepted
 DEB := build/deb
 .PHONY: deb check-deb check-readme
 deb: ## build Debian packages into build/deb
+	@deploy/install-deps.sh deb
 	@rm -rf $(DEB) && mkdir -p $(DEB)/source
 	@cp -a Makefile LICENSE README.md agent common deploy proxy $(DEB)/source
 	@cp -a $(DEB)/source/deploy/debian $(DEB)/source/debian

@@ -12,6 +12,7 @@ for program in twinring-proxy twinring-agent twinringctl; do
 done
 for alias in nutcracker mcrouter dynomite; do ln -s twinring-proxy "$top/bin/$alias"; done
 ln -s share/doc/twinring/README.md "$top/README.md"
+ln -s share/doc/twinring/doc "$top/doc" # for the README's links
 
 # The packages of all that the linker has read.
 list_packages() {
