@@ -31,15 +31,22 @@ json_t *differences_of(const struct config *config, const struct pool_spec *pool
 		const char *setting, *text;
 	} rows[] = {
 		{ is_redis && pool->redis_db != 0 && pool->auth_password != NULL, "redis_db",
-		  "Twinring uses this database. With redis_auth, twemproxy uses database 0" },
+		  "Twinring uses this database. If Redis has a password, twemproxy uses database "
+		  "0" },
 		{ pool->auto_eject_hosts, "auto_eject_hosts",
 		  "a closed idle connection is no failure, and probes test an ejected server" },
 		{ pool->timeout_ms > 0, "timeout",
 		  "only the late request fails, and the connection to its server stays open" },
 		{ limits_clients(config, pool), "client_connections",
 		  "Twinring enforces this limit; twemproxy ignores it" },
-		{ pool->server_connections > 1, "server_connections",
-		  "each thread has this many, unless Twinring runs under the name nutcracker" },
+		{ true, "server_connections",
+		  "each thread has its own, so servers see more, and clients' requests can "
+		  "overtake "
+		  "each other; --threads 1 prevents both" },
+		{ true, "--stats-port",
+		  "port 22222 opens only with -s 22222, or under the name nutcracker" },
+		{ true, "client_input_max",
+		  "a client that sends 64 MiB of requests without reading replies is closed" },
 		{ has_host_names(pool), "servers",
 		  "host names are resolved for each new connection" },
 		{ is_redis && pool->server_count > 1, "redis",

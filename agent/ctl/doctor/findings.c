@@ -145,6 +145,8 @@ static json_t *next_step(const struct config *config, const struct findings_requ
 		advice = ADVICE_SEE_STRAY_KEYS;
 	} else if (worst == POOL_OTHER_SERVERS) {
 		advice = ADVICE_COMPARE_SERVERS;
+	} else if (worst == POOL_OTHER_RING || worst == POOL_MISPLACED) {
+		advice = ADVICE_COMPARE_SETTINGS;
 	} else if (worst >= POOL_NOT_SAMPLED) {
 		advice = ADVICE_CHECK_AGAIN;
 	} else if (config->syntax == CONFIG_MCROUTER || config->listener_count == 0) {

@@ -16,7 +16,7 @@ static const struct {
 	{ "too_few_keys", "UNKNOWN", COLOR_YELLOW, "the sample is too small to tell" },
 	{ "strays", "WARNING", COLOR_YELLOW, "the ring fits, but some keys are not in place" },
 	{ "other_servers", "WARNING", COLOR_YELLOW,
-	  "it ejects no servers, so its servers, their names or their weights have changed" },
+	  "the running proxy may have other servers, names or weights than this file" },
 	{ "not_sampled", "INCOMPLETE", COLOR_RED, "not all servers could be sampled" },
 	{ "misplaced", "DO NOT SWITCH", COLOR_RED,
 	  "neither this ring nor another one fits the keys" },

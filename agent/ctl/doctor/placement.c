@@ -13,7 +13,8 @@ static bool is_not_of_other_pool(const struct found_key *k)
 	return k->class != KEY_OF_OTHER_POOL;
 }
 
-/* twemproxy sends SELECT before AUTH. The server refuses it, and all keys go to database 0. */
+/* twemproxy sends SELECT before AUTH. A server with a password refuses it, and all keys go to
+ * database 0. */
 static bool has_keys_in_db0(const struct checkup *c, const struct checked_pool *pool)
 {
 	const struct pool_spec *spec = pool->spec;
@@ -21,7 +22,8 @@ static bool has_keys_in_db0(const struct checkup *c, const struct checked_pool *
 	    spec->auth_password == NULL)
 		return false;
 	for (uint32_t i = 0; i < spec->server_count; i++)
-		if (pool->samples[i]->keys_in_db0 > 0) return true;
+		if (pool->samples[i]->keys_in_db0 > 0 && !pool->samples[i]->has_no_password)
+			return true;
 	return false;
 }
 
@@ -40,11 +42,20 @@ static bool explain_keys(struct placement *p)
 	return fits;
 }
 
+/* A server that has returned from an ejection gets keys again. */
+static bool may_show_ejections(const struct placement *p)
+{
+	const struct checked_pool *pool = p->keys.pool;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
+		if (p->was_out[i] && pool->samples[i]->key_count == 0) return false;
+	return pool->spec->auto_eject_hosts;
+}
+
 /* Without ejections, only another list of servers leaves keys behind. If their owners have no newer
  * copies, the running proxy may still use that list. */
 static bool shows_other_servers(const struct checkup *c, const struct placement *p)
 {
-	return c->config->syntax == CONFIG_NUTCRACKER && !p->keys.pool->spec->auto_eject_hosts &&
+	return c->config->syntax == CONFIG_NUTCRACKER && !may_show_ejections(p) &&
 	       !p->leftovers_are_copies &&
 	       p->counts[KEY_LEFTOVER] * 100 >= p->keys.count * STRAYS_PERCENT;
 }

@@ -123,7 +123,16 @@ static void on_info(void *ctx, const struct server_answer *a)
 	server_conn_command(v->conn, on_size, v, "DBSIZE");
 }
 
+static void on_auth(void *ctx, const struct server_answer *a)
+{
+	const struct sample_visit *v = ctx;
+	v->sample->has_no_password = a->why == NULL && greeting_needs_no_password(a->bytes);
+}
+
 void redis_sample_ask(struct sample_visit *v)
 {
+	const struct server_login *login = &v->sample->peer.login;
+	if (login->db != 0 && login->password != NULL && login->user == NULL)
+		server_conn_command(v->conn, on_auth, v, "AUTH", login->password);
 	server_conn_command(v->conn, on_info, v, "INFO");
 }

@@ -25,6 +25,7 @@ struct server_sample {
 	bool knows_total, knows_memory;
 	uint64_t total_keys, memory_bytes; /* of the pool's database */
 	uint64_t keys_in_db0;
+	bool has_no_password; /* although the pool has one; asked only for a database above 0 */
 
 	struct scratch names; /* the keys, one behind the other */
 	uint32_t *ends;	      /* [key_count]: where each key ends in `names` */

@@ -21,14 +21,25 @@ class Started:
         os.kill(self.pid, signal.SIGKILL)
 
 
-@enters("CHECK_AGAIN", "SWITCH_PROXY")
+@enters("CHECK_AGAIN")
+def test_a_server_is_started_and_then_sampled(world):
+    operator = Operator(world, f"file:{world.dir / 'no tree'}")
+    (server,) = world.memcached(1)
+    path = write_file(world, p=pool_of("memcached", [server]))
+    server.kill()
+    said = operator.ctl("doctor", path, expect=1)
+    server.restart()
+    assert operator.follow("CHECK_AGAIN", said).startswith("UNKNOWN: ")
+
+
+@enters("COMPARE_SETTINGS", "SWITCH_PROXY")
 def test_a_file_is_corrected_and_then_serves(world):
     operator = Operator(world, f"file:{world.dir / 'no tree'}")
     pool = fill(world, pool_of("memcached", world.memcached(3), hash="murmur"))
     path = write_file(world, p={**pool, "hash": "md5"})
     said = operator.ctl("doctor", path, "--sample", 300, expect=1)
     path.write_text(nutcracker_yaml({"p": pool}))
-    said = operator.follow("CHECK_AGAIN", said)
+    said = operator.follow("COMPARE_SETTINGS", said)
     assert "900 of 900" in said
     pid = operator.follow("SWITCH_PROXY", said, around="{} >/dev/null 2>&1 & echo $!")
     world.add(Started(int(pid)))

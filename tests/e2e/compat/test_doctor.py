@@ -111,6 +111,8 @@ def test_leftovers_of_an_ejection(world, protocol, distribution, size, out):
     pool = pool_of(protocol, servers, distribution=distribution, auto_eject_hosts=True)
     fill_during_ejection(world, protocol, pool, [servers[i] for i in out])
     if len(out) == 1:
+        assert doctor(world, pool)["verdict"] == "other_servers", "it may never have been used"
+        fill(world, pool, KEYS[:30])
         assert doctor(world, pool)["verdict"] == "leftovers"
     fill(world, pool)
     left = sum(key_count(protocol, server) for server in servers) - 1500
@@ -184,6 +186,9 @@ def test_databases_and_passwords(world):
     pool = fill(world, pool_of("redis", world.redis(2), redis_db=3))
     assert doctor(world, pool)["keys"] == counts(in_place=1500)
     assert doctor(world, {**pool, "redis_db": 0})["verdict"] == "empty"
+    only_at_proxy = {**pool, "redis_auth": "s3cret"}
+    fill(world, {**pool, "redis_db": 0}, KEYS[:100])
+    assert doctor(world, only_at_proxy)["keys"] == counts(in_place=1500)
     guarded = world.redis(2, password="s3cret")
     locked = pool_of("redis", guarded, redis_auth="s3cret", redis_db=3)
     assert doctor(world, fill(world, locked), expect=1)["verdict"] == "other_database"
