@@ -126,7 +126,7 @@ static void on_info(void *ctx, const struct server_answer *a)
 static void on_auth(void *ctx, const struct server_answer *a)
 {
 	const struct sample_visit *v = ctx;
-	v->sample->has_no_password = a->why == NULL && greeting_needs_no_password(a->bytes);
+	v->sample->has_no_password = a->why == NULL && handshake_needs_no_password(a->bytes);
 }
 
 void redis_sample_ask(struct sample_visit *v)
