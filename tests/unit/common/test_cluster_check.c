@@ -73,7 +73,7 @@ static const struct {
 	{ "moving: {keys_per_s: 5}\n" CACHE SEED, "move its keys; remove 'moving'" },
 	{ "max_shrink_percent: 10\n" CACHE SEED, "remove 'max_shrink_percent'" },
 	{ "confirm_shrink_to: 1\n" CACHE SEED, "remove 'confirm_shrink_to'" },
-	{ "on_rejoin: flush\n" CACHE SEED, "emptied; remove 'on_rejoin'" },
+	{ "on_rejoin: flush\n" CACHE SEED, "flushed; remove 'on_rejoin'" },
 	{ "pins: {'a:1': in}\n" CACHE SEED, "never ejected; remove 'pins'" },
 	{ "has_data: {'a:1': 'a:1'}\n" CACHE SEED, "remove 'has_data'" },
 	{ "lease_ms: 0\n" CACHE SEED, "remove 'lease_ms'" },
