@@ -174,7 +174,7 @@ static void agent_check_age(struct agent *a)
 	uint64_t max_ms = a->host.config->cache_max_age_ms;
 	bool stale = max_ms > 0 && reader_age_ms(a->host.reader) > max_ms;
 	if (stale && !a->stale)
-		log_warn("the store has not confirmed the topology for longer than "
+		log_warn("the tree's back end has not confirmed the topology for longer than "
 			 "cache_max_age_ms: proxies that start now wait until it does");
 	a->stale = stale;
 	push_stale(a->host.push, stale || goodbye_outdates_copy(&a->goodbye));
@@ -420,10 +420,13 @@ static void agent_on_session(void *ctx, enum store_session session)
 		if (a->serials) serial_memory_changed(a->serials, NULL);
 		if (a->contest) reach_contest_changed(a->contest, NULL);
 	}
-	if (a->voter.nanny) nanny_doubt(a->voter.nanny, !a->host.connected, "the store is away");
+	if (a->voter.nanny)
+		nanny_doubt(a->voter.nanny, !a->host.connected,
+			    "the tree's back end is unreachable");
 	if (was == a->host.connected) return;
-	log_notice(a->host.connected ? "connected to the store"
-				     : "lost the store; proxies keep the last topology");
+	log_notice(a->host.connected
+		       ? "connected to the tree's back end"
+		       : "lost the connection to the tree; proxies keep the last topology");
 	agent_webhook(
 	    a,
 	    agent_event_name(a->host.connected ? AGENT_EVENT_STORE_BACK : AGENT_EVENT_STORE_LOST),

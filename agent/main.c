@@ -132,7 +132,7 @@ static void program_on_term(struct program *p)
 		program_on_stop(-1, 0, p);
 		return;
 	}
-	log_notice("waiting up to %u ms for the proxies to end, to deregister this host",
+	log_notice("waiting up to %u ms for the proxies to exit, to deregister this host",
 		   p->goodbye_ms);
 	p->goodbye_until_us = clock_now_us() + p->goodbye_ms * 1000ull;
 	io_timer_set(&p->goodbye, 0);
@@ -174,8 +174,8 @@ static int leave(const struct agent_config *c)
 	int pid = atoi(text);
 	if (!runs || pid <= 0) {
 		fprintf(stderr,
-			"no agent runs with state_dir %s. To deregister one that has ended, and "
-			"whose proxies have: %s\n",
+			"no agent runs with state_dir %s. To deregister an agent that has exited, "
+			"along with its proxies: %s\n",
 			c->state_dir, ADVISE(DEREGISTER, .host = c->id));
 	} else if (kill(pid, SIGUSR2) != 0) {
 		fprintf(stderr, "process %d: %s\n", pid, strerror(errno));

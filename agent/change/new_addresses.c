@@ -38,10 +38,11 @@ static bool check_host(const struct server_spec *s, const char *host, struct err
 		/* The server's name may be made of its host. */
 		snprintf(at->where, sizeof(at->where), "servers");
 		snprintf(at->why, sizeof(at->why),
-			 "the host '...%.100s' has a login: a user and a password belong in 'auth'",
+			 "the host '...%.100s' contains credentials: a user and a password belong "
+			 "in 'auth'",
 			 strrchr(host, '@'));
 	} else if (pasted)
-		snprintf(at->why, sizeof(at->why), "the host '%.100s' holds %s: type it again",
+		snprintf(at->why, sizeof(at->why), "the host '%.100s' contains %s: type it again",
 			 host, found.what);
 	else snprintf(at->why, sizeof(at->why), "'%.100s' is not an IP address", host);
 	return false;

@@ -32,7 +32,7 @@ static void output_check_mark(const struct node *n, const char *key, const char 
 	if (text == NULL || strstr(text, POOL_MARK) != NULL) return;
 	const struct node *at = node_get(n, key);
 	report_error(r, at != NULL ? at : n, AT_VALUE,
-		     "'%s' of all pools must hold " POOL_MARK ", which stands for a pool's name",
+		     "'%s' of all pools must contain " POOL_MARK ", which stands for a pool's name",
 		     key);
 }
 
@@ -186,7 +186,7 @@ static void config_complete(struct agent_config *c, const struct node *doc,
 	if (gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0') strcpy(host, "localhost");
 	const char *fault = c->id == NULL ? agent_id_fault(host) : NULL;
 	if (fault != NULL && (doc == NULL || node_get(doc, "id") == NULL))
-		report_error(r, doc, AT_VALUE, "'id' is missing, and the host's name '%.60s' %s",
+		report_error(r, doc, AT_VALUE, "'id' is missing, and the host name '%.60s' %s",
 			     host, fault);
 	if (c->id == NULL) c->id = xstrdup(host);
 	if (c->host == NULL) c->host = xstrdup(host);
@@ -299,19 +299,15 @@ static const struct setting agent_items[] = {
 	  .help = "where the tree is: in ZooKeeper, or in a directory of files; must be given" },
 	{ .key = "digest_file", .type = SETTING_CUSTOM, FIELD(digest), .ops = &agent_digest_ops,
 	  .unit = "path",
-	  .help = "a file of mode 0400 or 0600 with `user:password` for ZooKeeper. Only this user can "
-		  "then read and change what the agent creates there, unless the tree was made without a "
-		  "digest and `twinringctl secure` has not closed it yet" },
+	  .help = "a file of mode 0400 or 0600 with `user:password` for ZooKeeper. Only this user can then read and change what the agent creates there, unless the tree was created without a digest and `twinringctl secure` has not closed it yet" },
 	{ .key = "session_timeout_ms", .type = SETTING_U32, FIELD(session_timeout_ms),
 	  .min = 1000, .max = 600000, .def = "10000", .unit = "ms",
-	  .help = "ZooKeeper ends the session of an agent that is silent for this time. Unless you "
-		  "set it, a coordinator loses its office after 4 s; for that, each agent that may be "
-		  "elected has a second session" },
+	  .help = "ZooKeeper ends the session of an agent that is silent for this time. Unless you set it, a coordinator loses leadership after 4 s; for that, each agent that may be elected has a second session" },
 	{ .key = "id", .type = SETTING_CUSTOM, FIELD(id), .ops = &agent_id_ops,
 	  .unit = "letters, digits and . _ - : @", .def = "(the name of the host)",
-	  .help = "name of this agent in the tree; no two agents may have the same" },
+	  .help = "name of this agent in the tree; no two agents may share it" },
 	{ .key = "host", .type = SETTING_NAME, FIELD(host), .min = 1, .max = 255,
-	  .def = "(the name of the host)", .help = "where the agent runs, for people" },
+	  .def = "(the name of the host)", .help = "where the agent runs, as free text" },
 	{ .key = "rack", .type = SETTING_NAME, FIELD(rack), .min = 1, .max = 255,
 	  .help = "hosts with the same rack may fail together" },
 	{ .key = "nanny", .type = SETTING_CUSTOM, FIELD(nanny), .ops = &nanny_role_ops,
@@ -319,8 +315,7 @@ static const struct setting agent_items[] = {
 	  .help = "probe the servers, and vote on ejections. While no live agent says true, the "
 		  "coordinator chooses up to three of those with auto, in different racks if it can" },
 	{ .key = "coordinator", .type = SETTING_BOOL, FIELD(coordinator), .def = "true",
-	  .help = "this agent may be elected coordinator, which makes states from specs and ejects "
-		  "servers" },
+	  .help = "this agent may be elected coordinator, which applies specs and ejects servers" },
 	{ .key = "run_dir", .type = SETTING_CUSTOM, FIELD(run_dir), .ops = &agent_path_ops,
 	  .unit = "path", .def = "/run/twinring",
 	  .help = "directory with the control sockets of the proxies" },
@@ -349,21 +344,13 @@ static const struct setting agent_items[] = {
 	  .help = "the coordinator deletes unused ring bodies after this time" },
 	{ .key = "deregister_after_ms", .type = SETTING_U32, FIELD(deregister_after_ms),
 	  .max = UINT32_MAX, .def = "0", .unit = "ms",
-	  .help = "the coordinator deregisters an agent that has been silent for this time, so that "
-		  "changes no longer wait for its host, but not before the leases of its proxies have "
-		  "run out. A change waits for silent hosts only that long in all. 0: only an operator "
-		  "deregisters. Set it on all agents, and only where the "
-		  "proxies of a silent host are gone, too: see operate/data-safety.md" },
+	  .help = "the coordinator deregisters an agent that has been silent for this time, so that changes no longer wait for its host, but not before the leases of its proxies have expired. A change waits for silent hosts only that long in all. 0: only an operator deregisters. Set it on all agents, and only where the proxies of a silent host are gone, too: see operate/data-safety.md" },
 	{ .key = "leave_at_stop_ms", .type = SETTING_U32, FIELD(leave_at_stop_ms), .max = 86400000,
 	  .def = "0", .unit = "ms",
-	  .help = "for pods: after TERM the agent works on for up to this time, until the proxies of "
-		  "its host have ended, and then deregisters the host. It must be able to write in "
-		  "`run_dir`; 0: it stops at once, and the host stays registered" },
+	  .help = "for pods: after TERM the agent keeps running for up to this time, until the proxies of its host have exited, and then deregisters the host. It must be able to write in `run_dir`; 0: it stops at once, and the host stays registered" },
 	{ .key = "cache_max_age_ms", .type = SETTING_U32, FIELD(cache_max_age_ms), .max = UINT32_MAX,
 	  .def = "3600000", .unit = "ms",
-	  .help = "if the agent could not confirm the tree for longer, as when ZooKeeper is away, "
-		  "proxies that start wait for a confirmation; 0: they serve with a tree of any age, "
-		  "at the risk of old values" },
+	  .help = "if the agent could not confirm the tree for longer, as when ZooKeeper is down, proxies that start wait for a confirmation; 0: they serve with a tree of any age, at the risk of stale values" },
 	{ .key = "webhooks", .type = SETTING_READER, .unit = "list of mappings",
 	  .help = "URLs that get events: see *webhook*" },
 	{ .key = "outputs", .type = SETTING_READER, .unit = "list of mappings",
@@ -396,10 +383,7 @@ static const struct setting webhook_items[] = {
 
 const struct settings webhook_settings = {
 	.title = "webhook",
-	.intro = "Each entry of `webhooks`. An event is one POST of a JSON object. What does not "
-		 "answer with 2xx is tried again, with pauses from 1 to 60 seconds, for ten minutes; "
-		 "events for one URL arrive in order. One that is answered with 400, 413 or 422 is "
-		 "dropped, and so is the oldest when more than 1,000 wait.",
+	.intro = "Each entry of `webhooks`. An event is one POST of a JSON object. Without a 2xx response it is retried, with pauses from 1 to 60 seconds, for ten minutes; events for one URL arrive in order. An event answered with 400, 413 or 422 is dropped, and so is the oldest when more than 1,000 wait.",
 	.items = webhook_items, .count = COUNT(webhook_items),
 };
 
@@ -420,22 +404,14 @@ static const struct setting output_items[] = {
 	  .def = "/run/nutcracker/{pool}.sock",
 	  .help = "the value of `listen` in nutcracker.yml" },
 	{ .key = "command", .type = SETTING_CUSTOM, FIELD(command), .ops = &agent_command_ops,
-	  .unit = "list of texts",
-	  .help = "a program and its arguments, run without a shell after a file changed; ended "
-		  "after 30 seconds; changes meanwhile make one more run, and after a failure it is "
-		  "run again each minute, up to four times" },
+	  .unit = "list of strings",
+	  .help = "a program and its arguments, run without a shell after a file changed; killed after 30 seconds; changes meanwhile cause one more run, and after a failure it is run again each minute, up to four times" },
 };
 #undef FIELD
 
 const struct settings output_settings = {
 	.title = "output",
-	.intro = "Each entry of `outputs`. Files are replaced in one step, and only when their "
-		 "content changes. In paths and in `listen`, `{pool}` stands for the pool's name. "
-		 "Ejected servers are left out where their keys go along the ring (`failover: ring`). "
-		 "libketama and nutcracker then compute the whole ring anew: a few keys of healthy "
-		 "servers can move there, which stay where they are in Twinring's own proxies. "
-		 "A pool whose ring or servers a format cannot express is left out of it, with an "
-		 "error in the log.",
+	.intro = "Each entry of `outputs`. Files are replaced atomically, and only when their content changes. In paths and in `listen`, `{pool}` stands for the pool's name. Ejected servers are left out where their keys go along the ring (`failover: ring`). libketama and nutcracker then recompute the whole ring: a few keys of healthy servers can move there, which stay where they are in Twinring's own proxies. A pool whose ring or servers a format cannot express is left out of it, with an error in the log.",
 	.items = output_items, .count = COUNT(output_items),
 };
 /* clang-format on */

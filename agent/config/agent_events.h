@@ -9,7 +9,7 @@
 
 /* clang-format off */
 #define AGENT_EVENT_TABLE(X)                                                                      \
-	X(APPLIED,     "applied",     "the coordinator made a spec the state of its pool")         \
+	X(APPLIED,     "applied",     "the coordinator applied a pool's spec")         \
 	X(REFUSED,     "refused",     "the coordinator refused a spec")                            \
 	X(CHANGE_WAITS, "change waits", "a new ring would delete keys of another cache, and waits for an operator") \
 	X(RESTORED,    "spec restored", "a deleted spec is back, or the one in force has replaced a refused one") \
@@ -22,25 +22,24 @@
 	X(STATE_BROKEN, "state broken", "a pool's state is invalid; the coordinator waits for an operator")                                                                              \
 	X(STATE_WHOLE, "state whole", "the pool's state is valid again")                                                 \
 	X(PUT_BACK,    "put back",    "the tree had an older state than the agents; it has the newer one again")                                                                                 \
-	X(TRANSITION_BEGUN, "transition begun", "a pool begins to get another ring")             \
+	X(TRANSITION_BEGUN, "transition begun", "a pool begins a ring change")             \
 	X(STEP,        "step",        "a transition entered its next phase")                                  \
 	X(TRANSITION_DONE, "transition done", "the new ring is in force")                                     \
 	X(TRANSITION_UNDONE, "transition undone", "the old ring stays in force")                     \
 	X(BIG_KEY,     "big key",     "the new server cannot hold a key, so it stays where it is; " \
 	  "a storage pool's transition waits")                                                     \
-	X(GIVEN_UP,    "keys given up", "a cache stopped moving its keys: says how many become misses") \
-	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have old copies") \
-	X(SWEPT,       "swept",       "the old copies at such a server are deleted")               \
-	X(EMPTIED,     "emptied",     "a server in the ring was emptied: it takes over keys of an ejected one and is not swept, " \
-	  "or deletes for it are lost and it cannot be ejected") \
-	X(RESTARTED,   "server restarted", "a server is another process than before, and may have lost its keys") \
-	X(PROMOTED,    "promoted",    "another copy of a server is its primary now")               \
-	X(UNPROTECTED, "unprotected", "a server with replicas has no primary, or no replica that is in step") \
+	X(GIVEN_UP,    "keys given up", "a cache stopped moving its keys; reports how many become misses") \
+	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have stale copies") \
+	X(SWEPT,       "swept",       "the stale copies at such a server are deleted")               \
+	X(EMPTIED,     "emptied",     "a server in the ring was flushed: it takes over keys of an ejected one and is not swept, or its pending deletes are lost and it cannot be ejected") \
+	X(RESTARTED,   "server restarted", "a server has restarted, and may have lost its keys") \
+	X(PROMOTED,    "promoted",    "another instance of a server is its primary now")               \
+	X(UNPROTECTED, "unprotected", "a server with replicas has no primary, or no replica in sync") \
 	X(PROTECTED,   "protected",   "a replica of the server has every acknowledged write")      \
 	X(FAILING,     "failing",     "clients have got errors for some seconds: the cause and the advice of `status`") \
 	X(FAULT_ENDED, "fault ended", "clients no longer get these errors")                        \
-	X(HITS_COLLAPSED, "hits collapsed", "a pool's share of hits has fallen below half of the usual") \
-	X(COLLAPSE_ENDED, "collapse ended", "no host reports that collapse of hits any more")      \
+	X(HITS_COLLAPSED, "hits collapsed", "a pool's hit rate has fallen below half of the usual") \
+	X(COLLAPSE_ENDED, "collapse ended", "the hit rate has recovered on all hosts")      \
 	X(PANIC_BEGUN, "panic begun", "more servers of a pool are bad than may be ejected")        \
 	X(PANIC_ENDED, "panic ended", "fewer servers of the pool are bad again")                                                 \
 	X(BLIND_BEGUN, "blind begun", "too few nannies vote to eject a pool's servers")            \

@@ -36,7 +36,7 @@ static const struct agent_option rows[] = {
 	{ "output", 'o', "FILE", FIELD(log_file), "log there (default: standard error)" },
 	{ "daemonize", 'd', NULL, FIELD(daemonize), "run in the background" },
 	{ "leave", 0, NULL, FIELD(leave),
-	  "this host is retired: end its proxies and its agent, and deregister it" },
+	  "retire this host: stop its proxies and its agent, and deregister it" },
 	{ "pid-file", 'p', "FILE", FIELD(pid_file), "write the process id there" },
 };
 enum { ROWS = sizeof(rows) / sizeof(rows[0]) };

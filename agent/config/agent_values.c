@@ -38,7 +38,7 @@ static const char *value_text(const struct node *value, char *why, size_t cap)
 	}
 	for (const unsigned char *p = (const unsigned char *)value->text; *p != '\0'; p++) {
 		if (*p >= 0x20 && *p != 0x7f) continue;
-		value_fault(why, cap, "holds a control character");
+		value_fault(why, cap, "contains a control character");
 		return NULL;
 	}
 	return value->text;
@@ -91,7 +91,7 @@ static bool source_set(void *field, const struct node *value, char *why, size_t 
 	if (zk && !source_is_ensemble(text + 3))
 		return value_fault(why, cap, "must name each server of ZooKeeper as HOST:PORT");
 	if (file && text[5] != '/')
-		return value_fault(why, cap, "must name a directory from the root: file:/DIR");
+		return value_fault(why, cap, "must name an absolute path: file:/DIR");
 	value_keep(&s->text, text);
 	s->kind = zk ? AGENT_SOURCE_ZK : AGENT_SOURCE_FILE;
 	s->where = s->text + (zk ? 3 : 5);
@@ -122,8 +122,8 @@ static const char *secret_file_fault(int fd)
 {
 	struct stat st;
 	if (fstat(fd, &st) != 0) return strerror(errno);
-	if (!S_ISREG(st.st_mode)) return "it is no file";
-	if (st.st_uid != geteuid() && st.st_uid != 0) return "it is another user's";
+	if (!S_ISREG(st.st_mode)) return "it is not a file";
+	if (st.st_uid != geteuid() && st.st_uid != 0) return "it belongs to another user";
 	if (!disk_is_private(&st))
 		return "others may use it: chmod 0400, or give a Secret's volume defaultMode: 0400";
 	if (st.st_size > AGENT_SECRET_MAX) return "it is too large";
@@ -142,7 +142,7 @@ static char *secret_line(int fd, const char **fault_out)
 	if (n > 0 && text[n - 1] == '\n') n--;
 	text[n] = '\0';
 	bool good = n > 0 && strlen(text) == (size_t)n && strpbrk(text, "\r\n") == NULL;
-	*fault_out = good ? NULL : "it must hold one line of text";
+	*fault_out = good ? NULL : "it must contain one line of text";
 	char *copy = good ? xstrdup(text) : NULL;
 	explicit_bzero(text, sizeof(text));
 	return copy;
@@ -240,7 +240,7 @@ static bool url_set(void *field, const struct node *value, char *why, size_t cap
 	size_t host = strcspn(text + scheme, "/?#");
 	if (host == 0 || text[scheme] == ':') return value_fault(why, cap, "has no host");
 	if (memchr(text + scheme, '@', host) != NULL)
-		return value_fault(why, cap, "must not hold a password: see secret_file");
+		return value_fault(why, cap, "must not contain a password: see secret_file");
 	if (strchr(text, ' ') != NULL) return value_fault(why, cap, "holds a blank");
 	return value_keep(field, text);
 }
@@ -253,7 +253,7 @@ static bool path_set(void *field, const struct node *value, char *why, size_t ca
 {
 	const char *text = value_text(value, why, cap);
 	if (text == NULL) return false;
-	if (text[0] != '/') return value_fault(why, cap, "must be a path from the root");
+	if (text[0] != '/') return value_fault(why, cap, "must be an absolute path");
 	return value_keep(field, text);
 }
 
@@ -274,7 +274,7 @@ static void text_list_fini(void *field)
 static bool text_list_read(struct text_list *l, const struct node *value, char *why, size_t cap)
 {
 	if (value->kind != NODE_LIST || value->count == 0 || value->count > TEXT_LIST_MAX) {
-		snprintf(why, cap, "must be a list of 1 to %d texts", TEXT_LIST_MAX);
+		snprintf(why, cap, "must be a list of 1 to %d strings", TEXT_LIST_MAX);
 		return false;
 	}
 	l->items = xcalloc(value->count + 1, sizeof(char *));
@@ -309,7 +309,7 @@ static bool command_set(void *field, const struct node *value, char *why, size_t
 	struct text_list fresh = { 0 };
 	bool good = text_list_read(&fresh, value, why, cap);
 	if (good && fresh.items[0][0] != '/')
-		good = value_fault(why, cap, "must begin with a program's path from the root");
+		good = value_fault(why, cap, "must begin with a program's absolute path");
 	return text_list_take(field, &fresh, good);
 }
 
@@ -328,8 +328,8 @@ static bool event_is_known(const char *word, char *why, size_t cap)
 		best_distance = d;
 		best = name;
 	}
-	snprintf(why, cap, "knows no event '%.60s'%s%s%s", word, best ? " (did you mean '" : "",
-		 best ? best : "", best ? "'?)" : "");
+	snprintf(why, cap, "has the unknown event '%.60s'%s%s%s", word,
+		 best ? " (did you mean '" : "", best ? best : "", best ? "'?)" : "");
 	return false;
 }
 

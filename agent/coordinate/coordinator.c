@@ -210,7 +210,7 @@ static void coordinator_check_able(struct coordinator *coordinator)
 	const uint64_t yielded_us = coordinator->yielded_us;
 	coordinator_stand_back(coordinator);
 	if (coordinator->yielded_us != yielded_us)
-		log_error("cannot coordinate: the store does not let this agent %s",
+		log_error("cannot coordinate: the tree's back end does not let this agent %s",
 			  has_read ? "write" : "read");
 }
 

@@ -122,7 +122,7 @@ static void tell_hits(struct managed_pool *mp, const json_t *reports, const json
 				      json_string_value(sentence));
 	if (sentence == NULL && was_told)
 		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_COLLAPSE_ENDED),
-				      "no host reports a fall of hits any more");
+				      "no host reports a drop in the hit rate any more");
 	json_decref(sentence);
 }
 

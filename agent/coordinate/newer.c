@@ -60,8 +60,8 @@ static void newer_on_written(void *ctx, enum store_rc rc)
 {
 	struct newer *n = ctx;
 	if (rc == STORE_OK)
-		log_notice("%s: the tree has an older state than this agent: the coordinator puts "
-			   "this one back",
+		log_notice("%s: the tree has an older state than this agent: the coordinator "
+			   "restores the agent's state",
 			   n->path);
 	else if (rc != STORE_AWAY) log_warn("%s cannot be written: %s", n->path, store_rc_text(rc));
 	newer_go_on(n, rc);

@@ -102,7 +102,7 @@ static void judge_as_coordinator(struct reach_contest *c, const struct reach_res
 	    (c->yielded_us != 0 && now_us - c->yielded_us < YIELD_AGAIN_US))
 		return;
 	log_warn("this coordinator reaches %u servers that it needs, and another agent %u: giving "
-		 "up the office",
+		 "up leadership",
 		 r->reached_count, c->rival_count);
 	c->yielded_us = now_us;
 	election_stand_back(c->home.election);

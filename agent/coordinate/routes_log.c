@@ -45,7 +45,7 @@ static void tell_refusal(struct coordination *c, const struct err_at *at, bool i
 {
 	char *change = xasprintf("%s: %s; %s", at->where, at->why,
 				 is_read ? "agents keep their routes if one that works would "
-					   "break, and else leave that route out"
+					   "break, and otherwise leave that route out"
 					 : "agents keep the pools and routes that they have");
 	text_make_valid(change);
 	coordination_announce_change(c, agent_event_name(AGENT_EVENT_ROUTES_REFUSED), at->why,

@@ -227,7 +227,7 @@ static void sweeper_publish(struct sweeper *w, const struct members *all,
 			continue;
 		/* After a return that is no news. */
 		if (!next.unswept_by_returns)
-			managed_pool_decide(mp, "swept", m->name, "its old copies are deleted");
+			managed_pool_decide(mp, "swept", m->name, "its stale copies are deleted");
 		changed = true;
 	}
 	if (!next.unswept[0]) next.unswept_by_returns = false;

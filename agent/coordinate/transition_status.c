@@ -31,7 +31,7 @@ static json_t *describe_obstacles(const struct managed_pool *mp,
 		const char *target = json_string_value(json_object_get(d, "unprotected"));
 		if (target)
 			json_array_append_new(out,
-					      json_sprintf("%s has no replica in step, and keys "
+					      json_sprintf("%s has no replica in sync, and keys "
 							   "move only to a protected server",
 							   target));
 		else if (why && why[0])

@@ -132,10 +132,9 @@ static void note_unswept(struct managed_pool *mp, const struct pool_spec *ring,
 		}
 		if (left || pool_state_is_unswept(&mp->state, s)) pool_state_add_unswept(next, s);
 		if (left)
-			managed_pool_decide(
-			    mp, "sweep unfinished", s->ring_name,
-			    "it may have old copies: it gets no keys back before it "
-			    "is swept or emptied");
+			managed_pool_decide(mp, "sweep unfinished", s->ring_name,
+					    "it may have stale copies: it gets no keys back before "
+					    "it is swept or flushed");
 	}
 }
 
@@ -712,8 +711,8 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 		return;
 	}
 	if (wish == WISH_ABORT && f.one_way && !f.back)
-		log_notice("pool %s: not aborted: a server was given up, or replaced by its copy, "
-			   "and the old ring would use it again",
+		log_notice("pool %s: not aborted: a server was given up, or replaced by its "
+			   "replica, and the old ring would use it again",
 			   mp->name);
 	if (c->wish_done) managed_pool_delete_wish(mp);
 	if (c->empty_sources) sources_are_emptied(mp, true);
@@ -814,7 +813,7 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 void walker_add_warnings(const struct managed_pool *mp, json_t *out)
 {
 	const char *problem = sweeper_problem(mp->walker->sweeper);
-	if (problem) json_array_append_new(out, json_sprintf("old copies are left: %s", problem));
+	if (problem) json_array_append_new(out, json_sprintf("stale copies are left: %s", problem));
 	conflicts_describe(mp->walker->conflicts, out);
 }
 

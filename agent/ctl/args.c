@@ -12,7 +12,7 @@
 const struct ctl_option global_options[] = {
 	{ "source", 's', "SOURCE",
 	  "zk:HOST:PORT[,...][/CHROOT] or file:DIR; else $TWINRING_SOURCE" },
-	{ "digest-file", 'd', "FILE", "holds USER:PASSWORD for ZooKeeper; mode 0400 or 0600" },
+	{ "digest-file", 'd', "FILE", "contains USER:PASSWORD for ZooKeeper; mode 0400 or 0600" },
 	{ "agent-config", 0, "FILE",
 	  "has defaults of source, digest and run-dir; default " AGENT_CONFIG_FILE },
 	{ "run-dir", 0, "DIR", "where proxies have their control sockets; default /run/twinring" },
@@ -231,8 +231,8 @@ static void warn_of_lookalikes(int argc, char **argv)
 	for (int i = 1; i < argc; i++)
 		if (lookalike_find(slice_of(argv[i]), &found))
 			ctl_say(
-			    "warning: argument %d holds %s (U+%04X), which counts as part of it", i,
-			    found.what, found.code);
+			    "warning: argument %d contains %s (U+%04X), which counts as part of it",
+			    i, found.what, found.code);
 }
 
 enum ctl_exit args_parse(const struct ctl_command *const commands[], int argc, char **argv,

@@ -71,7 +71,7 @@ static bool digest_read(const struct ctl *c, const char *path, char text[DIGEST_
 	text[n] = '\0';
 	text[strcspn(text, "\r\n")] = '\0';
 	if (strchr(text, ':') != NULL) return true;
-	ctl_say("%s: must hold USER:PASSWORD", path);
+	ctl_say("%s: must contain USER:PASSWORD", path);
 	return false;
 }
 
@@ -209,12 +209,12 @@ bool view_name_ok(const char *pool)
 	size_t n = strlen(pool);
 	const char *why = NULL;
 	if (n == 0 || n > POOL_NAME_MAX) why = "has 1 to 255 bytes";
-	else if (strchr(pool, '/') != NULL) why = "holds no '/'";
+	else if (strchr(pool, '/') != NULL) why = "contains no '/'";
 	else if (pool[0] == '.' || pool[0] == '#') why = "begins with neither '.' nor '#'";
 	else if (pool[n - 1] == '~') why = "does not end in '~'";
 	for (size_t i = 0; i < n; i++)
 		if ((unsigned char)pool[i] < 0x20 || pool[i] == 0x7f)
-			why = "holds no control characters";
+			why = "contains no control characters";
 	if (why != NULL) ctl_say("'%s': a pool's name %s", pool, why);
 	return why == NULL;
 }

@@ -119,12 +119,11 @@ static enum ctl_exit set_find(struct rack_pools *out, const struct topology *t, 
 		    (is_rack(&t->pools[i]) && json_object_size(t->routes) == 0))
 			set_add(out, &t->pools[i]);
 	if (out->is_split)
-		ctl_say(
-		    "the route gives different keys to its pools, so they are no copies: name a "
-		    "route that has only the racks below it");
+		ctl_say("the route gives different keys to its pools, so they are not replicas of "
+			"each other: name a route that has only the racks below it");
 	else if (out->count < 2)
-		ctl_say("copies need two racks or more. A rack is a pool with `rack` or with "
-			"`distribution: dynomite`, below a route with the other racks");
+		ctl_say("this command needs two racks or more. A rack is a pool with `rack` or "
+			"with `distribution: dynomite`, below a route with the other racks");
 	return out->is_split || out->count < 2 ? CTL_REFUSED : CTL_OK;
 }
 
@@ -180,7 +179,7 @@ static enum ctl_exit file_open(const char *path, const char *route, uint16_t sto
 		return CTL_REFUSED;
 	}
 	if (store_port != 0 && f == NULL) {
-		ctl_say("--store-port is only for a dyn_o_mite.yml, and %s is none", path);
+		ctl_say("--store-port is only for a dyn_o_mite.yml, and %s is not one", path);
 		return CTL_USAGE;
 	}
 	const enum ctl_exit e = racks_make(out, out->config->topology, route);

@@ -53,7 +53,7 @@ static void print_copy(const json_t *report, const json_t *copy, struct scratch 
 	else
 		scratch_printf(out, "%lld keys, of term %lld", number_in(data, "keys"),
 			       number_in(data, "term"));
-	if (strcmp(address, newest) == 0) scratch_printf(out, "; it has the most");
+	if (strcmp(address, newest) == 0) scratch_printf(out, "; it is the most up to date");
 	if (behind > 0) scratch_printf(out, "; %lld batches of writes behind", behind);
 	if (is_set(data, "may_have_more")) scratch_printf(out, "; it may have more");
 	scratch_printf(out, "\n");
@@ -84,7 +84,7 @@ static void print_loss(const json_t *report, const json_t *chosen, struct scratc
 				       out_string(copy, "address"));
 	}
 	scratch_printf(out,
-		       "  those that the old primary acknowledged, and that no copy has now\n");
+		       "  those that the old primary acknowledged, and that no instance has now\n");
 }
 
 void replica_losses_print(const char *pool, const char *server, const json_t *report,
@@ -104,11 +104,11 @@ void replica_losses_print(const char *pool, const char *server, const json_t *re
 		return;
 	}
 	if (!json_object_get(json_array_get(copies, 0), "data")) {
-		scratch_printf(out, "%s: %s: no coordinator has reported what the copies have\n",
+		scratch_printf(out, "%s: %s: no coordinator has reported what the instances have\n",
 			       pool, server);
 		return;
 	}
-	scratch_printf(out, "%s: the copies of %s:\n", pool, server);
+	scratch_printf(out, "%s: the instances of %s:\n", pool, server);
 	json_array_foreach (copies, i, copy) print_copy(report, copy, out);
 	json_array_foreach (copies, i, copy) {
 		if (to[0] != '\0' || !is_set(json_object_get(copy, "data"), "loading")) continue;
@@ -118,7 +118,7 @@ void replica_losses_print(const char *pool, const char *server, const json_t *re
 	}
 	if (!is_known(data_of(report, choice))) {
 		scratch_printf(out, "%s be promoted now\n",
-			       to[0] != '\0' ? "That copy cannot" : "No copy can");
+			       to[0] != '\0' ? "That instance cannot" : "No instance can");
 		return;
 	}
 	scratch_printf(out, "%s becomes the primary. ", choice);

@@ -198,8 +198,8 @@ static void lose_notes(struct host_notes *h, const char *key, json_t *servers)
 	json_object_foreach (servers, path, said) {
 		struct server_notes *s = server_find(h, path);
 		if (!s || out_integer(said, "notes") <= 0) continue;
-		log_warn("pool %s: proxy %.*s has ended, and its deletes for %s are lost", s->pool,
-			 (int)strcspn(key, " "), key, s->address);
+		log_warn("pool %s: proxy %.*s has exited, and its pending deletes for %s are lost",
+			 s->pool, (int)strcspn(key, " "), key, s->address);
 		s->losses++;
 	}
 }

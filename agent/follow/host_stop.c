@@ -43,7 +43,8 @@ static void on_poll(int fd, short what, void *owner)
 		io_timer_set(&s->poll, POLL_US);
 		return;
 	} else {
-		log_warn("the store has not confirmed the saved topology: proxies serve by it");
+		log_warn("the tree's back end has not confirmed the saved topology: proxies use it "
+			 "anyway");
 	}
 	push_withhold(host->push, false);
 }

@@ -124,7 +124,7 @@ static void identity_on_grace(int fd, short what, void *owner)
 	(void)what;
 	struct agent_identity *i = owner;
 	if (!i->problem[0] || i->ours) return;
-	log_error("%s; until then it takes no part in the cluster's decisions", i->problem);
+	log_error("%s; until then it takes no part in the fleet's decisions", i->problem);
 	identity_register_unnamed(i);
 }
 

@@ -103,7 +103,7 @@ static void link_on_watchdog(int fd, short what, void *owner)
 			 (unsigned long long)l->answer_us / 1000);
 		link_fail(l, why);
 	} else if (l->line_us && l->line_us + l->answer_us <= now) {
-		link_fail(l, "a line did not end in time");
+		link_fail(l, "a line was not completed in time");
 	} else if (!oldest && l->heard_us + l->answer_us <= now) {
 		link_greet(l);
 	} else {

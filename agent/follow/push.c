@@ -129,7 +129,7 @@ static void push_check(struct push *p, struct push_entry *e)
 	if (e->current && push_peer_replaced(e->peer)) e->current = false;
 	if (push_peer_up(e->peer)) return;
 	if (!e->current || push_lock(p, push_peer_name(e->peer), &pid, why) == RUN_LOCK_FREE) {
-		log_notice("%s has ended", push_peer_name(e->peer));
+		log_notice("%s has exited", push_peer_name(e->peer));
 		json_object_set_new(p->ended, push_peer_name(e->peer),
 				    json_boolean(push_peer_marks_stop(e->peer)));
 		push_remove(p, e);

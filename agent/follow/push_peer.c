@@ -289,8 +289,8 @@ static void peer_on_apply(void *ctx, const json_t *result, const struct proxy_li
 	json_decref(p->base);
 	p->base = NULL;
 	if (fault && p->sent_change && strcmp(fault->code, "TIMEOUT") != 0) {
-		log_info("%s takes no change, so it gets the whole topology: %s", p->name,
-			 fault->message);
+		log_info("%s accepts no incremental update, so it gets the whole topology: %s",
+			 p->name, fault->message);
 		peer_apply(p);
 		return;
 	}
@@ -572,7 +572,7 @@ void push_peer_alive(struct push_peer *p, int pid, const char *why)
 void push_peer_end(struct push_peer *p)
 {
 	if (p->ending || !push_peer_up(p)) return;
-	log_notice("%s: process %d is told to end", p->name, p->pid);
+	log_notice("%s: process %d is told to exit", p->name, p->pid);
 	p->ending = proxy_link_call(p->link, "shutdown", SLICE("{}"), NULL);
 }
 

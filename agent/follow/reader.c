@@ -432,7 +432,7 @@ static void reader_note_problem(struct tree_reader *r, const struct round *round
 				 "pools/%.200s is missing, %s; the last good state stays in force",
 				 r->pools.at[i].name,
 				 round_removal(round, r->pools.at[i].name)
-				     ? "and removed/ tells of an earlier pool of that name"
+				     ? "and removed/ records an earlier pool of that name"
 				     : "but not in removed/");
 	set_text(&r->alarm, text[0] ? text : NULL);
 	/* A pool that has never been in force has no state yet, or a spec that was refused. */
@@ -517,7 +517,7 @@ static void reader_finish(struct tree_reader *r, struct round *round)
 {
 	r->round = NULL;
 	if (round->away) {
-		set_text(&r->problem, "the store is away");
+		set_text(&r->problem, "the tree's back end is unreachable");
 		r->wanted.all = true;
 		r->again = false;
 		round_free(round);

@@ -340,7 +340,7 @@ static void server_set_bad(struct probed_server *ps, bool bad, const char *why)
 	ps->since_ms = clock_wall_us() / 1000;
 	snprintf(ps->why, sizeof(ps->why), "%s", why);
 	if (bad) log_warn("%s: server %s is bad: %s", pool, ps->name, why);
-	else log_notice("%s: server %s is well: %s", pool, ps->name, why);
+	else log_notice("%s: server %s is healthy: %s", pool, ps->name, why);
 }
 
 /* NULL: the probes decide. */
@@ -522,7 +522,7 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	/* A brief silence ejects no server. So the restart counts, also if it ends that silence. */
 	const bool may_serve = was_brief || (!ps->bad && !changed);
 	if (restarted && may_serve && h->has_default_fall && h->probe == PROBE_REDIS) {
-		server_set_bad(ps, true, "it was restarted, and may have loaded old values");
+		server_set_bad(ps, true, "it was restarted, and may have loaded stale values");
 		changed = !was_bad;
 		ps->refuses = true;
 		ps->is_presumed = false;
@@ -664,7 +664,7 @@ static void server_free(struct probed_server *ps, bool tell)
 	server_set_troubled(ps, false);
 	if (tell && ps->bad) {
 		ps->bad = ps->refuses = ps->is_brief = false;
-		snprintf(ps->why, sizeof(ps->why), "no longer looked after");
+		snprintf(ps->why, sizeof(ps->why), "no longer probed");
 		server_vote(ps, true, false);
 	}
 	probe_cancel(&ps->probe);

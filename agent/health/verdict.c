@@ -536,14 +536,14 @@ static bool apply_return(struct verdict_call *c, uint32_t i)
 	const struct ejection_spec *set = &c->in->settings;
 	const bool is_needed = c->v->panic;
 	if (s->pin != PIN_NONE || !r || !r->out || r->pinned) return false;
-	if (r->lost_notes && !c->quorum) return !bring_back(c, s, r, "it has been emptied");
+	if (r->lost_notes && !c->quorum) return !bring_back(c, s, r, "it has been flushed");
 	if (!c->tallies[i].good) return false;
 	if (r->quarantined && !(is_needed && set->has_default_quarantine)) return false;
 	ask_again(c, r->until_ms);
 	if (c->now < r->until_ms && !(is_needed && set->has_default_backoff)) return false;
 	char why[VERDICT_WHY_MAX];
-	snprintf(why, sizeof(why), "%u of %u nannies find it well", c->voters - c->tallies[i].votes,
-		 c->voters);
+	snprintf(why, sizeof(why), "%u of %u nannies find it healthy",
+		 c->voters - c->tallies[i].votes, c->voters);
 	return !bring_back(c, s, r, why);
 }
 

@@ -169,7 +169,8 @@ static void hook_on_done(void *ctx, CURL *easy, CURLcode code)
 	if (answered) snprintf(why, sizeof(why), "HTTP status %ld", status);
 	else snprintf(why, sizeof(why), "%s", h->error[0] ? h->error : curl_easy_strerror(code));
 	if (answered && (status == 400 || status == 413 || status == 422)) {
-		log_error("%s: %s: it does not want this event, which is dropped", h->name, why);
+		log_error("%s: %s: the endpoint rejects this event, which is dropped", h->name,
+			  why);
 		h->all->counts.dropped++;
 		hook_pop(h, TAILQ_FIRST(&h->notes));
 		hook_next(h);

@@ -21,7 +21,7 @@ static bool is_usable(const struct copy *copy, char why[REPORT_WHY_SIZE])
 		    "%s is a node of a Redis Cluster, which needs 'distribution: redis_cluster'",
 		    copy->address);
 	else if (copy->is_answering && copy->view.has_bad_label)
-		SAY(why, "%s has a key " REDIS_LABEL_KEY " that is no label", copy->address);
+		SAY(why, "%s has a key " REDIS_LABEL_KEY " that is not a label", copy->address);
 	else return true;
 	return false;
 }
@@ -78,11 +78,9 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
 	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
 		SAY(why,
-		    "%.200s may have acknowledged writes that the primary lacks, and as a replica "
-		    "it "
-		    "would lose them; keep its files. To go on with them, stop the other copies "
-		    "and "
-		    "promote it; else use another Redis",
+		    "%.200s may have acknowledged writes that the primary is missing, and as a "
+		    "replica it would lose them; keep its files. To keep them, stop the other "
+		    "instances and promote it; otherwise use another Redis",
 		    copy->address);
 		return false;
 	}
@@ -98,14 +96,13 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 	if (v->has_label && v->label.server[0]) {
 		SAY(why,
 		    "%s has the keys of server %.60s of pool %.60s%s; if it is not used there any "
-		    "more, empty it",
+		    "more, flush it",
 		    copy->address, v->label.server, v->label.pool,
-		    strcmp(v->label.cluster, c->settings.cluster) == 0 ? ""
-								       : " in another cluster");
+		    strcmp(v->label.cluster, c->settings.cluster) == 0 ? "" : " in another fleet");
 		return false;
 	}
 	if (!replica_view_has_data(v)) return true;
-	SAY(why, "%s has keys and is no copy of %.100s; as a replica it would lose them",
+	SAY(why, "%s has keys and is not an instance of %.100s; as a replica it would lose them",
 	    copy->address, c->settings.server);
 	return false;
 }
@@ -185,7 +182,7 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 	}
 	if (n->full[1] && !c->settings.confirms_loss && !is_known) {
 		SAY(why,
-		    "%.80s and %.80s are both masters with keys; empty one, or add confirm_loss to "
+		    "%.80s and %.80s are both masters with keys; flush one, or add confirm_loss to "
 		    "keep only the keys of `host`",
 		    n->full[0]->address, n->full[1]->address);
 		return ADMISSION_REFUSED;

@@ -98,15 +98,15 @@ static void explain_protection(const struct server_case *c, struct replica_set_r
 	if (in_step && !c->record.alone) {
 		const struct copy *busy = follower_in_the_way(c);
 		if (busy)
-			SAY(r->why, "a promotion would wait for the full copy of %s",
+			SAY(r->why, "a promotion would wait for the full sync of %s",
 			    busy->address);
 		return;
 	}
 	if (in_step || !other) SAY(r->why, "no replica has confirmed all writes yet");
 	else if (other->problem[0])
-		SAY(r->why, "no replica is in step: %.100s: %.400s", other->address,
+		SAY(r->why, "no replica is in sync: %.100s: %.400s", other->address,
 		    other->problem);
-	else SAY(r->why, "no replica is in step: %s is catching up", other->address);
+	else SAY(r->why, "no replica is in sync: %s is catching up", other->address);
 }
 
 bool case_report(const struct server_case *c, struct replica_set_report *out)

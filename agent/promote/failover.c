@@ -159,7 +159,7 @@ static enum outlook judge(const struct server_case *c, char *why)
 		return OUTLOOK_LOSSY;
 	}
 	if (c->record.alone) {
-		SAY(why, "no replica was in step, so it may have the only copy of some writes");
+		SAY(why, "no replica was in sync, so it may have the only copy of some writes");
 		return OUTLOOK_LOSSY;
 	}
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
@@ -201,8 +201,8 @@ static bool refuse_wished(const struct server_case *c, const struct copy *best, 
 	if (wished && wished->is_answering && !fitness_check(c, NULL, wished, why))
 		return step_refuse(out, "%.100s %.300s. %.100s can take over", c->wish.to, why,
 				   best->address);
-	return step_refuse(out, "%s may lack acknowledged writes, and %s has them all", c->wish.to,
-			   best->address);
+	return step_refuse(out, "%s may be missing acknowledged writes, and %s has them all",
+			   c->wish.to, best->address);
 }
 
 static bool promote(struct server_case *c, const char *fault, struct step *out)
@@ -247,12 +247,12 @@ static void offer_loss(struct server_case *c)
 		const bool forbids = copy->is_answering && copy->is_listed && copy->forbidden[0] &&
 				     !(choice && progress_contains(c, choice, copy));
 		if (copy_refusal(copy) == FAULT_NONE && !forbids) continue;
-		call_operator(c,
-			      "nobody is promoted while a copy runs and refuses the coordinator");
+		call_operator(
+		    c, "no replica is promoted while an instance runs and refuses the coordinator");
 		return;
 	}
 	if (is_one_away && !choice)
-		call_operator(c, "no copy that could take over answers: bring one back");
+		call_operator(c, "no instance that could take over answers: bring one back");
 	else
 		call_operator(
 		    c, advice_text_of(is_one_away ? ADVICE_LOSE_WRITES : ADVICE_ACCEPT_LOST_WRITES,
@@ -277,8 +277,8 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 		    "it was alone, and is back without its data: if its files still exist, start "
 		    "it with them");
 	else if (more && c->record.alone && !c->record.is_doubted)
-		SAY(why, "%.100s %s, but no copy is known to have every write", more->address,
-		    more->is_answering ? "may have more than it"
+		SAY(why, "%.100s %s, but no instance is known to have every write", more->address,
+		    more->is_answering ? "may have more writes"
 				       : "does not answer and may have more");
 	explain(c, fault, why);
 	offer_loss(c);
@@ -303,7 +303,7 @@ bool failover_next(struct server_case *c, const char *fault, struct step *out)
 	case_hurry(c, WAITING_POLL_MS);
 	if (c->nannies == NANNIES_FIND_GOOD && !c->has_wish && !c->record.is_doubted &&
 	    !(primary && primary->is_answering)) {
-		explain(c, fault, "most nannies still reach it, so nobody is promoted");
+		explain(c, fault, "most nannies still reach it, so no replica is promoted");
 		c->is_vetoed = true;
 		return false;
 	}

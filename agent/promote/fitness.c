@@ -54,8 +54,8 @@ static bool check_eviction_and_disk(const struct copy_traits *primary,
 				    const struct copy_traits *own, char *why)
 {
 	if (own->eviction > primary->eviction)
-		SAY(why, "has a maxmemory-policy that throws away keys which the primary "
-			 "keeps; " ACCEPT);
+		SAY(why,
+		    "has a maxmemory-policy that evicts keys which the primary keeps; " ACCEPT);
 	else if (primary->persists && !own->persists)
 		SAY(why, "writes nothing to disk (no appendonly, no save), and the primary "
 			 "does; " ACCEPT);
@@ -76,7 +76,7 @@ static bool check_modules(const struct replica_view *primary, const struct repli
 {
 	for (uint32_t i = 0; i < primary->module_count; i++) {
 		if (has_module(own, primary->modules[i])) continue;
-		SAY(why, "lacks the primary's module %s; " ACCEPT, primary->modules[i]);
+		SAY(why, "does not have the primary's module %s; " ACCEPT, primary->modules[i]);
 		return false;
 	}
 	return true;
@@ -115,10 +115,10 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 	const struct replica_view *v = &copy->view;
 	if (copy->forbidden[0]) SAY(why, "forbids %s", copy->forbidden);
 	else if (replica_view_refuses_writes(v))
-		SAY(why, "cannot write to its disk; mend that, then send it BGSAVE");
+		SAY(why, "cannot write to its disk; fix that, then send it BGSAVE");
 	else if (c->now_us < copy->notes.rest_until_us)
 		SAY(why,
-		    "has not got in step in three full copies; see its log and the primary's. The "
+		    "is not in sync after three full syncs; see its log and the primary's. The "
 		    "next try is after %u min, or when it restarts",
 		    copy->notes.rest_minutes);
 	else return true;
@@ -128,13 +128,11 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 static bool check_damage(const struct copy_traits *primary, const struct replica_view *v, char *why)
 {
 	if (v->skipped_count > 0)
-		SAY(why, "has skipped commands of its primary (unexpected_error_replies); mend the "
-			 "cause "
-			 "in its log, then restart it or send it CONFIG RESETSTAT");
+		SAY(why, "has skipped commands of its primary (unexpected_error_replies); fix the "
+			 "cause in its log, then restart it or send it CONFIG RESETSTAT");
 	else if (has_evicted(primary, v))
-		SAY(why,
-		    "has evicted keys because of maxmemory; mend the cause, then restart it or "
-		    "send it CONFIG RESETSTAT");
+		SAY(why, "has evicted keys because of maxmemory; fix the cause, then restart it or "
+			 "send it CONFIG RESETSTAT");
 	else return true;
 	return false;
 }
@@ -161,7 +159,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	if (!v->evicts_as_replica || v->traits.eviction == EVICTS_NOTHING ||
 	    v->traits.maxmemory_bytes == 0)
 		return true;
-	SAY(why, "throws keys away as a replica; set replica-ignore-maxmemory yes");
+	SAY(why, "evicts keys as a replica; set replica-ignore-maxmemory yes");
 	return false;
 }
 

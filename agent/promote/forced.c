@@ -54,7 +54,8 @@ bool forced_next(struct server_case *c, const char *fault, struct step *out)
 		if (!c->copies[i]->is_tried || c->copies[i]->is_greeting) return false;
 	struct copy *choice = to[0] ? case_copy(c, to) : forced_choice(c);
 	if (!choice || !may_be_forced(c, choice, true))
-		return step_refuse(out, "%s does not answer, is loading, or is no copy of %s",
+		return step_refuse(out,
+				   "%s does not answer, is loading, or is not an instance of %s",
 				   to[0] ? to : "each address", c->settings.server);
 	if (new_term_raise(c, out)) return true;
 	if (!new_term_cut_followers(c, out) || choice->is_busy ||

@@ -128,7 +128,7 @@ static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 	if (copy->view.asked_us < n->granted_us) return false;
 	if (n->sealed_us < n->granted_us || n->sealed_us < n->held_us) n->sealed_us = c->now_us;
 	return lag_any_has_all(c, n->sealed_us) &&
-	       record_state(c, copy, FOLLOWER_HELD, "is held until it has its full copy", out);
+	       record_state(c, copy, FOLLOWER_HELD, "is held until it has its full sync", out);
 }
 
 /* An empty follower may have lost writes that only it had confirmed, so it stands in the way of a
@@ -141,7 +141,7 @@ static bool set_aside(struct server_case *c, struct copy *copy, struct step *out
 		return false;
 	if (copy->notes.held_us == 0) return step_order(out, STEP_HOLD, copy);
 	return lag_any_has_all(c, copy->notes.held_us) &&
-	       record_state(c, copy, FOLLOWER_JOINING, "has no copy yet", out);
+	       record_state(c, copy, FOLLOWER_JOINING, "has not synced yet", out);
 }
 
 static bool change_state(struct server_case *c, struct copy *copy, enum follower_state state,
@@ -152,16 +152,16 @@ static bool change_state(struct server_case *c, struct copy *copy, enum follower
 	if (is_damaged && has_link && copy->notes.has_lost_history) {
 		struct primary_record next = c->record;
 		primary_record_remove_damaged(&next, copy->address);
-		return step_record(out, &next, "replica %s is whole again", copy->address);
+		return step_record(out, &next, "replica %s has all data again", copy->address);
 	}
 	if (state == FOLLOWER_DISCONNECTED)
 		return record_state(c, copy, FOLLOWER_ACTIVE, "is back", out);
 	if (state != FOLLOWER_ACTIVE && has_link && !is_damaged) {
 		copy->notes.held_us = c->now_us; /* so that it gets the order that ends the pause */
-		return record_state(c, copy, FOLLOWER_ACTIVE, "has its copy", out);
+		return record_state(c, copy, FOLLOWER_ACTIVE, "has finished its sync", out);
 	}
 	return state == FOLLOWER_HELD && !gets_snapshot(copy) &&
-	       record_state(c, copy, FOLLOWER_JOINING, "needs another full copy", out);
+	       record_state(c, copy, FOLLOWER_JOINING, "needs another full sync", out);
 }
 
 /* --- orders -------------------------------------------------------------------------------- */

@@ -8,7 +8,7 @@ bool leaving_set_alone(const struct server_case *c, const char *why, struct step
 {
 	struct primary_record next = c->record;
 	next.alone = true;
-	return step_record(out, &next, "the primary goes on alone: %s", why);
+	return step_record(out, &next, "the primary continues alone: %s", why);
 }
 
 bool leaving_is_useless(const struct server_case *c, const struct follower_entry *follower)
@@ -154,7 +154,7 @@ bool leaving_next(struct server_case *c, struct step *out)
 	if (record_damage(c, out)) return true;
 	/* First, so that writes need no replica when the last one is disconnected. */
 	if (!c->record.alone && !never_alone(c) && !expects_follower(c))
-		return leaving_set_alone(c, "no replica is in step", out);
+		return leaving_set_alone(c, "no replica is in sync", out);
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		if (leaving_is_due(c, follower)) {

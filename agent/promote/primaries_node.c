@@ -99,10 +99,9 @@ static void take(struct primaries_node *l)
 {
 	const uint64_t seen = serial_memory_highest(l->home.serials, l->home.cluster, l->pool);
 	if (l->next.serial < seen) {
-		log_warn(
-		    "%s has serial %llu, and there has been %llu: nobody is promoted until all "
-		    "copies of a server have answered",
-		    l->path, (unsigned long long)l->next.serial, (unsigned long long)seen);
+		log_warn("%s has serial %llu, and there has been %llu: no replica is promoted "
+			 "until all instances of a server have answered",
+			 l->path, (unsigned long long)l->next.serial, (unsigned long long)seen);
 		l->next.serial = seen;
 		for (uint32_t i = 0; i < l->next.count; i++) l->next.records[i].is_doubted = true;
 	}
@@ -123,15 +122,15 @@ static void read_first(struct primaries_node *l, enum store_rc rc, struct slice 
 	struct err_at at = { 0 };
 	char problem[REPORT_WHY_SIZE] = "";
 	if (rc == STORE_OK && primaries_parse(data, &l->next, &at) != ERR_NONE)
+		snprintf(problem, sizeof(problem),
+			 "%.150s is damaged (%.100s%s%.150s): no replica is promoted; delete it, "
+			 "and the coordinator recreates it from the labels",
+			 l->path, at.where, at.where[0] ? ": " : "", at.why);
+	else if (l->next.format > PRIMARIES_FORMAT)
 		snprintf(
 		    problem, sizeof(problem),
-		    "%.150s is damaged (%.100s%s%.150s): nobody is promoted; delete it, and the "
-		    "coordinator makes it anew from the labels",
-		    l->path, at.where, at.where[0] ? ": " : "", at.why);
-	else if (l->next.format > PRIMARIES_FORMAT)
-		snprintf(problem, sizeof(problem),
-			 "%.150s has format %u: nobody is promoted until a newer agent coordinates",
-			 l->path, l->next.format);
+		    "%.150s has format %u: no replica is promoted until a newer agent coordinates",
+		    l->path, l->next.format);
 	text_make_valid(problem);
 	set_problem(l, problem);
 	if (problem[0]) {

@@ -176,7 +176,7 @@ static void report(struct promoter_entry *e, const struct server_case *c)
 		announce_unprotected(e, c, &r);
 		return;
 	}
-	if (!e->is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in step");
+	if (!e->is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in sync");
 	e->is_protected = true;
 	e->told_why[0] = e->why[0] = '\0';
 }

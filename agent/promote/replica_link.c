@@ -150,7 +150,7 @@ static enum step_kind end_order(struct replica_link *l)
 	struct copy *copy = l->copy;
 	l->order = STEP_NONE;
 	if (l->order_error[0] && strcmp(copy->why, l->order_error) != 0)
-		log_warn("%s refuses an order of the coordinator: %s", copy->address,
+		log_warn("%s refuses a command from the coordinator: %s", copy->address,
 			 l->order_error);
 	memcpy(copy->why, l->order_error, sizeof(copy->why));
 	copy->is_busy = l->order_error[0] != '\0';

@@ -96,12 +96,12 @@ bool restart_go_on(struct server_case *c, const struct copy *leader, bool is_who
 	if (leader == case_primary(c))
 		return step_record(
 		    out, &next,
-		    "the primary %s has restarted, and goes on with the data that it saved",
+		    "the primary %s has restarted, and continues with the data that it saved",
 		    leader->address);
 	out->is_promotion = true;
-	return step_record(
-	    out, &next,
-	    "%s is the primary in term %llu: %s has restarted, and no copy has more; "
-	    "writes that no copy had saved are lost",
-	    leader->address, (unsigned long long)next.term, c->record.primary.address);
+	return step_record(out, &next,
+			   "%s is the primary in term %llu: %s has restarted, and no instance has "
+			   "more; writes that no instance had saved are lost",
+			   leader->address, (unsigned long long)next.term,
+			   c->record.primary.address);
 }

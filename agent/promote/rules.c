@@ -56,7 +56,7 @@ static bool set_up(struct server_case *c, struct step *out)
 	c->why[0] = '\0';
 	if (s->mode == CASE_CANDIDATE && !s->may_set_up) return false;
 	if (first.is_doubted)
-		return step_record(out, &first, "the labels name a primary that is away");
+		return step_record(out, &first, "the labels name a primary that is unreachable");
 	return step_record(out, &first, "%s is the first primary", first.primary.address);
 }
 
@@ -84,7 +84,7 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 	struct primary_record next = c->record;
 	next.term = term;
 	next.is_doubted = true;
-	return step_record(out, &next, "the tree is behind: a copy has a label of term %llu",
+	return step_record(out, &next, "the tree is behind: an instance has a label of term %llu",
 			   (unsigned long long)term);
 }
 

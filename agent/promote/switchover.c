@@ -67,7 +67,7 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	const char *to = c->wish.to;
 	const struct copy *named = to[0] ? case_copy(c, to) : NULL;
 	if (to[0] && (!named || !named->is_listed))
-		return step_refuse(out, "%s is no address of %s", to, c->settings.server);
+		return step_refuse(out, "%s is not an address of %s", to, c->settings.server);
 	if (named && case_has_failed(c, named))
 		return step_refuse(out, "%s does not answer: %s", to, named->why);
 	char why[REPORT_WHY_SIZE];
@@ -79,8 +79,8 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	case_hurry(c, TARGET_POLL_MS);
 	if (c->record.follower_count > 0 && c->now_us < h->wanted_us + PATIENCE_US) return false;
 	h->wanted_us = 0;
-	if (to[0]) return step_refuse(out, "%s is not in step with the primary", to);
-	return step_refuse(out, "no replica is in step with the primary");
+	if (to[0]) return step_refuse(out, "%s is not in sync with the primary", to);
+	return step_refuse(out, "no replica is in sync with the primary");
 }
 
 static bool could_follow(const struct server_case *c, const struct copy *copy,
@@ -103,7 +103,7 @@ static void explain_broken_disk(struct server_case *c, const struct copy *target
 		snprintf(rest, size, "%.400s",
 			 ADVISE(PROMOTE, .pool = s->pool, .server = s->server));
 	else if (target) snprintf(rest, size, "a replica is being promoted");
-	else snprintf(rest, size, "no fit replica has all its writes, so mend the disk");
+	else snprintf(rest, size, "no fit replica has all its writes, so fix the disk");
 }
 
 bool switchover_begin(struct server_case *c, struct step *out)
@@ -144,7 +144,7 @@ static bool end_undone(struct server_case *c, struct step *out)
 	c->notes.switchover =
 	    (struct planned_switchover){ .target = was.target, .failed_us = c->now_us };
 	case_hurry(c, DRAIN_POLL_MS);
-	return c->has_wish && step_refuse(out, "%s; the primary goes on", was.why);
+	return c->has_wish && step_refuse(out, "%s; the primary continues", was.why);
 }
 
 static struct primary_record record_of(const struct server_case *c, const struct copy *target,
@@ -184,7 +184,7 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 	    (h->is_cut_in_time || target->view.role.offset >= primary->view.role.offset);
 	if (!progress_is_known(c, target) ||
 	    (!has_every_write && !has_all_of_sick_primary(c, target)))
-		return undo(c, primary, "lacks writes that came after the pause", out);
+		return undo(c, primary, "is missing writes that came after the pause", out);
 	const struct primary_record next = record_of(c, target, has_every_write);
 	new_term_expect_replica(c);
 	c->retired = c->record.primary;

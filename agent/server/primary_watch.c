@@ -78,7 +78,7 @@ static bool take_result(struct watched_primary *x, const struct search_result *r
 static const char *loss_of(const struct watched_primary *x, const struct search_result *r)
 {
 	if (!x->is_coordinated) return NULL;
-	if (!r->primary) return "no copy is the primary";
+	if (!r->primary) return "no instance is the primary";
 	return r->primary->probe.is_refused ? "the primary refuses connections" : NULL;
 }
 

@@ -201,7 +201,7 @@ void probe_connect(struct probe *p, const struct server_conn_events *events)
 				    .login = t->login,
 				    .timeout_ms = t->timeout_ms,
 				    .answer_max = ANSWER_MAX };
-	p->doing = redis ? "connect or greeting" : "connect";
+	p->doing = redis ? "connect or handshake" : "connect";
 	if (t->line) p->link = probe_line_take(t->line, &peer, events, p);
 	p->is_kept = p->link != NULL;
 	if (!p->link) p->link = probe_conn_new(p->loop, &peer, events, p);

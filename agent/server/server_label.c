@@ -60,7 +60,7 @@ enum label_change server_label_change(const struct label *there, const struct la
 		return LABEL_REPLACE;
 	if (MUTATED(ANYLABEL)) return LABEL_REPLACE;
 	snprintf(why, LABEL_WHY_MAX,
-		 "it belongs to pool %.80s of %s cluster; if it is not used there any more, delete "
+		 "it belongs to pool %.80s of %s fleet; if it is not used there any more, delete "
 		 "its key " REDIS_LABEL_KEY,
 		 there->pool, own_cluster ? "this" : "another");
 	return LABEL_CONFLICT;

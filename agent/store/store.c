@@ -29,11 +29,11 @@ const char *store_rc_text(enum store_rc rc)
 	case STORE_BAD_VERSION: return "somebody else has changed it";
 	case STORE_NOT_EMPTY: return "the node has children";
 	case STORE_AWAY: return "no connection";
-	case STORE_BUSY: return "others write there all the time; nothing was written";
+	case STORE_BUSY: return "too many concurrent writes; nothing was written";
 	case STORE_REFUSED: return "no permission";
 	case STORE_TOO_LARGE: return "too large";
 	case STORE_INVALID: return "invalid argument";
-	case STORE_FULL: return "no room: the tree's quota or its disk is full";
+	case STORE_FULL: return "out of space: the tree's quota or its disk is full";
 	}
 	return "unknown error";
 }

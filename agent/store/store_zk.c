@@ -352,7 +352,7 @@ static void zk_on_chroot_made(void *ctx, enum store_rc rc, const struct store_st
 		return;
 	}
 	if (rc != STORE_OK && rc != STORE_NODE_EXISTS)
-		log_error("ZooKeeper: cannot make %s: %s", z->chroot, store_rc_text(rc));
+		log_error("ZooKeeper: cannot create %s: %s", z->chroot, store_rc_text(rc));
 	zk_ready(z);
 }
 

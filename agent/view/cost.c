@@ -94,7 +94,7 @@ void cost_single_server_text(const struct pool_spec *from, const struct pool_spe
 	if (from->server_count != 1 || pool_is_cluster(from) || pool_is_cluster(to)) return;
 	scratch_printf(out,
 		       "%s the pool refuses what needs a single server: SORT by patterns, ROLE, "
-		       "BGSAVE and their like",
+		       "BGSAVE and similar commands",
 		       to->server_count == 1 ? "until the change is over," : "from now on,");
 	if (!to->allow_scripts) return;
 	if (!to->keyless_scripts && !to->broadcast_scripts)
@@ -218,7 +218,7 @@ void cost_text(const struct cost *cost, struct scratch *out)
 								 : ", none is lost");
 		else
 			scratch_printf(
-			    out, "; misses only if the move stalls for %u s, or servers lack room",
+			    out, "; misses only if the move stalls for %u s, or servers are full",
 			    cost->carried_s);
 		if (cost->script_risk != NULL)
 			scratch_printf(out, ", unless clients run scripts: %s", cost->script_risk);

@@ -81,7 +81,7 @@ static json_t *call_result(struct slice line, struct err_at *at)
 	json_t *doc = json_loadb(line.p, line.n, 0, NULL), *result = json_object_get(doc, "result");
 	const char *why =
 	    json_string_value(json_object_get(json_object_get(doc, "error"), "message"));
-	if (result == NULL) call_fails(at, why != NULL ? why : "no answer that makes sense");
+	if (result == NULL) call_fails(at, why != NULL ? why : "the answer is invalid");
 	json_incref(result);
 	json_decref(doc);
 	return result;

@@ -198,15 +198,15 @@ void memcached_cost_text(const struct memcached_cost *cost, struct scratch *out)
 			     "become misses",
 			     cost->unlisted);
 	put_sentence(out,
-		     "These servers cannot list their keys, so they are emptied before they get "
+		     "These servers cannot list their keys, so they are flushed before they get "
 		     "more, and ALL their keys become misses",
 		     cost->emptied);
 	put_sentence(out,
-		     "These servers keep old copies, and will be emptied when a later change or an "
-		     "ejection gives them keys",
+		     "These servers keep stale copies, and will be flushed when a later change or "
+		     "an ejection gives them keys",
 		     cost->unswept);
 	put_sentence(out,
-		     "These servers cannot be asked from here, and are emptied if they cannot list "
+		     "These servers cannot be asked from here, and are flushed if they cannot list "
 		     "their keys",
 		     cost->silent);
 }

@@ -146,15 +146,13 @@ static json_t *read_local(const struct reader *r, const json_t *traffic)
 static json_t *without_store(const struct reader *r, const json_t *traffic)
 {
 	json_t *doc = read_local(r, traffic), *words = json_object_get(doc, "words");
-	json_t *text =
-	    r->store && client_was_refused(r->store) && client_is_zookeeper(r->store)
-		? json_sprintf("%s is closed, and this agent does not have its digest: set "
-			       "digest_file. Proxies go on with the last good topology.",
-			       r->source->store)
-		: json_sprintf(
-		      "%s does not answer. Proxies go on with the last good topology; changes "
-		      "wait. Bring it back.",
-		      r->source->store);
+	json_t *text = r->store && client_was_refused(r->store) && client_is_zookeeper(r->store)
+			   ? json_sprintf("%s is closed, and this agent does not have its digest: "
+					  "set digest_file. Proxies keep the last good topology.",
+					  r->source->store)
+			   : json_sprintf("%s does not answer. Proxies keep the last good "
+					  "topology; changes wait. Bring it back.",
+					  r->source->store);
 	if (out_integer(words, "rank") >= RANK_CACHE_FAILS) {
 		json_array_append_new(json_object_get(words, "hosts"), text);
 		return doc;

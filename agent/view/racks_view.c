@@ -25,7 +25,7 @@ static void add_copy(struct table *t, const json_t *pool, json_int_t nodes_in)
 	struct scratch text = { 0 };
 	scratch_printf(&text, "%s", use_of(pool, nodes_in));
 	if (lacking > 0)
-		scratch_printf(&text, "; lacks %lld key%s", lacking, lacking == 1 ? "" : "s");
+		scratch_printf(&text, "; is missing %lld key%s", lacking, lacking == 1 ? "" : "s");
 	if (differing > 0)
 		scratch_printf(&text, "; %lld key%s", differing,
 			       differing == 1 ? " differs" : "s differ");

@@ -159,7 +159,7 @@ static void judge(struct replica_set_report *r, const struct search_result *resu
 	if (r->primary[0] == '\0')
 		snprintf(r->why, sizeof(r->why), "as seen from this host, %s",
 			 result->why[0] != '\0' ? result->why : "the primary does not answer");
-	else if (!r->is_protected) snprintf(r->why, sizeof(r->why), "no replica is in step");
+	else if (!r->is_protected) snprintf(r->why, sizeof(r->why), "no replica is in sync");
 }
 
 /* `primary`: NULL if none answers. */

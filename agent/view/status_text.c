@@ -96,7 +96,7 @@ void tell_change(const json_t *change, struct scratch *out)
 	}
 	json_array_foreach (json_object_get(change, "copies"), i, e) {
 		put_separator(start, out);
-		scratch_printf(out, "%s has the copies %s", out_string(e, "server"),
+		scratch_printf(out, "%s has the instances %s", out_string(e, "server"),
 			       out_string(e, "to"));
 	}
 	put_names("back in the ring: ", json_object_get(change, "returning"), start, out);
@@ -404,7 +404,7 @@ static void say_transition(const char *pool, const json_t *t, struct pool_story 
 	size_t i;
 	const json_t *e;
 	if (!json_is_object(t)) return;
-	if (back) scratch_printf(&text, "taking back: ");
+	if (back) scratch_printf(&text, "undoing: ");
 	tell_change(json_object_get(t, "change"), &text);
 	scratch_printf(&text, "   ");
 	tell_progress(t, &text);
@@ -417,7 +417,7 @@ static void say_transition(const char *pool, const json_t *t, struct pool_story 
 			if (json_is_string(e))
 				say(s, COLOR_YELLOW, "MOVING", "%s", json_string_value(e));
 	json_array_foreach (json_object_get(t, "lost"), i, e)
-		say(s, COLOR_YELLOW, "MOVING", "%s is lost: what it held is given up",
+		say(s, COLOR_YELLOW, "MOVING", "%s is lost: its data is given up",
 		    json_string_value(e));
 	json_array_foreach (json_object_get(t, "has_data"), i, e)
 		say(s, COLOR_YELLOW, "MOVING", "%s has its keys at the new address already",
@@ -454,10 +454,10 @@ static void say_waits(const json_t *pool, struct pool_story *s)
 		say(s, COLOR_YELLOW, "NEW", "not in force yet%s",
 		    json_array_size(json_object_get(pool, "warnings")) > 0
 			? ""
-			: ": no agent has taken it up");
+			: ": no agent has picked it up");
 	else if (strcmp(state, "pending") == 0 ||
 		 (strcmp(state, "waiting") == 0 && json_array_size(blocked) == 0))
-		say(s, COLOR_YELLOW, "WAITING", "the latest change has not been taken up yet");
+		say(s, COLOR_YELLOW, "WAITING", "the latest change has not been picked up yet");
 }
 
 /* All that makes clients get errors. */
@@ -740,7 +740,7 @@ static void tell_host(const json_t *agent, struct fleet *f)
 		say_host(f, "host %s is silent: %s. %sIf the host is gone for good: %s%s", name,
 			 kubernetes_is_in_pod() ? "check its pod" : "start its agent",
 			 json_object_get(agent, "stopped")
-			     ? "It was stopped in good order, so no cache waits for it. "
+			     ? "It was stopped cleanly, so no cache waits for it. "
 			     : "",
 			 ADVISE(DEREGISTER, .host = name), by_itself);
 	} else if (*problem != '\0') say_host(f, "host %s: %s", name, problem);
@@ -765,7 +765,7 @@ static void tell_sum(const json_t *report, const struct fleet *f, struct scratch
 		scratch_printf(text, "as seen by ");
 		put_count(out_integer(report, "local_proxies"), "proxy", "proxies", text);
 		scratch_printf(text, " of this host");
-	} else if (f->hosts == 0) scratch_printf(text, "no agent has been here yet");
+	} else if (f->hosts == 0) scratch_printf(text, "no agent has registered yet");
 	else {
 		put_count(f->proxies, "proxy", "proxies", text);
 		scratch_printf(text, " on ");
@@ -954,10 +954,9 @@ static void print_one(const json_t *w)
 	json_t *e, *job = json_object_get(w, "job");
 	size_t i;
 	json_array_foreach (json_object_get(w, "unswept"), i, e)
-		out_line(
-		    "%s: server %s may have old copies: it is swept, or emptied before it gets "
-		    "keys back",
-		    pool, json_string_value(e));
+		out_line("%s: server %s may have stale copies: it is swept, or flushed before it "
+			 "gets keys back",
+			 pool, json_string_value(e));
 	if (strcmp(out_string(w, "phase"), "stable") == 0) return;
 	out_line("%s: transition %lld.%lld, %s, %s%s", pool,
 		 (long long)json_integer_value(json_object_get(w, "epoch")),

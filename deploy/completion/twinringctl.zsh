@@ -9,7 +9,7 @@ typeset -ga _twinringctl_names=(
 	'slow:name the servers, commands, keys and clients that make requests slow'
 	'log:print the latest decisions'
 	'trace:which server has a key, and by which rule'
-	'transition status:which pools are on their way to another ring, how far, and what they wait for'
+	'transition status:show which pools are changing their ring, how far they are, and what they wait for'
 	'pool list:list the pools'
 	'pool show:print a pool'\''s spec'
 	'pool history:list a pool'\''s earlier specs: when they were written, by whom'
@@ -20,47 +20,47 @@ typeset -ga _twinringctl_names=(
 	'reweight:change servers'\'' shares of the keys'
 	'server rename:give a server another name in the ring'
 	'server eject:take a server out of the ring at once, without moving its keys'
-	'server restore:take back an eject or a pin: the nannies decide again'
+	'server restore:undo an eject or a pin: the nannies decide again'
 	'server pin:keep a server in the ring, whatever the nannies find'
 	'replica add:give a Redis server one more replica'
-	'replica remove:take a replica away from a Redis server'
-	'replica ready:say whether one copy of a Redis server is ready'
+	'replica remove:remove a replica from a Redis server'
+	'replica ready:say whether one instance of a Redis server is ready'
 	'replica protected:say whether replicas protect a server'
 	'promote:make a replica the primary of its server'
 	'copies compare:count the keys that differ between racks'
-	'copies repair:make the copies in the racks equal, or fill an empty node'
-	'diff:what the spec, or FILE, would change of what is in force'
+	'copies repair:make the racks identical, or fill an empty node'
+	'diff:show what the spec, or FILE, would change in the running configuration'
 	'validate:check a spec: a file, or a pool of the tree'
 	'pool set:change a pool'\''s spec'
-	'pool rollback:write an earlier spec again: the last one, or the one so many steps back'
-	'pool add:make a pool from a spec'
+	'pool rollback:restore an earlier spec: the last one, or the one BACK steps ago'
+	'pool add:create a pool from a spec'
 	'pool remove:remove a pool from every proxy'
-	'pool apply:make a pool from a file, or change it to match the file'
+	'pool apply:create a pool from a file, or change it to match the file'
 	'route list:list the routes, each with the pools that it can reach'
 	'route show:print all routes, or one, as `route set` takes them'
 	'route set:add or replace routes'
 	'route remove:remove a route from every proxy; its pools stay'
-	'transition pause:stay in the phase that it is in'
-	'transition resume:go on after a pause, the coordinator'\''s own included'
+	'transition pause:pause a transition in its current phase'
+	'transition resume:continue after a pause, also one that the coordinator made'
 	'transition abort:go back to the old ring, without losing anything'
-	'transition retry:begin a change again that was aborted'
-	'transition skip:a cache: stop waiting for keys to be moved, or for old copies to be deleted'
-	'transition lose:go on without a server that is gone for good: its keys are given up'
+	'transition retry:restart a change that was aborted'
+	'transition skip:a cache: stop waiting for keys to be moved, or for stale copies to be deleted'
+	'transition lose:continue without a server that is gone for good: its keys are given up'
 	'transition discard:delete keys at a new owner that their present owners do not have'
-	'init:make the tree of a new cluster'
+	'init:initialize the tree of a new fleet'
 	'secure:close a tree in ZooKeeper to everybody without the digest'
 	'doctor:before a switch: check a proxy'\''s file against the keys on its servers'
 	'import:write the pools and routes of twemproxy'\''s, mcrouter'\''s or Dynomite'\''s file'
 	'export:print what is in force as configuration: native, nutcracker.yml, ketama.servers'
 	'agent deregister:stop waiting for a host that is gone for good'
-	'recover:after the tree was lost or made anew: go on from what agents have in force'
+	'recover:after the tree was lost or recreated: continue from the agents'\'' state'
 )
 typeset -ga _twinringctl_valued=( --source -s --digest-file -d --agent-config --run-dir --timeout -t )
 typeset -ga _twinringctl_global=(
 	'--source=[zk:HOST:PORT[,...\][/CHROOT\] or file:DIR; else $TWINRING_SOURCE]:SOURCE:'
 	'-s+[zk:HOST:PORT[,...\][/CHROOT\] or file:DIR; else $TWINRING_SOURCE]:SOURCE:'
-	'--digest-file=[holds USER:PASSWORD for ZooKeeper; mode 0400 or 0600]:FILE:_files'
-	'-d+[holds USER:PASSWORD for ZooKeeper; mode 0400 or 0600]:FILE:_files'
+	'--digest-file=[contains USER:PASSWORD for ZooKeeper; mode 0400 or 0600]:FILE:_files'
+	'-d+[contains USER:PASSWORD for ZooKeeper; mode 0400 or 0600]:FILE:_files'
 	'--agent-config=[has defaults of source, digest and run-dir; default /etc/twinring/agent.yml]:FILE:_files'
 	'--run-dir=[where proxies have their control sockets; default /run/twinring]:DIR:_files -/'
 	'--timeout=[seconds to wait for the source, for each answer; default 10]:S:'
@@ -103,8 +103,8 @@ _twinringctl_command() {
 	('log') kind=none options=(
 	'--lines=[how many of the latest; default 20]:N:'
 	'-n+[how many of the latest; default 20]:N:'
-	'--follow[go on printing as decisions are made, until Ctrl-C]'
-	'-f[go on printing as decisions are made, until Ctrl-C]'
+	'--follow[keep printing as decisions are made, until Ctrl-C]'
+	'-f[keep printing as decisions are made, until Ctrl-C]'
 	) ;;
 	('trace') kind=pool options=(
 	'--command=[through a route: set, delete and so on; default get]:WORD:'
@@ -128,41 +128,41 @@ _twinringctl_command() {
 	'-y[yes, also if a name is another HOST:PORT]'
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--rack=[the rack of the new Redis servers]:RACK:'
 	'--replicas=[the replicas of one new Redis server: HOST:PORT,HOST:PORT]:LIST:'
 	'--token=[with distribution dynomite; default: the middle of the widest range]:N:'
 	'--dry-run[write nothing]'
 	) ;;
 	('shrink') kind=pool options=(
-	'--yes[yes, so many servers at once, whatever max_shrink_percent says]'
-	'-y[yes, so many servers at once, whatever max_shrink_percent says]'
+	'--yes[yes, remove this many servers at once, despite max_shrink_percent]'
+	'-y[yes, remove this many servers at once, despite max_shrink_percent]'
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('replace') kind=pool options=(
-	'--has-data[the new boxes have the old ones'\'' keys: promoted replicas]'
+	'--has-data[the new servers already have the keys: they are promoted replicas]'
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('reweight') kind=pool options=(
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('server rename') kind=pool options=(
 	'--yes[yes, also if a name is another HOST:PORT]'
 	'-y[yes, also if a name is another HOST:PORT]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('server eject') kind=pool options=(
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('server restore') kind=pool options=(
@@ -173,8 +173,8 @@ _twinringctl_command() {
 	) ;;
 	('replica add') kind=pool options=(
 	'--rack=[the rack of the new replica]:RACK:'
-	'--wait[wait until the replica is in step]'
-	'-w[wait until the replica is in step]'
+	'--wait[wait until the replica is in sync]'
+	'-w[wait until the replica is in sync]'
 	'--dry-run[write nothing]'
 	) ;;
 	('replica remove') kind=pool options=(
@@ -193,35 +193,35 @@ _twinringctl_command() {
 	('promote') kind=pool options=(
 	'--wait[wait until the new primary takes writes, for a minute at most]'
 	'-w[wait until the new primary takes writes, for a minute at most]'
-	'--if-primary=[only if this copy is the primary, as before it stops]:HOST\:PORT:'
+	'--if-primary=[only if this instance is the primary; use it before you stop one]:HOST\:PORT:'
 	'--lose-writes[yes, promote although acknowledged writes may be lost]'
 	'--dry-run[write nothing]'
 	) ;;
 	('copies compare') kind=file options=(
-	'--from=[hold the others against this rack; default: the file'\''s own]:RACK:'
+	'--from=[compare the others with this rack; default: the file'\''s own]:RACK:'
 	'--check[exit with 1 if a key differs]'
 	'-c[exit with 1 if a key differs]'
 	'--to=[only these other racks: RACK,RACK]:RACKS:'
-	'--keys-per-s=[look at so many keys in a second; default 20000; 0: no limit]:N:'
-	'--bytes-per-s=[read and write so many bytes in a second; default: no limit]:N:'
-	'--ttl-tolerance-ms=[copies may expire so far apart; default 2000]:MS:'
-	'--settle-ms=[a key must differ for so long; default: the pools'\'' timeout]:MS:'
-	'--examples=[name so many keys that differ; default 10]:N:'
+	'--keys-per-s=[check this many keys per second; default 20000; 0: no limit]:N:'
+	'--bytes-per-s=[read and write this many bytes per second; default: no limit]:N:'
+	'--ttl-tolerance-ms=[how far the expiry times of a key may differ; default 2000]:MS:'
+	'--settle-ms=[a key must differ for this long; default: the pools'\'' timeout]:MS:'
+	'--examples=[list this many keys that differ; default 10]:N:'
 	'--route=[the route above the racks, if FILE has several]:NAME:'
-	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
+	'--store-port=[dyn_o_mite.yml: connect to the servers at this port, not their proxies]:PORT:'
 	) ;;
 	('copies repair') kind=file options=(
 	'--reported[only the keys that healing has reported, and flagged nodes]'
 	'--from=[the rack whose keys are right; default: decide key by key]:RACK:'
 	'--lose-keys[yes, also against a majority, or from a nearly empty rack]'
 	'--to=[only these other racks: RACK,RACK]:RACKS:'
-	'--keys-per-s=[look at so many keys in a second; default 20000; 0: no limit]:N:'
-	'--bytes-per-s=[read and write so many bytes in a second; default: no limit]:N:'
-	'--ttl-tolerance-ms=[copies may expire so far apart; default 2000]:MS:'
-	'--settle-ms=[a key must differ for so long; default: the pools'\'' timeout]:MS:'
-	'--examples=[name so many keys that differ; default 10]:N:'
+	'--keys-per-s=[check this many keys per second; default 20000; 0: no limit]:N:'
+	'--bytes-per-s=[read and write this many bytes per second; default: no limit]:N:'
+	'--ttl-tolerance-ms=[how far the expiry times of a key may differ; default 2000]:MS:'
+	'--settle-ms=[a key must differ for this long; default: the pools'\'' timeout]:MS:'
+	'--examples=[list this many keys that differ; default 10]:N:'
 	'--route=[the route above the racks, if FILE has several]:NAME:'
-	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
+	'--store-port=[dyn_o_mite.yml: connect to the servers at this port, not their proxies]:PORT:'
 	'--dry-run[write nothing]'
 	) ;;
 	('diff') kind=pool options=(
@@ -241,16 +241,16 @@ _twinringctl_command() {
 	'--probe-timeout-max=[mcrouter: between two probes; default 60000]:MS:'
 	'--disable-tko-tracking[mcrouter: no server counts as down]'
 	'--disable-miss-on-get-errors[mcrouter: a failed read is an error]'
-	'--enable-flush-cmd[mcrouter: let flush_all through]'
+	'--enable-flush-cmd[mcrouter: allow flush_all]'
 	'--asynclog-disable[mcrouter: do not keep failed deletes]'
 	'--delete-policy=[of failed deletes: spool, failover or both]:WORD:'
 	'--allow-only-gets[mcrouter: nothing is written]'
 	'--big-value-split-threshold=[mcrouter: store larger values in pieces]:N:'
-	'--big-value-batch-size=[mcrouter: so many pieces at the same time]:N:'
+	'--big-value-batch-size=[mcrouter: this many pieces at the same time]:N:'
 	'--ssl-verify-peers[mcrouter: check the servers'\'' certificates]'
 	'--pem-cert-path=[mcrouter: the proxies'\'' certificate]:FILE:_files'
 	'--pem-key-path=[mcrouter: its key]:FILE:_files'
-	'--pem-ca-path=[mcrouter: the authorities of the servers]:FILE:_files'
+	'--pem-ca-path=[mcrouter: the CA certificates for the servers]:FILE:_files'
 	) ;;
 	('validate') kind=file options=(
 	'--pool=[check a file as the next spec of this pool of the tree]:POOL:'
@@ -263,7 +263,7 @@ _twinringctl_command() {
 	'-i+[only if the spec still has this version]:N:'
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('pool rollback') kind=pool options=(
@@ -271,13 +271,13 @@ _twinringctl_command() {
 	'-y[yes, also if that removes many servers at once]'
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('pool add') kind=none options=(
 	'--from=[the spec, YAML or JSON; - for standard input]:FILE:_files'
 	'-f+[the spec, YAML or JSON; - for standard input]:FILE:_files'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('pool remove') kind=pool options=(
@@ -285,7 +285,7 @@ _twinringctl_command() {
 	'-y[yes, remove it]'
 	'--wait=[seconds that moving keys may take to go back; default 600]:S:'
 	'-w+[seconds that moving keys may take to go back; default 600]:S:'
-	'--lose-keys[do not wait for keys that are on their way]'
+	'--lose-keys[do not wait for keys that are moving]'
 	'--dry-run[write nothing]'
 	) ;;
 	('pool apply') kind=pool options=(
@@ -293,7 +293,7 @@ _twinringctl_command() {
 	'-f+[the spec, YAML or JSON; - for standard input]:FILE:_files'
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('route list') kind=none options=(
@@ -301,13 +301,13 @@ _twinringctl_command() {
 	('route show') kind=none options=(
 	) ;;
 	('route set') kind=file options=(
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('route remove') kind=none options=(
 	'--yes[yes, remove it]'
 	'-y[yes, remove it]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--dry-run[write nothing]'
 	) ;;
 	('transition pause') kind=pool options=(
@@ -317,8 +317,8 @@ _twinringctl_command() {
 	'--dry-run[write nothing]'
 	) ;;
 	('transition abort') kind=pool options=(
-	'--yes[yes, take this change back]'
-	'-y[yes, take this change back]'
+	'--yes[yes, undo this change]'
+	'-y[yes, undo this change]'
 	'--dry-run[write nothing]'
 	) ;;
 	('transition retry') kind=pool options=(
@@ -330,8 +330,8 @@ _twinringctl_command() {
 	'--dry-run[write nothing]'
 	) ;;
 	('transition lose') kind=pool options=(
-	'--yes[yes, give up what this server holds]'
-	'-y[yes, give up what this server holds]'
+	'--yes[yes, give up this server'\''s data]'
+	'-y[yes, give up this server'\''s data]'
 	'--lose-keys[also give up the keys that are to move to this server]'
 	'--dry-run[write nothing]'
 	) ;;
@@ -363,21 +363,21 @@ _twinringctl_command() {
 	'--probe-timeout-max=[mcrouter: between two probes; default 60000]:MS:'
 	'--disable-tko-tracking[mcrouter: no server counts as down]'
 	'--disable-miss-on-get-errors[mcrouter: a failed read is an error]'
-	'--enable-flush-cmd[mcrouter: let flush_all through]'
+	'--enable-flush-cmd[mcrouter: allow flush_all]'
 	'--asynclog-disable[mcrouter: do not keep failed deletes]'
 	'--delete-policy=[of failed deletes: spool, failover or both]:WORD:'
 	'--allow-only-gets[mcrouter: nothing is written]'
 	'--big-value-split-threshold=[mcrouter: store larger values in pieces]:N:'
-	'--big-value-batch-size=[mcrouter: so many pieces at the same time]:N:'
+	'--big-value-batch-size=[mcrouter: this many pieces at the same time]:N:'
 	'--ssl-verify-peers[mcrouter: check the servers'\'' certificates]'
 	'--pem-cert-path=[mcrouter: the proxies'\'' certificate]:FILE:_files'
 	'--pem-key-path=[mcrouter: its key]:FILE:_files'
-	'--pem-ca-path=[mcrouter: the authorities of the servers]:FILE:_files'
+	'--pem-ca-path=[mcrouter: the CA certificates for the servers]:FILE:_files'
 	) ;;
 	('import') kind=file options=(
 	'--update[replace routes that differ; pools that exist stay as they are]'
 	'-u[replace routes that differ; pools that exist stay as they are]'
-	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--lose-keys[yes, this one change may make stored keys unreachable]'
 	'--store-port=[Dynomite: the port of Redis on the other nodes; default: as in `servers`]:PORT:'
 	'--own-host=[Dynomite: this node'\''s address, if the file has only a local one]:HOST:'
 	'--prefix=[put before the name of each pool and route of the file]:P:'
@@ -396,30 +396,30 @@ _twinringctl_command() {
 	'--probe-timeout-max=[mcrouter: between two probes; default 60000]:MS:'
 	'--disable-tko-tracking[mcrouter: no server counts as down]'
 	'--disable-miss-on-get-errors[mcrouter: a failed read is an error]'
-	'--enable-flush-cmd[mcrouter: let flush_all through]'
+	'--enable-flush-cmd[mcrouter: allow flush_all]'
 	'--asynclog-disable[mcrouter: do not keep failed deletes]'
 	'--delete-policy=[of failed deletes: spool, failover or both]:WORD:'
 	'--allow-only-gets[mcrouter: nothing is written]'
 	'--big-value-split-threshold=[mcrouter: store larger values in pieces]:N:'
-	'--big-value-batch-size=[mcrouter: so many pieces at the same time]:N:'
+	'--big-value-batch-size=[mcrouter: this many pieces at the same time]:N:'
 	'--ssl-verify-peers[mcrouter: check the servers'\'' certificates]'
 	'--pem-cert-path=[mcrouter: the proxies'\'' certificate]:FILE:_files'
 	'--pem-key-path=[mcrouter: its key]:FILE:_files'
-	'--pem-ca-path=[mcrouter: the authorities of the servers]:FILE:_files'
+	'--pem-ca-path=[mcrouter: the CA certificates for the servers]:FILE:_files'
 	'--dry-run[write nothing]'
 	) ;;
 	('export') kind=pool options=(
 	'--format=[native (default), nutcracker or ketama]:FORMAT:'
 	'-f+[native (default), nutcracker or ketama]:FORMAT:'
-	'--port=[the first pool listens there, the next one above; default 22121]:N:'
-	'-p+[the first pool listens there, the next one above; default 22121]:N:'
+	'--port=[the port of the first pool; further pools count up; default 22121]:N:'
+	'-p+[the port of the first pool; further pools count up; default 22121]:N:'
 	) ;;
 	('agent deregister') kind=none options=(
 	'--dry-run[write nothing]'
 	) ;;
 	('recover') kind=none options=(
-	'--lineage=[go on from the agents of this lineage]:ID:'
-	'-l+[go on from the agents of this lineage]:ID:'
+	'--lineage=[continue from the agents of this lineage]:ID:'
+	'-l+[continue from the agents of this lineage]:ID:'
 	'--dry-run[write nothing]'
 	) ;;
 	(*) return 1 ;;

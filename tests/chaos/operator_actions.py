@@ -207,7 +207,7 @@ class Operator(Actor):
                 master.execute_command("CLIENT", "PAUSE", 5000, "WRITE")
                 complete = master.execute_command("WAIT", 1, 2000) >= 1
         except redis.RedisError as e:
-            self.journal.write(f"operator: {new.address} is no copy of {old.address}: {e}")
+            self.journal.write(f"operator: {new.address} is not an instance of {old.address}: {e}")
         if complete:
             old.program.kill()
         while True:

@@ -17,7 +17,7 @@ LABEL_KEY = b"twinring:label"
 
 class Evicts:
     """Set up as a cache: it throws keys away when its memory is full. Then somebody notices."""
-    complaint = "may throw keys away"
+    complaint = "may evict keys"
 
     def __init__(self, box, random):
         self.box, self.policy = box, random.choice(["allkeys-lru", "allkeys-random"])
@@ -77,7 +77,7 @@ class InUse:
 class OfAnotherCluster(InUse):
     """A server of a store with the same name and the same keys, as a staging cluster has. Our servers
     have these keys too, so only its label tells that they are not leftovers of ours."""
-    complaint = "of another cluster"
+    complaint = "of another fleet"
     keys = [f"{kind}:{i}" for kind in COLLECTIONS for i in range(10)]
     label = json.dumps({"cluster": "staging", "pool": STORE, "server": "s0", "epoch": 1, "step": 0,
                         "ring": "0123456789abcdef"}).encode()

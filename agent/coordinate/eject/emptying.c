@@ -45,7 +45,7 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a Redis Cluster", of->name);
 	else if (MUTATED(FLUSHSTORE)) return;
 	else if (options->mode != MODE_CACHE)
-		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a store", of->name);
+		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a storage pool", of->name);
 	else if (of->body->pools[0].protocol != PROTOCOL_REDIS) return; /* never a store's */
 	else if (!shared_servers_know_neighbours(of))
 		snprintf(why, VERDICT_WHY_MAX, "not all pools have been read yet");
@@ -53,7 +53,7 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 		snprintf(why, VERDICT_WHY_MAX, "it is not known whether pool %.80s uses it, too",
 			 other);
 	else if ((other = shared_servers_other_pool(of, s)) != NULL)
-		snprintf(why, VERDICT_WHY_MAX, "pool %.80s uses it, too, and may be a store",
+		snprintf(why, VERDICT_WHY_MAX, "pool %.80s uses it, too, and may be a storage pool",
 			 other);
 }
 
@@ -96,7 +96,7 @@ static void emptying_on_done(void *ctx, const struct probe_result *result)
 	e->probe = NULL;
 	e->clean = result->outcome == PROBE_GOOD;
 	e->is_unflushed = result->is_unflushed;
-	if (!e->clean) emptying_failed(e, "cannot be emptied", result->why);
+	if (!e->clean) emptying_failed(e, "cannot be flushed", result->why);
 	managed_pool_run_in(e->owner, 0);
 }
 
@@ -113,7 +113,7 @@ static void emptying_start(struct emptying *e, struct managed_pool *of, const st
 				  .timeout_ms = FLUSH_TIMEOUT_MS };
 	const struct primary_place *primary = primary_watch_find(of->primary_watch, s);
 	if (server_is_replicated(pool, s) && !primary) {
-		emptying_failed(e, "cannot be emptied", "no primary is known");
+		emptying_failed(e, "cannot be flushed", "no primary is known");
 		return;
 	}
 	if (server_is_replicated(pool, s)) {
@@ -121,7 +121,7 @@ static void emptying_start(struct emptying *e, struct managed_pool *of, const st
 		t.addresses = &primary->addresses;
 	}
 	check_may_empty(of, s, why);
-	if (why[0]) emptying_failed(e, "must not be emptied", why);
+	if (why[0]) emptying_failed(e, "must not be flushed", why);
 	else e->probe = rejoin_flush(of->c->loop, &t, emptying_on_done, e);
 }
 

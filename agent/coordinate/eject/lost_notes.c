@@ -24,7 +24,7 @@ static void on_deleted(void *ctx, enum store_rc rc, const struct store_stat *sta
 {
 	(void)ctx, (void)stat, (void)path;
 	if (rc == STORE_REFUSED)
-		log_warn("a report of notes cannot be deleted: %s", store_rc_text(rc));
+		log_warn("a report of pending deletes cannot be deleted: %s", store_rc_text(rc));
 }
 
 static void delete_node(struct managed_pool *mp, const char *path, int32_t version)
@@ -116,7 +116,7 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 	if (matters && r->flushes)
 		add_found(r->notes, m->name,
 			  json_sprintf(is_lost ? "a proxy of %s has lost deletes for it"
-					       : "host %s has ended with deletes for it",
+					       : "host %s has gone with pending deletes for it",
 				       agent),
 			  path, n->stat.version);
 	else if (matters)

@@ -84,7 +84,7 @@ bool old_copies_are_gone(struct managed_pool *mp, const struct members *all, con
 		if (has_old_copies(&before, m)) {
 			managed_pool_decide(mp, "emptied", m->name,
 					    "it takes over keys of an ejected server, and may have "
-					    "had old copies of them");
+					    "had stale copies of them");
 			emptying_forget(mp, mp->name, m->name);
 		} else if (pool_state_is_unswept(&before, m->server)) {
 			pool_state_add_unswept(next, m->server);

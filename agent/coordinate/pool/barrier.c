@@ -176,7 +176,7 @@ bool barrier_is_late(const struct managed_pool *mp)
 static void agent_reason(struct managed_pool *mp, const char *agent, char why[160])
 {
 	char path[STORE_PATH_MAX];
-	snprintf(why, 160, "not all of its proxies have followed and drained");
+	snprintf(why, 160, "not all of its proxies have applied the change and drained");
 	if (!barrier_is_late(mp)) return;
 	json_t *proxy;
 	size_t i;
@@ -241,9 +241,9 @@ static void barrier_judge(struct managed_pool *mp, struct barrier_result *b, con
 			     (unsigned long long)(silent / 1000),
 			     ADVISE(DEREGISTER, .host = agent));
 	} else if (!after) {
-		barrier_wait(b, agent, "silent, and with lease_ms 0 no agent is passed over");
+		barrier_wait(b, agent, "silent, and with lease_ms 0 no agent is skipped");
 	} else if (silent < after) {
-		barrier_wait(b, agent, "silent; passed over in %llu s",
+		barrier_wait(b, agent, "silent; skipped in %llu s",
 			     (unsigned long long)(after - silent) / 1000 + 1);
 		coordination_run_in(mp->c, after - silent);
 	} else {

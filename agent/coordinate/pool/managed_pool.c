@@ -537,11 +537,10 @@ bool managed_pool_read_state(struct managed_pool *mp, const struct mirror_node *
 	}
 	if (mp->state.format > POOL_STATE_FORMAT) {
 		char why[200];
-		snprintf(
-		    why, sizeof(why),
-		    "was written by a newer program, in format %u: an agent that knows it has to "
-		    "coordinate, this one knows %d",
-		    mp->state.format, POOL_STATE_FORMAT);
+		snprintf(why, sizeof(why),
+			 "was written by a newer program, in format %u: the coordinator must be an "
+			 "agent that reads it; this agent reads %d",
+			 mp->state.format, POOL_STATE_FORMAT);
 		managed_pool_set_problem(mp, "state", why);
 		mp->c->outdated = true;
 		return false;

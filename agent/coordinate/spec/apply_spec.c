@@ -77,11 +77,10 @@ static enum change_way refuse_loss(const struct managed_pool *mp, const struct p
 		snprintf(stale, sizeof(stale), ", not %llu",
 			 (unsigned long long)spec->confirm_loss);
 	snprintf(at->where, sizeof(at->where), "%.150s", spec->label);
-	snprintf(
-	    at->why, sizeof(at->why),
-	    "this ring cannot be reached step by step: about %u %% of the keys would be out of "
-	    "reach at once; if that is meant, add confirm_loss: %llu%s",
-	    moving_percent(current, spec->pool), (unsigned long long)mp->state.epoch, stale);
+	snprintf(at->why, sizeof(at->why),
+		 "this ring cannot be reached step by step: about %u %% of the keys would be "
+		 "unreachable at once; if that is meant, add confirm_loss: %llu%s",
+		 moving_percent(current, spec->pool), (unsigned long long)mp->state.epoch, stale);
 	return CHANGE_REFUSED;
 }
 
@@ -216,7 +215,7 @@ static void write_next(struct managed_pool *mp, const struct pool_spec *ring,
 
 static void refuse_ring(struct managed_pool *mp)
 {
-	struct err_at at = { .where = "servers", .why = "no ring can be built of them" };
+	struct err_at at = { .where = "servers", .why = "no ring can be built from them" };
 	options_refuse(mp, &at);
 }
 
@@ -411,7 +410,7 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 		struct scratch change = { 0 };
 		put_difference(to, current, "+ ", &change);
 		put_difference(current, to, "- ", &change);
-		if (boxes) scratch_printf(&change, "new boxes first; ");
+		if (boxes) scratch_printf(&change, "new addresses first; ");
 		snprintf(why, sizeof(why), "%.*sring %.12s to %.12s, epoch %llu",
 			 change.n < 80 ? (int)change.n : 80, change.n ? change.p : "",
 			 mp->state.ring, hex, (unsigned long long)next.epoch);
@@ -568,10 +567,10 @@ static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
 	const struct pool_spec *others[OTHER_POOLS_MAX];
 	uint32_t count = 0;
 	if (!options_policy_reads_back(mp)) {
-		options_refuse(
-		    mp, &(struct err_at){ .where = "spec",
-					  .why = "with all its values spelled out it cannot be "
-						 "read back: is it too large?" });
+		options_refuse(mp,
+			       &(struct err_at){ .where = "spec",
+						 .why = "with all defaults filled in, it cannot be "
+							"read back: is it too large?" });
 		return false;
 	}
 	if (spec_check_mode(spec, options_in_force(mp), &at) != ERR_NONE ||
@@ -630,7 +629,7 @@ static bool keys_stay_in_reach(struct managed_pool *mp, const struct pool_spec *
 		snprintf(at.where, sizeof(at.where), "%.150s", spec->label);
 		snprintf(
 		    at.why, sizeof(at.why),
-		    "%.*s would be out of reach at once; if that is meant, add confirm_loss: %llu",
+		    "%.*s would be unreachable at once; if that is meant, add confirm_loss: %llu",
 		    loss.n < 150 ? (int)loss.n : 150, loss.p, epoch);
 		options_refuse(mp, &at);
 	}

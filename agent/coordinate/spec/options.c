@@ -340,8 +340,8 @@ void options_write_in_force(struct managed_pool *mp, const struct mirror_node *s
 	if (!o->in_force) {
 		managed_pool_set_problem(
 		    mp, "policy",
-		    "the options in force are not known: write the spec again; until then "
-		    "no server is ejected, returned or emptied");
+		    "the options in force are not known: write the spec again; until then no "
+		    "server is ejected, returned or flushed");
 		return;
 	}
 	if (!o->unwritten) return;

@@ -141,7 +141,7 @@ static void check_primary_stays(struct check *c, const struct server_spec *was,
 	if (server_copy_index(is, &primary.endpoint) < 0)
 		refuse(c,
 		       "%.*s is the primary of server %.60s, and has to stay one of its addresses; "
-		       "to remove it, first promote another copy",
+		       "to remove it, first promote another instance",
 		       (int)(address.n < 80 ? address.n : 80), address.p, was->ring_name);
 	scratch_fini(&address);
 	replica_spec_fini(&primary);

@@ -197,7 +197,7 @@ static void warn_of(const struct pool_spec *ring, const struct managed_pool *oth
 		const char *harm = NULL;
 		if (surely_uses(other, ring, s))
 			harm = "while it is, no keys can be moved to or from it, and it is never "
-			       "emptied";
+			       "flushed";
 		else if (has_managed_replicas(ring, s) && uses_process(other, ring, s))
 			harm = "a promotion changes all its databases, so writes can be lost. Give "
 			       "each "

@@ -225,8 +225,8 @@ static void mover_on_big_key(void *ctx, const struct mover_big_key *big)
 	struct scratch text = { 0 };
 	b->met_big = true;
 	if (!job_may_tell(b, big->key)) return;
-	scratch_printf(
-	    &text, "%.120s: a key stays there, as its new server cannot hold it: ", big->server);
+	scratch_printf(&text, "%.120s: a key stays there, because its new server cannot hold it: ",
+		       big->server);
 	scratch_put_printable(&text, big->key, 100);
 	scratch_printf(&text, " (%s)", big->why);
 	scratch_put(&text, "", 1);

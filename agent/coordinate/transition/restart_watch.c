@@ -62,7 +62,7 @@ static void watched_on_probed(void *ctx, const struct probe_result *r)
 	watch_probe_due(w);
 	const char *why = x->is_replicated
 			      ? "has another primary, or was restarted: its last writes may be gone"
-			      : "was restarted: what it held may be gone";
+			      : "was restarted: its data may be gone";
 	if (other) w->on_restart(w->ctx, x->name, why);
 }
 

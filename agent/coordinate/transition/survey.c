@@ -188,7 +188,7 @@ static void on_facts(void *ctx, const struct server_answer *answer)
 	}
 	if (!told) {
 		size_t n = answer->bytes.n < 120 ? answer->bytes.n : 120;
-		snprintf(f->why, sizeof(f->why), "it does not say what it holds: %.*s", (int)n,
+		snprintf(f->why, sizeof(f->why), "it does not report its contents: %.*s", (int)n,
 			 answer->bytes.p);
 		f->why[strcspn(f->why, "\r\n")] = 0;
 		return;

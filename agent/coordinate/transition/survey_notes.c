@@ -57,7 +57,7 @@ static void note_clocks(const struct note_text *n)
 
 static void note_dumps(const struct note_text *n)
 {
-	static const char by_contents[] = "keys are copied by their contents";
+	static const char by_contents[] = "keys are copied by value";
 	note_lack(n, NEED_DUMPS, by_contents);
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!f->cannot_read) continue;
@@ -86,7 +86,9 @@ static void note_modules(const struct note_text *n)
 		for (const struct surveyed *b = n->servers; b < n->end; b++) {
 			const struct slice name = module_only_at(a, b);
 			if (name.n == 0) continue;
-			note(n, "%.60s lacks the module %.*s of %.60s: its types cannot move there",
+			note(n,
+			     "%.60s does not have the module %.*s of %.60s: its types cannot move "
+			     "there",
 			     b->name, (int)name.n, name.p, a->name);
 			return;
 		}
@@ -97,7 +99,7 @@ static void note_differences(const struct note_text *n)
 {
 	if (first_with(n, NEED_FIELD_LIFETIMES, false))
 		note_lack(n, NEED_FIELD_LIFETIMES,
-			  "hashes whose fields have lifetimes cannot move there");
+			  "hashes whose fields have TTLs cannot move there");
 	if (first_with(n, NEED_FUNCTIONS, false))
 		note_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
 	note_modules(n);
@@ -135,7 +137,7 @@ static void note_usage(const struct note_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!strstr(f->policy, "-lru") && !strstr(f->policy, "-lfu")) continue;
-		note_lack(n, NEED_USAGE, "the keys that leave it count as just used");
+		note_lack(n, NEED_USAGE, "the keys that leave it count as recently used");
 		return;
 	}
 }

@@ -107,14 +107,14 @@ static void check_replaced(const struct target_question *q, const struct server_
 	if (names_have(q->had_data, name)) {
 		if (refuse_two_changes(q, name, out)) return;
 		const bool is_away = !old_box->answers && !old_box->refuses;
-		refuse(out,
-		       "%.60s: has_data was written before this change could begin, "
-		       "and the old server may have taken writes since. To keep what the old one "
-		       "holds: %s; %s%s",
-		       name, ADVISE(DISCARD, .pool = q->ring->name, .server = name),
-		       is_away ? "the old one does not answer: "
-			       : "to give it up for what the new one holds: stop the old server",
-		       is_away ? ADVISE(LOSE_SERVER, .pool = q->ring->name, .server = name) : "");
+		refuse(
+		    out,
+		    "%.60s: has_data was written before this change could begin, and the old "
+		    "server may have taken writes since. To keep the old server's data: %s; %s%s",
+		    name, ADVISE(DISCARD, .pool = q->ring->name, .server = name),
+		    is_away ? "the old one does not answer: "
+			    : "to keep the new server's data instead: stop the old server",
+		    is_away ? ADVISE(LOSE_SERVER, .pool = q->ring->name, .server = name) : "");
 		return;
 	}
 	const bool was_replica = has_label_of(q, new_box, name);
@@ -124,13 +124,14 @@ static void check_replaced(const struct target_question *q, const struct server_
 		json_array_append_new(out->has_data, json_string(name));
 		return;
 	}
-	const char *why = old_box->answers ? "both its old and its new server hold keys"
-			  : was_replica
-			      ? "its old server is away, and the new one may lack its last writes"
-			      : "its old server is away, and the new one holds keys";
+	const char *why =
+	    old_box->answers ? "both its old and its new server hold keys"
+	    : was_replica
+		? "its old server is unreachable, and the new one may be missing its last writes"
+		: "its old server is unreachable, and the new one holds keys";
 	refuse(out,
 	       "%.60s: %s. If the new one has its data, as a promoted replica has, write has_data: "
-	       "{%.60s: \"%.80s:%u\"} into the spec; if what it holds is of no use: %s",
+	       "{%.60s: \"%.80s:%u\"} into the spec; if its data is not needed: %s",
 	       name, why, name, now->endpoint.host, now->endpoint.port,
 	       ADVISE(DISCARD, .pool = q->ring->name, .server = name));
 }
@@ -153,11 +154,10 @@ static void check_restarts(const struct target_question *q, const struct surveye
 			   struct target_answer *out)
 {
 	if (is_store(q) && redis_lacks(&f->lacks, NEED_INFO) && redis_lacks(&f->lacks, NEED_TOKENS))
-		refuse(
-		    out,
-		    "%.60s refuses INFO and SCRIPT. A store needs one of them to notice a restart "
-		    "while keys move",
-		    f->name);
+		refuse(out,
+		       "%.60s refuses INFO and SCRIPT. A storage pool needs one of them to notice "
+		       "a restart while keys move",
+		       f->name);
 }
 
 /* The commands of a type are needed only if the pool has a key of that type. */
@@ -251,11 +251,10 @@ static void check_worse(const struct target_question *q, const struct surveyed *
 		const struct surveyed *from = &q->servers[i];
 		if (!from->is_source || !from->answers) continue;
 		if ((evicts(f) && !evicts(from)) || (evicts_any(f) && !evicts_any(from)))
-			refuse(
-			    out,
-			    "%.60s may throw keys away when its memory is full (maxmemory-policy "
-			    "%s), %.60s does not (%s); %s",
-			    f->name, f->policy, from->name, from->policy, accept_advice);
+			refuse(out,
+			       "%.60s may evict keys when its memory is full (maxmemory-policy "
+			       "%s), %.60s does not (%s); %s",
+			       f->name, f->policy, from->name, from->policy, accept_advice);
 		if (f->persistence == PERSISTENCE_NONE && from->persistence == PERSISTENCE_SOME)
 			refuse(
 			    out,
@@ -316,7 +315,7 @@ static void check_copies(const struct target_question *q, const struct surveyed 
 		       f->uncopied);
 	if (f->answers && f->alone && !f->is_source && !q->accept_worse)
 		refuse(out,
-		       "%.60s: none of its replicas is in step yet. This waits for one; to go on "
+		       "%.60s: none of its replicas is in sync yet. This waits for one; to go on "
 		       "without: moving: {accept_worse: true}",
 		       f->name);
 }

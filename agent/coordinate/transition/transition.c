@@ -305,7 +305,8 @@ static const char *why_moved(const struct transition_facts *f, const char *done)
 	if (f->jobs[JOB_MOVE] == JOB_DONE)
 		return f->keys_left ? "the other keys cannot be moved" : done;
 	if (f->cold)
-		return "no key is moved: a server lacks meta commands or cas, or a host is silent";
+		return "no key is moved: a server has no meta commands or no cas, or a host is "
+		       "silent";
 	if (f->wish == WISH_SKIP_MOVE) return "an operator gives up the keys that are not moved";
 	if (f->lacks_room) return "a server is nearly full, and cannot evict";
 	return "the mover has made no progress for dual_max_ms";
@@ -592,13 +593,13 @@ const char *transition_wait_text(enum transition_wait w)
 		[WAIT_AGENTS] = "agents that have not acknowledged this step",
 		[WAIT_PAUSED] = "an operator: it is paused",
 		[WAIT_CHECK] = "the targets: not all can be used yet",
-		[WAIT_SCRUB] = "old copies to be deleted from the targets",
+		[WAIT_SCRUB] = "stale copies to be deleted from the targets",
 		[WAIT_RETRY] = "some seconds, as the last hold took too long",
 		[WAIT_MARK] = "the servers to take the new mark",
 		[WAIT_MOVE] = "keys to be moved",
 		[WAIT_DRAIN] = "about 5 s until the old ring is released",
 		[WAIT_TAGS] = "one scan of the servers, which lists the keys by hash tag",
-		[WAIT_SWEEP] = "copies left at the sources to be deleted",
+		[WAIT_SWEEP] = "copies left on the old servers to be deleted",
 	};
 	return w < TRANSITION_WAIT_MAX ? texts[w] : NULL;
 }

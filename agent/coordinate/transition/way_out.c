@@ -103,11 +103,11 @@ static void add_pace(const struct way_out_facts *f, json_t *out)
 static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
 {
 	const struct state_transition *t = f->transition;
-	const char *price = "to end the change now, and delete the old copies afterwards";
+	const char *price = "to end the change now, and delete the stale copies afterwards";
 	if (t->rules.storage) return;
 	if (f->wait == WAIT_MOVE) price = "to give up the keys that are not moved yet";
 	else if (t->back && t->rules.phases[0] == PHASE_DRAIN)
-		price = "to empty the servers that have old copies";
+		price = "to flush the servers that have stale copies";
 	json_array_append_new(out,
 			      json_sprintf("%s: %s", price, ADVISE(SKIP, .pool = f->ring->name)));
 }

@@ -102,10 +102,11 @@ static const struct ctl_option apply_options[] = {
 const struct ctl_command cmd_pool_apply = {
 	.name = "pool apply",
 	.operands = "--from FILE NAME",
-	.help = "make a pool from a file, or change it to match the file",
-	.more = "For Helm, Ansible and the like: run it as often as you want. The spec becomes\n"
-		"what pool add makes of the file. Pins stay, unless the file names or removes\n"
-		"their server. All other edits since the last time are undone.\n",
+	.help = "create a pool from a file, or change it to match the file",
+	.more =
+	    "For Helm, Ansible and the like: run it as often as you want. The spec becomes\n"
+	    "what pool add would write for the file. Pins stay, unless the file names or removes\n"
+	    "their server. All other edits since the last apply are undone.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_POOL,

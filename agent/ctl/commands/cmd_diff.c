@@ -132,14 +132,13 @@ static const struct ctl_option diff_options[] = { FILE_OPTIONS };
 const struct ctl_command cmd_diff = {
 	.name = "diff",
 	.operands = "POOL|ROUTE [FILE]",
-	.help = "what the spec, or FILE, would change of what is in force",
-	.more =
-	    "Servers by name, options, how many keys change their server and what becomes of "
-	    "them,\n"
-	    "and each server's share now and then, computed on 100,000 sample keys with both "
-	    "rings.\n"
-	    "Ejections are left out on both sides. FILE is a spec, or a file that `import` takes,\n"
-	    "with the same options: then its pool or route of this name is compared.\n",
+	.help = "show what the spec, or FILE, would change in the running configuration",
+	.more = "Compares servers by name, and options. Shows how many keys move and what happens "
+		"to them,\n"
+		"and each server's share before and after, computed on 100,000 sample keys.\n"
+		"Ejections are ignored on both sides. FILE is a spec, or a file that `import` "
+		"accepts,\n"
+		"with the same options: then its pool or route of this name is compared.\n",
 	.options = diff_options,
 	.least = 1,
 	.most = 2,

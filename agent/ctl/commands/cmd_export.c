@@ -207,9 +207,8 @@ static enum ctl_exit export_run(struct ctl *c, const struct args *a)
 		out_note("note: routes are left out, as only the native format has them");
 	json_decref(routes.all);
 	if (e == CTL_OK && x.masked)
-		out_note(
-		    "passwords are masked, and refused as they are in a configuration: --secrets "
-		    "prints them");
+		out_note("passwords are masked, so this output is not a valid configuration: "
+			 "--secrets prints them");
 	if (e == CTL_OK && text.n > 0 && c->json)
 		out_json(json_pack("{s:s, s:o}", "format", formats[i].name, "text",
 				   json_stringn(text.p, text.n)));
@@ -221,7 +220,7 @@ static enum ctl_exit export_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option export_options[] = {
 	{ "format", 'f', "FORMAT", "native (default), nutcracker or ketama" },
-	{ "port", 'p', "N", "the first pool listens there, the next one above; default 22121" },
+	{ "port", 'p', "N", "the port of the first pool; further pools count up; default 22121" },
 	{ NULL, 0, NULL, NULL },
 };
 
@@ -232,7 +231,7 @@ const struct ctl_command cmd_export = {
 	.more =
 	    "Servers that are ejected are marked in native; in the others they are left out,\n"
 	    "unless their keys stay theirs (failover: error or pool:NAME). A pool that the\n"
-	    "other program could not have is refused. Passwords are masked: a file that is to be\n"
+	    "other program cannot express is refused. Passwords are masked: a file that is to be\n"
 	    "used as configuration needs --secrets. Without POOL, native has the routes, too.\n",
 	.most = 1,
 	.first = OPERAND_POOL,

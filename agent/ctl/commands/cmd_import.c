@@ -156,9 +156,9 @@ static void import_note_listeners(const struct args *a, const struct config *con
 	for (uint32_t i = 0; i < config->listener_count; i++) {
 		const struct listener_spec *l = &config->listeners[i];
 		char *addresses = listen_list_text(&l->listen);
-		out_note("note: listening at %s for %s%s stays a matter of each proxy's own "
-			 "configuration",
-			 addresses, prefix_of(a), l->pool != NULL ? l->pool : l->route);
+		out_note(
+		    "note: listening at %s for %s%s must be set in each proxy's own configuration",
+		    addresses, prefix_of(a), l->pool != NULL ? l->pool : l->route);
 		free(addresses);
 	}
 }
@@ -253,17 +253,21 @@ const struct ctl_command cmd_import = {
 	.operands = "FILE",
 	.help = "write the pools and routes of twemproxy's, mcrouter's or Dynomite's file",
 	.more =
-	    "Every server keeps its name in the ring, so that no key moves. All pools are made\n"
-	    "or none; a pool that is there already, just so, is left alone. A proxy's native\n"
-	    "configuration is taken as well. mcrouter's file needs the options that mcrouter had.\n"
-	    "libketama's list of servers becomes one pool with distribution ketama_rj, called as\n"
-	    "the file or as --name says.\n"
-	    "Redis becomes a store (mode: storage), or a cache where auto_eject_hosts is true.\n"
+	    "Every server keeps its name in the ring, so that no key moves. All pools are created\n"
+	    "or none; an identical pool that exists already is left alone. A proxy's native\n"
+	    "configuration is accepted as well. mcrouter's file needs the options that mcrouter "
+	    "had.\n"
+	    "libketama's list of servers becomes one pool with distribution ketama_rj, named "
+	    "after\n"
+	    "the file or by --name.\n"
+	    "Redis becomes a storage pool (mode: storage), or a cache where auto_eject_hosts is "
+	    "true.\n"
 	    "auto_eject_hosts itself is left out: with it no keys can be moved. Such a pool gets\n"
 	    "gutter_ms: 60000 instead, as in pool add.\n"
-	    "A dyn_o_mite.yml becomes one store: its own rack has the primaries, and racks with\n"
-	    "the same tokens become replicas. That needs --lose-keys unless the copies are "
-	    "equal.\n",
+	    "A dyn_o_mite.yml becomes one storage pool: its own rack has the primaries, and racks "
+	    "with\n"
+	    "the same tokens become replicas. That needs --lose-keys unless the racks are "
+	    "identical.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_FILE,

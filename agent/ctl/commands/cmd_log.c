@@ -65,7 +65,7 @@ static enum ctl_exit log_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option log_options[] = {
 	{ "lines", 'n', "N", "how many of the latest; default 20" },
-	{ "follow", 'f', NULL, "go on printing as decisions are made, until Ctrl-C" },
+	{ "follow", 'f', NULL, "keep printing as decisions are made, until Ctrl-C" },
 	{ NULL, 0, NULL, NULL },
 };
 

@@ -225,7 +225,7 @@ static const struct ctl_option add_options[] = {
 const struct ctl_command cmd_pool_add = {
 	.name = "pool add",
 	.operands = "NAME [KEY=VALUE]...",
-	.help = "make a pool from a spec",
+	.help = "create a pool from a spec",
 	.more =
 	    "With --from the text is kept as it is; KEY=VALUE then changes it as pool set does.\n"
 	    "A memcached pool also gets `on_error: miss`, unless you set that option.\n"
@@ -286,11 +286,11 @@ const struct ctl_command cmd_pool_set = {
 	.more =
 	    "KEY is an option of the spec, or GROUP.KEY: timeout_ms=200 health.fall=5\n"
 	    "pins.s1=out. VALUE is text for options that are text, else JSON, or YAML on one\n"
-	    "line: 'databases={1: sessions}'. KEY= removes the key, so that the default holds.\n"
+	    "line: 'databases={1: sessions}'. KEY= removes the key, so that the default applies.\n"
 	    "Comments and layout of the spec are kept; where that is not possible, it says so.\n"
 	    "With --from, a file without gutter_ms leaves that option as it is.\n"
-	    "Words that were meant for an earlier change alone are taken out: confirm_loss,\n"
-	    "confirm_shrink_to, has_data, and transition=instant of a store.\n",
+	    "Options that applied only to an earlier change are removed: confirm_loss,\n"
+	    "confirm_shrink_to, has_data, and transition=instant of a storage pool.\n",
 	.least = 1,
 	.most = CTL_OPERANDS_MAX,
 	.first = OPERAND_POOL,
@@ -442,10 +442,10 @@ static const struct ctl_option rollback_options[] = {
 const struct ctl_command cmd_pool_rollback = {
 	.name = "pool rollback",
 	.operands = "NAME [BACK]",
-	.help = "write an earlier spec again: the last one, or the one so many steps back",
+	.help = "restore an earlier spec: the last one, or the one BACK steps ago",
 	.more =
 	    "It is a change like any other: keys move to where that spec has them, and another\n"
-	    "rollback takes it back.\n",
+	    "rollback undoes it.\n",
 	.least = 1,
 	.most = 2,
 	.first = OPERAND_POOL,
@@ -797,8 +797,8 @@ static enum ctl_exit remove_ask(const struct ctl *c, const struct args *a,
 {
 	bool moving = keys_are_moving(v), lose = lose_keys_given(a);
 	if (moving && v->spec_node.rc != STORE_OK && !lose) {
-		ctl_say("%s: keys are on their way to other servers, and without a spec they "
-			"cannot go back: write the spec again, or add --lose-keys",
+		ctl_say("%s: keys are moving to other servers, and without a spec they cannot go "
+			"back: write the spec again, or add --lose-keys",
 			v->name);
 		return CTL_REFUSED;
 	}
@@ -810,10 +810,9 @@ static enum ctl_exit remove_ask(const struct ctl *c, const struct args *a,
 	}
 	if (args_option(a, "yes") != NULL) return CTL_OK;
 	if (moving)
-		ctl_say(
-		    "%s: keys are on their way to other servers: with --yes they first go back, "
-		    "then every proxy stops serving this pool",
-		    v->name);
+		ctl_say("%s: keys are moving to other servers: with --yes they first go back, then "
+			"every proxy stops serving this pool",
+			v->name);
 	else ctl_say("%s: every proxy will stop serving this pool; add --yes to confirm", v->name);
 	return CTL_REFUSED;
 }
@@ -847,7 +846,7 @@ static enum ctl_exit pool_remove_run(struct ctl *c, const struct args *a)
 static const struct ctl_option remove_options[] = {
 	{ "yes", 'y', NULL, "yes, remove it" },
 	{ "wait", 'w', "S", "seconds that moving keys may take to go back; default 600" },
-	{ "lose-keys", 0, NULL, "do not wait for keys that are on their way" },
+	{ "lose-keys", 0, NULL, "do not wait for keys that are moving" },
 	{ NULL, 0, NULL, NULL },
 };
 
@@ -855,11 +854,11 @@ const struct ctl_command cmd_pool_remove = {
 	.name = "pool remove",
 	.operands = "NAME",
 	.help = "remove a pool from every proxy",
-	.more = "Its servers keep their data: the same pool made again has all of it. When keys "
-		"are on\n"
-		"their way to other servers, they first go back, which can take as long as they "
-		"were\n"
-		"moving.\n",
+	.more =
+	    "Its servers keep their data: if you create the same pool again, it has all its keys.\n"
+	    "Keys that are moving to other servers first move back, which can take as long as "
+	    "they\n"
+	    "have been moving.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_POOL,

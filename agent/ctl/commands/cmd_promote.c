@@ -58,7 +58,7 @@ static enum ctl_exit choose_target(struct promotion *p, const struct server_spec
 	json_decref(address);
 	replica_spec_fini(&target);
 	if (is_copy) return CTL_OK;
-	ctl_say("%s: %s is no copy of %s. %s", p->pool, text, p->server,
+	ctl_say("%s: %s is not an instance of %s. %s", p->pool, text, p->server,
 		ADVISE(MAKE_COPY, .pool = p->pool, .server = p->server, .address = text));
 	return CTL_REFUSED;
 }
@@ -271,7 +271,8 @@ static enum ctl_exit promote_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option promote_options[] = {
 	{ "wait", 'w', NULL, "wait until the new primary takes writes, for a minute at most" },
-	{ "if-primary", 0, "HOST:PORT", "only if this copy is the primary, as before it stops" },
+	{ "if-primary", 0, "HOST:PORT",
+	  "only if this instance is the primary; use it before you stop one" },
 	{ "lose-writes", 0, NULL, "yes, promote although acknowledged writes may be lost" },
 	{ NULL, 0, NULL, NULL },
 };
@@ -284,8 +285,9 @@ const struct ctl_command cmd_promote = {
 	    "Without HOST:PORT the coordinator chooses the replica. Writes pause for a moment, "
 	    "and\n"
 	    "none is lost. If the coordinator cannot be sure of that, it refuses. Then stop the\n"
-	    "old primary for good, and add --lose-writes. That takes the copy with the most, and\n"
-	    "first prints what each copy has and what will be lost; --dry-run prints only that.\n",
+	    "old primary permanently, and add --lose-writes. That promotes the most up-to-date\n"
+	    "instance, and first prints what each instance has and what will be lost;\n"
+	    "--dry-run prints only that.\n",
 	.least = 2,
 	.most = 3,
 	.first = OPERAND_POOL,

@@ -53,7 +53,7 @@ static void tell_progress(void *ctx)
 	char *repaired = j->plan.repairs
 			     ? xasprintf(", %llu repaired", (unsigned long long)t->repaired)
 			     : xstrdup("");
-	out_note("%s%llu of about %llu keys looked at, %llu differ%s, %llu wait for another look",
+	out_note("%s%llu of about %llu keys checked, %llu differ%s, %llu wait for a second check",
 		 pass, (unsigned long long)t->keys,
 		 (unsigned long long)(t->keys > t->expected ? t->keys : t->expected),
 		 (unsigned long long)t->differ, repaired, (unsigned long long)t->waiting);
@@ -221,7 +221,7 @@ static bool choose_racks(struct racks_job *j, const char *from, const char *to)
 	for (char *rest = list; is_good && rest != NULL;) {
 		is_good = rack_named(j, strsep(&rest, ","), &index);
 		if (is_good && index == 0)
-			ctl_say("--to names the rack that the others are held against");
+			ctl_say("--to names the rack that the others are compared with");
 		is_good = is_good && index > 0;
 		if (is_good) stays[index] = true;
 	}
@@ -345,14 +345,14 @@ static bool source_is_fit(const struct racks_job *j)
 		const bool is_empty =
 		    node_is_nearly_empty(n) && (n->sampled >= SAMPLE_ENOUGH || given == 0);
 		if (is_empty)
-			ctl_say("%s lacks %llu of %llu keys that were tried from the other racks",
+			ctl_say("%s is missing %llu of %llu keys sampled from the other racks",
 				n->name, (unsigned long long)n->lacking,
 				(unsigned long long)n->sampled);
 		else if (n->link->is_filling || source->pool->filling)
 			ctl_say("%s is in standby, or not filled yet", n->name);
 		else continue;
-		ctl_say("a repair from rack %s would delete what it lacks in the other racks, so "
-			"nothing was changed; if that is meant, add --lose-keys",
+		ctl_say("a repair from rack %s would delete the keys that it is missing from the "
+			"other racks, so nothing was changed; if that is meant, add --lose-keys",
 			source->name);
 		return false;
 	}
@@ -402,11 +402,11 @@ static enum ctl_exit count_losses(struct racks_job *j, bool lose_keys)
 	if (j->tally.undecided == 0 || plan.rule == REPAIR_BY_KEY) return CTL_OK;
 	json_array_foreach (j->tally.examples, i, example)
 		ctl_say("%s: %s", out_string(example, "key"), out_string(example, "why"));
-	ctl_say("a repair from rack %s changes or deletes %llu keys against a majority or a note",
+	ctl_say("a repair from rack %s changes or deletes %llu keys against a majority or a hint",
 		j->racks->items[0].name, (unsigned long long)j->tally.undecided);
 	if (lose_keys) return CTL_OK;
-	ctl_say("no key was changed. Without --from each key is decided by itself; if this rack is "
-		"right all the same, add --lose-keys");
+	ctl_say("no key was changed. Without --from each key is decided separately; if this rack "
+		"is right anyway, add --lose-keys");
 	return CTL_REFUSED;
 }
 
@@ -433,8 +433,8 @@ static void advise_source(const struct racks_job *j)
 static void say_why_unequal(const struct racks_job *j)
 {
 	if (j->tally.differ > j->tally.undecided)
-		ctl_say("some keys cannot be repaired. If they do not come to rest, stop their "
-			"writers for a moment, and repair again");
+		ctl_say("some keys cannot be repaired. If they keep changing, stop their writers "
+			"for a moment, and repair again");
 	else if (j->plan.rule == REPAIR_BY_KEY && j->plan.scope == SWEEP_REPORTED) advise_source(j);
 	else if (j->plan.rule == REPAIR_BY_KEY)
 		ctl_say(
@@ -447,7 +447,7 @@ static enum ctl_exit note_unread(const struct racks_job *j, enum ctl_exit e)
 {
 	if (json_array_size(j->filled) > 0)
 		out_note(
-		    "note: the nodes that were being filled stay unread until a repair ends well");
+		    "note: the nodes that were being filled stay unread until a repair succeeds");
 	return e;
 }
 
@@ -517,18 +517,18 @@ static enum ctl_exit repair_run(struct ctl *c, const struct args *a)
 /* clang-format off */
 #define COPIES_OPTIONS \
 	{ "to", 0, "RACKS", "only these other racks: RACK,RACK" }, \
-	{ "keys-per-s", 0, "N", "look at so many keys in a second; default 20000; 0: no limit" }, \
-	{ "bytes-per-s", 0, "N", "read and write so many bytes in a second; default: no limit" }, \
-	{ "ttl-tolerance-ms", 0, "MS", "copies may expire so far apart; default 2000" }, \
-	{ "settle-ms", 0, "MS", "a key must differ for so long; default: the pools' timeout" }, \
-	{ "examples", 0, "N", "name so many keys that differ; default 10" }, \
+	{ "keys-per-s", 0, "N", "check this many keys per second; default 20000; 0: no limit" }, \
+	{ "bytes-per-s", 0, "N", "read and write this many bytes per second; default: no limit" }, \
+	{ "ttl-tolerance-ms", 0, "MS", "how far the expiry times of a key may differ; default 2000" }, \
+	{ "settle-ms", 0, "MS", "a key must differ for this long; default: the pools' timeout" }, \
+	{ "examples", 0, "N", "list this many keys that differ; default 10" }, \
 	{ "route", 0, "NAME", "the route above the racks, if FILE has several" }, \
-	{ "store-port", 0, "PORT", "dyn_o_mite.yml: ask the stores at this port, not their proxies" }, \
+	{ "store-port", 0, "PORT", "dyn_o_mite.yml: connect to the servers at this port, not their proxies" }, \
 	{ NULL, 0, NULL, NULL }
 /* clang-format on */
 
 static const struct ctl_option compare_options[] = {
-	{ "from", 0, "RACK", "hold the others against this rack; default: the file's own" },
+	{ "from", 0, "RACK", "compare the others with this rack; default: the file's own" },
 	{ "check", 'c', NULL, "exit with 1 if a key differs" },
 	COPIES_OPTIONS,
 };
@@ -537,9 +537,8 @@ const struct ctl_command cmd_racks_compare = {
 	.name = "copies compare",
 	.operands = "[FILE|ROUTE]",
 	.help = "count the keys that differ between racks",
-	.more =
-	    "FILE is a dyn_o_mite.yml or a proxy's own file; ROUTE is in the tree. Contents and\n"
-	    "lifetimes are compared, and nothing is written. A rack is RACK or SITE/RACK.\n",
+	.more = "FILE is a dyn_o_mite.yml or a proxy's own file; ROUTE is in the tree. Values and\n"
+		"TTLs are compared, and nothing is written. A rack is RACK or SITE/RACK.\n",
 	.most = 1,
 	.first = OPERAND_FILE,
 	.options = compare_options,
@@ -556,10 +555,11 @@ static const struct ctl_option repair_options[] = {
 const struct ctl_command cmd_racks_repair = {
 	.name = "copies repair",
 	.operands = "[FILE|ROUTE]",
-	.help = "make the copies in the racks equal, or fill an empty node",
-	.more = "It copies and deletes keys until none differs. Clients may go on writing. A node\n"
-		"that lacks most of its keys is not read until it is filled. --dry-run only "
-		"shows\nwhat would be lost.\n",
+	.help = "make the racks identical, or fill an empty node",
+	.more = "It copies and deletes keys until none differs. Clients may keep writing. A node\n"
+		"that is missing most of its keys is not read until it is filled. --dry-run only "
+		"shows\n"
+		"what would be lost.\n",
 	.most = 1,
 	.first = OPERAND_FILE,
 	.writes = true,

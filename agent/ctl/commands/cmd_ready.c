@@ -88,9 +88,9 @@ static enum readiness judge_copy(const struct known_server *s, const struct redi
 		SAY(text, "%s is the primary of %s", address, server);
 	} else if (is_in_step(s, look, copy)) {
 		readiness = READY_REPLICA;
-		SAY(text, "%s is a replica of %s, and is in step", address, server);
+		SAY(text, "%s is a replica of %s, and is in sync", address, server);
 	} else {
-		SAY(text, "%s is neither the primary of %s nor in step%s%s", address, server,
+		SAY(text, "%s is neither the primary of %s nor in sync%s%s", address, server,
 		    *problem != '\0' ? ": " : "", problem);
 	}
 	json_decref(name);
@@ -274,10 +274,10 @@ static const struct ctl_option wait_options[] = {
 const struct ctl_command cmd_replica_ready = {
 	.name = "replica ready",
 	.operands = "POOL HOST:PORT",
-	.help = "say whether one copy of a Redis server is ready",
+	.help = "say whether one instance of a Redis server is ready",
 	.more =
 	    "Exits with 0 for a primary that serves, also without a replica, and for a replica\n"
-	    "that is in step; else with 1. Write the address as the spec has it.\n",
+	    "that is in sync; else with 1. Write the address as the spec has it.\n",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,
@@ -290,7 +290,7 @@ const struct ctl_command cmd_replica_protected = {
 	.operands = "POOL [NAME]",
 	.help = "say whether replicas protect a server",
 	.more = "Exits with 0 if the primary of NAME can fail now without a loss; else with 1.\n"
-		"Without NAME that must hold for each server with replicas.\n",
+		"Without NAME that must be true for each server with replicas.\n",
 	.least = 1,
 	.most = 2,
 	.first = OPERAND_POOL,

@@ -112,7 +112,7 @@ static enum ctl_exit add_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option add_options[] = {
 	{ "rack", 0, "RACK", "the rack of the new replica" },
-	{ "wait", 'w', NULL, "wait until the replica is in step" },
+	{ "wait", 'w', NULL, "wait until the replica is in sync" },
 	{ NULL, 0, NULL, NULL },
 };
 
@@ -121,7 +121,8 @@ const struct ctl_command cmd_replica_add = {
 	.operands = "POOL NAME HOST:PORT",
 	.help = "give a Redis server one more replica",
 	.more =
-	    "The Redis at HOST:PORT must be empty, or a copy of the server NAME. No key changes\n"
+	    "The Redis at HOST:PORT must be empty, or an instance of the server NAME. No key "
+	    "changes\n"
 	    "its server. With `promoted_by: sentinel` or `other` the address is only listed: you\n"
 	    "set up its replication.\n",
 	.least = 3,
@@ -149,7 +150,8 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 	const bool is_coordinated = pool_is_coordinated(now->spec->pool);
 	int index = server_copy_index(s, &change->copy.endpoint);
 	if (index < 0) {
-		ctl_say("%s: %s is no address of %s", now->name, change->address, change->server);
+		ctl_say("%s: %s is not an address of %s", now->name, change->address,
+			change->server);
 		return CTL_REFUSED;
 	}
 	if (s->replicas.count == 0) {
@@ -163,8 +165,8 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 	/* In a coordinated pool replica_guard_spec() asks the tree, which is ahead of the report.
 	 */
 	if (!is_coordinated && is_primary(change, now->name)) {
-		ctl_say("%s: %s is the primary of %s: first let another copy take over", now->name,
-			change->address, change->server);
+		ctl_say("%s: %s is the primary of %s: first let another instance take over",
+			now->name, change->address, change->server);
 		return CTL_REFUSED;
 	}
 	if (index == 0) { /* the first replica becomes the `host` */
@@ -190,10 +192,10 @@ static const struct ctl_option remove_options[] = { WAIT_OPTION, { NULL, 0, NULL
 const struct ctl_command cmd_replica_remove = {
 	.name = "replica remove",
 	.operands = "POOL NAME HOST:PORT",
-	.help = "take a replica away from a Redis server",
-	.more =
-	    "The primary cannot be removed: promote another copy first. The removed Redis keeps\n"
-	    "the keys that it has.\n",
+	.help = "remove a replica from a Redis server",
+	.more = "The primary cannot be removed: promote another instance first. The removed Redis "
+		"keeps\n"
+		"the keys that it has.\n",
 	.least = 3,
 	.most = 3,
 	.first = OPERAND_POOL,

@@ -131,7 +131,8 @@ const struct ctl_command cmd_route_set = {
 	.more =
 	    "FILE is a mapping of names to routes, as `routes` in a proxy's configuration. Routes\n"
 	    "that it does not name stay. All proxies use the new routes at once, and no keys\n"
-	    "are moved: a change that sends the keys of a store elsewhere needs --lose-keys.\n",
+	    "are moved: a change that sends the keys of a storage pool elsewhere\n"
+	    "needs --lose-keys.\n",
 	.options = lose_keys_options,
 	.least = 1,
 	.most = 1,

@@ -83,7 +83,7 @@ struct closing {
 /* Only STORE_AWAY ends a pass. A node that has gone meanwhile needs nothing. */
 static enum store_rc closing_note(struct closing *s, const char *path, enum store_rc rc)
 {
-	const char *why = rc == STORE_REFUSED ? "this digest has no right to it"
+	const char *why = rc == STORE_REFUSED ? "this digest has no permission for it"
 					      : "its path is too long for twinringctl";
 	if (rc == STORE_AWAY) return rc;
 	if (rc != STORE_OK && rc != STORE_NO_NODE)
@@ -204,7 +204,7 @@ static enum ctl_exit close_tree(struct closing *s)
 		closed += s->closed;
 		if (s->closed == 0 || s->ctl->dry_run) return closing_tell(s, closed);
 	}
-	ctl_say("somebody opens nodes again and again: the tree is not closed");
+	ctl_say("somebody keeps opening nodes: the tree is not closed");
 	return CTL_CONFLICT;
 }
 
@@ -243,8 +243,9 @@ const struct ctl_command cmd_secure = {
 	.name = "secure",
 	.operands = "",
 	.help = "close a tree in ZooKeeper to everybody without the digest",
-	.more = "Gives every node to the digest alone, while agents and proxies go on. First set\n"
-		"digest_file on each host, and restart its agent. Run it as often as you like.\n",
+	.more =
+	    "Restricts every node to the digest, while agents and proxies keep running. First set\n"
+	    "digest_file on each host, and restart its agent. Run it as often as you like.\n",
 	.writes = true,
 	.options = secure_options,
 	.run = secure_run,

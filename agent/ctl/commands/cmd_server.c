@@ -196,11 +196,10 @@ static void eject_tell_emptied(const struct pool_view *now, const char *server)
 			scratch_printf(&names, "%s%s", names.n > 0 ? ", " : "", other);
 	}
 	if (names.n > 0)
-		out_note(
-		    "%s: these servers may have old copies of the keys of %s. Unless the copies "
-		    "can be deleted within seconds, the servers are emptied, and ALL their keys "
-		    "become misses: %.*s",
-		    now->name, server, (int)names.n, names.p);
+		out_note("%s: these servers may have stale copies of the keys of %s. Unless the "
+			 "copies can be deleted within seconds, the servers are flushed, and ALL "
+			 "their keys become misses: %.*s",
+			 now->name, server, (int)names.n, names.p);
 	scratch_fini(&names);
 }
 
@@ -281,8 +280,10 @@ const struct ctl_command cmd_server_eject = {
 	.name = "server eject",
 	.operands = "POOL NAME",
 	.help = "take a server out of the ring at once, without moving its keys",
-	.more = "In a cache its keys are misses until they are written again. Nobody else has a\n"
-		"store's keys: there it needs --lose-keys. To move them first: shrink.\n",
+	.more =
+	    "In a cache its keys are misses until they are written again. In a storage pool no "
+	    "other\n"
+	    "server has its keys, so it needs --lose-keys. To move the keys first, use shrink.\n",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,
@@ -294,7 +295,7 @@ const struct ctl_command cmd_server_eject = {
 const struct ctl_command cmd_server_restore = {
 	.name = "server restore",
 	.operands = "POOL NAME",
-	.help = "take back an eject or a pin: the nannies decide again",
+	.help = "undo an eject or a pin: the nannies decide again",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,
@@ -375,8 +376,7 @@ static bool names_one_twice(const struct ring_change *change)
 	for (unsigned i = 1; i < a->count; i += change->width)
 		for (unsigned k = 1; k < i; k += change->width)
 			if (strcmp(a->operands[i], a->operands[k]) == 0) {
-				ctl_say("%s: %s stands there twice", a->operands[0],
-					a->operands[i]);
+				ctl_say("%s: %s is given twice", a->operands[0], a->operands[i]);
 				return true;
 			}
 	return false;
@@ -554,7 +554,7 @@ static enum ctl_exit shrink_run(struct ctl *c, const struct args *a)
 }
 
 static const struct ctl_option shrink_options[] = {
-	{ "yes", 'y', NULL, "yes, so many servers at once, whatever max_shrink_percent says" },
+	{ "yes", 'y', NULL, "yes, remove this many servers at once, despite max_shrink_percent" },
 	WAIT_OPTION,
 	LOSE_KEYS_OPTION,
 	{ NULL, 0, NULL, NULL },
@@ -600,7 +600,8 @@ static enum ctl_exit replace_run(struct ctl *c, const struct args *a)
 }
 
 static const struct ctl_option replace_options[] = {
-	{ "has-data", 0, NULL, "the new boxes have the old ones' keys: promoted replicas" },
+	{ "has-data", 0, NULL,
+	  "the new servers already have the keys: they are promoted replicas" },
 	WAIT_OPTION,
 	LOSE_KEYS_OPTION,
 	{ NULL, 0, NULL, NULL },
@@ -611,10 +612,10 @@ const struct ctl_command cmd_replace = {
 	.operands = "POOL NAME HOST:PORT...",
 	.help = "give servers other addresses; their keys are moved there",
 	.more =
-	    "Keys are placed by the server's name, which stays. What the old box holds is moved\n"
-	    "to the new one. With --has-data nothing is moved, and nothing is deleted at the "
-	    "new\n"
-	    "box: say it when a replica of the old box was promoted.\n",
+	    "Keys are placed by the server's name, which stays. The keys at the old address are "
+	    "moved\n"
+	    "to the new one. With --has-data nothing is moved, and nothing is deleted at the new\n"
+	    "address: use it when a replica of the old server was promoted.\n",
 	.least = 3,
 	.most = CTL_OPERANDS_MAX - 1,
 	.first = OPERAND_POOL,
@@ -820,7 +821,7 @@ static void print_pools(const json_t *pools, bool measured)
 		print_health(p);
 		const json_t *hits = json_object_get(p, "hit_percent");
 		if (json_is_integer(hits))
-			out_line("%s: %lld %% of reads found something", out_string(p, "pool"),
+			out_line("%s: %lld %% of reads were hits", out_string(p, "pool"),
 				 (long long)json_integer_value(hits));
 	}
 }
@@ -869,11 +870,12 @@ const struct ctl_command cmd_servers = {
 	.more =
 	    "Requests and errors per second, latencies in ms of the last minute, connections and "
 	    "the\n"
-	    "share of reads that found something are what the proxies of this host measure\n"
+	    "hit rate are what the proxies of this host measure\n"
 	    "(--run-dir); without such a proxy they are left out. Without a source it shows only\n"
 	    "their pools. STATE: up; failing: requests fail there, on any host; out; joining,\n"
 	    "leaving and returning while keys move.\n"
-	    "A second table lists the copies of Redis servers with replicas: role, rack and lag.\n"
+	    "A second table lists the instances of Redis servers with replicas: role, rack and "
+	    "lag.\n"
 	    "A Redis Cluster has its shards as servers, and a third table lists their slots.\n",
 	.most = 1,
 	.first = OPERAND_POOL,

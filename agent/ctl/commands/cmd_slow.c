@@ -84,8 +84,7 @@ static void print_findings(const json_t *doc)
 	if (json_array_size(json_object_get(json_object_get(doc, "usage"), "proxies")) == 0)
 		out_line("no proxy has reported");
 	else if (count == 0)
-		out_line(
-		    "nothing stands out: no slow server or request, no hot key, no large value");
+		out_line("nothing unusual: no slow server or request, no hot key, no large value");
 }
 
 static enum ctl_exit slow_run(struct ctl *c, const struct args *a)

@@ -143,12 +143,10 @@ static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 	    e == CTL_FAILED && c->client != NULL && client_was_refused(c->client);
 	if ((e == CTL_AWAY || is_refused) && !is_local) tell_local_pools(c, pool);
 	if (e == CTL_AWAY && !is_local)
-		ctl_say(
-		    "if that address is right: proxies keep serving the pools that they have, and "
-		    "every change waits until it answers. Meanwhile no server is ejected, and "
-		    "nobody is "
-		    "promoted: a primary that fails stays without a successor, unless Sentinel or "
-		    "its service promotes");
+		ctl_say("if that address is right: proxies keep serving the pools that they have, "
+			"and every change waits until it answers. Meanwhile no server is ejected, "
+			"and no replica is promoted: a primary that fails stays without a "
+			"successor, unless Sentinel or its service promotes");
 	json_decref(doc);
 	return e;
 }
@@ -171,15 +169,16 @@ const struct ctl_command cmd_status = {
 	    "  OK        all servers are in use\n"
 	    "  MOVING    servers come or go, and keys move meanwhile; PAUSED: until an operator "
 	    "resumes\n"
-	    "  DEGRADED  clients get errors, a server refuses requests, is away or out of the "
+	    "  DEGRADED  clients get errors, a server refuses requests, is down or out of the "
 	    "ring\n"
 	    "  DOWN      a server with replicas has no primary, or a Redis Cluster serves no key\n"
-	    "  AT RISK   a primary has no fit replica, racks differ, a Cluster's map may be old,\n"
-	    "            or deletes wait or are lost\n"
+	    "  AT RISK   a primary has no fit replica, racks differ, a Cluster's map may be "
+	    "stale,\n"
+	    "            or deletes are pending or lost\n"
 	    "  SLOW      a server is much slower than the others; --check does not count it\n"
 	    "  WAITING   for hosts that do not follow yet, or for a coordinator\n"
 	    "  ABORTED   the spec wants other servers than those in force\n"
-	    "  REJECTED  the spec is invalid; what was good before stays in force\n"
+	    "  REJECTED  the spec is invalid; the last valid spec stays in force\n"
 	    "  BROKEN    the pool's state cannot be used; proxies keep the last good one\n"
 	    "  NEW, NO SPEC, PROBLEM: see the text beside it\n"
 	    "With --check the exit status is 1 when any pool is not ok, has a problem, waits for\n"

@@ -729,7 +729,7 @@ const struct ctl_command cmd_top = {
 		"SLOW REQUEST: took as long as the proxy's option slow_ms or longer; SERVER'S: of "
 		"that,\n"
 		"from the moment when it was sent to the server.\n"
-		"With --json one object a line. q ends it.\n",
+		"With --json one object a line. Press q to quit.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.options = top_options,

@@ -41,7 +41,8 @@ static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 const struct ctl_command cmd_transition_status = {
 	.name = "transition status",
 	.operands = "[POOL]",
-	.help = "which pools are on their way to another ring, how far, and what they wait for",
+	.help =
+	    "show which pools are changing their ring, how far they are, and what they wait for",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.run = status_run,
@@ -148,7 +149,7 @@ static void abort_tell(const struct pool_view *v)
 	tell_change(json_object_get(walk, "change"), &text);
 	scratch_printf(&text, " (");
 	tell_progress(walk, &text);
-	out_note("%s: this takes back: %.*s)", v->name, (int)text.n, text.p);
+	out_note("%s: this undoes: %.*s)", v->name, (int)text.n, text.p);
 	if (json_is_object(json_object_get(walk, "then"))) {
 		json_t *next = compare_servers(view_pool(v), v->spec->pool);
 		scratch_clear(&text);
@@ -172,7 +173,7 @@ static enum ctl_exit abort_view(struct ctl *c, const struct args *a, const struc
 	if (v->state.transition->dirty && ring && next &&
 	    pool_change_is_one_way(&v->state.transition->rules, ring, next)) {
 		ctl_say("%s: this transition cannot go back: a server was given up, or replaced by "
-			"its copy, and the old ring would use it again. Wait for its end, then "
+			"its replica, and the old ring would use it again. Wait for its end, then "
 			"change the ring again",
 			v->name);
 		return CTL_REFUSED;
@@ -205,9 +206,10 @@ static enum ctl_exit abort_run(struct ctl *c, const struct args *a)
 const struct ctl_command cmd_transition_pause = {
 	.name = "transition pause",
 	.operands = "POOL",
-	.help = "stay in the phase that it is in",
-	.more = "Except in hold, when writes of moving keys wait: that is left first. The mover\n"
-		"rests, too.\n",
+	.help = "pause a transition in its current phase",
+	.more = "A transition in hold first leaves that phase, because writes of moving keys wait "
+		"there.\n"
+		"The mover pauses, too.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_POOL,
@@ -218,9 +220,9 @@ const struct ctl_command cmd_transition_pause = {
 const struct ctl_command cmd_transition_resume = {
 	.name = "transition resume",
 	.operands = "POOL",
-	.help = "go on after a pause, the coordinator's own included",
-	.more = "A store, or a pool with replicas, pauses by itself when a server restarts while "
-		"keys move.\n"
+	.help = "continue after a pause, also one that the coordinator made",
+	.more = "A storage pool, or a pool with replicas, pauses by itself when a server restarts "
+		"while keys move.\n"
 		"After a hold that took too long, this tries the next one at once.\n",
 	.least = 1,
 	.most = 1,
@@ -230,7 +232,7 @@ const struct ctl_command cmd_transition_resume = {
 };
 
 static const struct ctl_option abort_options[] = {
-	{ "yes", 'y', NULL, "yes, take this change back" },
+	{ "yes", 'y', NULL, "yes, undo this change" },
 	{ NULL, 0, NULL, NULL },
 };
 
@@ -239,7 +241,7 @@ const struct ctl_command cmd_transition_abort = {
 	.operands = "POOL",
 	.help = "go back to the old ring, without losing anything",
 	.more =
-	    "Says what is taken back, and on a terminal wants --yes. The spec stays as it is. Its\n"
+	    "Shows what is undone, and on a terminal requires --yes. The spec stays as it is. Its\n"
 	    "servers are not tried again, whatever else is edited, before transition retry. To "
 	    "write\n"
 	    "the old servers back into the spec aborts, too.\n",
@@ -278,7 +280,7 @@ static enum ctl_exit retry_run(struct ctl *c, const struct args *a)
 const struct ctl_command cmd_transition_retry = {
 	.name = "transition retry",
 	.operands = "POOL",
-	.help = "begin a change again that was aborted",
+	.help = "restart a change that was aborted",
 	.more =
 	    "Also after a tree was restored from a backup: its specs count as aborted wherever\n"
 	    "the ring in force is a newer one.\n",
@@ -314,14 +316,13 @@ static const char *skip_tell(const struct pool_view *v)
 	}
 	if (phase != PHASE_DRAIN && phase != PHASE_DRAIN_R) return NULL;
 	if (phase == PHASE_DRAIN && t->back)
-		out_note("%s: the servers that still have old copies are emptied: all their keys "
+		out_note("%s: the servers that still have stale copies are flushed: all their keys "
 			 "become misses",
 			 v->name);
 	else
 		out_note(
-		    "%s: the transition ends, and old copies are deleted afterwards. If a server "
-		    "is ejected before that is done, the servers that still have some are "
-		    "emptied",
+		    "%s: the transition ends, and stale copies are deleted afterwards. If a server "
+		    "is ejected before that is done, the servers that still have any are flushed",
 		    v->name);
 	return "skip-sweep";
 }
@@ -331,7 +332,8 @@ static enum ctl_exit skip_view(struct ctl *c, const struct args *a, const struct
 	const struct state_transition *t = v->has_state ? v->state.transition : NULL;
 	const char *wish = NULL;
 	if (!t) ctl_say("%s: there is no transition", v->name);
-	else if (t->rules.storage) ctl_say("%s: it is a store: all its keys have to move", v->name);
+	else if (t->rules.storage)
+		ctl_say("%s: it is a storage pool: all its keys have to move", v->name);
 	else if (t->paused) ctl_say("%s: it is paused: first 'transition resume'", v->name);
 	else if ((wish = skip_tell(v)) == NULL)
 		ctl_say("%s: there is nothing to skip in this phase: see 'transition status'",
@@ -359,10 +361,11 @@ static const struct ctl_option skip_options[] = {
 const struct ctl_command cmd_transition_skip = {
 	.name = "transition skip",
 	.operands = "POOL",
-	.help = "a cache: stop waiting for keys to be moved, or for old copies to be deleted",
-	.more = "In dual, the keys that are not moved yet become misses. In drain, the transition\n"
-		"ends, and the old copies are deleted afterwards. Neither brings old values back.\n"
-		"Says what it costs, and asks for --yes.\n",
+	.help = "a cache: stop waiting for keys to be moved, or for stale copies to be deleted",
+	.more =
+	    "In dual, the keys that are not moved yet become misses. In drain, the transition\n"
+	    "ends, and the stale copies are deleted afterwards. Neither brings stale values back.\n"
+	    "Says what it costs, and asks for --yes.\n",
 	.options = skip_options,
 	.least = 1,
 	.most = 1,
@@ -495,10 +498,9 @@ static enum ctl_exit lose_incoming(struct ctl *c, const struct args *a, const st
 			v->name, name);
 		return CTL_REFUSED;
 	}
-	out_note(
-	    "%s: the keys that are to move to %s stay where they are, out of reach of clients. "
-	    "The ring keeps %s: replace it when this change is over",
-	    v->name, name, name);
+	out_note("%s: the keys that are to move to %s stay where they are, unreachable for "
+		 "clients. The ring keeps %s: replace it when this change is over",
+		 v->name, name, name);
 	if (args_option(a, "yes") == NULL && !c->dry_run) {
 		ctl_say("%s: if that is what you want, add --yes", v->name);
 		return CTL_REFUSED;
@@ -545,7 +547,7 @@ static enum ctl_exit lose_run(struct ctl *c, const struct args *a)
 }
 
 static const struct ctl_option lose_options[] = {
-	{ "yes", 'y', NULL, "yes, give up what this server holds" },
+	{ "yes", 'y', NULL, "yes, give up this server's data" },
 	{ "lose-keys", 0, NULL, "also give up the keys that are to move to this server" },
 	{ NULL, 0, NULL, NULL },
 };
@@ -553,18 +555,20 @@ static const struct ctl_option lose_options[] = {
 const struct ctl_command cmd_transition_lose = {
 	.name = "transition lose",
 	.operands = "POOL SERVER",
-	.help = "go on without a server that is gone for good: its keys are given up",
-	.more =
-	    "A transition of a store waits for a server that is away, as nobody else has its "
-	    "keys.\n"
-	    "This says how many they are, as far as known, and asks for --yes.\n"
-	    "SERVER is a name or HOST:PORT. Of a name that gets another address, the server that "
-	    "does not answer is meant.\n"
-	    "If keys are to move to that server, too, the transition waits for one that answers "
-	    "at its address, if need be an empty one. Then it pauses: 'transition resume' goes "
-	    "on; if it pauses again, 'transition abort' goes back. With --lose-keys it does not "
-	    "wait, and those keys are "
-	    "given up, too.\n",
+	.help = "continue without a server that is gone for good: its keys are given up",
+	.more = "A transition of a storage pool waits for a server that is down, because no other "
+		"server\n"
+		"has its keys. This command estimates how many keys that is, and asks for --yes.\n"
+		"SERVER is a name or HOST:PORT. If a name is changing its address, it means the "
+		"server\n"
+		"that does not answer.\n"
+		"If keys are also due to move to that server, the transition waits until a server "
+		"answers\n"
+		"at its address, even an empty one. Then it pauses: 'transition resume' continues; "
+		"if it\n"
+		"pauses again, 'transition abort' goes back. With --lose-keys it does not wait, "
+		"and those\n"
+		"keys are given up, too.\n",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,
@@ -594,12 +598,13 @@ const struct ctl_command cmd_transition_discard = {
 	.name = "transition discard",
 	.operands = "POOL [SERVER]",
 	.help = "delete keys at a new owner that their present owners do not have",
-	.more =
-	    "A transition of a store stops when a server that is to take over keys holds some of\n"
-	    "them already, and their present owners do not: transition status says how many, and "
-	    "one\n"
-	    "by name. They are leftovers of an earlier use of that server, or data that somebody\n"
-	    "misses: look first. Without SERVER: at every new owner.\n",
+	.more = "A transition of a storage pool stops when a server that is to take over keys "
+		"already has\n"
+		"some of them, and their current owners do not. transition status shows how many, "
+		"and names\n"
+		"one. They are leftovers from an earlier use of that server, or data that somebody "
+		"needs:\n"
+		"check first. Without SERVER, it deletes them at every new owner.\n",
 	.least = 1,
 	.most = 2,
 	.first = OPERAND_POOL,

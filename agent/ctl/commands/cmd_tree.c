@@ -106,18 +106,20 @@ static enum ctl_exit init_run(struct ctl *c, const struct args *a)
 				   "nodes_made", (int)made));
 		return CTL_OK;
 	}
-	out_line("%s lineage %s, %u nodes %s",
-		 fresh ? "new cluster:" : "the cluster is there:", lineage, made,
-		 c->dry_run ? "would be made" : "made");
+	const char *verb = c->dry_run ? "would initialize" : "initialized";
+	out_line("%s the fleet's tree: lineage %s, %u nodes %s", fresh ? verb : "found", lineage,
+		 made, c->dry_run ? "would be created" : "created");
 	return CTL_OK;
 }
 
 const struct ctl_command cmd_init = {
 	.name = "init",
 	.operands = "",
-	.help = "make the tree of a new cluster",
-	.more = "Makes `cluster` with a new lineage, and the fixed nodes, for the digest alone.\n"
-		"What is there already stays as it is: run it as often as you like.\n",
+	.help = "initialize the tree of a new fleet",
+	.more = "Creates the node `cluster` with a new lineage (the tree's id), and the fixed "
+		"nodes, which\n"
+		"only the digest may use. Existing nodes stay as they are: run it as often as you "
+		"like.\n",
 	.makes_tree = true,
 	.writes = true,
 	.run = init_run,
@@ -246,7 +248,7 @@ static enum ctl_exit recover_run(struct ctl *c, const struct args *a)
 				   "states_removed", removed));
 	else if (e == CTL_OK)
 		out_line("lineage %s; epochs %s after %lld; %zu states %s", o.lineage,
-			 c->dry_run ? "would go on" : "go on", (long long)o.epoch,
+			 c->dry_run ? "would continue" : "continue", (long long)o.epoch,
 			 json_array_size(removed), c->dry_run ? "would be removed" : "removed");
 	json_decref(removed);
 	json_decref(agents);
@@ -254,31 +256,28 @@ static enum ctl_exit recover_run(struct ctl *c, const struct args *a)
 }
 
 static const struct ctl_option recover_options[] = {
-	{ "lineage", 'l', "ID", "go on from the agents of this lineage" },
+	{ "lineage", 'l', "ID", "continue from the agents of this lineage" },
 	{ NULL, 0, NULL, NULL },
 };
 
 const struct ctl_command cmd_recover = {
 	.name = "recover",
 	.operands = "",
-	.help = "after the tree was lost or made anew: go on from what agents have in force",
-	.more =
-	    "After an older backup was put back nothing has to be done: agents write what they "
-	    "have\n"
-	    "in force into the tree, and keys stay where they are. Where the backup's spec wants\n"
-	    "other servers, the pool is `undone` until an operator edits it or says transition "
-	    "retry.\n"
-	    "\n"
-	    "This command is for a tree that agents do not know, because it was made anew, and "
-	    "for\n"
-	    "states that are broken. First see to it that the specs are there: from a backup, or "
-	    "with\n"
-	    "import or pool add. Then this takes over the agents' lineage and their highest epoch, "
-	    "and\n"
-	    "removes states that nobody can go on from. The coordinator goes on from the rings "
-	    "that\n"
-	    "agents have in force. From there it follows the specs, as after any edit: step by "
-	    "step.\n",
+	.help = "after the tree was lost or recreated: continue from the agents' state",
+	.more = "Restoring an older backup needs no command: agents write their current state into "
+		"the\n"
+		"tree, and keys stay where they are. Where the backup's spec lists other servers, "
+		"the pool\n"
+		"is `undone` until an operator edits it or runs transition retry.\n\n"
+		"This command is for a tree that agents do not recognize because it was recreated, "
+		"and for\n"
+		"broken states. First restore the specs: from a backup, or with import or pool "
+		"add. Then\n"
+		"this command adopts the agents' lineage and their highest epoch, and removes "
+		"unusable\n"
+		"states. The coordinator starts from the rings that the agents use, and then "
+		"follows the\n"
+		"specs step by step, as after any edit.\n",
 	.writes = true,
 	.options = recover_options,
 	.run = recover_run,
@@ -335,8 +334,8 @@ static void deregister_warn(const char *agent, const struct client_node *n)
 	if (json_array_size(proxies) > 0)
 		out_note(
 		    "%s: if one still serves, stop it: nobody waits for it any more. Servers of "
-		    "stores refuse it as soon as their ring changes; in caches it goes on by the "
-		    "old ring, so that its clients read old values and others read theirs",
+		    "storage pools refuse it as soon as their ring changes; in caches it keeps "
+		    "using the old ring, so that its clients and all others read stale values",
 		    agent);
 	json_decref(doc);
 }
@@ -396,11 +395,9 @@ const struct ctl_command cmd_agent_deregister = {
 	    "A transition that has not begun to move keys waits for every registered host, "
 	    "however\n"
 	    "long it has been silent: its proxies might still write by the old ring alone. This\n"
-	    "names the proxies that were last seen there: stop them first. Servers of stores "
-	    "refuse\n"
+	    "names the proxies that were last seen there: stop them first. Storage pools refuse\n"
 	    "such a proxy as soon as their ring changes; caches do not. Refused while the agent\n"
-	    "lives. An agent that comes back registers by itself.\n"
-	    "\n"
+	    "is running. An agent that comes back registers by itself.\n\n"
 	    "On a host that you can still reach, twinring-agent --leave does it all. Agents with\n"
 	    "deregister_after_ms deregister silent hosts by themselves.\n",
 	.least = 1,

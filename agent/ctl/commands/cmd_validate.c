@@ -95,7 +95,7 @@ const struct ctl_command cmd_validate = {
 	.more =
 	    "A file may also be a proxy's configuration or a nutcracker.yml. With --pool it is\n"
 	    "also checked against the tree: how many servers would be lost at once, and whether\n"
-	    "its failover leads anywhere.\n",
+	    "its failover has a valid target.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_FILE,

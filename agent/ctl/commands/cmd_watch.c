@@ -133,10 +133,10 @@ const struct ctl_command cmd_watch = {
 	.name = "watch",
 	.operands = "[POOL]",
 	.help = "show the status, and draw it again when it changes, until Ctrl-C",
-	.more =
-	    "With --json: the changes themselves, of all pools, one object a line: time, pool, "
-	    "what\n"
-	    "(spec, state, status, or pool when it is gone), old and new. First what there is.\n",
+	.more = "With --json: the changes themselves, of all pools, one object a line: time, pool, "
+		"what\n"
+		"(spec, state, status, or pool when it is gone), old and new. It starts with the "
+		"current ones.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.run = watch_run,

@@ -102,7 +102,7 @@ enum ctl_exit config_take_quietly(const struct args *a, const char *path, struct
 	const enum file_form form = form_of(text);
 	if (!mcrouter_options_read(a, &o, &given)) return CTL_USAGE;
 	if (given != NULL && (form == FORM_CONFIG || form == FORM_KETAMA)) {
-		ctl_say("%s is only for mcrouter's file, and %s is none", given, path);
+		ctl_say("%s is only for mcrouter's file, and %s is not one", given, path);
 		return CTL_USAGE;
 	}
 	enum err e = form == FORM_KETAMA ? ketama_take(a, path, text, config_out, issues_out)

@@ -26,16 +26,16 @@
 	X("probe-timeout-max", 0, "MS", number, probe_max_ms, "mcrouter: between two probes; default 60000") \
 	X("disable-tko-tracking", 0, NULL, flag, marks_none_down, "mcrouter: no server counts as down") \
 	X("disable-miss-on-get-errors", 0, NULL, flag, errors_stay, "mcrouter: a failed read is an error") \
-	X("enable-flush-cmd", 0, NULL, flag, allows_flush, "mcrouter: let flush_all through") \
+	X("enable-flush-cmd", 0, NULL, flag, allows_flush, "mcrouter: allow flush_all") \
 	X("asynclog-disable", 0, NULL, flag, loses_deletes, "mcrouter: do not keep failed deletes") \
 	X("delete-policy", 0, "WORD", text, delete_policy, "of failed deletes: spool, failover or both") \
 	X("allow-only-gets", 0, NULL, flag, only_gets, "mcrouter: nothing is written") \
 	X("big-value-split-threshold", 0, "N", number, piece_bytes, "mcrouter: store larger values in pieces") \
-	X("big-value-batch-size", 0, "N", number, pieces_at_once, "mcrouter: so many pieces at the same time") \
+	X("big-value-batch-size", 0, "N", number, pieces_at_once, "mcrouter: this many pieces at the same time") \
 	X("ssl-verify-peers", 0, NULL, flag, checks_servers, "mcrouter: check the servers' certificates") \
 	X("pem-cert-path", 0, "FILE", text, certificate, "mcrouter: the proxies' certificate") \
 	X("pem-key-path", 0, "FILE", text, key, "mcrouter: its key") \
-	X("pem-ca-path", 0, "FILE", text, ca, "mcrouter: the authorities of the servers")
+	X("pem-ca-path", 0, "FILE", text, ca, "mcrouter: the CA certificates for the servers")
 /* clang-format on */
 #define AS_OPTION(name, letter, arg, kind, field, help) { name, letter, arg, help },
 

@@ -167,8 +167,8 @@ enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_f
 	uint32_t port = f->store.port;
 	if (f->protocol != PROTOCOL_REDIS) {
 		ctl_say(
-		    "only Redis can become a store with replicas. For memcached, let the proxies "
-		    "read this file, or write a pool for each rack below a RacksRoute");
+		    "only Redis can become a storage pool with replicas. For memcached, let the "
+		    "proxies read this file, or write a pool for each rack below a RacksRoute");
 		return CTL_REFUSED;
 	}
 	if (port_text != NULL && !args_number("--store-port", port_text, 1, PORT_MAX, &port))
@@ -187,10 +187,9 @@ enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_f
 	struct spec *spec = import_parse(out);
 	const bool is_valid = spec != NULL;
 	if (!is_valid)
-		ctl_say(
-		    "the file makes no valid store. Each node needs a host of its own, with Redis "
-		    "at port %u",
-		    port);
+		ctl_say("the file does not give a valid storage pool. Each node needs a host of "
+			"its own, with Redis at port %u",
+			port);
 	spec_free(&spec);
 	return is_valid ? CTL_OK : CTL_REFUSED;
 }
@@ -228,7 +227,7 @@ static bool check_goes_on(void *ctx)
 {
 	struct checking *c = ctx;
 	if (clock_now_us() - c->told_us >= PROGRESS_US) {
-		out_note("comparing the copies: %llu of about %llu keys",
+		out_note("comparing the racks: %llu of about %llu keys",
 			 (unsigned long long)c->tally.keys, (unsigned long long)c->tally.expected);
 		c->told_us = clock_now_us();
 	}
@@ -247,10 +246,10 @@ static bool racks_are_equal(struct racks *r)
 	const bool is_equal =
 	    racks_connect(r) && sweep_run(r, &plan, &c.tally) && c.tally.differ == 0;
 	const json_t *example = json_array_get(c.tally.examples, 0);
-	if (links_failed(&r->links)) ctl_say("the copies cannot be compared: %s", r->links.why);
+	if (links_failed(&r->links)) ctl_say("the racks cannot be compared: %s", r->links.why);
 	else if (!is_equal)
-		ctl_say("the copies differ, such as key %s in rack %s. `twinringctl copies repair` "
-			"makes them equal",
+		ctl_say("the racks differ, for example in key %s in rack %s. `twinringctl copies "
+			"repair` makes them equal",
 			out_string(example, "key"), out_string(example, "rack"));
 	sweep_tally_fini(&c.tally);
 	return is_equal;
@@ -271,8 +270,8 @@ enum ctl_exit dynomite_import_check_equal(const struct import *in)
 	const bool is_equal =
 	    racks_init(&racks, list, count) && (count == 1 || racks_are_equal(&racks));
 	if (!is_equal)
-		ctl_say("%s: replicas lose what only they have, so nothing was changed; to accept "
-			"that, add --lose-keys",
+		ctl_say("%s: replicas lose the keys that only they have, so nothing was changed; "
+			"to accept that, add --lose-keys",
 			in->name);
 	racks_fini(&racks);
 	for (uint32_t i = 0; i < count; i++) free(pools[i].servers);

@@ -48,15 +48,13 @@ static bool import_is_store(const struct pool_spec *p)
 void import_explain(const struct import *in, const struct pool_spec *p)
 {
 	if (import_is_store(p))
-		out_note("%s: imported as a store (mode: storage): its servers are never emptied, "
-			 "and no "
-			 "key may be lost. %s",
+		out_note("%s: imported as a storage pool (mode: storage): its servers are never "
+			 "flushed, and no key may be lost. %s",
 			 in->name, ADVISE(MAKE_CACHE, .pool = in->name));
 	else if (p->protocol == PROTOCOL_REDIS)
-		out_note(
-		    "%s: imported as a cache (mode: cache), since its keys change servers when one "
-		    "fails: a server that fails is emptied before it serves again",
-		    in->name);
+		out_note("%s: imported as a cache (mode: cache), since its keys change servers "
+			 "when one fails: a server that fails is flushed before it serves again",
+			 in->name);
 	if (p->auto_eject_hosts)
 		out_note("%s: auto_eject_hosts is left out, as no keys can be moved with it. The "
 			 "agents eject failing servers instead, for all proxies at once",

@@ -70,7 +70,8 @@ static void on_late(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct store_link *l = owner;
 	snprintf(l->why, sizeof(l->why), "%s",
-		 server_conn_addr(l->conn) != NULL ? "no answer in time" : "its name is not known");
+		 server_conn_addr(l->conn) != NULL ? "no answer in time"
+						   : "its name does not resolve");
 }
 
 static void on_words(void *ctx, const struct server_answer *a)

@@ -150,7 +150,8 @@ static void node_connect(struct racks *r, struct rack_node *n)
 		n->link = store_open(r, n);
 	}
 	if (!n->link->is_open)
-		links_fail(&r->links, "%s: its store cannot be reached: %s", n->name, n->link->why);
+		links_fail(&r->links, "%s: its server cannot be reached: %s", n->name,
+			   n->link->why);
 }
 
 bool racks_connect(struct racks *r)

@@ -278,8 +278,7 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 	if (k->looks >= LOOKS_MAX || k->why_not != NULL) {
 		/* A key that was seen equal now and then is only changing. */
 		if (k->is_counted)
-			key_give_example(s, k,
-					 k->why_not ? k->why_not : "it does not come to rest");
+			key_give_example(s, k, k->why_not ? k->why_not : "it keeps changing");
 		key_free(s, k);
 		return false;
 	}

@@ -183,11 +183,11 @@ static const char *vote(const struct key_ballot *b, uint32_t *source_out)
 	*source_out = common_source(b, b->voters);
 	if (*source_out != HEAL_NO_SOURCE)
 		return has_quorum_of_suspects(b, *source_out)
-			   ? "a quorum has something else, though it lacks many other keys"
+			   ? "a quorum has a different value, though it is missing many other keys"
 			   : NULL;
 	if (!b->racks->writes_need_quorum && !b->is_reported)
-		return "no note says which copy is right, and writes need no quorum";
-	if (b->verdict->is_changing) return "it does not come to rest";
+		return "no hint says which value is right, and writes need no quorum";
+	if (b->verdict->is_changing) return "it keeps changing";
 	/* A quorum is that of one site. */
 	if (b->racks->writes_need_quorum) {
 		*source_out =
@@ -196,7 +196,7 @@ static const char *vote(const struct key_ballot *b, uint32_t *source_out)
 	}
 	if (!is_majority && b->is_reported)
 		*source_out = heal_likely_source(&b->all, b->voters, &is_majority);
-	return is_majority ? NULL : "no note says which copy is right, and no majority does";
+	return is_majority ? NULL : "no hint says which value is right, and no majority does";
 }
 
 static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_out)
@@ -207,20 +207,21 @@ static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_ou
 	*source_out = proven_source(b);
 	if (*source_out != HEAL_NO_SOURCE) return NULL;
 	if (unfit != 0 && (unfit | b->old_lacking) == e->seen)
-		return "each rack lacks a write, or is being filled";
-	if ((unfit | evicted) == e->seen) return "the racks that lack no write may have evicted it";
+		return "each rack has missed a write, or is being filled";
+	if ((unfit | evicted) == e->seen)
+		return "the racks that missed no write may have evicted it";
 	RACKS_FOREACH (rack, b->voters)
 		if (is_most_of(equal_to(b, rack), e->seen) &&
 		    b->claimants & b->voters & ~equal_to(b, rack))
-			return "a note says that one copy is right, but most racks have something "
-			       "else";
+			return "a hint says that one value is right, but most racks have a "
+			       "different one";
 	const char *why_not = vote(b, source_out);
 	if (why_not != NULL) return why_not;
 	/* They may all have run a pop whose client got an error. */
 	if (!(equal_to(b, *source_out) & ~b->in_doubt))
-		return "the racks that agree are all in doubt";
+		return "the racks that agree are all unverified";
 	if (b->missed != 0 && !is_most_of(equal_to(b, *source_out) & ~unfit, e->seen))
-		return "a rack lacks a write, and the rack that has it may have lost others";
+		return "a rack has missed a write, and the rack that has it may have lost others";
 	return NULL;
 }
 
@@ -229,7 +230,7 @@ static const char *objection_to_first(const struct key_ballot *b)
 	const uint32_t first = rack_bit(0), majorities = site_majorities(b);
 	const uint32_t proven = proven_source(b);
 	if ((b->all.lacking | b->all.barred | b->old_lacking) & first)
-		return "the source is known to lack a write of it";
+		return "the source is known to have missed a write to it";
 	if (proven != HEAL_NO_SOURCE && equal_to(b, proven) & first) return NULL;
 	if (b->absent & b->all.evicting & first) return "the source may have evicted it";
 	RACKS_FOREACH (rack, b->verdict->is_changing ? 0 : b->voters & ~equal_to(b, 0)) {
@@ -237,7 +238,7 @@ static const char *objection_to_first(const struct key_ballot *b)
 		const bool wins_site = majorities & rack_bit(rack) && !(majorities & first);
 		if (__builtin_popcount(alike) > 1 &&
 		    (is_most_of(alike, b->voters) || (b->racks->writes_need_quorum && wins_site)))
-			return "a majority of the racks has something else";
+			return "a majority of the racks has a different value";
 	}
 	return NULL;
 }

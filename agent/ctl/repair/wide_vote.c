@@ -44,7 +44,7 @@ static bool wins_site(const struct wide_ballot *b, struct vote_count n)
 
 static const char *decide_by_key(const struct wide_ballot *b, struct key_verdict *v)
 {
-	static const char no_majority[] = "no note says which copy is right, and no majority does";
+	static const char no_majority[] = "no hint says which value is right, and no majority does";
 	bool has_source = false;
 	for (uint32_t rack = 0; rack < b->racks->count; rack++) {
 		const struct vote_count n = count_votes(b, rack);
@@ -56,8 +56,8 @@ static const char *decide_by_key(const struct wide_ballot *b, struct key_verdict
 	}
 	if (has_source) return NULL;
 	if (!b->racks->writes_need_quorum)
-		return "no note says which copy is right, and writes need no quorum";
-	return v->is_changing ? "it does not come to rest" : no_majority;
+		return "no hint says which value is right, and writes need no quorum";
+	return v->is_changing ? "it keeps changing" : no_majority;
 }
 
 static const char *objection_to_first(const struct wide_ballot *b, const struct key_verdict *v)
@@ -68,7 +68,7 @@ static const char *objection_to_first(const struct wide_ballot *b, const struct 
 		const struct vote_count n = count_votes(b, rack);
 		if (n.alike > 1 &&
 		    (2 * n.alike > n.voters || (wins_site(b, n) && !first_wins_site)))
-			return "a majority of the racks has something else";
+			return "a majority of the racks has a different value";
 	}
 	return NULL;
 }

@@ -80,7 +80,7 @@ static void put_transition(const struct waiting *w, const json_t *t, struct scra
 		put_list(obstacles, out);
 		scratch_puts(out, SLICE("; "));
 	}
-	if (strcmp(out_string(t, "goal"), "back") == 0) scratch_puts(out, SLICE("taking back: "));
+	if (strcmp(out_string(t, "goal"), "back") == 0) scratch_puts(out, SLICE("undoing: "));
 	tell_change(json_object_get(t, "change"), out);
 	scratch_puts(out, SLICE("   "));
 	tell_progress(t, out);
@@ -106,10 +106,10 @@ static const char *put_reason(const struct waiting *w, const json_t *report, con
 		scratch_puts(out, SLICE("waits: ")); /* for DNS to name a server */
 		put_list(json_object_get(pool, "warnings"), out);
 	} else if (is_applied(w, pool)) {
-		scratch_puts(out, SLICE("waits for the hosts to follow"));
+		scratch_puts(out, SLICE("waits for the hosts to apply it"));
 	} else {
 		const char *problem = out_string(pool, "server_problem");
-		scratch_printf(out, "waits for the coordinator, %s, to take up the spec%s%s",
+		scratch_printf(out, "waits for the coordinator, %s, to pick up the spec%s%s",
 			       out_string(report, "coordinator"), *problem != '\0' ? ": " : "",
 			       problem);
 	}
@@ -221,9 +221,8 @@ static bool has_failed(struct waiting *w, const json_t *pool)
 			       out_string(problem, "where"), out_string(problem, "why"));
 	else if (awaits_operator(w, pool)) put_decision(json_object_get(pool, "transition"), &why);
 	else if (clock_now_us() - w->led_us > LEADERLESS_US)
-		scratch_puts(&why,
-			     SLICE("no longer waiting: no agent has coordinated for a minute. The "
-				   "spec stays, and is taken up when one does"));
+		scratch_puts(&why, SLICE("no longer waiting: no agent has coordinated for a "
+					 "minute. The spec stays, and is applied when one does"));
 	const bool failed = why.n > 0;
 	if (failed) {
 		close_line(w);
@@ -239,7 +238,8 @@ static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 	close_line(w);
 	put_list(json_object_get(pool, "blocked_on"), &hosts);
 	if (hosts.n > 0)
-		out_note("warning: %s: no longer waiting for hosts that have not followed: %.*s",
+		out_note("warning: %s: no longer waiting for hosts that have not applied the "
+			 "change: %.*s",
 			 w->pool, (int)hosts.n, hosts.p);
 	scratch_clear(&hosts);
 	put_list(json_object_get(pool, "pins_pending"), &hosts);

@@ -135,7 +135,7 @@ enum ctl_exit spec_edit_text(struct slice text, const char *label, const struct 
 	out_issues(&issues);
 	config_issues_fini(&issues);
 	if (e == ERR_NONE && kept == EDIT_REWRITTEN)
-		out_note("note: the text of %s was written anew, without its comments and layout",
+		out_note("note: the text of %s was rewritten, without its comments and layout",
 			 label);
 	return e == ERR_NONE ? CTL_OK : CTL_REFUSED;
 }
@@ -626,7 +626,7 @@ bool assign_parse(const char *text, struct assign *owner_out, struct edit *edit_
 	    !json_is_array(owner_out->value))
 		return assign_refuse(why_out, text,
 				     "put each prefix in quotes: '[\"a:\", \"b:\"]'");
-	return owner_out->value != NULL || assign_refuse(why_out, text, "the value is no UTF-8");
+	return owner_out->value != NULL || assign_refuse(why_out, text, "the value is not UTF-8");
 }
 
 void assign_fini(struct assign *a)

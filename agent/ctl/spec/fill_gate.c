@@ -57,18 +57,18 @@ static enum ctl_exit rack_close(struct ctl *c, struct racks_source *s, const str
 			is_closed = true;
 		}
 		if (is_closed || node_set_filling(&s->racks, n, true)) {
-			out_note("%s lacks most of its keys: it is not read until it is filled",
-				 n->name);
+			out_note(
+			    "%s is missing most of its keys: it is not read until it is filled",
+			    n->name);
 			json_array_append_new(names_out, json_string(n->name));
 		} else if (s->config->dynomite != NULL) {
-			out_note(
-			    "note: %s lacks most of its keys, and no proxy of ours answers for "
-			    "it. Keep it from being read until the repair has ended",
-			    n->name);
+			out_note("note: %s is missing most of its keys, and no Twinring proxy "
+				 "serves it. Keep it from being read until the repair has ended",
+				 n->name);
 		} else {
 			out_note(
-			    "warning: %s lacks most of its keys, yet proxies read it. Give pool "
-			    "'%s' `filling: true` in their files until the repair has ended",
+			    "warning: %s is missing most of its keys, yet proxies read it. Give "
+			    "pool '%s' `filling: true` in their files until the repair has ended",
 			    n->name, rack->pool->name);
 		}
 	}

@@ -129,7 +129,7 @@ static void warn_of_sizes(const struct spec *spec, const struct compared *one,
 	/* The coordinator checks only the primary, and any copy may be that. */
 	if (spec->mode == MODE_STORAGE && !spec->moving.accept_worse &&
 	    server_copy_count(one->server) == 1)
-		scratch_puts(&text, SLICE(". No key moves there before that is mended, or "
+		scratch_puts(&text, SLICE(". No key moves there before that is fixed, or "
 					  "moving.accept_worse is set"));
 	if (json_object_size(worse) > 0) warn(one, scratch_slice(&text));
 	json_decref(worse);

@@ -91,8 +91,9 @@ static void loss_tell(struct worlds *w, const struct reach_loss *loss, struct co
 	if (keys != NO_ANSWER)
 		scratch_printf(&text, ", %s %lld keys,", loss->is_part ? "at most" : "about",
 			       (long long)keys);
-	out_note("%.*s become unreachable: they stay in their store, and clients look elsewhere",
-		 (int)text.n, text.p);
+	out_note(
+	    "%.*s become unreachable: they stay in their storage pool, and clients look elsewhere",
+	    (int)text.n, text.p);
 	scratch_fini(&text);
 	if (cost->kind == COST_UNREACHABLE && cost->percent >= loss->percent) return;
 	cost->kind = COST_UNREACHABLE;

@@ -147,8 +147,8 @@ static enum ctl_exit judge(const struct pool_view *now, const struct redis_look 
 			address);
 	else if (index >= first_new && look->keys > 0 && look->tries_commands &&
 		 !is_copy(now, look, looks, first_new))
-		ctl_say("%s: %s has %llu key%s and is no copy of %s. As a replica it would lose "
-			"them: empty it first, or use another Redis",
+		ctl_say("%s: %s has %llu key%s and is not an instance of %s. As a replica it would "
+			"lose them: flush it first, or use another Redis",
 			now->name, address, (unsigned long long)look->keys,
 			look->keys == 1 ? "" : "s", server);
 	else e = CTL_OK;
@@ -192,11 +192,10 @@ enum ctl_exit replica_guard_has_data(const struct pool_view *now, const struct s
 	const struct label *is = &looks[0].label, *next = &looks[1].label;
 	const bool is_behind = strcmp(is->cluster, next->cluster) == 0 && next->term < is->term;
 	if (is_behind)
-		ctl_say(
-		    "%s: %s lacks the writes since the last promotion of %s, and %s:%u has them. "
-		    "To give them up, stop that server first",
-		    now->name, address, server->ring_name, server->endpoint.host,
-		    server->endpoint.port);
+		ctl_say("%s: %s is missing the writes since the last promotion of %s, and %s:%u "
+			"has them. To give them up, stop that server first",
+			now->name, address, server->ring_name, server->endpoint.host,
+			server->endpoint.port);
 	redis_look_fini(&looks[0]);
 	redis_look_fini(&looks[1]);
 	listen_spec_fini(&other);

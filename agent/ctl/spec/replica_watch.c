@@ -64,8 +64,9 @@ enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char 
 		const uint64_t now_us = clock_now_us();
 		const bool is_newest = awaits_promotion(report, address);
 		if (is_newest)
-			out_note("%s: %s: %s has the most of the copies that answer; %s", pool,
-				 server, address, out_string(report, "why"));
+			out_note(
+			    "%s: %s: %s is the most up to date of the instances that answer; %s",
+			    pool, server, address, out_string(report, "why"));
 		json_decref(report);
 		if (!follow_goes_on(c, e) || progress == IN_STEP || is_newest) return e;
 		if (progress == SYNCING) synced_us = now_us;

@@ -71,13 +71,14 @@ static enum ctl_exit remove_gutters_of_copies(struct ctl *c, json_t *routes)
 	enum ctl_exit e = views_read(c, NULL, VIEW_SPEC | VIEW_STATE, &views);
 	for (uint32_t i = 0; e == CTL_OK && i < views.count; i++) {
 		const struct pool_view *v = &views.items[i];
-		const struct spec_change change = { .pool = v->name,
-						    .fn = text_without_gutter,
-						    .done =
-							"as a copy below a route, it has no gutter",
-						    .how = "gutter_ms=",
-						    .wait = v->has_state,
-						    .is_quiet = true };
+		const struct spec_change change = {
+			.pool = v->name,
+			.fn = text_without_gutter,
+			.done = "as a replica below a route, it has no gutter",
+			.how = "gutter_ms=",
+			.wait = v->has_state,
+			.is_quiet = true
+		};
 		if (gutter_default_is_set(v) && !routes_allow_pool(routes, v->spec->pool, &unused))
 			e = spec_change(c, &change);
 	}
@@ -135,7 +136,7 @@ void routes_tell(const struct ctl *c, const struct tree_routes *now, json_t *cha
 			json_array_append_new(list, json_pack("{s:s, s:b, s:O}", "route", name,
 							      "written", differs && !c->dry_run,
 							      "differences", diff));
-		else if (!differs) out_line("route %s: is there already", name);
+		else if (!differs) out_line("route %s: exists already", name);
 		else out_line("route %s: %s%s", name, would, old != NULL ? "replaced" : "added");
 		if (!c->json && old != NULL) route_compare_print(diff);
 		else if (!c->json && c->dry_run) routes_print(json_pack("{s:O}", name, route));

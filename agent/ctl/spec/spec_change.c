@@ -684,7 +684,7 @@ static void draft_warn(const struct draft *d, const struct spec *wanted)
 			 d->now->name);
 	if (before != NULL && before->mode == MODE_STORAGE && wanted->mode == MODE_CACHE &&
 	    !pool_is_cluster(wanted->pool))
-		out_note("%s: from now on it is a cache: a server that fails is emptied before it "
+		out_note("%s: from now on it is a cache: a server that fails is flushed before it "
 			 "serves again",
 			 d->now->name);
 }

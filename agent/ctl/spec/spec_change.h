@@ -43,7 +43,7 @@ struct spec_change {
 /* The option --lose-keys: for tables of options, and the value for struct spec_change. */
 #define LOSE_KEYS_OPTION                                                                      \
 	{                                                                                     \
-		"lose-keys", 0, NULL, "yes, this one change may put stored keys out of reach" \
+		"lose-keys", 0, NULL, "yes, this one change may make stored keys unreachable" \
 	}
 extern const struct ctl_option lose_keys_options[];
 

@@ -160,7 +160,7 @@ static bool target_turn(struct flush_server *n)
 	/* No job deletes the flushed items of keys that a server keeps. */
 	const bool was_flushed = n->flush.oldest_s != 0 && n->flush.due_us == 0;
 	if (n->flush.step == FLUSH_REFUSED) must_wait(n, "refuses it");
-	else if (was_flushed && n->node->in[n->m->back]) must_wait(n, "was emptied since");
+	else if (was_flushed && n->node->in[n->m->back]) must_wait(n, "was flushed since");
 	else if (server_conn_up(n->node->conn)) give(n);
 	return false;
 }
@@ -176,13 +176,13 @@ static void on_cancelled(void *ctx, const struct server_answer *a)
 	} else if (slice_eq(text, SLICE("OK"))) {
 		n->flush.step = FLUSH_KNOWN;
 		n->flush.due_us = 0;
-		log_notice("%s had a delayed flush_all that the pool lacks: it was emptied",
+		log_notice("%s had a delayed flush_all that the pool does not have: it was flushed",
 			   n->node->name);
 	} else {
-		mover_fail(
-		    n->m, n->node,
-		    "it has a delayed flush_all that the pool lacks: restart it (flush_all: %.*s)",
-		    (int)text.n, text.p);
+		mover_fail(n->m, n->node,
+			   "it has a delayed flush_all that the pool does not have: restart it "
+			   "(flush_all: %.*s)",
+			   (int)text.n, text.p);
 	}
 }
 
@@ -218,7 +218,7 @@ enum chore_result mover_flush_turn(struct mover_flush *c)
 
 bool mover_flush_may_empty(struct mover_flush *c, const struct mover_node *node)
 {
-	return !must_wait(&c->servers[node->index], "has to be emptied");
+	return !must_wait(&c->servers[node->index], "has to be flushed");
 }
 
 bool mover_flush_holds_up(const struct mover_flush *c, const struct mover_node *node)

@@ -150,8 +150,8 @@ static void copy_on_down(void *ctx, const char *why)
 {
 	struct events_copy *c = ctx;
 	if (!c->is_over)
-		log_warn("%s may lack the pool's " REDIS_EVENTS_SETTING ": %s", c->events.name,
-			 why);
+		log_warn("%s may be missing the pool's " REDIS_EVENTS_SETTING ": %s",
+			 c->events.name, why);
 	c->is_over = true;
 }
 

@@ -163,7 +163,7 @@ static void change_on_answer(void *ctx, const struct server_answer *a)
 			   "a function library cannot be loaded or deleted there: %.*s",
 			   (int)text.n, text.p);
 	} else {
-		log_warn("%s lacks a function library of the pool: %.*s", n->node->name,
+		log_warn("%s is missing a function library of the pool: %.*s", n->node->name,
 			 (int)text.n, text.p);
 		mover_roles_leave_out(n->chore->roles, n->node);
 	}
@@ -189,8 +189,8 @@ static void fail_by_extra(struct functions_server *n, const struct library *l)
 {
 	const int length = shown(l->name);
 	mover_fail(n->m, n->node,
-		   "the pool lacks its function library %.*s. If nobody else needs it, send that "
-		   "server FUNCTION DELETE %.*s; to keep it: SCRIPT LOAD \"--keep %.*s\"",
+		   "the pool does not have its function library %.*s. If nobody else needs it, "
+		   "send that server FUNCTION DELETE %.*s; to keep it: SCRIPT LOAD \"--keep %.*s\"",
 		   length, l->name.p, length, l->name.p, length, l->name.p);
 }
 

@@ -31,7 +31,7 @@ static void list_skip(struct key_server *n, const char *why)
 	log_warn("%s: %s cannot list its %llu keys (%s): %s", mover_kind_name(n->m->kind),
 		 n->node->name, (unsigned long long)n->total, why,
 		 n->m->kind == MOVER_MOVE ? "those that change their server become misses"
-					  : "it will be emptied before it gets keys back");
+					  : "it will be flushed before it gets keys back");
 	n->no_list = true;
 	mover_node_listed(n);
 }
@@ -43,7 +43,7 @@ static void flush_on_answer(void *ctx, const struct server_answer *a)
 	if (a->why) return; /* the connection's end restarts the pass */
 	const struct slice text = slice_trim_newline(a->bytes);
 	if (slice_eq(text, SLICE("OK"))) {
-		log_notice("%s: %s cannot list its keys, so it was emptied: %llu keys",
+		log_notice("%s: %s cannot list its keys, so it was flushed: %llu keys",
 			   mover_kind_name(n->m->kind), n->node->name,
 			   (unsigned long long)n->total);
 		n->m->tally.deleted += n->total;
@@ -52,7 +52,7 @@ static void flush_on_answer(void *ctx, const struct server_answer *a)
 		list_skip(n, "and refuses flush_all");
 	} else {
 		mover_fail(n->m, n->node,
-			   "it can neither list its keys nor be emptied: restart it without -F "
+			   "it can neither list its keys nor be flushed: restart it without -F "
 			   "(flush_all: %.*s)",
 			   (int)text.n, text.p);
 	}

@@ -184,8 +184,8 @@ static void on_any(void *ctx, const struct server_answer *a)
 static void run_give_up(struct list_node *n)
 {
 	struct tag_list *t = n->list;
-	log_warn("pool %s: %s has no room for the list of keys by hash tag: each script on moving "
-		 "keys will scan their old server",
+	log_warn("pool %s: %s has too little memory for the list of keys by hash tag: each script "
+		 "on moving keys will scan their old server",
 		 t->pool[FROM]->name, n->spec->ring_name);
 	set_state(t, LIST_FAILED);
 	t->errors = ERRORS_MAX;

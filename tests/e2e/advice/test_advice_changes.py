@@ -47,7 +47,7 @@ def test_steering_a_change(world):
     site.wait_text("MOVING")
     move_all(site)
     site.follow("GO_BACK", site.transition_status)
-    site.wait_text("taking back")
+    site.wait_text("undoing")
     site.follow("FULL_SPEED", site.transition_status)
     site.follow("BEGIN_AGAIN")
     site.check()

@@ -43,7 +43,7 @@ def test_a_changed_password_is_no_death(world):
     site.write()
     for copy in reversed(copies):
         change_password(copy, "new")
-    site.wait_text("DOWN", "answers -WRONGPASS", "nobody is promoted while a copy runs",
+    site.wait_text("DOWN", "answers -WRONGPASS", "no replica is promoted while an instance runs",
                    read=lambda: site.status().splitlines()[0])
     assert "--lose-writes" not in site.status()
     wait_logged(site, site.pool()["health"]["help"])
@@ -96,7 +96,7 @@ def test_writes_are_given_up_only_when_a_copy_can_take_over(world):
     dead.kill()
     primary.kill()
     site.agent.resume()
-    assert "--lose-writes" not in site.wait_text("no copy that could take over answers")
+    assert "--lose-writes" not in site.wait_text("no instance that could take over answers")
     last.resume()
     wait_logged(site, "--lose-writes")
     site.wait_text("each other copy that is away")
@@ -229,4 +229,4 @@ def test_a_server_that_leaves_is_wanted_again(world):
 def test_without_the_tree_nobody_is_promoted(world):
     printed = Operator(world, f"zk:127.0.0.1:{free_port()}/t").ctl(
         "status", "--timeout", 1, "--run-dir", world.dir, expect=None)
-    assert "nobody is promoted" in printed
+    assert "no replica is promoted" in printed

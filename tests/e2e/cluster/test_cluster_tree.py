@@ -116,7 +116,7 @@ def test_neither_agent_nor_tool_connects_to_a_seed(world, mode):
         site(*words)
     assert site.pool("p")["votes"] == site.pool("p")["ejected"] == []
     site("pool", "set", "p", "distribution=ketama", "--dry-run", "--lose-keys")
-    assert "emptied" not in site.err("pool", "set", "p", "mode=cache", "--dry-run")
+    assert "flushed" not in site.err("pool", "set", "p", "mode=cache", "--dry-run")
     site("pool", "remove", "p", "--yes")
     assert dead.was_called() and not first.was_called() and not second.was_called()
 
@@ -161,7 +161,7 @@ def test_a_store_does_not_lose_its_keys_to_another_distribution(world):
         assert "--lose-keys" in said
         site.write("pools/p/spec", json.dumps(wanted))
         why = site.wait_state("p", "rejected")["rejected"]["why"]
-        assert "100 % of the keys would be out of reach" in why
+        assert "100 % of the keys would be unreachable" in why
         site.replace("p", was, "--wait")
 
         site("pool", "remove", "p", "--yes")

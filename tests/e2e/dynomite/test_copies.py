@@ -277,7 +277,7 @@ def test_a_write_that_is_late_at_the_source_is_not_overwritten(world, cluster):
     target.call("CONFIG", "RESETSTAT")
     run = RunningCtl(world, "copies", "repair", file_of(cluster), "--from", "rack1",
                      "--settle-ms", int(scaled(6000)))
-    wait_for(lambda: "1 wait for another look" in run.said(), 30, "the difference to be seen")
+    wait_for(lambda: "1 wait for a second check" in run.said(), 30, "the difference to be seen")
     put(cluster, (1, 2), [("SET", "k1", "new")])
     assert run.exit_code() == 0 and cluster.stored(b"k1") == [b"new"] * 3
     assert b"cmdstat_restore" not in target.call("INFO", "commandstats")

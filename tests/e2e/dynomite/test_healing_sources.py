@@ -69,7 +69,7 @@ def test_repair_does_not_trust_notes_against_a_quorum(world):
     wait_linked(cluster)
     told = ctl("copies", "repair", first.proxy.config_path, "--settle-ms", 100, expect=1).stdout
     assert cluster.stored(b"k") == [b"old", b"new", b"new"]
-    assert "most racks have something else" in told
+    assert "most racks have a different one" in told
 
 
 @pytest.mark.parametrize("remembers", [True, False])

@@ -55,7 +55,7 @@ def test_pools_that_share_out_keys_are_not_taken_for_copies(world):
         "listeners": [{"listen": "127.0.0.1:0", "route": "main"}], "pools": {"a": pool, "b": pool},
         "routes": {"main": {"type": "PrefixSelectorRoute", "policies": {"a:": "PoolRoute|a"},
                             "wildcard": "PoolRoute|b"}}}))
-    assert "no copies" in ctl("copies", "repair", path, "--from", "a", expect=3).stderr
+    assert "not replicas of each other" in ctl("copies", "repair", path, "--from", "a", expect=3).stderr
 
 
 def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
@@ -174,12 +174,12 @@ def test_a_rack_heals_after_a_ring_has_changed(world, plane, changed):
     behind.call("ACL", "SETUSER", "default", "-append", "-eval", "-evalsha")
     with fleet.proxies[0].raw() as c:
         c.resp_all([("APPEND", key, key) for key in KEYS])
-    wait_for(lambda: "lacks 100 keys" in fleet.rack_line("east-b"), 60, "the notes")
+    wait_for(lambda: "is missing 100 keys" in fleet.rack_line("east-b"), 60, "the notes")
     if changed == "east-b":
         behind.call("ACL", "SETUSER", "default", "+@all")
     fleet.ctl("expand", changed, new.text, "n1", "--wait")
     behind.call("ACL", "SETUSER", "default", "+@all")
-    wait_for(lambda: "lacks" not in fleet.rack_line("east-b"), 60, "the rack to be whole")
+    wait_for(lambda: "is missing" not in fleet.rack_line("east-b"), 60, "the rack to be whole")
     assert ctl_json(*fleet.source, "copies", "compare", "--check", *QUICK)["keys"] == len(KEYS)
 
 
@@ -190,7 +190,7 @@ def test_busy_keys_heal_after_the_rack_with_their_notes_has_grown(world, plane):
     behind.call("ACL", "SETUSER", "default", "-append", "-eval", "-evalsha")
     c, new = world.add(fleet.proxies[0].raw()), world.redis()[0]
     c.resp_all([("APPEND", key, "1") for key in keys])
-    wait_for(lambda: "lacks 12 keys" in fleet.rack_line("east-b"), 60, "the notes")
+    wait_for(lambda: "is missing 12 keys" in fleet.rack_line("east-b"), 60, "the notes")
     fleet.ctl("expand", "east-a", new.text, "n1", "--wait")
     assert decode(new.call("KEYS", "k*"))
 

@@ -262,7 +262,7 @@ def test_the_proxy_is_upgraded(world, plane):
     before = fleet.node()["processes"]
     take_over(world, fleet.proxy)
     wait_for(lambda: fleet.node().get("processes") not in (before, [], None), 20, "the successor")
-    wait_for(lambda: "has ended" in fleet.agent.log(), 20, "the end of the old process")
+    wait_for(lambda: "has exited" in fleet.agent.log(), 20, "the end of the old process")
     fleet.check_warm()
 
 

@@ -257,7 +257,7 @@ def test_servers_without_cas_are_swept_and_keep_their_other_keys(world, plane):
     cache, keys = Cache(plane, servers, 2), PLAIN + ODD
     cache.write(keys, b"old")
     said = cache.expand()
-    assert "have no cas or no meta commands: s0, s1, s2" in said and "emptied" not in said
+    assert "have no cas or no meta commands: s0, s1, s2" in said and "flushed" not in said
     cache.wait_end()
     stayed = held(servers[0], keys) | held(servers[1], keys)
     cache.write(keys, b"new")

@@ -288,7 +288,7 @@ def test_a_text_that_must_be_written_anew_is_announced(files):
         ["a:1", {"host": "b", "port": 1}]))
     err = files.err("pool", "add", "beta", "--from", "-", "health.fall=2",
                     stdin="# note\nhealth:\nservers: [a:1]\n")
-    assert "written anew" in err
+    assert "rewritten" in err
     assert files.json("pool", "show", "beta")["spec"]["health"]["fall"] == 2
 
 

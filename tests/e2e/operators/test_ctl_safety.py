@@ -104,7 +104,7 @@ def test_to_eject_a_stores_server_needs_the_word(world, files):
 def test_servers_are_named_once_and_the_last_one_stays(files):
     files.alpha()
     files.apply("alpha", ejected=["s2", "s3"])
-    assert "s1 stands there twice" in files.err("shrink", "alpha", "s1", "s1", expect=REFUSED)
+    assert "s1 is given twice" in files.err("shrink", "alpha", "s1", "s1", expect=REFUSED)
     assert "the last server in use" in files.err("server", "eject", "alpha", "s1", expect=REFUSED)
 
 

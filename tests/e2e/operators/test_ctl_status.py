@@ -72,7 +72,7 @@ def test_a_change_that_is_taken_back(files):
     state = json.loads(files.read("pools/alpha/state"))
     state["transition"] = {"phase": "dual-r", "next": ring["ring"], "dirty": True, "back": True}
     files.write("pools/alpha/state", json.dumps(state))
-    assert files.out("status").startswith("alpha  MOVING    taking back: + s4   keys are moving\n")
+    assert files.out("status").startswith("alpha  MOVING    undoing: + s4   keys are moving\n")
     assert "back already" in files.err("transition", "abort", "alpha")
     assert not files.exists("pools/alpha/wish")
 
@@ -203,7 +203,7 @@ def test_servers_shows_what_the_local_proxies_measure(world, files):
     assert 49 <= got["hit_percent"] <= 51
     assert busy["requests_per_s"] > 100 and busy["connections"] >= 2 and busy["latency_p99_us"] > 0
     assert not busy["marked_down"]
-    assert "REQ/S" in text and re.search(r"^p: (49|50|51) % of reads found something$", text, re.M)
+    assert "REQ/S" in text and re.search(r"^p: (49|50|51) % of reads were hits$", text, re.M)
 
 
 # --- changes -----------------------------------------------------------------------------------

@@ -221,7 +221,7 @@ def test_a_store_that_is_away(world, plane):
     way.refuse()
     way.drop_all()
     wait_for(lambda: words().get("word") == "NO STORE", 20, "the page to miss the store")
-    assert "does not answer. Proxies go on" in words()["text"]
+    assert "does not answer. Proxies keep" in words()["text"]
     way.listen()
     wait_for(lambda: words().get("word") == "OK", 30, "the store to be back")
 

@@ -50,7 +50,7 @@ def test_the_tables_of_top(world):
     proxy = world.proxy(
         {"p": pool("redis", world.redis(1), timeout_ms=PATIENT_MS)}, proxy_options={"slow_ms": 90}
     )
-    assert "nothing stands out" in lone(proxy, "slow", "p")
+    assert "nothing unusual" in lone(proxy, "slow", "p")
     assert (
         "no proxy here has a pool 'q'"
         in ctl("slow", "q", f"--socket={proxy.control_path}", expect=3).stderr

@@ -121,7 +121,7 @@ def test_a_wait_does_not_take_the_status_of_the_spec_before(world, plane):
     plane.put("pools/p/status", old)  # as between the coordinator's two writes
     waiting = RunningCtl(world, "--source", plane.source, "--json", "pool", "set", "p",
                          "timeout_ms=5", "--wait")
-    wait_for(lambda: "waits for the hosts to follow" in waiting.said(), 30, "the reason")
+    wait_for(lambda: "waits for the hosts to apply it" in waiting.said(), 30, "the reason")
     plane.put("pools/p/status", new)
     assert waiting.exit_code() == 0
 
@@ -134,7 +134,7 @@ def test_a_wait_names_the_hosts_that_it_gives_up_on(world, plane):
     proxy.pause()
     done = Operator(plane)("pool", "set", "p", "timeout_ms=500", "--wait")
     proxy.resume()
-    assert "hosts that have not followed: web1" in done.stderr
+    assert "hosts that have not applied the change: web1" in done.stderr
 
 
 def test_a_wait_says_that_nobody_coordinates_and_ends_without_a_spec(world, plane):

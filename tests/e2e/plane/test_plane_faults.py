@@ -55,7 +55,7 @@ class Rig:
         self.checker = load(world, self.proxy)
 
     def away(self):
-        wait_for(lambda: "the store is away" in self.agent.log()
+        wait_for(lambda: "the tree's back end is unreachable" in self.agent.log()
                  or "disconnected" in self.agent.log() or "lost" in self.agent.log(), 10,
                  "the agent to notice")
 

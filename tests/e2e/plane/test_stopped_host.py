@@ -73,7 +73,7 @@ def test_after_a_reboot_the_agent_holds_back_its_saved_ring(world, plane):
     site.proxy.begin()
     site.agent.launch()
     wait_for(lambda: site.proxy.ready and site.serves("p"), 10, "the saved ring to be served")
-    assert "the store has not confirmed the saved topology" in site.agent.log()
+    assert "the tree's back end has not confirmed the saved topology" in site.agent.log()
 
 
 @pytest.mark.slow

@@ -52,7 +52,7 @@ def test_the_tree_comes_back_from_a_backup_too(world, plane):
     plane.put("pools/p/primaries", saved)
     fleet.cut_power(primary, replica)
     fleet.wait_whole()
-    assert "nobody is promoted until all copies" in fleet.agents[0].log()
+    assert "no replica is promoted until all instances" in fleet.agents[0].log()
     assert fleet.primary() is replica and keys(primary) == 100
 
 
@@ -111,7 +111,7 @@ def test_the_primarys_files_at_a_new_address(world, plane, old_is_back):
         old.restart()
     fleet.wait_report(lambda r: r["needs_operator"])
     said = fleet.operate("replica", "add", "--wait", "p", "s0", new.text).stderr
-    assert f"{new.text} has the most" in said and "promote p s0 --lose-writes" in said
+    assert f"{new.text} is the most up to date" in said and "promote p s0 --lose-writes" in said
     fleet.operate("promote", "--lose-writes", "--wait", "p", "s0")
     assert fleet.record()["primary"] == new.text and keys(new) == 100
     fleet.put(100, 110)
@@ -129,7 +129,7 @@ def test_files_that_turn_up_late_can_still_lead(world, plane):
     fleet.cut_power(*copies)
     fleet.wait_whole()
     said = fleet.operate("replica", "add", "--wait", "p", "s0", new.launch().text, expect=1).stderr
-    assert "stop the other copies and promote it" in said and "empty" not in said
+    assert "stop the other instances and promote it" in said and "empty" not in said
     for copy in reversed(copies):
         copy.kill()
     fleet.wait_problem(copies[0], "")

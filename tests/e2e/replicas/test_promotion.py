@@ -80,7 +80,7 @@ def test_the_furthest_follower_wins(world, plane):
     fleet.wait_writes()
     old.kill()
     fleet.agents[0].launch()
-    assert "may lack acknowledged writes" in fleet.promote(behind)["why"]
+    assert "may be missing acknowledged writes" in fleet.promote(behind)["why"]
     assert fleet.promote()["to"] == ahead.text
     fleet.check()
 

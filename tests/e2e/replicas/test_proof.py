@@ -71,7 +71,7 @@ def test_files_that_turn_up_after_the_primary_went_on_are_not_overwritten(world,
     old.kill()
     shutil.move(hidden, snapshot)
     old.restart()
-    fleet.wait_problem(old, "may have acknowledged writes that the primary lacks")
+    fleet.wait_problem(old, "may have acknowledged writes that the primary is missing")
     assert fleet.primary() is replica and keys(old) == 100
 
 
@@ -292,7 +292,7 @@ def test_a_former_primary_is_not_taken_for_the_server_with_the_data(world, plane
     wait_for(lambda: old.call("SET", "twinring:label", json.dumps(earlier)) == OK, patience(20),
              "the removed copy")
     said = fleet.operate("replace", "p", "s0", old.text, "--has-data", expect=REFUSED).stderr
-    assert f"{old.text} lacks the writes since the last promotion" in said
+    assert f"{old.text} is missing the writes since the last promotion" in said
     new.kill()
     fleet.operate("replace", "p", "s0", old.text, "--has-data")
 

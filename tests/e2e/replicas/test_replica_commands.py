@@ -97,8 +97,8 @@ def test_bad_edits_are_refused_and_delete_nothing(world):
     with foreign.client() as c:
         c.resp_all([("SELECT", 5), ("SET", "theirs", 1)])
     add = ("replica", "add", "p", "s0")
-    assert "has 1 key and is no copy of s0" in tree.refuses(*add, foreign.text)
-    assert "is no copy of s1" in tree.refuses("expand", "p", "127.0.0.1:1", "s1",
+    assert "has 1 key and is not an instance of s0" in tree.refuses(*add, foreign.text)
+    assert "is not an instance of s1" in tree.refuses("expand", "p", "127.0.0.1:1", "s1",
                                               "--replicas", foreign.text)
     assert b"db5:keys=1" in foreign.call("INFO", "keyspace")
     foreign.call("FLUSHALL")
@@ -112,7 +112,7 @@ def test_bad_edits_are_refused_and_delete_nothing(world):
     assert "--rack" in tree.refuses(*add, "127.0.0.1:1", "--rack", "a b", status=USAGE)
     assert "not HOST:PORT" in tree.refuses("expand", "p", "127.0.0.1:1", "s1", "--replicas",
                                            "127.0.0.1:2,", status=USAGE)
-    assert "no address of s0" in tree.refuses("replica", "remove", "p", "s0", foreign.text)
+    assert "not an address of s0" in tree.refuses("replica", "remove", "p", "s0", foreign.text)
     assert "cannot be replaced" in tree.refuses("replace", "p", "s0", foreign.text)
     assert "no server 's0' in force" in tree.refuses("promote", "p", "s0")
 
@@ -206,10 +206,10 @@ def test_a_server_moves_to_another_redis_by_way_of_a_replica(world):
 
     assert "is the primary" in tree.refuses("replica", "remove", "p", "s0", old.text)
     assert "keeps its name" in tree.refuses("server", "rename", "p", "s0", "s9")
-    assert "is no copy of s0" in tree.refuses("promote", "p", "s0", "127.0.0.1:1")
+    assert "is not an instance of s0" in tree.refuses("promote", "p", "s0", "127.0.0.1:1")
     assert "already" in tree.ctl("promote", "p", "s0", old.text)
     tree.ctl("promote", "p", "s0", "--dry-run")
-    assert "is no copy of s0" in tree.refuses("promote", "p", "s0", "--if-primary", "127.0.0.1:1")
+    assert "is not an instance of s0" in tree.refuses("promote", "p", "s0", "--if-primary", "127.0.0.1:1")
     assert f"{old.text} is the primary" in tree.ctl("promote", "p", "s0", "--if-primary", new.text)
     assert not (tree.path / "pools/p/promote").exists()
     assert f"{new.text} is the primary of s0" in tree.ctl("promote", "p", "s0", "--wait")
@@ -235,7 +235,7 @@ def test_status_gives_the_command_when_nobody_can_be_promoted(world):
     primary, replica = some_redis(world, 2)
     tree = Tree(world, [entry("s0", primary, replica)]).start()
     replica.kill()
-    shown = tree.wait_status(f"s0 is not protected: no replica is in step: {replica.text}")
+    shown = tree.wait_status(f"s0 is not protected: no replica is in sync: {replica.text}")
     assert "AT RISK" in shown
     assert tree.run("status", "--check").returncode == FAILED
     assert tree.metric("server_protected") == [0] and tree.metric("server_has_primary") == [1]

@@ -59,7 +59,7 @@ def test_a_replica_with_foreign_keys_is_refused_and_keeps_them(world, plane):
     with foreign.client() as c:
         assert c.resp_all([("SELECT", 3), ("SET", "theirs", 1)]) == [OK, OK]
     fleet.copies["s0"].append(foreign)
-    assert "has keys and is no copy of s0" in refusal(fleet)
+    assert "has keys and is not an instance of s0" in refusal(fleet)
     assert info(foreign)["role"] == "master" and "db3" in info(foreign, "keyspace")
     foreign.flush()
     fleet.wait_whole()
@@ -76,7 +76,7 @@ def test_a_replica_that_comes_up_with_foreign_keys_does_not_join(world, plane):
     fleet.write_spec()
     plane.wait_status("ok", seconds=20)
     late.restart()
-    fleet.wait_report(lambda r: "no copy of s0" in (r["copies"][-1]["problem"] or ""))
+    fleet.wait_report(lambda r: "not an instance of s0" in (r["copies"][-1]["problem"] or ""))
     assert late.call("KEYS", "*") == b"*1\r\n$6\r\ntheirs\r\n"
 
 

@@ -21,7 +21,7 @@ def ready(fleet, copy, *options, expect=0):
 def test_a_primary_is_always_ready_and_a_replica_when_it_is_in_step(world, plane):
     fleet = fleet_of(world, plane)
     primary, (replica,) = fleet.primary(), fleet.replicas()
-    assert "in step" in ready(fleet, replica)
+    assert "in sync" in ready(fleet, replica)
     assert "is protected" in fleet.operate("replica", "protected", "p").stdout
     fleet.agents[0].pause()  # so that its report stays as it is
     replica.kill()

@@ -119,7 +119,7 @@ def test_replica_add_and_promote_move_all_databases(world, plane):
     old, new = fleet.copies["s0"][0], fleet.unstarted_redis().launch()
     assert call_in(fleet.proxy, 7, "SET", "job", "waiting") == OK
     assert call_in(new, 3, "SET", "other", "v") == OK
-    assert "has 1 key and is no copy" in refusal(fleet, "replica", "add", "p", "s0", new.text)
+    assert "has 1 key and is not an instance" in refusal(fleet, "replica", "add", "p", "s0", new.text)
     fleet.copies["s0"].append(new)
     fleet.write_spec()
     assert "are both masters with keys" in rejection(plane)
@@ -174,7 +174,7 @@ def test_a_replica_without_a_module_of_the_primary_is_unfit(world, plane):
         copy.launch()
     fleet.start()
     fleet.operate("pool", "set", "--wait", "p", "distribution=single")
-    fleet.wait_problem(bare, "lacks the primary's module")
+    fleet.wait_problem(bare, "does not have the primary's module")
     wait_for(lambda: bare.text not in fleet.record()["followers"], 20, "the replica to be dropped")
     assert fleet.promote(bare)["outcome"] == "refused"
     old = fleet.primary()

@@ -10,7 +10,7 @@ from harness.pools.operated import CTL
 from harness.pools.replicated_store import KEYS, Store, keys_of, stays
 
 SLOWLY = {"keys_per_s": 20}
-WAITS = "has no replica in step, and keys move only to a protected server"
+WAITS = "has no replica in sync, and keys move only to a protected server"
 
 
 def ctl(store, *words, status=0):
@@ -182,7 +182,7 @@ def test_a_replica_with_keys_of_its_own_is_refused_while_keys_move(world, plane)
     other.call("SET", "precious", 1)
     target.copies.append(other)
     store.want(store.shards, moving=SLOWLY)
-    assert "has keys and is no copy" in store.wait_rejected()
+    assert "has keys and is not an instance" in store.wait_rejected()
     assert other.call("GET", "precious") == bulk(b"1")
     target.copies.pop()
     store.want(store.shards)

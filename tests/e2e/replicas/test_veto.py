@@ -56,7 +56,7 @@ def test_an_old_primary_that_answers_ping_gets_no_good_vote(world, plane):
     assert old.call("REPLICAOF", "127.0.0.1", 0) == OK
     wait_votes(plane, 2)
     wait_pings(old, 4 * QUICK["rise"])
-    assert not any("is well" in agent.log() for agent in fleet.agents[1:])
+    assert not any("is healthy" in agent.log() for agent in fleet.agents[1:])
 
 
 @pytest.mark.short_timeouts
@@ -85,7 +85,7 @@ def test_nannies_that_abstain_outvote_the_nanny_of_a_dead_host(world, plane):
     old = fleet.primary()
     plane.put("lock/nanny/dead", {"abstains": None})
     for name in ("second", "third"):
-        plane.put(f"lock/nanny/{name}", {"abstains": "the store is away"})
+        plane.put(f"lock/nanny/{name}", {"abstains": "the tree's back end is unreachable"})
         plane.put(f"pools/p/votes/s0/{name}", {"why": "no answer", "address": old.text})
     old.kill()
     fleet.wait_promoted(old)

@@ -206,7 +206,7 @@ def test_a_move_that_cannot_go_on_ends_and_the_other_keys_stay(world, plane, pro
 def test_an_unfinished_sweep_goes_on_under_the_next_coordinator(world, plane, protocol):
     cache = Cache(world, plane, protocol)
     cache.grow_and_skip_all()
-    assert "server s0 may have old copies" in cache.ctl("transition", "status", "p")
+    assert "server s0 may have stale copies" in cache.ctl("transition", "status", "p")
     cache.agent.stop()
     cache.set(scrub_keys_per_s=5000)
     cache.agent.launch()
@@ -253,7 +253,7 @@ def test_an_abort_in_drain_undoes_no_write_and_no_delete(world, plane, way):
         assert all(c.resp_raw().startswith(b":") for _ in deleted)
     assert cache.old_copies() > KEYS // 10
     cache.ctl("transition", "abort", "p", "--yes")
-    wait_for(lambda: "to empty the servers" in cache.ctl("transition", "status", "p"),
+    wait_for(lambda: "to flush the servers" in cache.ctl("transition", "status", "p"),
              scaled(20), "the abort to wait for the sweep")
     assert cache.phase() == "drain"
     if way == "emptied":

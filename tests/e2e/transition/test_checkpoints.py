@@ -166,7 +166,7 @@ def test_an_abort_at_a_full_store_refuses_no_write(world, name, options):
     writer.check()
     assert values(client, name) == [VALUE] * KEYS
     assert not own_keys(old, rb"twinring:conflict.*")
-    assert "no room for the list" not in pool.agent.log()
+    assert "too little memory for the list" not in pool.agent.log()
 
 
 def test_kept_copies_leave_room_for_the_list_of_an_abort(world):
@@ -181,7 +181,7 @@ def test_kept_copies_leave_room_for_the_list_of_an_abort(world):
     pool.wait(lambda: info(old, "used_memory") < 0.88 * info(old, "maxmemory"), "a checkpoint")
     pool.abort()
     pool.wait_phase("dual-r")
-    assert "no room for the list" not in pool.agent.log()
+    assert "too little memory for the list" not in pool.agent.log()
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])

@@ -58,7 +58,7 @@ def test_a_replica_that_was_detached_earlier_is_not_taken_for_a_copy(world, plan
     time.sleep(scaled(4))  # the coordinator asks every 3 s how far a server has written
     old.pause()
     s.set({**s.now, "s0": new})
-    s.waits_for("the new one may lack its last writes")
+    s.waits_for("the new one may be missing its last writes")
     old.resume()
     s.wish("discard", "s0")
     s.wait_end()
@@ -219,7 +219,7 @@ def test_the_first_of_two_changes_is_aborted(world, plane):
     s, new = promoted(world, plane)
     new.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     s.set({**s.now, "s0": new, "s4": s.boxes[4]}, has_data={"s0": new.text})
-    s.waits_for("may throw keys away")
+    s.waits_for("may evict keys")
     s.wish("abort")
     new.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
     s.plane.wait_status("undone", seconds=scaled(20))
@@ -453,7 +453,7 @@ def test_keys_do_not_move_to_a_server_that_keeps_them_less_well(world, plane):
     new = s.boxes[3]
     assert new.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") == b"+OK\r\n"
     s.set({**s.now, "s3": new})
-    s.waits_for("s3 may throw keys away")
+    s.waits_for("s3 may evict keys")
     assert new.call("CONFIG", "SET", "maxmemory-policy", "noeviction") == b"+OK\r\n"
     s.wait_end()
     assert s.missing() == []
@@ -463,7 +463,7 @@ def growing_in_vain(s):
     """Keys are to move to the fourth box, which is not fit for them yet."""
     assert s.boxes[3].call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") == b"+OK\r\n"
     s.set({**s.now, "s3": s.boxes[3]})
-    s.waits_for("s3 may throw keys away")
+    s.waits_for("s3 may evict keys")
 
 
 @pytest.mark.short_timeouts
@@ -543,7 +543,7 @@ def test_a_new_server_of_another_cluster_does_not_stop_the_store(world, plane, w
     theirs = {**s.label(s.boxes[0]), "cluster": "staging", "ring": "0123456789abcdef"}
     s.boxes[3].call("SET", "twinring:label", json.dumps(theirs))
     s.set({**s.now, "s3": s.boxes[3]})
-    s.waits_for("of another cluster")
+    s.waits_for("of another fleet")
     wait_for(lambda: "s3 is not served" in s.proxy.log(), scaled(10), "the proxy to read the label")
     assert s.missing() == [] and s.label(s.boxes[3]) == theirs
     if way_out == "abort":

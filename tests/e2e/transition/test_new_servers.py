@@ -72,15 +72,15 @@ def test_a_new_server_gets_the_time_of_the_flush_and_no_old_value_returns(world,
     assert not any(c.mc_get(b"old-" + key) for key in KEYS)
 
 
-@pytest.mark.parametrize("why", ["refuses it", "has to be emptied", "was emptied since"])
+@pytest.mark.parametrize("why", ["refuses it", "has to be flushed", "was flushed since"])
 def test_the_change_waits_for_a_flush_that_a_server_cannot_get(world, why):
-    options = {"refuses it": ["-F"], "has to be emptied": ["-X"]}.get(why, [])
+    options = {"refuses it": ["-F"], "has to be flushed": ["-X"]}.get(why, [])
     old, (new,) = world.memcached(2), world.memcached(options=options)
     with new.raw() as direct:
         direct.mc_set(b"stray", b"v")
     p, c = cache(world, old)
     flush(c, 1000)
-    if why == "was emptied since":  # as after an ejection
+    if why == "was flushed since":  # as after an ejection
         old[0].flush()
         p.begin("shrink", "p", "s1")
     else:
@@ -125,7 +125,7 @@ def test_its_replicas_get_them_too_and_a_dead_one_is_named(world):
     p.begin("pool", "set", "p", "servers=" + json.dumps(servers))
     p.wait_at_rest()
     assert set(setting(replica, EVENTS)) == set("Ex")
-    assert f"port {dead.port}) may lack the pool's {EVENTS}" in p.agent.log()
+    assert f"port {dead.port}) may be missing the pool's {EVENTS}" in p.agent.log()
 
 
 def test_the_change_names_settings_that_differ(world):

@@ -90,7 +90,7 @@ def test_no_lease_is_taken_where_proxies_would_read_it_as_an_empty_value(world, 
     plane.set_spec(spec("memcached", servers, transition="two_ring"))
     wait_for(lambda: ("dual", "drain") in phases(plane), 10, "drain")
     assert servers[2].stats()["total_items"] == "0"
-    assert "lacks meta commands or cas" in plane.decided("step")[-1]["why"]
+    assert "has no meta commands or no cas" in plane.decided("step")[-1]["why"]
 
 
 def test_a_server_that_fails_to_say_what_it_can_is_asked_again(world, plane):
@@ -513,7 +513,7 @@ def test_twinringctl_grows_pauses_and_aborts(world, plane):
     ctl(plane, "transition", "resume", "p")
     wait_for(lambda: not plane.state()["transition"]["paused"], 10, "the pause to end")
     ctl(plane, "transition", "abort", "p", "--yes")
-    wait_for(lambda: re.search("MOVING .*taking back: [+] s3", ctl(plane, "status", "p")), 10, "the way back")
+    wait_for(lambda: re.search("MOVING .*undoing: [+] s3", ctl(plane, "status", "p")), 10, "the way back")
     ctl(plane, "pool", "set", "p", "moving.keys_per_s=0")
     g.wait_stable(60)
     ctl(plane, "shrink", "p", "s3")

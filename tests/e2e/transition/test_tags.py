@@ -108,7 +108,7 @@ def test_a_list_that_would_fill_its_server_is_given_up(world):
     client = world.add(pool.proxies[0].raw(timeout=60))
     client.resp_all([("SET", "{%d}k" % i, 1) for i in range(45000)])
     pool.begin("replace", "p", "s0", new.text)
-    pool.wait(lambda: "no room for the list" in pool.agent.log(), "the log")
+    pool.wait(lambda: "too little memory for the list" in pool.agent.log(), "the log")
     assert client.resp("EVAL", "return redis.call('INCR', KEYS[1] .. 'k')", 1, "{7}") == b":2\r\n"
     pool.wait_at_rest()
     assert decode(new.call("DBSIZE")) >= 45000

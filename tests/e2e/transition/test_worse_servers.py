@@ -8,7 +8,7 @@ from harness.clients.wire import decode
 from harness.pools.operated import OperatedPool
 
 WORSE = "may refuse keys of the pool, or hold fewer of them: its "
-WAITS = "No key moves there before that is mended"
+WAITS = "No key moves there before that is fixed"
 
 
 def warning(p, server):

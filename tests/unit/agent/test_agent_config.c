@@ -168,11 +168,11 @@ static const struct {
 	{ ZK "id: a/b\n", "f:2:5", "'id' may have letters, digits" },
 	{ ZK "id: .a\n", "f:2:5", "'id' must not begin with a dot" },
 	{ ZK "session_timeout_ms: 10\n", "f:2:21", "from 1000 to 600000, not 10" },
-	{ ZK "run_dir: here\n", "f:2:10", "must be a path from the root" },
+	{ ZK "run_dir: here\n", "f:2:10", "must be an absolute path" },
 	{ ZK "metrics: x\n", "f:2:10", "must be host:port" },
 	{ ZK "log_level: loud\n", "f:2:12", "must be error, warn" },
 	{ ZK "digest_file: /nowhere\n", "f:2:14", "cannot be used: No such file" },
-	{ ZK "digest_file: /\n", "f:2:14", "cannot be used: it is no file" },
+	{ ZK "digest_file: /\n", "f:2:14", "cannot be used: it is not a file" },
 	{ "source: 5\n", "f:1:9", "must be zk:HOST:PORT,.../CHROOT or file:DIR" },
 	{ "source: 'zk:'\n", "f:1:9", "as HOST:PORT" },
 	{ "source: zk:host\n", "f:1:9", "must name each server of ZooKeeper as HOST:PORT" },
@@ -185,20 +185,20 @@ static const struct {
 	{ ZK "webhooks: [{}]\n", "f:2:12", "the webhook has no 'url'" },
 	{ ZK "webhooks: [{url: 'ftp://a'}]\n", "f:2:18", "must begin with https:// or http://" },
 	{ ZK "webhooks: [{url: 'http:///a'}]\n", "f:2:18", "has no host" },
-	{ ZK "webhooks: [{url: 'http://u:p@a'}]\n", "f:2:18", "must not hold a password" },
+	{ ZK "webhooks: [{url: 'http://u:p@a'}]\n", "f:2:18", "must not contain a password" },
 	{ ZK "webhooks: [{url: 'http://a b'}]\n", "f:2:18", "holds a blank" },
 	{ ZK "webhooks: [{url: 'http://a', events: some}]\n", "f:2:38", "or the word all" },
 	{ ZK "webhooks: [{url: 'http://a', events: []}]\n", "f:2:38", "a list of 1 to 64" },
 	{ ZK "webhooks: [{url: 'http://a', events: [eject]}]\n", "f:2:38",
-	  "'events' knows no event 'eject' (did you mean 'ejected'?)" },
+	  "'events' has the unknown event 'eject' (did you mean 'ejected'?)" },
 	{ ZK "webhooks: [{url: 'http://a', events: [5.5.5.5.5.5.5]}]\n", "f:2:38",
-	  "knows no event" },
+	  "has the unknown event" },
 	{ ZK "outputs: [{}]\n", "f:2:11", "neither 'ketama' nor 'nutcracker'" },
-	{ ZK "outputs: [{ketama: /a}]\n", "f:2:20", "'ketama' of all pools must hold {pool}" },
-	{ ZK "outputs: [{pool: a, ketama: a}]\n", "f:2:29", "must be a path from the root" },
+	{ ZK "outputs: [{ketama: /a}]\n", "f:2:20", "'ketama' of all pools must contain {pool}" },
+	{ ZK "outputs: [{pool: a, ketama: a}]\n", "f:2:29", "must be an absolute path" },
 	{ ZK "outputs: [{nutcracker: /a, listen: 'h:1'}]\n", "f:2:36", "'listen' of all pools" },
 	{ ZK "outputs: [{pool: a, ketama: /a, command: [echo]}]\n", "f:2:42",
-	  "must begin with a program's path" },
+	  "must begin with a program's absolute path" },
 	{ ZK "outputs: [{pool: a, ketama: /a, command: [/a, {}]}]\n", "f:2:42", "must be text" },
 	{ ZK "outputs: [{pool: a, ketama: /a}, {pool: b, nutcracker: /a}]\n", "f:2:56",
 	  "'/a' is written by another output" },
@@ -237,10 +237,10 @@ static const struct {
 	{ "u:p:q\n", 0600, NULL },
 	{ "u:p", 0640, "others may use it: chmod 0400" },
 	{ "u:p", 0444, "others may use it" },
-	{ "", 0400, "it must hold one line" },
-	{ "\n", 0400, "it must hold one line" },
-	{ "u:p\nmore\n", 0400, "it must hold one line" },
-	{ "u:p\r\n", 0400, "it must hold one line" },
+	{ "", 0400, "it must contain one line" },
+	{ "\n", 0400, "it must contain one line" },
+	{ "u:p\nmore\n", 0400, "it must contain one line" },
+	{ "u:p\r\n", 0400, "it must contain one line" },
 	{ "user", 0400, "must name a file with user:password in it" },
 	{ ":p", 0400, "user:password" },
 	{ "u:", 0400, "user:password" },
@@ -284,7 +284,7 @@ START_TEST(secrets_that_are_too_large)
 	ck_assert_int_eq(unlink(path), 0);
 	ck_assert_int_eq(mkfifo(path, 0600), 0); /* must not wait for a writer */
 	ck_assert(!agent_secret_read(path, &text, why, sizeof(why)));
-	ck_assert_ptr_nonnull(strstr(why, "no file"));
+	ck_assert_ptr_nonnull(strstr(why, "not a file"));
 }
 END_TEST
 
@@ -349,7 +349,7 @@ START_TEST(options_are_checked_as_the_file_is)
 	expect("--role", "must be agent or nanny, not 'king'");
 	expect("--verbose", "must be error, warn");
 	expect("--metrics", "must be host:port");
-	expect("--run-dir", "must be a path from the root");
+	expect("--run-dir", "must be an absolute path");
 	ck_assert_uint_eq(issues.count, 6);
 }
 END_TEST

@@ -322,7 +322,7 @@ START_TEST(what_stays_keeps_its_state)
 	nanny_want(nanny, NULL, 0);
 	ck_assert_int_eq(seen.total, 2);
 	ck_assert(!seen.bad[0]);
-	ck_assert_str_eq(seen.why[0], "no longer looked after");
+	ck_assert_str_eq(seen.why[0], "no longer probed");
 }
 END_TEST
 

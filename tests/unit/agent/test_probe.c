@@ -389,7 +389,7 @@ START_TEST(silence)
 	expect_ill(&t, "PING: no answer within 30 ms");
 	t.login.password = "pw";
 	fake.silent = true;
-	expect_ill(&t, "connect or greeting: no answer within 30 ms");
+	expect_ill(&t, "connect or handshake: no answer within 30 ms");
 }
 END_TEST
 

@@ -312,7 +312,7 @@ START_TEST(test_a_planned_promotion)
 	}
 	expect(STEP_UNPAUSE, a);
 	expect(STEP_ANSWER, NULL);
-	ck_assert_ptr_nonnull(strstr(step.why, "the primary goes on"));
+	ck_assert_ptr_nonnull(strstr(step.why, "the primary continues"));
 	c.has_wish = false;
 	expect(_i == 1 ? STEP_MARK : STEP_LEAD, a);
 }

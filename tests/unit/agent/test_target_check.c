@@ -70,7 +70,7 @@ START_TEST(targets_are_as_good_as_sources)
 	ck_assert(good());
 	ck_assert_uint_eq(json_array_size(answer.has_data), 0);
 	strcpy(facts[3].policy, "allkeys-lru");
-	ck_assert(refused("s2 may throw keys away"));
+	ck_assert(refused("s2 may evict keys"));
 	question.accept_worse = true;
 	ck_assert(good());
 	question.accept_worse = false;
@@ -82,8 +82,7 @@ START_TEST(targets_are_as_good_as_sources)
 	ck_assert(good());
 	facts[3].cannot_read = "s0";
 	ck_assert(good());
-	ck_assert_ptr_nonnull(
-	    strstr(answer.notes, "dumps of s0: keys are copied by their contents"));
+	ck_assert_ptr_nonnull(strstr(answer.notes, "dumps of s0: keys are copied by value"));
 	facts[3].cannot_read = NULL;
 	strcpy(facts[3].master, "h:3");
 	ck_assert(refused("REPLICAOF NO ONE first"));
@@ -161,17 +160,17 @@ START_TEST(the_new_box_has_the_data)
 	memcpy(facts[3].label.ring, order.in_force, sizeof(order.in_force));
 	ck_assert(refused("both its old and its new server hold keys"));
 	facts[2].answers = false;
-	ck_assert(refused("may lack its last writes"));
+	ck_assert(refused("may be missing its last writes"));
 	facts[2].written = (struct replication_position){ "a", 500 };
 	facts[3].copied = (struct replication_position){ "b", 500 };
-	ck_assert(refused("may lack its last writes"));
+	ck_assert(refused("may be missing its last writes"));
 	facts[3].copied = (struct replication_position){ "a", 499 };
-	ck_assert(refused("may lack its last writes"));
+	ck_assert(refused("may be missing its last writes"));
 	facts[3].copied.offset = 500;
 	ck_assert(has_data());
 	ck_assert(answer.by_label);
 	strcpy(facts[3].label.server, "s1");
-	ck_assert(refused("its old server is away, and the new one holds keys"));
+	ck_assert(refused("its old server is unreachable, and the new one holds keys"));
 }
 END_TEST
 
