@@ -49,7 +49,7 @@ static void follow_renamed(struct walk w, const struct route_spec *s, struct sli
 	scratch_fini(&name);
 }
 
-/* Reads go on to the other children after a miss; the rest goes to the first child. */
+/* Reads continue to the other children after a miss; the rest goes to the first child. */
 static void follow_in_turn(struct walk w, const struct route_spec *s, struct slice key)
 {
 	follow_child(w, s, 0, key);

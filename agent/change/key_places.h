@@ -18,14 +18,14 @@ struct sample_request {
 	const struct topology *topology;
 	const char *operation;
 	enum op_group group;
-	uint32_t lot;	 /* stands for the client's host, and for chance */
-	uint64_t time_s; /* of Unix, for a MigrateRoute */
+	uint32_t lot;	 /* stands for the client's host, and for random choices */
+	uint64_t time_s; /* Unix time, for a MigrateRoute */
 };
 
 struct key_place {
 	const struct pool_spec *pool;
 	char *key;
-	bool after_miss; /* a read comes here only if the places before it lack the key */
+	bool after_miss; /* a read comes here only if the places before it do not have the key */
 };
 
 struct key_places {
@@ -34,7 +34,7 @@ struct key_places {
 	bool fails; /* the client gets an error */
 };
 
-/* `route` NULL: it leads nowhere. */
+/* If `route` is NULL, the key reaches no pool. */
 void key_places_find(const struct route_spec *route, const struct sample_request *request,
 		     struct slice key, struct key_places *out);
 /* The place in `all` that has the same pool name and key name; NULL: there is none. */

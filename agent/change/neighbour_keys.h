@@ -1,6 +1,6 @@
 /* neighbour_keys.h - would a transition delete keys of another pool on the same servers?
  *
- * The mover takes every key that it finds at a server for a key of its own pool.
+ * The mover assumes that every key on a server belongs to its own pool.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed, and the result points into `from` or `to`.
@@ -16,8 +16,8 @@ const struct server_spec *neighbour_keys_at_risk(const struct pool_spec *from,
 						 const struct pool_spec *to,
 						 const struct pool_spec *other);
 
-/* True if `to` only has other servers in the place of dead ones. Such a change never waits for a
- * neighbour. `is_dead` has an entry for each server of `from`. */
+/* True if `to` only replaces dead servers. Such a change never waits for a neighbour. `is_dead` has
+ * an entry for each server of `from`. */
 bool neighbour_keys_replaces_dead(const struct pool_spec *from, const struct pool_spec *to,
 				  const bool *is_dead);
 

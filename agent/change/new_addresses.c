@@ -63,7 +63,7 @@ static uint32_t count_repeats(const struct pool_spec *p, const struct server_spe
 }
 
 /* A ring with two names for one server changes at once, and so does the ring after it. Clients
- * would then find the old values that both changes leave behind. */
+ * would then find the stale values that both changes leave behind. */
 static bool check_repeats(const struct pool_spec *old, const struct pool_spec *wanted,
 			  struct err_at *at)
 {

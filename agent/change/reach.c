@@ -24,8 +24,8 @@ struct comparison {
 	const bool *stores;
 	json_t *operations; /* NAME: enum op_group; a read comes first */
 	json_t *words;	    /* as keys: the operations that the routes name */
-	json_t *stems;	    /* as keys: beginnings of keys that the routes look at */
-	json_t *replaced;   /* as keys: beginnings that a route takes off */
+	json_t *stems;	    /* as keys: key prefixes that the routes look at */
+	json_t *replaced;   /* as keys: prefixes that a route strips */
 	json_t *infixes;    /* as keys: hash tags and stops that pools look at; '\n' is a number */
 	bool migrates;
 	uint32_t *had, *lost; /* samples of one family, by pool of `from` */
@@ -79,8 +79,8 @@ static bool write_arrives(const struct key_place *old, const struct key_places *
 	return read->count > 0 && !key_places_get(read, old) && after->count > 0;
 }
 
-/* The store that the key would be left behind in, for any operation; NULL: none. *home_out: a store
- * that has the key, or NULL. */
+/* The storage pool that the key would be left behind in, for any operation; NULL: none. *home_out:
+ * a storage pool that has the key, or NULL. */
 static const struct pool_spec *key_lost_at(const struct comparison *c, const char *key,
 					   uint32_t lot, uint64_t from_s, uint64_t to_s,
 					   const struct pool_spec **home_out)
@@ -161,8 +161,8 @@ static void note_route(struct comparison *c, const struct topology *t, const str
 	}
 }
 
-/* A route may put a text before the key. A prefix that is looked at below it is then matched by
- * keys that have only the rest. And behind a text that a route takes off, each stem may follow. */
+/* A route may prepend a prefix to the key. A prefix that is looked at below it is then matched by
+ * keys that have only the rest. And after a prefix that a route strips, each stem may follow. */
 static void combine_stems(struct comparison *c)
 {
 	json_t *stems = json_copy(c->stems), *unused, *also_unused;
@@ -182,7 +182,8 @@ static void combine_stems(struct comparison *c)
 	json_decref(stems);
 }
 
-/* Each operation that a route names, and one other of each group. Only Redis can be a store. */
+/* Each operation that a route names, and one other of each group. Only Redis can be a storage
+ * pool. */
 static void choose_operations(struct comparison *c)
 {
 	const struct codec *codec = &codec_resp;

@@ -2,7 +2,7 @@
  *
  * Follows sample keys from every pool and every route, through each database, to the pool that gets
  * them and the name that they have there. The samples have the prefixes and hash tags that the
- * routes and pools look at. Which server of a pool has a key is the ring's matter: see cost.h.
+ * routes and pools look at. Which server of a pool has a key is up to the ring: see cost.h.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the topologies are borrowed. The caller frees the result with reach_fini().
@@ -19,7 +19,7 @@ struct reach_loss {
 	char *entry;	/* "route main", "pool p, database 2" */
 	char *example;	/* NULL: keys of any name; else only keys like this one */
 	double percent; /* of those keys */
-	bool is_part;	/* those keys are an unknown part of what the stores hold */
+	bool is_part;	/* those keys are an unknown part of the storage pools' keys */
 	double *shares; /* by pool of `from`: the part of its samples that is lost, 0..1 */
 };
 
@@ -28,7 +28,7 @@ struct reach {
 	uint32_t count;
 };
 
-/* `stores`: for each pool of `from`, whether it is a store. */
+/* `stores`: for each pool of `from`, whether it is a storage pool. */
 void reach_compare(const struct topology *from, const bool *stores, const struct topology *to,
 		   struct reach *out);
 void reach_fini(struct reach *r);

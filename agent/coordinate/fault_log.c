@@ -88,7 +88,7 @@ static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_scene *s
 	return now;
 }
 
-/* A fault that has made way for another problem of the same server has not ended. */
+/* A fault that was replaced by another problem of the same server has not ended. */
 static void tell_ended(struct managed_pool *mp, const struct diagnosis_scene *scene,
 		       const json_t *faults, json_t *gone)
 {
@@ -133,7 +133,7 @@ static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *k
 	size_t i = 0;
 	if (reports == NULL && before == NULL) return;
 	if (!mp->has_state || mp->body == NULL) {
-		/* The state is read again after each write: what was told must not be told again.
+		/* The state is read again after each write: an event must not be announced twice.
 		 */
 		if (before != NULL && mp->has_spec) json_object_set(known_out, mp->name, before);
 		return;

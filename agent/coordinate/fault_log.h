@@ -1,4 +1,5 @@
-/* fault_log.h - tells the log and the webhooks of the faults that `status` shows, in its words.
+/* fault_log.h - sends the faults that `status` shows to the log and the webhooks, with the same
+ * text.
  *
  * Hosts report faults in agents/ID. One that has lasted a few seconds is announced, and so is its
  * end. An ejection, or the loss of a primary, has an entry of its own.
@@ -19,7 +20,7 @@ struct fault_log {
 	uint64_t looked_us;
 };
 
-/* For each pass, after the pools have had their turns. */
+/* Call it in each pass, after all pools have been processed. */
 void fault_log_note(struct fault_log *l, struct coordination *c);
 void fault_log_forget(struct fault_log *l);
 

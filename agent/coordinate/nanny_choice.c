@@ -9,7 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 
-/* A look parses all registrations, so a large fleet gets fewer looks. */
+/* A check parses all registrations, so a large fleet gets fewer checks. */
 enum { LOOK_MS = 200, AGENTS_PER_MS = 2, AGAIN_MS = 5000 };
 
 /* --- the choice ---------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* nanny_choice.h - chooses nannies while no live agent says `nanny: true`.
  *
- * The choice stands in lock/nannies, where health/nanny_duty.h reads it. It outlives the
+ * The choice is stored in lock/nannies, where health/nanny_duty.h reads it. It outlives the
  * coordinator. It begins only when no registered agent is older than this rule.
  *
  * Threads:   the loop's.
@@ -15,12 +15,12 @@
 
 struct nanny_choice {
 	struct coordination *c;
-	struct mirror_notes notes; /* the nodes that the last choice rests on */
+	struct mirror_notes notes; /* the nodes that the last choice depends on */
 	uint64_t next_look_ms;	   /* monotonic */
 	bool is_settled, is_writing;
 };
 
-/* For each pass. */
+/* Call it in each pass. */
 void nanny_choice_run(struct nanny_choice *n, struct coordination *c);
 void nanny_choice_forget(struct nanny_choice *n);
 

@@ -20,7 +20,7 @@ struct origins_node {
 	bool is_writing;
 };
 
-/* For each pass, after the turns of the pools. */
+/* Call it in each pass, after all pools have been processed. */
 void origins_node_run(struct origins_node *o, struct coordination *c);
 void origins_node_forget(struct origins_node *o);
 

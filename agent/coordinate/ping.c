@@ -6,7 +6,7 @@
 
 static void on_written(void *ctx, enum store_rc rc, const struct store_stat *stat, const char *path)
 {
-	(void)ctx, (void)rc, (void)stat, (void)path; /* the watch tells what has come of it */
+	(void)ctx, (void)rc, (void)stat, (void)path; /* the watch reports the result */
 }
 
 /* A former coordinator deletes its node, because its successor may be too old to answer. */

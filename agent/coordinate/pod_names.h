@@ -1,7 +1,8 @@
-/* pod_names.h - which pod has each address, as DNS said it last. No call waits for DNS.
+/* pod_names.h - which pod has each address, according to the last DNS answer. No call waits for
+ * DNS.
  *
- * DNS forgets a pod that ends or is not ready, and just then operators need its name. So a name
- * stays until DNS gives another one, or nobody asks for the address any more.
+ * DNS forgets a pod that terminates or is not ready, and just then operators need its name. So a
+ * name stays until DNS gives another one, or nobody asks for the address any more.
  *
  * Threads:   the loop's. The lookups run on threads of their own.
  * Ownership: pod_names_free() does not wait for a lookup that hangs.
@@ -19,8 +20,8 @@ struct pod_names;
 
 /* `on_news` is called when a lookup has changed a name. NULL: no descriptor is left. */
 struct pod_names *pod_names_new(struct io_loop *l, void (*on_news)(void *ctx), void *ctx);
-/* Begins a lookup if one is due. The result is valid until the next turn of the loop; NULL: DNS has
- * given no name yet. */
+/* Begins a lookup if one is due. The result is valid until the next iteration of the event loop;
+ * NULL: DNS has given no name yet. */
 const char *pod_names_ask(struct pod_names *names, const char *address);
 /* Forget the addresses that nobody has asked for since the last sweep. */
 void pod_names_sweep(struct pod_names *names);

@@ -131,8 +131,9 @@ static void walk(struct pool_pass *p)
 	else if (options_in_force(mp) && !edit_replicas(p)) walker_run(mp, p->state, &p->barrier);
 }
 
-/* Note in the state that a store's servers have labels. From then on a proxy that starts without
- * its agent refuses a server that has none. The note stays until the pool is no store any more. */
+/* Record in the state that a storage pool's servers have labels. From then on a proxy that starts
+ * without its agent refuses a server that has none. The flag stays until the pool is no longer a
+ * storage pool. */
 static void note_labels(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
@@ -147,7 +148,7 @@ static void note_labels(struct pool_pass *p)
 	struct scratch text = { 0 };
 	pool_state_copy(&next, &mp->state);
 	next.labelled = labelled;
-	/* A state that is full of ejections has no room for the note. */
+	/* A state that is full of ejections has no room for the flag. */
 	if (pool_state_print(&next, &text) == ERR_NONE)
 		managed_pool_commit(mp, managed_pool_chain(mp), &next, p->state->stat.version);
 	scratch_fini(&text);
@@ -212,8 +213,8 @@ static enum pass_next run_steps(struct pool_pass *p)
 	return PASS_REPORT;
 }
 
-/* Will the next turn decide the same, unless a node changes that this one has read, or a time comes
- * that it has asked for? A pool whose turn also depends on other pools never rests. */
+/* True if the next pass would decide the same, unless a node that this pass has read changes, or
+ * one of its timers expires. A pool that depends on other pools is never skipped. */
 static bool may_rest(const struct pool_pass *p)
 {
 	const struct managed_pool *mp = p->mp;

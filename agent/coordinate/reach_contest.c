@@ -13,7 +13,7 @@
 
 enum {
 	ROUND_EVERY_US = 1500000,
-	YIELD_AGAIN_US = 5000000, /* a network that flaps must not drive the office round */
+	YIELD_AGAIN_US = 5000000, /* a flapping network must not keep moving the leadership */
 	ANSWERS_READ_MAX = 32,	  /* of a large fleet; they differ by racks, not by hosts */
 };
 

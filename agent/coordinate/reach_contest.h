@@ -1,14 +1,14 @@
-/* reach_contest.h - a coordinator gives up its office if another agent reaches more servers.
+/* reach_contest.h - a coordinator resigns if another agent reaches more servers.
  *
- * A coordinator that reaches no copy of a server cannot promote there, nor empty or sweep the
+ * A coordinator that reaches no instance of a server cannot promote there, nor flush or sweep the
  * server of a cache. It names such servers in lock/unreached/A. The other agents that may be
  * elected then probe these servers. An agent that reaches one counts all the servers that it
  * reaches, and writes the number to lock/reach/A. The coordinator counts too, and goes to the end
  * of the queue if its number is lower.
  *
- * So the office moves on until an agent with the highest number has it. It stays where it is while
+ * So leadership moves on until an agent with the highest number has it. It stays where it is while
  * the servers are dead, or all agents are cut off alike. Nothing is probed or written while the
- * coordinator reaches a copy of each server.
+ * coordinator reaches an instance of each server.
  *
  * Threads:   the agent's loop.
  * Ownership: all of `struct reach_home` is borrowed. Free the contest after the store.

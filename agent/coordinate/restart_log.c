@@ -12,7 +12,7 @@
 
 enum {
 	LOOK_MS = 500,
-	ELECTION_MS = 30000, /* the former coordinator has told of the restarts before that */
+	ELECTION_MS = 30000, /* the former coordinator has announced the restarts before that */
 };
 
 static json_t *read_nannies(struct mirror *mirror)
@@ -33,7 +33,8 @@ static json_t *read_nannies(struct mirror *mirror)
 	return all;
 }
 
-/* The promoter tells of servers with replicas, and the walker of the transitions that it pauses. */
+/* The promoter announces restarts of servers with replicas. The walker announces those that pause a
+ * transition. */
 static bool is_told_elsewhere(const struct managed_pool *mp, const char *server)
 {
 	if (mp->body == NULL) return false;

@@ -1,4 +1,5 @@
-/* restart_log.h - tells the log and the webhooks of each restart once, however many nannies saw it.
+/* restart_log.h - reports each restart to the log and the webhooks once, however many nannies saw
+ * it.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct; restart_log_forget() frees what it holds.
@@ -16,7 +17,7 @@ struct restart_log {
 	uint64_t looked_ms;
 };
 
-/* For each pass, after the pools have had their turns. */
+/* Call it in each pass, after all pools have been processed. */
 void restart_log_note(struct restart_log *l, struct coordination *c);
 /* How many servers of this pool have restarted within RESTARTS_KEPT_MS. */
 size_t restart_log_count(const struct restart_log *l, const struct managed_pool *mp);

@@ -1,7 +1,7 @@
-/* routes_log.h - put each change of the node `routes` into the log of decisions.
+/* routes_log.h - put each change of the node `routes` into the decision log.
  *
- * Agents follow that node by themselves, so the coordinator decides nothing here. It only tells
- * what they will do with it, also when somebody has edited the node by hand.
+ * Agents follow that node by themselves, so the coordinator decides nothing here. It only logs what
+ * they will do with it, also when somebody has edited the node by hand.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct; routes_log_forget() frees what it holds.
@@ -17,7 +17,8 @@ struct routes_log {
 	int64_t id;	/* the node's modification id; 0: there is no node */
 };
 
-/* For each pass. What a new coordinator finds is no news, unless it is wrong. */
+/* Call it in each pass. A new coordinator logs the routes that it finds only if they are
+ * invalid. */
 void routes_log_note(struct routes_log *l, struct coordination *c);
 void routes_log_forget(struct routes_log *l);
 

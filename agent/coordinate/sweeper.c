@@ -19,14 +19,14 @@ enum {
 	LEAD_POLL_MS = 50,
 };
 
-/* Each server has its own mover, so that one that does not answer holds up no other. */
+/* Each server has its own mover, so that one that does not answer blocks no other. */
 struct sweep {
 	struct sweeper *sweeper;
 	struct mover *mover; /* NULL: none runs */
 	uint64_t retry_us;   /* no other begins before, by clock_now_us() */
 	uint64_t errors;     /* of the mover, a second ago */
 	bool is_swept;
-	char why[300]; /* it does not go on; "": it does */
+	char why[300]; /* why it is stalled; "": it is not */
 };
 
 struct sweeper {
@@ -197,8 +197,8 @@ static void sweeper_set_limits(struct sweeper *w)
 		if (w->sweeps[i].mover) mover_throttle(w->sweeps[i].mover, &w->limits);
 }
 
-/* A store never gives keys to another server outside of a transition, so it has no list. An ejected
- * server is emptied before it returns, or else swept afterwards. */
+/* A storage pool never gives keys to another server outside of a transition, so it has no list. An
+ * ejected server is flushed before it returns, or else swept afterwards. */
 static bool is_unswept(const struct sweep *s, const struct pool_member *m)
 {
 	const struct managed_pool *mp = s->sweeper->mp;
@@ -225,7 +225,7 @@ static void sweeper_publish(struct sweeper *w, const struct members *all,
 		if (!w->sweeps[i].is_swept || !pool_state_is_unswept(&mp->state, m->server) ||
 		    pool_state_is_unswept(&next, m->server))
 			continue;
-		/* After a return that is no news. */
+		/* After a return that is not worth a log entry. */
 		if (!next.unswept_by_returns)
 			managed_pool_decide(mp, "swept", m->name, "its stale copies are deleted");
 		changed = true;
@@ -250,7 +250,7 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	for (uint32_t i = 0; i < w->count; i++) {
 		const struct pool_member *m = &all.items[i];
 		struct sweep *s = &w->sweeps[i];
-		/* The ejector takes a server off the list that it has emptied for held keys. */
+		/* The ejector takes a server off the list that it has flushed for held keys. */
 		if (!is_unswept(s, m) || !pool_state_serves(&mp->state, m->name) ||
 		    (pool_state_holds_keys(&mp->state) && emptying_is_done(mp, m->name))) {
 			mover_free(&s->mover);

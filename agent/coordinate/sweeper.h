@@ -1,11 +1,11 @@
-/* sweeper.h - deletes the old copies that a transition or a return has left in a cache.
+/* sweeper.h - deletes the stale copies that a transition or a return has left in a cache.
  *
- * The state names the servers that are unswept: they may have old copies of keys that other servers
- * own. The sweeper deletes every key that proxies do not read at such a server, and then takes the
- * server off that list. A successor of the coordinator goes on from the list.
+ * The state names the servers that are unswept: they may have stale copies of keys that other
+ * servers own. The sweeper deletes every key that proxies do not read at such a server, and then
+ * takes the server off that list. A successor of the coordinator continues from the list.
  *
- * Until then no old copy is read. A transition deletes them in PREPARE, before it gives keys to the
- * server. For ejections see eject/old_copies.h.
+ * Until then no stale copy is read. A transition deletes them in PREPARE, before it gives keys to
+ * the server. For ejections see eject/old_copies.h.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller keeps the pointer; sweeper_run() makes and frees the sweeper as needed.
@@ -21,7 +21,8 @@ struct sweeper;
 /* A pass of a pool. Its rings and its options are known. It may begin to
  * write the state. */
 void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mirror_node *state);
-/* "s0: ...": why a sweep does not go on; NULL: all go on, or `w` is NULL. Good until the next pass.
+/* "s0: ...": why a sweep is stalled; NULL: no sweep is stalled, or `w` is NULL. Valid until the
+ * next pass.
  */
 const char *sweeper_problem(const struct sweeper *w);
 /* False if all is swept that can be, or `w` is NULL. */

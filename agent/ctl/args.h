@@ -17,9 +17,10 @@ enum args_want { WANT_RUN, WANT_HELP, WANT_VERSION };
  * WANT_HELP. */
 enum ctl_exit args_parse(const struct ctl_command *const commands[], int argc, char **argv,
 			 struct ctl *c, struct args *a, enum args_want *want_out);
-/* The value of an option of the command's own; "" for one without; NULL when not given. */
+/* The value of one of the command's own options. "" if the option takes no value; NULL if it was
+ * not given. */
 const char *args_option(const struct args *a, const char *name);
-/* Read a whole number from `least` to `most`. False: it is none, which is printed. */
+/* Read a whole number from `least` to `most`. Otherwise print an error and return false. */
 bool args_number(const char *what, const char *text, uint32_t least, uint32_t most,
 		 uint32_t *number_out);
 

@@ -87,7 +87,7 @@ static const char *named(const struct ctl_command *const commands[], const char 
 	return near != NULL && strcmp(near, name) == 0 ? near : NULL;
 }
 
-/* False: `word` is no group, no plural of one, and no slip for one. */
+/* False: `word` is no group, no plural of one, and no misspelling of one. */
 static bool find_group(const struct ctl_command *const commands[], const char *word,
 		       char group_out[WORDS_MAX])
 {

@@ -1,4 +1,4 @@
-/* command_hint.h - says which command somebody meant who typed an unknown one.
+/* command_hint.h - suggests a command when the user has typed an unknown one.
  *
  * It knows the verbs of other tools (`pool create`), their order (`create pool`), and typing
  * mistakes.

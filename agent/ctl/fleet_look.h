@@ -1,4 +1,4 @@
-/* fleet_look.h - how `slow` and `top` get at the proxies of this host, and at the fleet.
+/* fleet_look.h - how `slow` and `top` query the proxies of this host, and at the fleet.
  *
  * Threads:   one; calls block.
  * Ownership: the caller frees the paths. The document is a new reference.

@@ -9,7 +9,7 @@
 
 #include "agent/ctl/ctl.h"
 
-/* False: the source has no chroot, so other programs may have nodes beside those of the tree. */
+/* False: the source has no chroot, so other programs may have nodes next to those of the tree. */
 bool open_tree_has_own_root(const struct ctl *c);
 
 /* Checks only the nodes at the top. That is enough, because `twinringctl secure` closes the root

@@ -24,7 +24,7 @@ static enum store_rc look_for_tree(struct store_client *client)
 	return rc;
 }
 
-/* NULL: that server lacks the tree. */
+/* NULL: that server does not have the tree. */
 static struct store_client *open_tree_at(struct slice address, const char *root, const char *digest,
 					 uint32_t timeout_ms)
 {

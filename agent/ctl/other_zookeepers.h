@@ -12,8 +12,9 @@
 
 #include "agent/store/store_client.h"
 
-/* *client is connected to the ZooKeepers of `source`. If its server lacks the tree and another one
- * has it, this replaces *client by a client of that one. `warns`: it then prints a warning. */
+/* *client is connected to the ZooKeepers of `source`. If its server does not have the tree and
+ * another one has it, this replaces *client by a client of that one. `warns`: it then prints a
+ * warning. */
 void other_zookeepers_find_tree(const char *source, const char *digest, uint32_t timeout_ms,
 				bool warns, struct store_client **client);
 

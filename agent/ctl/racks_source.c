@@ -111,8 +111,8 @@ static enum ctl_exit set_find(struct rack_pools *out, const struct topology *t, 
 		ctl_say("several routes have racks: name one of them");
 		return CTL_USAGE;
 	}
-	/* Pools that no route ties together are copies only if each says which rack it is, or
-	 * nothing else is there. */
+	/* Pools that no route ties together are replicas of each other only if each says which rack
+	 * it is, or nothing else is there. */
 	const bool is_untied = out->count == 0 && !out->is_split;
 	for (uint32_t i = 0; is_untied && i < t->pool_count; i++)
 		if (t->pools[i].rack != NULL ||
@@ -141,7 +141,7 @@ static enum ctl_exit racks_make(struct racks_source *s, const struct topology *t
 
 /* --- a file -------------------------------------------------------------------------------- */
 
-/* In the file's pools its own node is its store, and all others are their proxies. */
+/* In the file's pools its own node is the server itself, and all others are their proxies. */
 static void node_set_ways(struct rack_node *n, const struct dynomite_file *f, bool is_own,
 			  uint16_t store_port)
 {

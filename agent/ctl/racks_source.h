@@ -22,7 +22,7 @@ struct racks_source {
 };
 
 /* `operand`: a file, or the name of a route or a pool in the tree, or NULL for the only racks of
- * the tree. `route`: of the file, or NULL. `store_port`: reach the stores of a dyn_o_mite.yml at
+ * the tree. `route`: of the file, or NULL. `store_port`: reach the servers of a dyn_o_mite.yml at
  * this port, and not through their proxies; or 0. */
 enum ctl_exit racks_source_open(struct ctl *c, const char *operand, const char *route,
 				uint16_t store_port, struct racks_source *out);

@@ -19,7 +19,7 @@ static bool is_known(const json_t *data)
 	return json_is_integer(json_object_get(data, "keys"));
 }
 
-/* NULL: the report says nothing of this copy's data. */
+/* NULL: the report says nothing of this instance's data. */
 static const json_t *data_of(const json_t *report, const char *address)
 {
 	const json_t *copy;

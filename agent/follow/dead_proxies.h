@@ -1,8 +1,8 @@
 /* dead_proxies.h - the proxies that should run on this host, and do not.
  *
  * A proxy that has crashed or was killed leaves its lock file behind. It is dead until a process
- * takes that lock again, or somebody deletes the file. A proxy that was stopped in order leaves no
- * file. It counts as dead only while the host has no other proxy, and until the agent ends.
+ * takes that lock again, or somebody deletes the file. A proxy that was stopped cleanly leaves no
+ * file. It counts as dead only while the host has no other proxy, and until the agent exits.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct, and end with dead_proxies_fini().

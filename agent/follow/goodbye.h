@@ -1,4 +1,4 @@
-/* goodbye.h - deregister a host when its proxies have ended by themselves, as those of a pod do.
+/* goodbye.h - deregister a host when its proxies have exited by themselves, as those of a pod do.
  *
  * The agent follows the tree for as long as one proxy runs. Only then does it deregister, and from
  * then on it serves no proxy. A proxy or an agent that starts later finds the mark of left_mark.h,
@@ -15,9 +15,10 @@
 
 struct goodbye {
 	struct registration *registration;
-	bool is_returning; /* an earlier agent has said goodbye, and this one is not registered yet
-			    */
-	bool is_final;	   /* no proxy is served any more */
+	/* an earlier agent has deregistered the host, and this one is not registered yet
+	 */
+	bool is_returning;
+	bool is_final; /* no proxy is served any more */
 };
 
 enum goodbye_state {
@@ -28,9 +29,11 @@ enum goodbye_state {
 };
 
 void goodbye_init(struct goodbye *g, struct registration *registration);
-/* True while the saved copy of the tree must not count, as it is from before a goodbye. */
+/* True while the saved copy of the tree must not count, because it is from before the host was
+ * deregistered. */
 bool goodbye_outdates_copy(const struct goodbye *g);
-/* Remove the mark of an earlier goodbye once the host is registered again. Call it now and then. */
+/* Remove the mark of an earlier deregistration once the host is registered again. Call it now and
+ * then. */
 void goodbye_check_return(struct goodbye *g);
 /* Call it until the result is GOODBYE_SAID or GOODBYE_FAILED. */
 enum goodbye_state goodbye_say(struct goodbye *g);

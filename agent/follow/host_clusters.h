@@ -1,7 +1,7 @@
 /* host_clusters.h - what this host's proxies know of Redis Clusters, as agents/ID has it.
  *
- * Slots change hands all the time during a rebalance, and every host sees that. So a change of
- * slots alone reaches the tree only every few seconds. Any other change reaches it at once.
+ * Slots move between shards all the time during a rebalance, and every host sees that. So a change
+ * of slots alone reaches the tree only every few seconds. Any other change reaches it at once.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct, and end with host_clusters_fini().

@@ -45,7 +45,7 @@ static json_t *add_up(struct host_faults *h, uint64_t now_us)
 			json_object_del(h->heard, name);
 		else fault_reports_add(sum, json_object_get(value, "faults"), FAULTS_PER_POOL_MAX);
 	}
-	/* Pools that only lack hits must not take the room of those that fail. */
+	/* Pools that only have a low hit rate must not displace pools that fail. */
 	json_object_foreach_safe(sum, next, name, value)
 	{
 		if (json_object_size(sum) > REPORTED_POOLS_MAX &&
@@ -75,7 +75,7 @@ static void collect(const struct host_faults *h, const char *key, json_t **all)
 
 enum difference { DIFFERENCE_NONE, DIFFERENCE_SHARE, DIFFERENCE_FAULTS };
 
-/* A number of keys is told at once only if it has doubled or halved. */
+/* A number of keys is reported at once only if it has doubled or halved. */
 static enum difference compare_rack(const json_t *was, const json_t *is)
 {
 	static const char *const keys[] = { "lacking_keys", "differing_keys" };

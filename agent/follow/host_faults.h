@@ -1,7 +1,7 @@
 /* host_faults.h - the faults that this host's proxies report, as agents/ID has them.
  *
  * The report changes when a fault begins or ends. A new share of failed requests alone changes it
- * only if the difference is large, and less and less often. So an incident costs the store a few
+ * only if the difference is large, and less and less often. So an incident costs the tree a few
  * writes for each host, however long it lasts.
  *
  * Threads:   the loop's.
@@ -22,7 +22,7 @@ struct host_faults {
 	json_t *dns_warnings;	/* {POOL: TEXT}; may be NULL */
 	json_t *keys_by_chance; /* {POOL: true}; may be NULL */
 	uint64_t made_us;	/* when `report` last changed */
-	uint64_t pause_us;	/* a new share alone waits so long after that */
+	uint64_t pause_us;	/* a change of only the share waits this long after that */
 };
 
 /* Takes the event "health" of a proxy. */

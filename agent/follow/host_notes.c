@@ -11,9 +11,9 @@
 #include "common/net/ctlmsg.h"
 
 enum {
-	MOMENT_US = 1500000,	/* a proxy says within a second that it has sent a note */
+	MOMENT_US = 1500000,	/* a proxy says within a second that it has sent a pending delete */
 	COUNT_US = 5000000,	/* between two writes that change only the count */
-	ASK_US = 1000000,	/* between two looks whether a node is still there */
+	ASK_US = 1000000,	/* between two checks whether a node is still there */
 	SUCCESSOR_US = 3000000, /* after a process's exit, the next one has reported by then */
 };
 
@@ -26,14 +26,14 @@ struct server_notes {
 	uint64_t since_us, written_us, asked_us;
 	json_t *written; /* the node's content; NULL: there is no node */
 	uint32_t losses; /* since the coordinator has last deleted the node */
-	uint32_t asked;	 /* `losses` when the open look at the node began; 0: none is open */
+	uint32_t asked;	 /* `losses` when the pending read of the node began; 0: none is pending */
 };
 
 struct host_notes {
 	const struct follower *host;
 	struct topology *const *topology;
 	struct mirror *mirror;
-	bool has_read; /* the nodes of the agent before; until then nothing is written */
+	bool has_read; /* the nodes of the previous agent; until then nothing is written */
 	/* {"NAME CLIENT_NAME": {"servers": {PATH: its object in the event}, "hands_over" and
 	 * its "since_us", "saves_notes": it may save them when it exits, "moves": {POOL:
 	 * targets_of()}, "ended_us", "adopted": only the agent before has heard it}} */
@@ -96,7 +96,8 @@ static void take_pool(struct host_notes *h, const char *pool, json_t *servers, c
 		node_name(node, server);
 		pool_path(path, pool, "gutter/%.150s/%s", node, h->host->config->id);
 		struct server_notes *s = server_get(h, path, pool, out_string(said, "address"));
-		/* The proxy repeats it until it sees an ejection, or has sent its other notes. */
+		/* The proxy repeats it until it sees an ejection, or has sent its other pending
+		 * deletes. */
 		if (is_lost && !is_set(json_object_get(before, path), "notes_lost")) s->losses++;
 		json_object_set(out, path, said);
 	}
@@ -160,13 +161,14 @@ void host_notes_take(struct host_notes *h, const struct push_proxy *proxy, const
 	json_t *before = json_object_get(known, "servers");
 	json_object_foreach (json_object_get(event, "pools"), pool, servers)
 		take_pool(h, pool, servers, before, now);
-	/* An old process that has passed its notes on still stands for them, for a moment. */
+	/* An old process that has passed its pending deletes on still stands for them, for a
+	 * moment. */
 	const bool hands_over = is_set(event, "hands_over");
 	const json_int_t now_us = (json_int_t)clock_now_us();
 	const json_int_t since_us =
 	    is_set(known, "hands_over") ? out_integer(known, "since_us") : now_us;
 	if (hands_over && now_us - since_us < SUCCESSOR_US) json_object_update_missing(now, before);
-	/* Also without servers: the node of the agent before may name this process. */
+	/* Also without servers: the node of the previous agent may name this process. */
 	json_object_set_new(h->processes, key,
 			    json_pack("{s:o, s:b, s:I, s:b, s:o}", "servers", now, "hands_over",
 				      hands_over, "since_us", since_us, "saves_notes",
@@ -177,7 +179,7 @@ void host_notes_take(struct host_notes *h, const struct push_proxy *proxy, const
 	host_notes_update(h);
 }
 
-/* --- proxies that end ---------------------------------------------------------------------- */
+/* --- proxies that exit --------------------------------------------------------------------- */
 
 /* A proxy of that name which has not answered yet may be the process. */
 static bool may_run(const char *key, const struct push_proxy *proxies, uint32_t count)
@@ -255,7 +257,7 @@ static void drop_ended(struct host_notes *h, uint64_t now)
 	}
 }
 
-/* --- the nodes of the agent before --------------------------------------------------------- */
+/* --- the nodes of the previous agent ------------------------------------------------------- */
 
 static void adopt(struct host_notes *h, const char *pool, const char *path, struct slice text)
 {
@@ -270,7 +272,8 @@ static void adopt(struct host_notes *h, const char *pool, const char *path, stru
 					    json_pack("{s:{}, s:b, s:b}", "servers", "adopted",
 						      true, "saves_notes", true));
 		const json_t *process = json_object_get(h->processes, key);
-		if (!is_set(process, "adopted")) continue; /* it has spoken itself */
+		/* the process has reported to this agent */
+		if (!is_set(process, "adopted")) continue;
 		json_object_set_new(json_object_get(process, "servers"), path,
 				    json_pack("{s:I}", "notes", (json_int_t)1));
 	}
@@ -329,7 +332,7 @@ static json_t *describe(const struct server_notes *s)
 		if (notes > 0 && !is_set(process, "hands_over"))
 			json_array_append_new(holders, json_string(key));
 	}
-	/* In an upgrade both processes report the same notes. */
+	/* In an upgrade both processes report the same pending deletes. */
 	const json_int_t notes = kept > handed_over ? kept : handed_over;
 	json_t *doc = NULL;
 	if (is_away || notes > 0 || s->losses > 0)

@@ -1,9 +1,9 @@
 /* host_notes.h - writes pools/P/gutter/S/A: this host's proxies have sent a server's keys to the
  * gutter, have deletes for it, or have lost such deletes.
  *
- * The node outlives the agent's session, so that the coordinator finds it when the host has ended.
- * It names the processes that have notes. The next agent of the host reads it, and so learns
- * whether they have ended meanwhile. A node that says "lost" stays until the coordinator deletes
+ * The node outlives the agent's session, so that the coordinator finds it when the host is gone. It
+ * names the processes that have pending deletes. The next agent of the host reads it, and so learns
+ * whether they have exited meanwhile. A node that says "lost" stays until the coordinator deletes
  * it.
  *
  * A proxy that is stopped saves its deletes. They are lost only if no other proxy has taken them

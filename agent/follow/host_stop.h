@@ -1,4 +1,4 @@
-/* host_stop.h - tell the tree that this host was stopped in good order, and come back from that.
+/* host_stop.h - tell the tree that this host was stopped cleanly, and handle the next start.
  *
  * An agent that stops after its proxies writes "stopped" into agents/ID. No cache waits for the
  * host then, so its saved rings may be outdated. A file in state_dir tells that to the next agent.
@@ -24,7 +24,7 @@ struct host_stop {
 
 /* Call it before the first topology is pushed. */
 void host_stop_init(struct host_stop *s, struct io_loop *loop, struct registration *registration);
-/* The agent is about to end. Call it until it is true, which takes at most 2 s. */
+/* The agent is about to exit. Call it until it is true, which takes at most 2 s. */
 bool host_stop_announce(struct host_stop *s);
 /* Also for a zeroed struct. */
 void host_stop_fini(struct host_stop *s);

@@ -19,8 +19,8 @@ struct lease {
 	void *ctx;
 	struct io_timer timer;
 	bool asking;
-	uint64_t asking_us; /* when the open question was sent, by clock_boot_us() */
-	uint64_t asked_us;  /* when the last answered question was sent, by clock_boot_us() */
+	uint64_t asking_us; /* when the pending request was sent, by clock_boot_us() */
+	uint64_t asked_us;  /* when the last answered request was sent, by clock_boot_us() */
 	uint64_t synced_us; /* when its answer came, by clock_now_us(); 0: no answer counts */
 };
 

@@ -2,7 +2,7 @@
  *
  * Threads:   the loop's.
  * Ownership: borrows the store. Free the store first.
- * Errors:    while the store is away, the last result stays.
+ * Errors:    while the tree is unreachable, the last result stays.
  */
 #ifndef TWINRING_AGENT_FOLLOW_ORIGINS_WATCH_H
 #define TWINRING_AGENT_FOLLOW_ORIGINS_WATCH_H

@@ -33,7 +33,7 @@ struct registration {
 void registration_update(struct registration *r);
 /* Does agents/ID hold what was reported last? */
 bool registration_is_written(const struct registration *r);
-/* Ends the proxies of this host, and then deletes the registration. Call it until it is true. */
+/* Stops the proxies of this host, and then deletes the registration. Call it until it is true. */
 bool registration_leave(struct registration *r);
 void registration_fini(struct registration *r);
 

@@ -68,7 +68,7 @@ static bool is_too_large(json_t *answer)
 	return bytes > ANSWER_BYTES_MAX;
 }
 
-/* The lists have their weightiest entries first. */
+/* The lists have their largest entries first. */
 static void halve_lists(json_t *usage)
 {
 	const char *name = NULL;

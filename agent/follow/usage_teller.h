@@ -1,9 +1,9 @@
 /* usage_teller.h - writes this host's traffic and usage into the tree, while somebody asks for
  * them.
  *
- * view/fleet_usage.h is the other side. While nobody asks, the teller has one watch and no thread,
- * and it neither reads nor writes. The answer names no keys of clients if a proxy has
- * `page_keys: false`, or if everybody may read the tree.
+ * view/fleet_usage.h is the other side. While nobody asks, this module has one watch and no thread,
+ * and it neither reads nor writes. The answer names no keys of clients if a proxy has `page_keys:
+ * false`, or if everybody may read the tree.
  *
  * Threads:   the loop's. A helper thread asks the proxies.
  * Ownership: borrows `host` until usage_teller_free(), which comes after store_free().
@@ -18,7 +18,7 @@
 struct usage_teller;
 
 struct usage_teller *usage_teller_new(struct io_loop *loop, const struct follower *host);
-/* The store says that `path` has changed; NULL: it is connected anew. */
+/* The store says that `path` has changed; NULL: it has reconnected. */
 void usage_teller_changed(struct usage_teller *t, const char *path);
 /* Waits for proxies that are being asked. Sets *t to NULL; NULL is a no-op. */
 void usage_teller_free(struct usage_teller **t);

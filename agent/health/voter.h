@@ -22,16 +22,16 @@ struct voter {
 	json_t *restarts;	   /* restarts.h */
 	struct nanny *nanny;	   /* NULL until voter_start() */
 	char doubt[200];	   /* why the nanny abstains; empty: it does not */
-	bool is_fresh;		   /* it has no seat yet */
+	bool is_fresh;		   /* it has not written lock/nanny/ID yet */
 	bool knows_pools;	   /* it has read the health settings of all */
 	struct topology *followed; /* as the nanny has it ... */
 	json_t *health_ids;	   /* ... and {POOL: modification id of its health settings} */
 };
 
 void voter_start(struct voter *voter, struct io_loop *loop);
-/* Gives the seat up, takes the votes back and frees the nanny. */
+/* Deletes lock/nanny/ID, withdraws the votes and frees the nanny. */
 void voter_stop(struct voter *voter);
-/* Writes lock/nanny/ID, the seat that gives this agent a vote. */
+/* Writes lock/nanny/ID, the node that gives this agent a vote. */
 void voter_register(struct voter *voter);
 /* Probes the servers of `t` from now on. Call it again when the mirror changes. NULL is a no-op. */
 void voter_follow(struct voter *voter, const struct topology *t);

@@ -10,7 +10,7 @@ struct reported_server {
 
 struct replica_family {
 	const char *name, *labels, *help;
-	const char *key; /* of the value, in the report of a server or of a copy */
+	const char *key; /* of the value, in the report of a server or of an instance */
 	void (*render)(const struct replica_family *f, const struct reported_server *s,
 		       struct scratch *out);
 };

@@ -1,4 +1,4 @@
-/* replica_metrics.h - the coordinator's metrics of servers with replicas, and of their copies.
+/* replica_metrics.h - the coordinator's metrics of servers with replicas, and of their instances.
  *
  * Threads:   the loop's.
  * Ownership: arguments are borrowed.

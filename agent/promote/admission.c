@@ -38,7 +38,7 @@ static bool has_same_owner(const struct label *a, const struct label *b)
 	       strcmp(a->server, b->server) == 0;
 }
 
-/* Another copy that is the same process, and comes first; NULL: there is none. */
+/* Another instance that is the same process, and comes first; NULL: there is none. */
 static const struct copy *twin_of(const struct server_case *c, const struct copy *primary,
 				  const struct copy *copy)
 {
@@ -73,7 +73,8 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 {
 	const struct replica_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
-	/* A primary that has failed overwrites nobody, and this copy may be the one to replace it.
+	/* A primary that has failed overwrites nobody, and this instance may be the one to replace
+	 * it.
 	 */
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
 	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
@@ -113,7 +114,7 @@ struct census {
 	const struct copy *host, *in_use, *silent;
 	const struct copy *labelled;	   /* the primary of the highest term */
 	const struct copy *full[2];	   /* masters with keys */
-	const struct copy *followed;	   /* a master that another copy follows */
+	const struct copy *followed;	   /* a master that another instance follows */
 	const struct copy *latest_replica; /* a replica with a label of the highest term */
 	uint64_t term;
 };
@@ -291,7 +292,7 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
 	out->primary = copy_process_of(first);
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
-	/* The first copy may come from a backup, and proxies never go back to a lower term. */
+	/* The first instance may come from a backup, and proxies never go back to a lower term. */
 	if (out->term <= c->past_term) {
 		out->term = c->past_term + 1;
 		if (progress_is_known(c, first) && first->view.label.term > 0)

@@ -1,7 +1,7 @@
-/* admission.h - which copy is the first primary, and which copies may become its replicas.
+/* admission.h - which instance is the first primary, and which instances may become its replicas.
  *
- * A replica loses the keys that it had. So a Redis with keys may join only if it is a copy of this
- * server: it has the server's label, or the primary's replication id. And its data must not be
+ * A replica loses the keys that it had. So a Redis with keys may join only if it is an instance of
+ * this server: it has the server's label, or the primary's replication id. And its data must not be
  * newer than the primary's. A spec that adds an unfit replica is refused.
  *
  * Threads, ownership: as server_case.h.
@@ -14,8 +14,8 @@
 
 enum admission {
 	ADMISSION_GOOD,
-	ADMISSION_PENDING, /* some copy has not answered yet */
-	ADMISSION_ABSENT,  /* the copies that could be the primary do not answer */
+	ADMISSION_PENDING, /* some instance has not answered yet */
+	ADMISSION_ABSENT,  /* the instances that could be the primary do not answer */
 	ADMISSION_REFUSED,
 };
 
@@ -27,8 +27,8 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
 				      char why[REPORT_WHY_SIZE]);
 
-/* Judge the copies that the waiting spec adds to this server. Never ADMISSION_ABSENT: a server that
- * is down is set up when it answers. */
+/* Judge the instances that the waiting spec adds to this server. Never ADMISSION_ABSENT: a server
+ * that is down is set up when it answers. */
 enum admission admission_of_spec(const struct server_case *c, char why[REPORT_WHY_SIZE]);
 
 #endif

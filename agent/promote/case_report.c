@@ -11,7 +11,7 @@
 
 #define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 
-/* `primary`: the one in office; NULL: there is none. */
+/* `primary`: the active one; NULL: there is none. */
 static void report_copy(const struct server_case *c, const struct copy *primary,
 			const struct copy *copy, struct replica_report *out)
 {
@@ -85,7 +85,7 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 	return NULL;
 }
 
-/* `r` has its copies. Leaves r->why empty if the primary can fail without harm. */
+/* `r` has its instances. Leaves r->why empty if the primary can fail without harm. */
 static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
 	const struct replica_report *in_step = NULL, *other = NULL;

@@ -1,4 +1,4 @@
-/* case_report.h - what operators are told about one server with replicas.
+/* case_report.h - the status report for operators about one server with replicas.
  *
  * Threads:   any; the function is pure.
  * Ownership: the caller owns both arguments.
@@ -9,8 +9,8 @@
 
 #include "agent/promote/server_case.h"
 
-/* Call it after rules_next(). False: it is too early to say, because a copy has not been tried, or
- * the primary has missed a probe and has not failed yet. *out is then unchanged. */
+/* Call it after rules_next(). False: it is too early to say, because an instance has not been
+ * tried, or the primary has missed a probe and has not failed yet. *out is then unchanged. */
 bool case_report(const struct server_case *c, struct replica_set_report *out);
 
 #endif

@@ -1,9 +1,10 @@
 #include "agent/promote/counting.h"
 
 enum {
-	SUSPECT_US = 1000000,	/* a writer's count may wait so long behind a WAIT */
-	CLEAN_UP_US = 10000000, /* the agent deletes its own keys within so long after a move */
-	FORGET_US = 600000000,	/* writers that do not count are gone if they rest for so long */
+	SUSPECT_US = 1000000,	/* a writer's count may wait this long behind a WAIT */
+	CLEAN_UP_US = 10000000, /* the agent deletes its own keys within this time after a move */
+	/* writers that do not count are gone if they are idle for this long */
+	FORGET_US = 600000000,
 };
 
 static void note_view(struct counting_notes *n, const struct replica_view *v)

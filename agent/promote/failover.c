@@ -15,7 +15,7 @@ enum { WAITING_POLL_MS = 100, REASON_SIZE = REPORT_WHY_SIZE / 2 };
 
 /* --- who has every acknowledged write ------------------------------------------------------ */
 
-/* A full copy that fails empties a follower. One from a restarted primary replaces its data. */
+/* A full sync that fails empties a follower. One from a restarted primary replaces its data. */
 static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 {
 	return progress_is_known(c, copy) &&
@@ -24,8 +24,8 @@ static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 		 case_primary(c)->view.role.is_master);
 }
 
-/* False if the follower has confirmed nothing that the others lack. With `write_copies: 1` a held
- * one matters all the same: it lets a primary that is cut off go on taking writes. */
+/* False if the follower has confirmed nothing that the others do not have. With `write_copies: 1` a
+ * held one matters all the same: it lets a primary that is cut off continue taking writes. */
 static bool matters(const struct server_case *c, const struct follower_entry *follower)
 {
 	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
@@ -61,7 +61,7 @@ bool failover_has_proof(const struct server_case *c, const struct copy *copy)
 	return count > 0;
 }
 
-/* The record has the traits of the last primary that was in office. */
+/* The record has the traits of the last primary that was active. */
 static bool may_succeed(const struct server_case *c, const struct copy *copy, char *why)
 {
 	return (copy->is_listed || case_is_follower(c, copy)) &&
@@ -73,7 +73,7 @@ static bool is_wished(const struct server_case *c, const struct copy *copy)
 	return c->has_wish && strcmp(c->wish.to, copy->address) == 0;
 }
 
-/* Both have proof. The others need no full copy from the follower with the highest offset. */
+/* Both have proof. The others need no full sync from the follower with the highest offset. */
 static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	if (is_wished(c, a) || is_wished(c, b)) return is_wished(c, a);
@@ -85,7 +85,7 @@ static bool is_better(const struct server_case *c, const struct copy *a, const s
 	return order != 0 ? order > 0 : new_term_prefers(a, b);
 }
 
-/* NULL: no fit copy has proof. */
+/* NULL: no fit instance has proof. */
 static struct copy *best_successor(const struct server_case *c)
 {
 	struct copy *best = NULL;
@@ -165,7 +165,7 @@ static enum outlook judge(const struct server_case *c, char *why)
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		const struct copy *copy = case_copy(c, follower->address);
-		/* The reason names a copy that is away, if there is one. */
+		/* The reason names an instance that is unreachable, if there is one. */
 		if (!matters(c, follower) ||
 		    (outlook == OUTLOOK_LOSSY && copy && copy->is_answering))
 			continue;
@@ -234,7 +234,7 @@ static void call_operator(struct server_case *c, const char *text)
 	snprintf(c->why + n, sizeof(c->why) - n, "; %s", text);
 }
 
-/* Writes are not given up while a copy runs that may have them, and only refuses us. */
+/* Writes are not given up while an instance runs that may have them, and only refuses us. */
 static void offer_loss(struct server_case *c)
 {
 	const struct advice_names names = { .pool = c->settings.pool,
@@ -260,7 +260,7 @@ static void offer_loss(struct server_case *c)
 			   .text);
 }
 
-/* No fit copy has proof. */
+/* No fit instance has proof. */
 static bool without_proof(struct server_case *c, const char *fault, char *why, struct step *out)
 {
 	const struct copy *loading = forced_loading_copy(c);

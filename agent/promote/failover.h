@@ -2,12 +2,12 @@
  *
  * The coordinator raises the term, and cuts every follower off. After that the old primary
  * acknowledges nothing, whoever still reaches it. What it has acknowledged is on a follower. So a
- * fit copy whose data contains that of each follower can take over. If there is none and the
- * primary has restarted, the copy with the most may go on (restart.h). Else nobody is promoted
- * until an operator accepts the loss (forced.h).
+ * fit instance whose data contains that of each follower can take over. If there is none and the
+ * primary has restarted, the most up-to-date instance may continue (restart.h). Otherwise no
+ * instance is promoted until an operator accepts the loss (forced.h).
  *
  * Threads, ownership: as server_case.h.
- * Errors:    the case's `why` says why nobody is promoted.
+ * Errors:    the case's `why` says why no instance is promoted.
  */
 #ifndef TWINRING_AGENT_PROMOTE_FAILOVER_H
 #define TWINRING_AGENT_PROMOTE_FAILOVER_H
@@ -17,9 +17,9 @@
 /* `fault`: what is wrong with the primary, such as "has restarted". False: nothing can be done now.
  */
 bool failover_next(struct server_case *c, const char *fault, struct step *out);
-/* True if the copy answers, and is known to have every acknowledged write. */
+/* True if the instance answers, and is known to have every acknowledged write. */
 bool failover_has_proof(const struct server_case *c, const struct copy *copy);
-/* True if a fit copy has that proof. */
+/* True if a fit instance has that proof. */
 bool failover_is_possible(const struct server_case *c);
 
 #endif

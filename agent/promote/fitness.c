@@ -11,8 +11,8 @@
 enum {
 	LAST_COMMON_VERSION = 7002, /* Valkey began as Redis 7.2 ... */
 	FIRST_OWN_VALKEY = 8001,    /* ... and has commands of its own from 8.1 on */
-	/* A replica that joins needs room for this much of the primary's data. Without the margin,
-	 * a replica at its maxmemory would leave and join again and again. */
+	/* A replica that joins needs memory for this much of the primary's data. Without the
+	 * margin, a replica at its maxmemory would leave and join again and again. */
 	JOINING_ROOM_PERCENT = 110,
 };
 
@@ -70,7 +70,8 @@ static bool has_module(const struct replica_view *v, const char *name)
 	return false;
 }
 
-/* A replica skips the commands of a module that it lacks, and confirms them all the same. */
+/* A replica skips the commands of a module that it does not have, and confirms them all the
+ * same. */
 static bool check_modules(const struct replica_view *primary, const struct replica_view *own,
 			  char *why)
 {
@@ -102,8 +103,8 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
 {
 	/* Only evictions as a replica do harm: what a master evicts, its replicas delete too. If
-	 * the primary's policy allows evictions, the count may date from a time when this copy was
-	 * the primary. Then it matters only if the copy is set to evict as a replica. */
+	 * the primary's policy allows evictions, the count may date from a time when this instance
+	 * was the primary. Then it matters only if the instance is set to evict as a replica. */
 	return v->evicted_count > 0 && !v->role.is_master &&
 	       v->evicted_count != v->evicted_as_master &&
 	       (v->evicts_as_replica ||
@@ -146,7 +147,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
-	/* The same keys can take more room at this copy. */
+	/* The same keys can take more memory at this instance. */
 	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
 	if (traits->version != 0 && !c->settings.accepts_worse &&
@@ -180,8 +181,8 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 			     why);
 }
 
-/* A snapshot that the copy cannot read would only empty it. Within Redis 7, each minor version has
- * its own format; later ones mostly share theirs. */
+/* A snapshot that the instance cannot read would only empty it. Within Redis 7, each minor version
+ * has its own format; later ones mostly share theirs. */
 static bool may_catch_up(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);

@@ -1,8 +1,8 @@
-/* fitness.h - can this copy take over from the primary, and keep the keys as well as it did?
+/* fitness.h - can this instance take over from the primary, and keep the keys as well as it did?
  *
- * An unfit copy confirms no write: leaving.h. The coordinator never promotes it by itself.
+ * An unfit instance confirms no write: leaving.h. The coordinator never promotes it by itself.
  *
- * Pass only copies that answer (copy.is_answering).
+ * Pass only instances that answer (copy.is_answering).
  *
  * Threads, ownership: as server_case.h.
  * Errors:    the reason begins with a verb, such as "writes nothing to disk".
@@ -17,10 +17,10 @@ bool fitness_check(const struct server_case *c, const struct copy *primary, cons
 		   char why[REPORT_WHY_SIZE]);
 /* fitness_check() against the recorded primary if that answers, else against the record. */
 bool fitness_is_good(const struct server_case *c, const struct copy *copy);
-/* True if the copy is fit, or unfit only by its settings, or by a version with which it can still
- * take the primary's writes. The recorded primary answers. */
+/* True if the instance is fit, or unfit only by its settings, or by a version with which it can
+ * still take the primary's writes. The recorded primary answers. */
 bool fitness_can_follow(const struct server_case *c, const struct copy *copy);
-/* True if the copy says that it has skipped or evicted writes of its primary. */
+/* True if the instance says that it has skipped or evicted writes of its primary. */
 bool fitness_is_damaged(const struct server_case *c, const struct copy *copy);
 bool fitness_same_traits(const struct copy_traits *a, const struct copy_traits *b);
 

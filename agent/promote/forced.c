@@ -4,8 +4,8 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-/* Keys without a label may be a backup, or another Redis' keys. They are better than none if no
- * copy is away. */
+/* Keys without a label may be a backup, or another Redis' keys. They are better than none if all
+ * instances answer. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
 {
 	const struct replica_view *v = &copy->view;

@@ -84,11 +84,11 @@ static bool record_traits(const struct server_case *c, const struct copy *primar
 			   primary->address);
 }
 
-/* --- the other copies ---------------------------------------------------------------------- */
+/* --- the other instances ------------------------------------------------------------------- */
 
 /* CONFIG REWRITE and ACL SAVE put the logins of replication into files. With these, a replica would
- * copy from a primary that has restarted empty. The coordinator saves only right behind the user:
- * at any other time it could undo an edit of the file. */
+ * copy from a primary that has restarted empty. The coordinator saves only right after the user has
+ * saved: at any other time it could undo an edit of the file. */
 static bool resave(const struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -105,7 +105,7 @@ static bool resave(const struct server_case *c, struct step *out)
 }
 
 /* Proxies first get the time to read the last replies of the old primary. Those that have not
- * noticed the promotion by then must not go on reading there. */
+ * noticed the promotion by then must not continue reading there. */
 static bool dismiss(struct server_case *c, struct step *out)
 {
 	struct copy *retired = case_copy(c, c->retired.address);
@@ -153,7 +153,7 @@ bool healthy_primary_next(struct server_case *c, struct step *out)
 	if (is_over && release(c, primary, out)) return true;
 	if (guard(c, primary, out) || mark(c, primary, out) || resave(c, out) || dismiss(c, out))
 		return true;
-	/* The primary does not go on alone while clients can still read at the old one. */
+	/* The primary does not continue alone while clients can still read at the old one. */
 	if ((c->dismiss_us == 0 && leaving_next(c, out)) || joining_next(c, out) ||
 	    record_traits(c, primary, out) || clear_alone(c, primary, out))
 		return true;

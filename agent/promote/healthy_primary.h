@@ -1,4 +1,4 @@
-/* healthy_primary.h - the rules while the primary is well: its label, its users, and how many
+/* healthy_primary.h - the rules while the primary is healthy: its label, its users, and how many
  * copies a write needs. They call leaving.h, joining.h and counting.h.
  *
  * Together they keep this true: unless `alone` is set, each acknowledged write is on a recorded

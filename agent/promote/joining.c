@@ -9,7 +9,7 @@
 enum {
 	REJOIN_US = 5000000, /* a follower without a link is told again */
 	JOINING_US = 2000000,
-	FULL_COPIES_MAX = 3, /* in a row, without getting in step */
+	FULL_COPIES_MAX = 3, /* in a row, without getting in sync */
 	REST_MAX_MINUTES = 32,
 };
 
@@ -37,7 +37,7 @@ void joining_watch(struct server_case *c)
 		struct copy *copy = case_copy(c, follower->address);
 		if (!copy) continue;
 		struct copy_notes *n = &copy->notes;
-		/* The primary does not say whose full copy it was. It needs a new connection. */
+		/* The primary does not say whose full sync it was. It needs a new connection. */
 		if (has_begun_one && n->joined_us != 0 &&
 		    (!client || client->id != n->connection_id))
 			count_full_copy(c, n);
@@ -73,7 +73,7 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 	return step_record(out, &next, "replica %s %s", copy->address, what);
 }
 
-/* An unfit copy that can still follow is better than none. */
+/* An unfit instance that can still follow is better than none. */
 static bool is_last_resort(const struct server_case *c, const struct copy *copy)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -90,7 +90,7 @@ static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 	const struct copy *primary = case_primary(c);
 	char why[REPORT_WHY_SIZE];
 	if (copy->view.is_loading) return false;
-	/* Else it would try to log in once a second. */
+	/* Otherwise it would try to log in once a second. */
 	if (!fitness_is_good(c, copy) && !is_last_resort(c, copy))
 		return points_at(copy, primary) && step_order(out, STEP_CUT, copy);
 	if (c->record.follower_count == PRIMARIES_FOLLOWERS_MAX ||
@@ -102,7 +102,7 @@ static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 			    out);
 }
 
-/* The primary has begun the snapshot, and the copy has not finished loading it. */
+/* The primary has begun the snapshot, and the instance has not finished loading it. */
 static bool gets_snapshot(const struct copy *copy)
 {
 	return copy->view.role.is_syncing || copy->view.is_loading;
@@ -117,7 +117,7 @@ static bool has_other_in_step(const struct server_case *c, const struct copy *co
 	return false;
 }
 
-/* The copy gets a snapshot. joining.h has the steps. */
+/* The instance gets a snapshot. joining.h has the steps. */
 static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 {
 	struct copy_notes *n = &copy->notes;

@@ -5,7 +5,7 @@
 #include "agent/promote/fitness.h"
 
 enum {
-	/* so many late tests in the window make a follower slow */
+	/* this many late tests in the window make a follower slow */
 	SLOW_AFTER_LATE = 3,
 	SLOW_WINDOW_BITS = 0xff, /* the window: the last eight tests */
 	QUICK_AFTER_BITS = 0x7,	 /* three tests in time end that */
@@ -20,7 +20,7 @@ static void measure(struct copy *copy, const struct replica_view *primary)
 		n->nudged_us = n->progress.goal_us = 0;
 		return;
 	}
-	/* After a full copy the link is up for a while before the primary sends anything. */
+	/* After a full sync the link is up for a while before the primary sends anything. */
 	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
 	replica_progress_note(&n->progress, v->role.offset, primary->role.offset,
 			      primary->asked_us);
@@ -119,7 +119,7 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 	return count;
 }
 
-/* NULL: no line of INFO is clearly about this copy, as when it announces another address. */
+/* NULL: no line of INFO is clearly about this instance, as when it announces another address. */
 static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
 					const struct replica_view *after)
 {

@@ -1,4 +1,4 @@
-/* lag.h - how far each follower has come, and whether it confirms writes in time.
+/* lag.h - the replication lag of each follower, and whether it confirms writes in time.
  *
  * Threads, ownership, errors: as server_case.h. The case has a record.
  */
@@ -9,18 +9,18 @@
 
 /* A follower that lags by less than this can be waited for, and can take over. */
 enum { IN_STEP_US = 500000 };
-/* The screens warn of a follower that takes longer to confirm a write. */
+/* `status` and `servers` warn of a follower that takes longer to confirm a write. */
 enum { LAG_WARNING_MS = 500 };
 
-/* Note how far each follower has come. The recorded primary answers. */
+/* Record each follower's replication progress. The recorded primary answers. */
 void lag_measure(struct server_case *c);
-/* True if the copy is a fit follower that has all that the primary had `age_us` before the
+/* True if the instance is a fit follower that has all that the primary had `age_us` before the
  * primary's last view. */
 bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us);
-/* True if lag_has_kept_up(), and the copy confirms writes in time. */
+/* True if lag_has_kept_up(), and the instance confirms writes in time. */
 bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us);
 bool lag_any_in_step(const struct server_case *c, uint64_t age_us);
-/* True if a follower in step has all that the primary had at this time. */
+/* True if a follower in sync has all that the primary had at this time. */
 bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
 
 /* How many followers a test of confirmations has to wait for, and how long. 0: make no test. */

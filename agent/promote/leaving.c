@@ -17,8 +17,8 @@ bool leaving_is_useless(const struct server_case *c, const struct follower_entry
 	if (!copy || !copy->is_listed) return true;
 	if (copy->is_answering)
 		return !copy_is(copy, follower->process) || !fitness_is_good(c, copy);
-	/* Redis answers nobody while it frees its old data. A new connection would start the full
-	 * copy anew. The primary ends a connection that stays silent for its repl-timeout. */
+	/* Redis answers nobody while it frees its old data. A new connection would restart the full
+	 * sync. The primary ends a connection that stays silent for its repl-timeout. */
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
 	return case_has_failed(c, copy) && !(client && client->is_in_full_copy);

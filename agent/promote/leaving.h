@@ -2,9 +2,9 @@
  *
  *   - A follower loses its user before it leaves the record.
  *   - It leaves when another one has all that it may have confirmed, or with `alone`.
- *   - If the primary may not go on alone, a silent follower that nobody can replace stays in the
+ *   - If the primary may not continue alone, a silent follower that nobody can replace stays in the
  *     record: it has every acknowledged write.
- *   - A follower in a full copy may be silent for long. It stays while it is connected.
+ *   - A follower in a full sync may be silent for long. It stays while it is connected.
  *   - While no write waits for a replica, a silent follower stays. So does an unfit one that can
  *     still follow. Both leave before writes wait again, because WAIT counts any replica.
  *
@@ -19,7 +19,7 @@
 
 /* True if the follower must confirm no write. */
 bool leaving_is_useless(const struct server_case *c, const struct follower_entry *follower);
-/* True if the primary goes on alone, and no replica is about to protect it. */
+/* True if the primary continues alone, and no replica is about to protect it. */
 bool leaving_nobody_waits(const struct server_case *c);
 /* True if WAIT can count no follower that must confirm no write. */
 bool leaving_is_done(const struct server_case *c);

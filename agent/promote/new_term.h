@@ -10,17 +10,18 @@
 
 /* Every promotion begins with this. False: the term is raised already for this attempt. */
 bool new_term_raise(struct server_case *c, struct step *out);
-/* True if the copy is known to be cut in this attempt. Else *out may be the order that cuts it. */
+/* True if the instance is known to be cut in this attempt. Otherwise *out may be the order that
+ * cuts it. */
 bool new_term_cut(const struct server_case *c, struct copy *copy, struct step *out);
-/* True if no follower that answers can confirm a write any more. Else *out may be an order. */
+/* True if no follower that answers can confirm a write any more. Otherwise *out may be an order. */
 bool new_term_cut_followers(const struct server_case *c, struct step *out);
 /* The record in which `copy` is the primary, alone and without followers. */
 struct primary_record new_term_record(const struct server_case *c, const struct copy *copy);
 /* `copy` has every acknowledged write, too. As a follower it protects the new primary at once. */
 void new_term_keep_follower(struct primary_record *record, const struct copy *copy);
-/* Another copy is about to follow the new primary: writes wait for it for a moment. */
+/* Another instance is about to follow the new primary: writes wait for it for a moment. */
 void new_term_expect_replica(struct server_case *c);
-/* Of two copies with the same data: is `a` the better primary? `b` may be NULL. */
+/* Of two instances with the same data: is `a` the better primary? `b` may be NULL. */
 bool new_term_prefers(const struct copy *a, const struct copy *b);
 
 #endif

@@ -12,7 +12,7 @@
 enum {
 	NUMBER_SIZE = 24,
 	USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX,
-	HOLD_MS = 7 * 24 * 3600 * 1000, /* longer than any full copy, and any time without us */
+	HOLD_MS = 7 * 24 * 3600 * 1000, /* longer than any full sync, and any time without us */
 };
 
 static const char *number(uint64_t n, char out[NUMBER_SIZE])
@@ -88,8 +88,8 @@ static void write_guard(const struct server_case *c, const struct replica_view *
 			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id));
 }
 
-/* The time in microseconds grows faster than any counter. So a counter that is started anew after
- * a flush is higher than the one that was flushed. */
+/* The time in microseconds grows faster than any counter. So a counter that is restarted after a
+ * flush is higher than the one that was flushed. */
 static const char *counter_start(const struct server_case *c, uint64_t wall_us,
 				 char out[NUMBER_SIZE])
 {

@@ -13,13 +13,13 @@
 struct order_details {
 	const char *password;	 /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
 	const char *own_user;	 /* the pool's user */
-	struct slice users;	 /* the copy's last reply to ACL USERS */
+	struct slice users;	 /* the instance's last reply to ACL USERS */
 	struct slice user_rules; /* the same for ACL LIST */
 	uint64_t wall_us;	 /* a new progress counter starts here */
 	bool uses_tls;
 };
 
-/* Append the commands for `step`, which is an order to a copy. */
+/* Append the commands for `step`, which is an order to an instance. */
 void orders_write(const struct server_case *c, const struct step *step,
 		  const struct order_details *details, struct batch *out);
 

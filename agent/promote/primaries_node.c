@@ -28,7 +28,7 @@ struct primaries_node {
 	int32_t version;     /* below 0: there is no node */
 	uint64_t read_us;    /* by clock_boot_us() */
 	bool has_changes, needs_check;
-	bool is_calling;  /* one call of the store is open at a time */
+	bool is_calling;  /* one call of the store is in flight at a time */
 	bool is_obsolete; /* its answer is for a state that has ended */
 	char problem[REPORT_WHY_SIZE];
 	struct io_timer timer;

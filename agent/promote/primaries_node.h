@@ -1,12 +1,12 @@
-/* primaries_node.h - the coordinator's hold on pools/P/primaries.
+/* primaries_node.h - the coordinator's exclusive write access to pools/P/primaries.
  *
  * A coordinator first takes the node: it reads it, has its leadership confirmed, and writes it back
  * with its own token. A write that its predecessor had prepared then fails. From there on it writes
  * by compare-and-set, one write at a time, with all the changes that have come up meanwhile.
  *
- * If a write fails, or another writer shows, the coordinator has lost the node, and takes it again.
- * If the serial is lower than one that this agent has seen, the tree comes from a backup, and all
- * records become doubted.
+ * If a write fails, or another writer appears, the coordinator has lost the node, and takes it
+ * again. If the serial is lower than one that this agent has seen, the tree comes from a backup,
+ * and all records become unverified ("doubted").
  *
  * Threads:   the loop's. Callbacks never come from within a call.
  * Ownership: the store, the leadership and the memory are borrowed. Call primaries_node_free()
@@ -23,7 +23,8 @@ struct primaries_node_events {
 	void (*on_taken)(void *ctx);
 	/* All changes so far are in the tree. */
 	void (*on_written)(void *ctx);
-	/* What was decided by the records counts no longer. Also when the problem changes. */
+	/* Decisions based on the records are no longer valid. Also called when the problem
+	 * changes. */
 	void (*on_lost)(void *ctx);
 	void *ctx;
 };
@@ -42,7 +43,7 @@ struct primaries_node *primaries_node_new(const struct primaries_node_home *home
 					  const struct primaries_node_events *events);
 /* Take the node, unless that is done or under way. */
 void primaries_node_open(struct primaries_node *l);
-/* Let go of the node, and of changes that are not written. No callback follows. */
+/* Release the node, and drop changes that are not written. No callback follows. */
 void primaries_node_close(struct primaries_node *l);
 /* The node has changed, perhaps by our own write. */
 void primaries_node_check(struct primaries_node *l);

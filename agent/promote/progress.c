@@ -39,7 +39,7 @@ bool progress_can_resume(const struct server_case *c, const struct copy *copy,
 					      has_offset_of(&primary->view, &copy->view));
 }
 
-/* Keys with a lifetime do not count: a master drops expired ones when it loads. */
+/* Keys with a TTL do not count: a master drops expired ones when it loads. */
 static uint64_t lasting_keys(const struct replica_view *v)
 {
 	return v->key_count > v->expiring_count ? v->key_count - v->expiring_count : 0;

@@ -22,8 +22,8 @@ struct promoter_entry {
 	struct server_driver *driver;
 	char name[COPY_SERVER_SIZE];
 	char wish_path[STORE_PATH_MAX];
-	struct store_stat wish_stat; /* of the wish that the driver has */
-	int64_t answered_id;	     /* modification id of the wish that was answered last */
+	struct store_stat wish_stat; /* of the request that the driver has */
+	int64_t answered_id;	     /* modification id of the request that was answered last */
 	bool is_named;
 	bool is_recording; /* `step` waits to be written to the tree */
 	struct step step;
@@ -61,7 +61,7 @@ static void announce(const struct promoter_entry *e, enum agent_event event, con
 	events->on_event(events->ctx, agent_event_name(event), e->name, why);
 }
 
-/* --- wishes -------------------------------------------------------------------------------- */
+/* --- requests ------------------------------------------------------------------------------ */
 
 static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *stat,
 			const char *path)
@@ -69,7 +69,7 @@ static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *st
 	(void)stat, (void)path;
 	struct promoter *p = ctx;
 	if (rc == STORE_OK) return;
-	/* A wish that is still open is heard again. */
+	/* A request that is still open is passed to the driver again. */
 	for (struct promoter_entry *e = p->entries; e; e = e->next) e->answered_id = 0;
 	p->events.on_change(p->events.ctx);
 }

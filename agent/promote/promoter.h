@@ -1,7 +1,7 @@
 /* promoter.h - replication and promotions for the servers of one pool.
  *
  * The promoter holds the pool's primaries node, and a driver for each server with replicas. It
- * writes what the drivers decide, answers the wishes of operators, and publishes pools/P/copies.
+ * writes what the drivers decide, answers the requests of operators, and publishes pools/P/copies.
  *
  * Threads:   the loop's. Callbacks never come from within a call.
  * Ownership: plans are borrowed for the call. Free the promoter after the store.

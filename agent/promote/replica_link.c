@@ -17,7 +17,8 @@
 enum {
 	ANSWER_MAX = 256 << 20, /* CLIENT LIST has a line for each client */
 	RECONNECT_MS = 100,
-	/* A late answer is a failed probe, but a new connection would cost a slow copy much more.
+	/* A late answer is a failed probe, but a new connection would cost a slow instance much
+	 * more.
 	 */
 	CLOSE_AFTER_MS = 5000,
 	CONFIRM_POLL_US = 10000,
@@ -29,7 +30,7 @@ enum {
 
 enum replica_link_state {
 	LINK_DOWN,
-	LINK_REFUSED, /* connected; the greeting has failed, and is tried again */
+	LINK_REFUSED, /* connected; the handshake has failed, and is tried again */
 	LINK_NAMING,
 	LINK_CONFIRMING,
 	LINK_FENCING,
@@ -43,8 +44,9 @@ struct replica_link {
 	struct replica_link_events events;
 	enum replica_link_state state;
 	struct io_timer
-	    timer;	   /* by the state: greet again, confirm, or end the wait after an error */
-	uint64_t named_us; /* by clock_boot_us() */
+	    /* by the state: repeat the handshake, confirm, or end the wait after an error */
+	    timer;
+	uint64_t named_us;    /* by clock_boot_us() */
 	struct io_timer late; /* runs while an answer is due */
 	uint32_t timeout_ms;
 	char forbidden[COPY_WHY_SIZE];
@@ -54,17 +56,17 @@ struct replica_link {
 	char denied[COPY_WHY_SIZE]; /* `forbidden`, and what the open questions of rights have found
 				     */
 	uint32_t rights_row, rights_count;
-	uint64_t rights_due_us; /* UINT64_MAX: the copy does not tell its rights */
+	uint64_t rights_due_us; /* UINT64_MAX: the instance does not tell its rights */
 
-	/* Probes. A second one is open only behind an order. */
+	/* Probes. A second one is in flight only behind an order. */
 	uint64_t asked_us[2];
 	uint32_t probe_count, probe_row;
 	struct replica_view coming;
 	struct scratch users, user_rules;
 	uint64_t user_rules_due_us;
-	char error[COPY_WHY_SIZE]; /* the first one of this greeting or probe */
+	char error[COPY_WHY_SIZE]; /* the first one of this handshake or probe */
 
-	enum step_kind order; /* STEP_NONE: none is open */
+	enum step_kind order; /* STEP_NONE: none is in flight */
 	char order_error[COPY_WHY_SIZE];
 };
 
@@ -111,7 +113,7 @@ static void on_late(int fd, short what, void *owner)
 	fail(l, why);
 }
 
-/* Questions that are still open get the whole time again. */
+/* Questions that are still in flight get the whole time again. */
 static void note_answer(struct replica_link *l)
 {
 	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
@@ -123,7 +125,7 @@ static void note_answer(struct replica_link *l)
 static const struct {
 	const char *words[4];
 	void (*read)(struct replica_view *v, struct slice reply);
-	bool may_fail; /* keys cannot be read while the copy loads */
+	bool may_fail; /* keys cannot be read while the instance loads */
 } probe_rows[] = {
 	/* Keys first: the offset in INFO then covers all that was written before they were read. */
 	{ { "GET", REDIS_LABEL_KEY }, replica_view_read_label, true },
@@ -168,7 +170,7 @@ static void end_probe(struct replica_link *l)
 	note_answer(l);
 	l->probe_count--;
 	l->probe_row = 0;
-	/* A copy whose keys could not be read a moment before INFO was still loading then. */
+	/* An instance whose keys could not be read a moment before INFO was still loading then. */
 	if (!v->knows_keys && v->role.is_master) v->is_loading = true;
 	if (!l->error[0] && !v->role.process[0])
 		snprintf(l->error, sizeof(l->error), "INFO has no run_id");
@@ -289,7 +291,7 @@ struct slice replica_link_user_rules(const struct replica_link *link)
 	return scratch_slice(&link->user_rules);
 }
 
-/* --- the greeting -------------------------------------------------------------------------- */
+/* --- the handshake ------------------------------------------------------------------------- */
 
 static void fail_greeting(struct replica_link *l)
 {
@@ -461,7 +463,8 @@ struct replica_link *replica_link_new(struct io_loop *loop, const struct server_
 	own.answer_max = ANSWER_MAX;
 	own.retry_ms = RECONNECT_MS;
 	if (own.timeout_ms < CLOSE_AFTER_MS) own.timeout_ms = CLOSE_AFTER_MS;
-	/* A busy Redis accepts nobody, so its host may have no room for a new connection. */
+	/* A busy Redis accepts nobody, so its host may have a full backlog and drop a new
+	 * connection. */
 	own.busy_ms = own.timeout_ms + BUSY_PRIMARY_MS;
 	l->timeout_ms = peer->timeout_ms;
 	l->user = xstrdup(peer->login.user ? peer->login.user : "default");

@@ -1,14 +1,15 @@
-/* replica_link.h - the coordinator's connection to one copy: it asks the copy, and carries orders.
+/* replica_link.h - the coordinator's connection to one instance: it polls the instance, and sends
+ * it orders.
  *
- * Two coordinators must not give orders to one copy. So a link names its connection, then waits
+ * Two coordinators must not give orders to one instance. So a link names its connection, then waits
  * until this agent's leadership has been confirmed again, then closes the connections of all other
- * coordinators there. Only after that does it believe the copy, or carry an order. A coordinator
- * that was deposed gets no confirmation, so it cannot come back.
+ * coordinators there. Only after that does it trust the instance, or send it an order. A
+ * coordinator that was deposed gets no confirmation, so it cannot come back.
  *
  * Threads:   the loop's. Callbacks must not free the link.
  * Ownership: the link writes the facts of its `copy`. The peer is copied; the name and the
  *            leadership are borrowed.
- * Errors:    the copy's `why` has the reason. The link connects again by itself.
+ * Errors:    the instance's `why` has the reason. The link connects again by itself.
  */
 #ifndef TWINRING_AGENT_PROMOTE_REPLICA_LINK_H
 #define TWINRING_AGENT_PROMOTE_REPLICA_LINK_H
@@ -36,9 +37,9 @@ struct replica_link;
 struct replica_link *replica_link_new(struct io_loop *loop, const struct server_peer *peer,
 				      const struct leadership *leadership, struct copy *copy,
 				      const struct replica_link_events *events);
-/* Get a new view, unless a question is open. */
+/* Get a new view, unless a request is in flight. */
 void replica_link_ask(struct replica_link *link);
-/* The copy answers and is not busy. It is busy from now until it has a new view. */
+/* The instance answers and is not busy. It is busy from now until it has a new view. */
 void replica_link_order(struct replica_link *link, enum step_kind kind,
 			const struct batch *commands);
 /* The last reply to ACL USERS; valid until the loop runs again. */

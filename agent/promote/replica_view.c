@@ -207,7 +207,8 @@ void replica_view_read_config(struct replica_view *v, struct slice reply)
 		if (is(name, "repl-diskless-load"))
 			v->flushes_before_load = contains(value, "flush");
 		if (is(name, "save") && value.n > 0) v->has_save_points = v->traits.persists = true;
-		/* INFO does not tell: Redis switches its AOF off while it loads a full copy. */
+		/* INFO does not tell: Redis switches its AOF off while it loads the snapshot of a
+		 * full sync. */
 		if (is(name, "appendonly") && is(value, "yes")) v->traits.persists = true;
 		if (is(name, "stop-writes-on-bgsave-error"))
 			v->stops_on_failed_snapshot = is(value, "yes");

@@ -1,4 +1,5 @@
-/* replica_view.h - what the coordinator has seen of one copy of a server, read from its replies.
+/* replica_view.h - what the coordinator has seen of one instance of a server, read from its
+ * replies.
  *
  * Threads:   any; the functions are pure.
  * Ownership: a plain value without pointers.
@@ -19,7 +20,7 @@ enum {
 	VIEW_MODULE_SIZE = 32,
 };
 
-/* A connection over which a replica follows this copy. */
+/* A connection over which a replica follows this instance. */
 struct replica_client {
 	uint64_t id;
 	char process[COPY_PROCESS_SIZE]; /* by its user; "": that is no user of ours */
@@ -45,7 +46,8 @@ struct replica_view {
 	/* INFO */
 	struct redis_role role;
 	char history_before[COPY_PROCESS_SIZE]; /* master_replid2 ... */
-	uint64_t offset_before;			/* ... and the first offset that it lacks of that */
+	/* ... and the first offset of that history that it does not have */
+	uint64_t offset_before;
 	char master_host[COPY_ADDRESS_SIZE];
 	uint64_t master_port, tcp_port;
 	uint64_t key_count, expiring_count; /* of all databases */
@@ -55,7 +57,7 @@ struct replica_view {
 	uint64_t info_calls;	  /* falls at CONFIG RESETSTAT */
 	uint64_t skipped_count;	  /* commands of its primary that have failed here */
 	uint64_t full_copy_count; /* that it has begun for its replicas */
-	uint32_t acking_count;	  /* replicas that are online and have acknowledged of late */
+	uint32_t acking_count;	  /* replicas that are online and have acknowledged recently */
 	struct replica_ack acks[VIEW_LIST_MAX];
 	uint32_t ack_count;
 	char modules[VIEW_MODULE_MAX][VIEW_MODULE_SIZE]; /* their names */
@@ -67,7 +69,7 @@ struct replica_view {
 	bool has_loaded_acl;
 	bool evicts_at_random, evicts_unwritten; /* allkeys-random, allkeys-lrm */
 
-	/* Keys. They cannot be read while the copy loads its data. */
+	/* Keys. They cannot be read while the instance loads its data. */
 	bool knows_keys;
 	bool has_label, has_bad_label;
 	struct label label;
@@ -78,7 +80,7 @@ struct replica_view {
 
 	/* CONFIG GET */
 	uint64_t min_replicas, max_lag_s;
-	bool flushes_before_load; /* a full copy that breaks off would leave it empty */
+	bool flushes_before_load; /* a full sync that is aborted would leave it empty */
 	bool has_save_points, stops_on_failed_snapshot, evicts_as_replica;
 	bool is_set_wrongly; /* as a replica it takes writes, or hides its keys without a link */
 
@@ -119,7 +121,7 @@ bool replica_view_has_new_acl_save(const struct replica_view *v);
 /* True if ACL LOAD has deleted the user with SAVED_USER_PREFIX, whose name counts the saves. Until
  * the coordinator has made that user again, replica_view_has_new_rewrite() is false. */
 bool replica_view_has_lost_saved_user(const struct replica_view *v);
-/* The user with SAVED_USER_PREFIX that belongs to this process after so many saves. */
+/* The user with SAVED_USER_PREFIX that belongs to this process after this many saves. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE]);
 

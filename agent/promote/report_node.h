@@ -14,7 +14,7 @@ struct report_node;
 
 struct report_node *report_node_new(struct io_loop *loop, struct store *store, const char *pool);
 /* Nothing is written until this server has a report: what a predecessor wrote is better than a
- * part. */
+ * partial report. */
 void report_node_expect(struct report_node *n, const char *server);
 /* `report` NULL: leave the server out. */
 void report_node_set(struct report_node *n, const char *server,

@@ -44,7 +44,8 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
 }
 
-/* Both have the same data. A copy that has not restarted may also have writes that nobody counted.
+/* Both have the same data. An instance that has not restarted may also have writes that nobody
+ * counted.
  */
 static bool wins_tie(const struct server_case *c, const struct copy *a, const struct copy *b)
 {

@@ -1,5 +1,6 @@
-/* rights.h - whether a copy allows the commands that a primary needs. ACL DRYRUN tells that without
- * running them, so a copy that is paused or read-only can be asked too. Redis 6.2 lacks it.
+/* rights.h - whether an instance allows the commands that a primary needs. ACL DRYRUN tells that
+ * without running them, so an instance that is paused or read-only can be asked too. Redis 6.2 does
+ * not have it.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller owns all.
@@ -12,8 +13,8 @@
 
 /* Adds one question for each command. */
 void rights_ask(const char *user, struct batch *out);
-/* Reads the reply to question `row`. If the copy forbids or lacks that command, adds its name to
- * the list `denied`. False: ACL DRYRUN itself has failed, so nothing is known. */
+/* Reads the reply to question `row`. If the instance forbids or does not know that command, adds
+ * its name to the list `denied`. False: ACL DRYRUN itself has failed, so nothing is known. */
 bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE]);
 
 #endif

@@ -14,10 +14,10 @@
 
 enum {
 	FAILING_POLL_MS = 100,
-	TAKING_OFFICE_US = 2000000, /* a new primary may refuse its orders for so long */
+	TAKING_OFFICE_US = 2000000, /* a new primary may refuse its orders for this long */
 };
 
-/* Notes are about processes, not about addresses. */
+/* This state is about processes, not about addresses. */
 static void refresh_notes(struct server_case *c)
 {
 	const bool is_new = strcmp(c->notes.process, c->record.primary.process) != 0;
@@ -88,8 +88,8 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 			   (unsigned long long)term);
 }
 
-/* While the new primary is away, a proxy that starts would take the old one for it, and read old
- * values. The cut deletes nothing. */
+/* While the new primary is unreachable, a proxy that starts would take the old one for it, and read
+ * stale values. The cut deletes nothing. */
 static bool cut_deposed(const struct server_case *c, struct step *out)
 {
 	if (c->record.is_doubted || c->settings.mode != CASE_IN_FORCE) return false;
@@ -117,7 +117,7 @@ static bool adjust_copies(const struct server_case *c, struct step *out)
 	return false;
 }
 
-/* A primary that was replaced does not know it. Only the labels of all other copies can tell. */
+/* A primary that was replaced does not know it. Only the labels of all other instances can tell. */
 static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 {
 	return case_all_answer(c) && primary->is_listed &&
@@ -131,7 +131,7 @@ static bool refuses_office(const struct server_case *c, const struct copy *prima
 }
 
 /* A primary that refuses writes takes no replica back, so no planned promotion can begin. A
- * follower may lack its last writes, and still have all that were confirmed. */
+ * follower may be missing its last writes, and still have all that were confirmed. */
 static bool is_stranded(const struct server_case *c, const struct copy *primary)
 {
 	if (!replica_view_refuses_writes(&primary->view) || c->settings.mode != CASE_IN_FORCE ||
@@ -144,8 +144,8 @@ static bool is_stranded(const struct server_case *c, const struct copy *primary)
 	return failover_is_possible(c);
 }
 
-/* Only the coordinator still reaches it. If it has gone on alone, it may have the only copy of some
- * writes, and an operator must decide. */
+/* Only the coordinator still reaches it. If it has continued alone, it may have the only copy of
+ * some writes, and an operator must decide. */
 static bool is_cut_off(const struct server_case *c)
 {
 	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
@@ -181,7 +181,7 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	c->notes.switchover = (struct planned_switchover){ 0 };
 	/* Set-up would only make the same record again. */
 	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;
-	/* Nothing rests on the record of a server without replicas. */
+	/* Nothing depends on the record of a server without replicas. */
 	if (mode == CASE_HANDED_OVER || mode == CASE_CANDIDATE ||
 	    (mode == CASE_PLAIN && primary && primary->is_listed))
 		return (mode != CASE_PLAIN || primary->is_answering) &&
@@ -212,7 +212,7 @@ static bool grant_wish(const struct server_case *c, struct step *out)
 	return step_order(out, STEP_ANSWER, NULL);
 }
 
-/* A wish ends when the primary that it was to replace is no longer in office. */
+/* A request ends when the primary that it was to replace is no longer active. */
 static bool answer_wish(const struct server_case *c, struct step *out)
 {
 	if (!c->has_wish || !healthy_primary_is_in_office(c)) return false;
@@ -254,7 +254,7 @@ bool rules_next(struct server_case *c, struct step *out)
 	if (!c->has_record) return set_up(c, out);
 	if (c->record.term > c->past_term) c->past_term = c->record.term;
 	refresh_notes(c);
-	/* Any copy may have a label of a later term. */
+	/* Any instance may have a label of a later term. */
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
 	if (follow_labels(c, out) || cut_deposed(c, out) || adjust_copies(c, out)) return true;

@@ -1,9 +1,9 @@
 /* rules.h - the next step for one server with replicas.
  *
- * Each call looks at the record and at what the copies say now, so a coordinator can stop after any
- * step, and its successor goes on from there. admission.h makes the first record, healthy_primary.h
- * acts while the primary is well, failover.h when it has failed, and switchover.h for a planned
- * promotion.
+ * Each call looks at the record and at what the instances say now, so a coordinator can stop after
+ * any step, and its successor continues from there. admission.h makes the first record,
+ * healthy_primary.h acts while the primary is healthy, failover.h when it has failed, and
+ * switchover.h for a planned promotion.
  *
  * Threads, ownership, errors: as server_case.h.
  */
@@ -13,10 +13,10 @@
 #include "agent/promote/server_case.h"
 
 /* False: there is nothing to do until a fact changes or time passes. After a write to the tree the
- * caller must not ask again until it has ended. After an order the caller sets the copy's
- * `is_busy`, until the copy has a view from after the order. */
+ * caller must not ask again until it has ended. After an order the caller sets the instance's
+ * `is_busy`, until the instance has a view from after the order. */
 bool rules_next(struct server_case *c, struct step *out);
-/* The copy has carried out this order without an error, by c->now_us. */
+/* The instance has carried out this order without an error, by c->now_us. */
 void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
 		     struct copy *follower);
 

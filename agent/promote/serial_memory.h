@@ -6,7 +6,7 @@
  *
  * Threads:   the loop's; a new serial waits for the disk.
  * Ownership: the store is borrowed. Free the memory after the store.
- * Errors:    a file that cannot be read or written is logged, and the memory goes on without it.
+ * Errors:    a file that cannot be read or written is logged, and the module continues without it.
  */
 #ifndef TWINRING_AGENT_PROMOTE_SERIAL_MEMORY_H
 #define TWINRING_AGENT_PROMOTE_SERIAL_MEMORY_H

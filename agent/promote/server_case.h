@@ -2,11 +2,13 @@
  * can ask for.
  *
  * The rules (rules.h) do no I/O and read no clock. Their caller fills in the facts, asks for the
- * next step, carries it out, and asks again. The rules keep notes in the case. A successor starts
- * without these notes, so no promise may depend on them.
+ * next step, carries it out, and asks again. The rules keep working state in the case. A successor
+ * starts without that state, so no guarantee may depend on it. A `struct copy` is one Redis
+ * instance of the server: its primary or a replica. An order is a batch of commands that changes an
+ * instance.
  *
  * Threads:   one owner.
- * Ownership: the caller owns the case and its copies.
+ * Ownership: the caller owns the case and its instances.
  * Errors:    none.
  */
 #ifndef TWINRING_AGENT_PROMOTE_SERVER_CASE_H
@@ -24,27 +26,27 @@ enum {
 	COPY_WHY_SIZE = 200,
 };
 
-/* What the rules remember about a copy. It is cleared when the primary or the copy is another
- * process. */
+/* What the rules remember about an instance. It is cleared when the primary or the instance is
+ * another process. */
 struct copy_notes {
 	char process[COPY_PROCESS_SIZE];
 	struct replica_progress progress;
-	/* When the primary got a new password that the copy has not got yet. */
+	/* When the primary got a new password that the instance has not got yet. */
 	uint64_t granted_us;
-	uint64_t joined_us; /* When the copy was last told to follow. */
+	uint64_t joined_us; /* When the instance was last told to follow. */
 	bool is_new;	    /* It has been admitted, and was not told to follow since. */
-	/* When the primary sent the copy something, after its link came up. */
+	/* When the primary sent the instance something, after its link came up. */
 	uint64_t nudged_us;
-	/* When the primary was first seen without the copy's user. */
+	/* When the primary was first seen without the instance's user. */
 	uint64_t revoked_us;
-	/* Since when the copy has applied no write; 0: it may have applied some. */
+	/* Since when the instance has applied no write; 0: it may have applied some. */
 	uint64_t held_us;
-	/* The copy's last possible snapshot had begun by this time. */
+	/* The instance's last possible snapshot had begun by this time. */
 	uint64_t sealed_us;
-	/* The copy is or was listed, and follows the primary or is cut. */
+	/* The instance is or was listed, and follows the primary or is cut. */
 	bool is_owed_detach;
-	bool is_unpaused; /* The last order that the copy got has ended a pause. */
-	/* The copy was damaged, and was told to get all data again. */
+	bool is_unpaused; /* The last order that the instance got has ended a pause. */
+	/* The instance was damaged, and was told to get all data again. */
 	bool has_lost_history;
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */
@@ -54,10 +56,10 @@ struct copy_notes {
 
 	/* The id of its connection in the primary's last view; 0: it has none. */
 	uint64_t connection_id;
-	/* How many full copies it has begun since it was last in step. */
+	/* How many full syncs it has begun since it was last in sync. */
 	uint32_t full_copy_count;
-	uint32_t rest_minutes;	/* How long it was last kept from another full copy. */
-	uint64_t rest_until_us; /* It gets no other full copy before this time. */
+	uint32_t rest_minutes;	/* How long it was last kept from another full sync. */
+	uint64_t rest_until_us; /* It gets no other full sync before this time. */
 };
 
 struct copy {
@@ -76,11 +78,12 @@ struct copy {
 	bool is_tried;		  /* it has answered or failed at least once */
 	/* it answers, and no other coordinator can give it orders */
 	bool is_answering;
-	bool is_greeting;    /* it is connected, and cannot be believed yet */
-	bool is_busy;	     /* an order is open, or has just failed: `view` may be out of date */
-	bool is_refusing;    /* nothing listens on its port */
-	bool is_stalled;     /* it is silent, but its host acknowledges our packets */
-	uint64_t failing_us; /* since when it does not answer; 0: it does */
+	bool is_greeting; /* it is connected, and the handshake is not done */
+	/* an order is in flight, or has just failed: `view` may be out of date */
+	bool is_busy;
+	bool is_refusing;	       /* nothing listens on its port */
+	bool is_stalled;	       /* it is silent, but its host acknowledges our packets */
+	uint64_t failing_us;	       /* since when it does not answer; 0: it does */
 	uint64_t failing_since_ms;     /* the same moment as Unix time, for people */
 	char why[COPY_WHY_SIZE];       /* why it does not answer, or its last order failed */
 	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
@@ -110,7 +113,7 @@ struct case_settings {
 	bool was_labelled;   /* the servers of the pool have had labels */
 	bool waits_for_busy; /* the spec does not state `fall` */
 	uint32_t interval_ms, timeout_ms, fall;
-	uint32_t confirm_ms; /* a replica must confirm so soon; 0: proxies wait for none */
+	uint32_t confirm_ms; /* a replica must confirm within this time; 0: proxies wait for none */
 };
 
 enum switchover_phase {
@@ -129,7 +132,7 @@ struct planned_switchover {
 	/* The target has all writes that the primary ran, also those not acknowledged. */
 	bool is_exact;
 	bool is_cut_in_time; /* the primary was cut before the pause could end */
-	uint64_t wanted_us;  /* since when a wish waits for its target to be in step */
+	uint64_t wanted_us;  /* since when a request waits for its target to be in sync */
 	uint64_t failed_us;
 	char why[COPY_WHY_SIZE]; /* why it is undone */
 };
@@ -181,14 +184,14 @@ struct server_case {
 	uint32_t copy_count;
 	bool has_record;
 	struct primary_record record;
-	uint64_t past_term; /* proxies may have seen it, in a record that is no more */
+	uint64_t past_term; /* proxies may have seen it, in a record that no longer exists */
 	bool has_wish;	    /* one that is open */
 	struct promotion_wish wish;
 	enum nannies_view nannies;
 	uint64_t now_us;
 
 	struct case_notes notes;
-	uint64_t expect_until_us; /* after a promotion: wait so long for a replica to follow */
+	uint64_t expect_until_us; /* after a promotion: wait this long for a replica to follow */
 	bool is_wish_granted;
 	uint64_t moved_us; /* when `moves_keys` was last seen; 0: never */
 	/* After a promotion the old primary loses its clients at this time. */
@@ -196,7 +199,7 @@ struct server_case {
 	uint64_t dismiss_us; /* 0: that is done */
 
 	/* Results of the last call of rules_next(). */
-	uint32_t hurry_ms;	   /* ask the copies again this soon; 0: at the next interval */
+	uint32_t hurry_ms;	   /* poll the instances again this soon; 0: at the next interval */
 	char why[REPORT_WHY_SIZE]; /* why there is no primary */
 	bool needs_operator;
 	bool is_vetoed; /* by nannies, which often only need a few more probes */
@@ -207,8 +210,8 @@ enum step_kind {
 	/* Writes to the tree. */
 	STEP_RECORD,
 	STEP_FORGET, /* delete the record */
-	STEP_ANSWER, /* end the wish: refused with `why`, else done */
-	/* Orders to a copy. */
+	STEP_ANSWER, /* end the request: refused with `why`, else done */
+	/* Orders to an instance. */
 	STEP_CUT,     /* follow nobody and take no writes */
 	STEP_LEAD,    /* become a master */
 	STEP_GUARD,   /* take SYNC and PSYNC from other users, and disconnect unknown replicas */
@@ -222,8 +225,8 @@ enum step_kind {
 	STEP_NUDGE,   /* send something to the replicas, which proves the link of `follower` */
 	STEP_PAUSE,   /* take no writes for SWITCHOVER_PAUSE_MS */
 	STEP_UNPAUSE,
-	STEP_ADJUST,  /* get the settings that a copy needs */
-	STEP_DISOWN,  /* a removed copy's label stops naming it as the primary */
+	STEP_ADJUST,  /* get the settings that an instance needs */
+	STEP_DISOWN,  /* a removed instance's label stops naming it as the primary */
 	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */
 };
@@ -244,23 +247,23 @@ struct step {
 	char warning[REPORT_WHY_SIZE];	 /* STEP_ANSWER */
 };
 
-/* NULL: the case has no such copy. */
+/* NULL: the case has no such instance. */
 struct copy *case_copy(const struct server_case *c, const char *address);
-/* The copy at the recorded primary's address; NULL: there is no record. */
+/* The instance at the recorded primary's address; NULL: there is no record. */
 struct copy *case_primary(const struct server_case *c);
-/* True if the copy answers, and is this process. */
+/* True if the instance answers, and is this process. */
 bool copy_is(const struct copy *copy, const char *process);
-/* True if the copy answers, and is a follower in the record. */
+/* True if the instance answers, and is a follower in the record. */
 bool case_is_follower(const struct server_case *c, const struct copy *copy);
 bool case_has_follower_process(const struct server_case *c, const char *process);
-/* True if the copy is a follower in this state. */
+/* True if the instance is a follower in this state. */
 bool case_follows_as(const struct server_case *c, const struct copy *copy,
 		     enum follower_state state);
-/* True if the copy has failed `fall` probes, or its port refuses connections. With waits_for_busy,
- * a primary that may be running a slow command gets BUSY_PRIMARY_MS. One probe is enough for a copy
- * that this coordinator has never heard, if others miss it too. */
+/* True if the instance has failed `fall` probes, or its port refuses connections. With
+ * waits_for_busy, a primary that may be running a slow command gets BUSY_PRIMARY_MS. One probe is
+ * enough for an instance that this coordinator has never heard, if others miss it too. */
 bool case_has_failed(const struct server_case *c, const struct copy *copy);
-/* The error with which a copy that is not answering turns us away; FAULT_NONE: it is silent. */
+/* The error with which an instance that is not answering refuses us; FAULT_NONE: it is silent. */
 enum fault copy_refusal(const struct copy *copy);
 /* "does not answer", or the words for its refusal. */
 const char *copy_silence(const struct copy *copy);
@@ -268,21 +271,21 @@ const char *copy_silence(const struct copy *copy);
 uint64_t case_stale_us(const struct server_case *c);
 /* True if the label is of this server, in this cluster or under a former lineage. */
 bool case_owns_label(const struct server_case *c, const struct label *label);
-/* True if the copy is a master that its own label makes a primary of this server. */
+/* True if the instance is a master that its own label makes a primary of this server. */
 bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy);
 /* allkeys-random evicts from each database in turn. If the data is in another database than our
  * keys, these go at once. allkeys-lrm takes the label, which is read often and written rarely. */
 bool case_evicts_own_keys(const struct server_case *c, const struct replica_view *v);
-/* True if every listed copy answers. */
+/* True if every listed instance answers. */
 bool case_all_answer(const struct server_case *c);
-/* The highest term in the labels of the copies that answer. */
+/* The highest term in the labels of the instances that answer. */
 uint64_t case_highest_term(const struct server_case *c);
 struct copy_process copy_process_of(const struct copy *copy);
 void case_hurry(struct server_case *c, uint32_t ms);
 
 /* How soon to ask again while a replica joins, leaves or catches up. */
 enum { JOINING_POLL_MS = 20, SYNCING_POLL_MS = 200 };
-/* The passwords of replication change so often, in case a file has saved them. */
+/* The passwords of replication change this often, in case a file has saved them. */
 enum { RENEW_US = 60000000 };
 
 /* These fill in *out and return true, so that a rule can end with them. */

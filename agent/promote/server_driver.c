@@ -47,7 +47,7 @@ static void judge_soon(struct server_driver *s)
 	if (!io_timer_armed(&s->judge)) io_timer_set(&s->judge, 0);
 }
 
-/* --- the copies ---------------------------------------------------------------------------- */
+/* --- the instances ------------------------------------------------------------------------- */
 
 static void on_news(void *ctx, struct copy *copy, enum step_kind done)
 {
@@ -78,7 +78,7 @@ static void connect_member(struct server_driver *s, struct member *m)
 	m->link = replica_link_new(s->loop, &peer, s->leadership, &m->copy, &events);
 }
 
-/* The copy with this endpoint, which is added if need be. NULL: there is no room. */
+/* The instance with this endpoint, which is added if need be. NULL: there is no room. */
 static struct copy *need_copy(struct server_driver *s, const struct endpoint *endpoint)
 {
 	struct scratch text = { 0 };
@@ -117,8 +117,8 @@ static void member_free(struct member *m)
 	free(m);
 }
 
-/* Keep the copies that a ring, the spec or the record names, and a removed replica until it has had
- * the time to be detached. */
+/* Keep the instances that a ring, the spec or the record names, and a removed replica until it has
+ * had the time to be detached. */
 static void keep_needed_copies(struct server_driver *s)
 {
 	struct server_case *c = &s->c;
@@ -253,7 +253,7 @@ static void on_judge(int fd, short what, void *owner)
 	if (s->is_waiting) return;
 	keep_needed_copies(s);
 	s->c.now_us = clock_now_us();
-	/* Each order makes one more copy busy, so this ends. */
+	/* Each order makes one more instance busy, so this ends. */
 	while (!s->is_waiting && rules_next(&s->c, &step)) {
 		s->is_waiting = step.copy == NULL;
 		if (s->is_waiting) s->events.on_write(s->events.ctx, s, &step);
@@ -273,7 +273,7 @@ static void on_tested(void *ctx, uint64_t goal, const struct replica_view *early
 	judge_soon(s);
 }
 
-/* Once in each interval, also while the copies are asked more often. */
+/* Once in each interval, also while the instances are asked more often. */
 static void use_side_link(struct server_driver *s)
 {
 	struct server_case *c = &s->c;

@@ -1,4 +1,4 @@
-/* server_driver.h - for one server with replicas: asks its copies, and carries out the rules.
+/* server_driver.h - for one server with replicas: polls its instances, and carries out the rules.
  *
  * Each server has a driver with its own connections and timers, so servers never wait for each
  * other, nor for a pass of the coordinator.

@@ -10,10 +10,11 @@
 #include "common/model/pool/advice.h"
 
 enum {
-	DRAIN_US = 1000000, /* writes pause at most so long for the target to catch up */
-	/* Writes pause at most so long if a copy stops answering after the target has caught up. */
+	DRAIN_US = 1000000, /* writes pause at most this long for the target to catch up */
+	/* Writes pause at most this long if an instance stops answering after the target has caught
+	 * up. */
 	FINISH_US = 3000000,
-	PATIENCE_US = 10000000,	 /* a wish waits so long for its target to be in step */
+	PATIENCE_US = 10000000,	 /* a request waits this long for its target to be in sync */
 	RETRY_US = 60000000,	 /* after a switchover that nobody asked for has failed */
 	SICK_RETRY_US = 2000000, /* the same, if the primary refuses writes */
 	DISMISS_US = 300000,	 /* for proxies to read the last replies of the old primary */
@@ -39,7 +40,7 @@ static bool can_take_over(const struct server_case *c, const struct copy *copy, 
 	       (copy->view.role.is_linked && lag_is_in_step(c, copy, age_us));
 }
 
-/* `address` "": any. NULL: none is in step. A target that has just failed is the last choice. */
+/* `address` "": any. NULL: none is in sync. A target that has just failed is the last choice. */
 static struct copy *choose_target(const struct server_case *c, const char *address, uint64_t age_us)
 {
 	struct copy *best = NULL, *failed = NULL;

@@ -134,7 +134,7 @@ static void begin_search(struct watched_primary *x, const struct pool_spec *pool
 	endpoint_fini(&x->place.endpoint); /* of the time before it left */
 	x->has_searched = false;
 	x->loss = NULL;
-	/* In a tree that was made anew the labels name the former cluster until we replace them. */
+	/* In a tree that was recreated the labels name the former cluster until we replace them. */
 	x->search = primary_search_new(&options, SEARCH_ANY_CLUSTER, pool, s);
 }
 

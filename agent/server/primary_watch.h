@@ -22,7 +22,7 @@
 struct primary_place {
 	struct endpoint endpoint;      /* as configured, or as a Sentinel names it */
 	struct address_list addresses; /* one */
-	bool name_is_shared; /* `endpoint` is a DNS name that also leads to other copies */
+	bool name_is_shared; /* `endpoint` is a DNS name that also leads to other instances */
 	char process[LABEL_PROCESS_MAX]; /* its run_id; "": it does not say */
 	/* Changes when acknowledged writes may have been lost. A promotion by the coordinator keeps
 	 * it; any other new process changes it. */
@@ -51,7 +51,7 @@ const char *primary_watch_loss(const struct primary_watch *w, const struct serve
 /* How often a place has changed. */
 uint64_t primary_watch_changes(const struct primary_watch *w);
 /* Make `peer` lead to the server `s` of `pool`: to its only address, or to its primary. Without a
- * known primary the connection never comes up, and says so. */
+ * known primary the connection never comes up, and reports why. */
 void primary_watch_aim(const struct primary_watch *w, const struct pool_spec *pool,
 		       const struct server_spec *s, struct server_peer *peer);
 

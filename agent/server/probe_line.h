@@ -1,11 +1,11 @@
 /* probe_line.h - keep the connection of a good probe for the next probes of the same server.
  *
  * An open connection does not show whether the server takes new ones. So after 10 to 20 probes the
- * next ones connect anew, until one of them is good. The old connection stays open until then: a
- * server at its limit of clients would give its place to the new one.
+ * next ones open a new connection, until one of them is good. The old connection stays open until
+ * then: a server at its limit of clients would give its place to the new one.
  *
- * Lines use at most half of the descriptors that the process may have. Probes of further servers
- * connect each time.
+ * A line is such a kept connection. Lines use at most half of the descriptors that the process may
+ * have. Probes of further servers connect each time.
  *
  * Threads:   one loop for all lines of a process.
  * Ownership: a zeroed line is closed; probe_line_close() frees what it has. One probe uses a line
@@ -22,7 +22,7 @@ enum { PROBE_LINE_USES = 10 }; /* after the first probe: at least, and less than
 /* A connection whose events go to whichever probe uses it. */
 struct probe_conn {
 	struct server_conn *conn;
-	const struct server_conn_events *events; /* while it rests: those of its line */
+	const struct server_conn_events *events; /* while it is idle: those of its line */
 	void *ctx;
 	uint64_t peer_hash;
 	uint32_t uses_left;
@@ -30,12 +30,12 @@ struct probe_conn {
 
 struct probe_line {
 	struct probe_conn *resting; /* or NULL */
-	/* on_down hears when the resting connection breaks. The owner may set these two. */
+	/* on_down is called when the idle connection breaks. The owner may set these two. */
 	const struct server_conn_events *events;
 	void *ctx;
 };
 
-/* A new connection. It does not connect again after a break. */
+/* A new connection. It does not reconnect. */
 struct probe_conn *probe_conn_new(struct io_loop *l, const struct server_peer *peer,
 				  const struct server_conn_events *events, void *ctx);
 /* Sets *c to NULL; does nothing for NULL. */

@@ -1,12 +1,12 @@
 /* reach_round.h - which servers does this host reach?
  *
- * One round sends PING to every copy of some servers, on new connections. A server is reached if
- * any of its copies answers, also with an error. Servers whose coordinator promotes count, and
- * those of named caches.
+ * One round sends PING to every instance of some servers, on new connections. A server is reached
+ * if any of its instances answers, also with an error. Servers whose coordinator promotes count,
+ * and those of named caches.
  *
  * Threads:   the loop's. `done` never comes from within reach_round_start().
  * Ownership: arguments are copied or shared. The owner frees the round, also from within `done`.
- * Errors:    a copy that cannot be probed is not reached.
+ * Errors:    an instance that cannot be probed is not reached.
  */
 #ifndef TWINRING_AGENT_SERVER_REACH_ROUND_H
 #define TWINRING_AGENT_SERVER_REACH_ROUND_H

@@ -1,6 +1,7 @@
 /* redis_memory.h - how much memory a Redis server has, and how much of it the keys of a pool take.
  *
- * Redis does not tell the memory of one database. So each key of the server counts alike.
+ * Redis does not tell the memory of one database. So each key of the server is assumed to have the
+ * same size.
  *
  * Threads:   the loop's.
  * Ownership: plain data, which must last until the answers have come or the connection is freed.

@@ -119,7 +119,7 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 		if (rows[i].place != IN_SCRIPT) continue;
 		const struct slice error = resp_text(resp_next(&rest));
 		if (error.n == 0) continue;
-		/* Where fields may have lifetimes, we must be allowed to copy them. */
+		/* Where fields may have TTLs, we must be allowed to copy them. */
 		const bool forbidden =
 		    rows[i].need == NEED_FIELD_LIFETIMES && !memmem(error.p, error.n, "Unknown", 7);
 		note_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,

@@ -1,8 +1,8 @@
 /* redis_needs.h - the commands that a ring change sends to Redis servers, and a trial of them.
  *
- * Managed servers lack some commands, and ACLs forbid some. The trial runs each command once, on
- * keys of its own. One script writes and deletes these keys, so no client sees them, and the trial
- * also works on a full server. deploy/doc/reference/servers.md lists the same commands.
+ * Managed servers do not have some commands, and ACLs forbid some. The trial runs each command
+ * once, on keys of its own. One script writes and deletes these keys, so no client sees them, and
+ * the trial also works on a full server. deploy/doc/reference/servers.md lists the same commands.
  *
  * Threads:   the loop's.
  * Ownership: the caller owns a trial. It must last until its connection is freed.
@@ -18,13 +18,13 @@
 /* What a command is needed for. */
 enum redis_need {
 	NEED_ALWAYS,
-	NEED_STRINGS, /* to copy keys of this type by their contents */
+	NEED_STRINGS, /* to copy keys of this type by value */
 	NEED_LISTS,
 	NEED_SORTED_SETS,
 	NEED_STREAMS,
 	NEED_DUMPS,	      /* to copy a key in one piece                    */
 	NEED_FIELD_LIFETIMES, /* of hash fields                                */
-	NEED_ANY_KEY,	      /* lacking: an ACL limits the user to some keys  */
+	NEED_ANY_KEY,	      /* missing if an ACL limits the user to some keys */
 	NEED_KILL,	      /* to close the connections of forgotten proxies */
 	NEED_TRACKING,	      /* to hear of new keys                           */
 	NEED_INFO,
@@ -40,7 +40,7 @@ enum trial_place { IN_SCRIPT, ALONE };
 
 struct needed_command {
 	const char *command;
-	const char *arguments; /* each has a blank in front */
+	const char *arguments; /* each has a space in front */
 	enum redis_need need;
 	enum trial_place place;
 };
@@ -58,7 +58,7 @@ struct redis_trial {
 	struct redis_lacks lacks;
 	struct scratch dump;  /* of a small string, in this server's format; empty: it gave none */
 	size_t next;	      /* the row of the table that the next answer belongs to            */
-	bool met_busy_server; /* some answers say nothing, so `lacks` is not complete */
+	bool met_busy_server; /* some answers were inconclusive, so `lacks` is not complete */
 };
 
 /* Send the trial. `t` is complete when a request that is sent after this call is answered. */

@@ -1,7 +1,8 @@
 /* redis_settings.h - the settings in which a new Redis server differs from those of its pool.
  *
  * Nobody knows which settings clients have changed with CONFIG SET. So all are compared, except
- * those that belong to a host or to replication, and those that one of the two versions lacks.
+ * those that belong to a host or to replication, and those that one of the two versions does not
+ * have.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller releases what redis_settings_read() returns.
@@ -17,7 +18,7 @@
 
 #define REDIS_EVENTS_SETTING "notify-keyspace-events"
 
-enum { REDIS_SETTINGS_SAMPLES = 8 }; /* so many of the pool's servers are asked */
+enum { REDIS_SETTINGS_SAMPLES = 8 }; /* this many of the pool's servers are asked */
 
 /* `reply`: to `CONFIG GET *`. Returns an object from names to values. */
 json_t *redis_settings_read(struct slice reply);

@@ -17,12 +17,12 @@
 #include "common/client/server_conn.h"
 #include "common/proto/redis/redis_progress.h"
 
-/* Later requests of the connection wait for so long if no replica answers. */
+/* Later requests of the connection wait this long if no replica answers. */
 enum { REPLICA_WAIT_MS = 500 };
 
 enum replica_rule {
 	REPLICA_RULE_NEVER,  /* the server has no replicas */
-	REPLICA_RULE_BY_KEY, /* unless REDIS_COPIES_KEY says that the primary goes on alone */
+	REPLICA_RULE_BY_KEY, /* unless REDIS_COPIES_KEY says that the primary continues alone */
 	REPLICA_RULE_ALWAYS,
 };
 
@@ -39,7 +39,7 @@ struct replica_wait {
 	enum progress_way way;
 	bool must_count_again; /* the server has refused the last way */
 	bool runs;
-	bool alone;		/* after success: the primary goes on without a replica */
+	bool alone;		/* after success: the primary continues without a replica */
 	char why[160];		/* the first failure ... */
 	enum failure_code code; /* ... and its code */
 };

@@ -1,8 +1,9 @@
 /* search_indexes.h - ask a Redis server for its search indexes.
  *
  * RediSearch and valkey-search keep their indexes outside the keys, so no ring change moves them.
- * FT._LIST names them. Redis 8 counts that command as administration, so the pool's user may lack
- * it. The server may then have indexes, unless INFO counts none, or FT.SEARCH is refused too.
+ * FT._LIST names them. Redis 8 counts that command as administration, so the pool's user may not be
+ * allowed to send it. The server may then have indexes, unless INFO counts none, or FT.SEARCH is
+ * refused too.
  *
  * Threads:   the loop's.
  * Ownership: the caller owns the result. It must last until its connection is freed.
@@ -19,7 +20,7 @@
 struct search_indexes {
 	json_t *names;	       /* an object with a member for each printable name; NULL: no list */
 	bool may_have_unnamed; /* it gives no list */
-	bool met_busy_server;  /* some answers say nothing */
+	bool met_busy_server;  /* some answers were inconclusive */
 };
 
 /* Send the questions. `out` is complete when a request that is sent after this call is answered. */

@@ -9,9 +9,9 @@
 
 #include "agent/store/store.h"
 
-/* "zk:HOST:PORT[,...][/chroot]". digest: "user:password" or NULL; with it, everything that is made
- * is for that digest only. The chroot is made when it is missing. Returns at once, connected or
- * not; on_session tells. */
+/* "zk:HOST:PORT[,...][/chroot]". digest: "user:password" or NULL; with it, everything that is
+ * created is for that digest only. The chroot is created when it is missing. Returns at once,
+ * connected or not; on_session tells. */
 enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest,
 		      uint32_t session_ms, const struct store_events *events,
 		      struct store **store_out, struct err_at *where_out);
@@ -22,8 +22,9 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
  * it. Does nothing for a store without a digest, or of another kind. */
 void store_zk_share_open_tree(struct store *s);
 
-/* From now on, leave a server that runs alone and lacks the tree, and try the others: zk_choice.h.
- * It is used only if all others are found to be the same. Does nothing for another kind of store.
+/* From now on, leave a server that runs alone and does not have the tree, and try the others:
+ * zk_choice.h. It is used only if all others are found to be the same. Does nothing for another
+ * kind of store.
  */
 void store_zk_look_for_tree(struct store *s);
 /* `found` has just connected, and `s` is of the same source. If `s` has no connection, or has the

@@ -1,7 +1,7 @@
 /* zk_choice.h - which ZooKeepers of a source a session should try.
  *
  * Debian starts a new ZooKeeper alone and empty. It accepts new sessions while the ensemble is
- * away. So an agent notes the servers that lack the tree, and tries the others.
+ * down. So an agent remembers the servers that do not have the tree, and tries the others.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: lists are "ADDRESS:PORT,...", as in zk_addresses.h. The caller frees what is returned.
@@ -18,8 +18,9 @@ void zk_choice_add(char **list, const char *address);
 char *zk_choice_others(const char *all, const char *some);
 /* Does this text of /zookeeper/config name several servers? */
 bool zk_choice_is_ensemble(struct slice config);
-/* `all` for the library. After each failure that skips an address (ZOOKEEPER-2466), so of an even
- * number it would try only half, and without a pause. Such a list gets an odd length by repeats. */
+/* `all` for the library. After each failure the library skips an address (ZOOKEEPER-2466). With an
+ * even number it would try only half, and without a pause. Such a list gets an odd length by
+ * repeats. */
 char *zk_choice_odd(const char *all);
 /* A list with only `address`, but longer than zk_choice_odd(all). When that replaces it, the
  * library sees fewer servers, and so keeps its connection. With more it would rebalance. */

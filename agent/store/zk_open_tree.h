@@ -1,4 +1,4 @@
-/* zk_open_tree.h - whether a new node in ZooKeeper is open to everybody, although its maker has a
+/* zk_open_tree.h - whether a new node in ZooKeeper is open to everybody, although its creator has a
  * digest. The rule is at store_zk_share_open_tree().
  *
  * `twinringctl secure` closes `cluster` before any other node. From then on no new node is open.

@@ -2,7 +2,7 @@
 
 #include "common/base/clock.h"
 
-enum { ANSWER_MS = 4000 }; /* the coordinator's session: a longer silence ends its office */
+enum { ANSWER_MS = 4000 }; /* the coordinator's session: a longer silence ends its leadership */
 
 /* Only an empty node is written to, so each later version is the coordinator's. *asked_out: the
  * version with the question, which may be that of another asker. */

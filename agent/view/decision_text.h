@@ -1,4 +1,4 @@
-/* decision_text.h - an entry of the log of decisions, in an operator's words.
+/* decision_text.h - an entry of the decision log, in an operator's words.
  *
  * `what` and `why` of an entry are for scripts and webhooks, and name phases, rings and epochs. The
  * text is made when an entry is read, so it is also there for entries of older agents.

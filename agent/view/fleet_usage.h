@@ -1,6 +1,6 @@
 /* fleet_usage.h - asks the hosts of a fleet for their traffic and usage, through the tree.
  *
- * The asker makes the ephemeral node usage/asked/NAME, which lists hosts. While it exists, these
+ * The caller creates the ephemeral node usage/asked/NAME, which lists hosts. While it exists, these
  * hosts keep the ephemeral nodes usage/told/AGENT up to date: follow/usage_teller.h.
  *
  * Threads:   one; calls block.
@@ -18,7 +18,7 @@
 #define USAGE_ASKED "usage/asked"
 #define USAGE_TOLD  "usage/told"
 
-/* Of a larger fleet so many hosts are asked, evenly spread over their names. */
+/* Of a larger fleet this many hosts are asked, evenly spread over their names. */
 enum { FLEET_HOSTS_MAX = 100 };
 
 struct fleet_usage {

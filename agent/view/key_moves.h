@@ -21,7 +21,7 @@ struct key_moves {
 };
 
 /* False, and *out is empty: no ring can be built. Names in `filled`, a JSON object that may be
- * NULL, are servers whose new box has their keys already. */
+ * NULL, are servers whose new address has their keys already. */
 bool compare_moves(const struct pool_spec *from, const struct pool_spec *to, const json_t *filled,
 		   struct key_moves *out);
 void key_moves_fini(struct key_moves *m);

@@ -1,6 +1,6 @@
 /* local_report.h - the state of pools as this host's proxies see it, without the tree.
  *
- * It serves `top`, proxies without an agent, and the time in which the store does not answer.
+ * It serves `top`, proxies without an agent, and outages of the tree.
  *
  * Threads:   one; calls block.
  * Ownership: the document is a new reference.
@@ -21,7 +21,7 @@ struct local_question {
 };
 
 /* {"local_proxies": how many have answered, "pools", "servers"}. "pools" is as in status_json.h, as
- * far as proxies know it, so status_text.h can tell the document. "servers" has one servers_json()
+ * far as proxies know it, so status_text.h can print the document. "servers" has one servers_json()
  * for each pool, in the same order. Each pool is as the first proxy has it that serves it. */
 json_t *local_report(const struct local_question *q);
 

@@ -1,7 +1,7 @@
 /* lost_node.h - warns that the pod of a storage pool may be stuck on a node that is gone.
  *
- * Kubernetes replaces a pod of a StatefulSet only once it knows that the old one has ended. A node
- * that is gone never says so.
+ * Kubernetes replaces a pod of a StatefulSet only once it knows that the old one has terminated. A
+ * node that is gone never says so.
  *
  * Threads:   any.
  * Ownership: the document is borrowed.

@@ -25,7 +25,7 @@ struct asked_memcached {
 struct memcached_census {
 	struct asked_memcached *at;
 	uint32_t count;
-	uint32_t *of_old, *of_new; /* server of a ring -> box */
+	uint32_t *of_old, *of_new; /* server of a ring -> process */
 };
 
 /* --- who gives keys, who takes keys -------------------------------------------------------- */

@@ -1,7 +1,8 @@
-/* memcached_cost.h - what a ring change costs where memcached servers lack something that it needs.
+/* memcached_cost.h - what a ring change costs where memcached servers do not have a feature that it
+ * needs.
  *
  * A server without cas or meta commands stops all keys from moving. A server that cannot list its
- * keys hands over only those that clients ask for, and is emptied before it gets keys.
+ * keys hands over only those that clients ask for, and is flushed before it gets keys.
  *
  * Threads:   one. Waits up to MEMCACHED_COST_MS for the servers to tell their settings.
  * Ownership: memcached_cost_fini() frees the result.
@@ -22,7 +23,7 @@ enum { MEMCACHED_COST_MS = 1500, MEMCACHED_COST_SERVERS = 500 };
 struct memcached_cost {
 	json_t *without_cas; /* they have no cas or no meta commands                         */
 	json_t *unlisted;    /* they cannot list their keys, and give keys away              */
-	json_t *unswept;     /* those of `unlisted` that stay in the ring, with old copies   */
+	json_t *unswept;     /* those of `unlisted` that stay in the ring, with stale copies */
 	json_t *emptied;     /* they cannot list their keys, are in both rings, and get keys */
 	json_t *silent;	     /* they are in both rings and get keys, but did not answer      */
 };
@@ -31,11 +32,11 @@ struct memcached_cost {
  * result is empty. */
 void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
 			 const struct pool_state *state, struct memcached_cost *out);
-/* The cost of aborting the change from `ring` to `next`. No server is emptied for that: until a
- * change ends, proxies delete the old copy of each key that clients write. */
+/* The cost of aborting the change from `ring` to `next`. No server is flushed for that: until a
+ * change ends, proxies delete the stale copy of each key that clients write. */
 void memcached_cost_of_abort(const struct pool_spec *ring, const struct pool_spec *next,
 			     const struct pool_state *state, struct memcached_cost *out);
-/* Append a sentence for each kind of server, each behind a full stop and a blank. */
+/* Append a sentence for each kind of server, each after a full stop and a space. */
 void memcached_cost_text(const struct memcached_cost *cost, struct scratch *out);
 void memcached_cost_fini(struct memcached_cost *cost);
 

@@ -17,7 +17,7 @@ enum { MIB = 1 << 20, BUFFER_BYTES = 256 << 10, SHOWN_MAX = 20 };
 
 /* Keys are not spread quite evenly, and tables grow by doubling. */
 static const double spare_part = 0.05;
-/* Of the keys of a store, clients may move so many before the mover does. */
+/* Of the keys of a storage pool, clients may move this share before the mover does. */
 static const double clients_part = 0.5;
 /* The figure that we name must still be enough when an operator has set it. */
 static const double advice_factor = 1.02;
@@ -107,8 +107,8 @@ static void add_samples(const struct ring *from, const struct ring *to, struct k
 	free(sources);
 }
 
-/* The memory that a store's server needs if checkpoints free its records and kept copies. They also
- * shorten the list by tag, which a full server packs. `peak`: without checkpoints. */
+/* The memory that a storage pool's server needs if checkpoints free its records and kept copies.
+ * They also shorten the list by tag, which a full server packs. `peak`: without checkpoints. */
 static double need_with_checkpoints(const struct peak_question *q, const struct key_traffic *t,
 				    double peak)
 {

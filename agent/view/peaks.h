@@ -1,9 +1,9 @@
 /* peaks.h - the most memory that each Redis server will use while keys move, and whether it fits.
  *
- * A target needs room for its new keys, and for a record of each. A store's source frees nothing
- * at first, and the names of its kept copies are longer. Checkpoints (redis_checkpoint.h) bound
- * both when a server is nearly full. These are estimates: they take the keys of a source to be of
- * one size and evenly spread, and clients to add none.
+ * A target needs memory for its new keys, and for a record of each. A storage pool's source frees
+ * nothing at first, and the names of its kept copies are longer. Checkpoints (redis_checkpoint.h)
+ * bound both when a server is nearly full. These are estimates: they assume that a source's keys
+ * have one size and are evenly spread, and that clients add none.
  *
  * Threads:   any. Pure.
  * Ownership: the result points into the pools; peaks_fini() frees it.
@@ -19,10 +19,12 @@
 
 enum peak_verdict {
 	PEAK_FITS,
-	PEAK_LACKS_ROOM, /* a store's server gains keys, or would evict some: the change waits */
-	PEAK_FULL,	 /* any other server of a store: the change is its cure, and goes on */
-	PEAK_EVICTS,	 /* a cache */
-	PEAK_GIVES_UP,	 /* a cache whose server cannot evict */
+	/* a storage pool's server gains keys, or would evict some: the change waits */
+	PEAK_LACKS_ROOM,
+	/* any other server of a storage pool: the change relieves it, and continues */
+	PEAK_FULL,
+	PEAK_EVICTS,   /* a cache */
+	PEAK_GIVES_UP, /* a cache whose server cannot evict */
 };
 
 struct peak {
@@ -41,7 +43,7 @@ struct peaks {
 struct peak_question {
 	const struct pool_spec *from, *to; /* in an abort: the next ring, and the one in force */
 	bool is_store, is_abort;
-	bool has_old_proxies; /* so a store has no checkpoints */
+	bool has_old_proxies; /* so a storage pool has no checkpoints */
 	/* `server` is of `from` or `to`. NULL: not known; or it is a source that nobody will read.
 	 */
 	const struct redis_memory *(*memory_of)(void *ctx, const struct server_spec *server,

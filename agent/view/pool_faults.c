@@ -44,7 +44,7 @@ const struct server_spec *pool_server_of_node(const struct pool_spec *ring, cons
 
 /* --- what clients get ---------------------------------------------------------------------- */
 
-/* A promotion causes -NOREPLICAS for a moment. That is over once a replica is in step. */
+/* A promotion causes -NOREPLICAS for a moment. That is over once a replica is in sync. */
 static bool is_mended_by_copies(const struct diagnosis_scene *scene, const json_t *fault)
 {
 	const char *name = out_string(fault, "server");

@@ -28,7 +28,7 @@ bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_
 			 const char *agent, const json_t *report, json_t *list);
 
 /* Give "help" to the pool's "faults", to its "ejected" servers, and to "replicated" ones whose
- * copies refuse. pool_faults_add() does this, too. */
+ * instances refuse. pool_faults_add() does this, too. */
 void pool_faults_diagnose(const struct diagnosis_scene *scene, json_t *pool);
 
 /* `node`: the server's name as the tree has it. NULL: the ring has no such server. */

@@ -63,7 +63,7 @@ void pool_gutter_add_local(const struct pool_spec *spec, const json_t *traffic, 
 		};
 		gutter_report_add(pool, &news);
 	}
-	/* With an agent, the coordinator empties the server, and the loss is over. */
+	/* With an agent, the coordinator flushes the server, and the loss is over. */
 	if (json_is_true(json_object_get(pool, "from_file")) &&
 	    figure_of(traffic, "lost_deletes") > 0)
 		json_object_set(pool, "lost_deletes", json_object_get(traffic, "lost_deletes"));

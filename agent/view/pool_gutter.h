@@ -1,5 +1,5 @@
 /* pool_gutter.h - finds out which servers of a pool have their keys at the gutter, and which
- * deletes wait. gutter_report.h describes what the pool's status gets.
+ * deletes are pending. gutter_report.h describes what the pool's status gets.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.

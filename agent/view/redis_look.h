@@ -1,7 +1,7 @@
 /* redis_look.h - ask some Redis addresses once what they are, and what they hold.
  *
  * Threads:   one. Blocks for REDIS_LOOK_MS at most.
- * Ownership: the pool and the servers are borrowed. redis_look_fini() frees what a look has found.
+ * Ownership: the pool and the servers are borrowed. redis_look_fini() frees the result.
  * Errors:    an address that does not answer has the reason in `why`.
  */
 #ifndef TWINRING_AGENT_VIEW_REDIS_LOOK_H

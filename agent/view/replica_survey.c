@@ -108,7 +108,7 @@ static void add_found(struct replica_set_report *r, const struct found_copy *fou
 	} else if (found->role == FOUND_AWAY) {
 		snprintf(c->problem, sizeof(c->problem), "it does not follow the primary");
 	} else {
-		/* Under load one round of the search cannot prove that a replica is in step. */
+		/* Under load one round of the search cannot prove that a replica is in sync. */
 		const bool follows =
 		    role->is_linked && !role->is_syncing && (link == NULL || link->is_in_step);
 		c->role = follows ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;

@@ -1,4 +1,5 @@
-/* replica_survey.h - ask the servers themselves which copy is the primary, and which are in step.
+/* replica_survey.h - ask the servers themselves which instance is the primary, and which are in
+ * sync.
  *
  * It is for pools of which no coordinator reports: see replica_status.h.
  *
@@ -14,7 +15,7 @@
 #include "common/model/pool/topology.h"
 
 /* {SERVER: as replica_set_report_to_json()} for each server with replicas. A server counts as
- * protected while its primary answers and a replica is in step. `cluster`: the tree's lineage. */
+ * protected while its primary answers and a replica is in sync. `cluster`: the tree's lineage. */
 json_t *replica_survey(const struct pool_spec *pool, const char *cluster);
 
 /* {ADDRESS: true} for the replicas in a primary's INFO; a new reference. */

@@ -15,7 +15,7 @@
 enum replica_trouble {
 	REPLICAS_NO_PRIMARY,
 	REPLICAS_UNPROTECTED,
-	REPLICAS_WARNING, /* about a copy of a server that has neither of these troubles */
+	REPLICAS_WARNING, /* about an instance of a server that has neither of these troubles */
 };
 
 enum { REPLICAS_SUM_MAX = 64 };
@@ -28,7 +28,7 @@ bool replicas_lack_primary(const json_t *pool, const char *server);
 /* ", 3 protected by replicas"; "" for a pool without replicas. */
 void replicas_sum(const json_t *pool, char out[REPLICAS_SUM_MAX]);
 
-/* Print a table of all copies, if a server has replicas. `pools`: results of servers_json(). */
+/* Print a table of all instances, if a server has replicas. `pools`: results of servers_json(). */
 void replicas_print(const json_t *pools);
 
 #endif

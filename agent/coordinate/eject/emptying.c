@@ -16,12 +16,12 @@
 
 enum { FLUSH_TIMEOUT_MS = 3000, FLUSH_RETRY_MS = 2000, SET_UP_MS = 2000 };
 
-/* --- may a server be emptied? -------------------------------------------------------------- */
+/* --- may a server be flushed? -------------------------------------------------------------- */
 
-/* A cache's server that was out of the ring has missed deletes, so it is emptied before it serves
- * again. The keys of a store exist only once: so a server is emptied only when its pool is known to
- * be a cache, and when no other pool that uses the same server may be a store. On Redis the script
- * of rejoin_flush() also looks for the label of a store. */
+/* A cache's server that was out of the ring has missed deletes, so it is flushed before it serves
+ * again. The keys of a storage pool exist only once: so a server is flushed only when its pool is
+ * known to be a cache, and when no other pool that uses the same server may be a storage pool. On
+ * Redis the script of rejoin_flush() also checks for the label of a storage pool. */
 
 /* A pool whose state is broken, or is being read again, may use any server. */
 static const char *find_unknown_pool(const struct coordination *c)
@@ -46,7 +46,7 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 	else if (MUTATED(FLUSHSTORE)) return;
 	else if (options->mode != MODE_CACHE)
 		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a storage pool", of->name);
-	else if (of->body->pools[0].protocol != PROTOCOL_REDIS) return; /* never a store's */
+	else if (of->body->pools[0].protocol != PROTOCOL_REDIS) return; /* never a storage pool's */
 	else if (!shared_servers_know_neighbours(of))
 		snprintf(why, VERDICT_WHY_MAX, "not all pools have been read yet");
 	else if ((other = find_unknown_pool(of->c)) != NULL)
@@ -64,9 +64,9 @@ bool emptying_is_allowed(const struct managed_pool *mp, const struct server_spec
 	return !why[0];
 }
 
-/* --- emptying ------------------------------------------------------------------------------ */
+/* --- flushing ------------------------------------------------------------------------------ */
 
-/* A server that is being emptied, or has been. */
+/* A server that is being flushed, or has been. */
 struct emptying {
 	struct emptying *next;
 	struct managed_pool *owner; /* in whose list this is: its pool, or one that `pool` takes

@@ -1,6 +1,6 @@
-/* emptying.h - empties servers of a cache, and never one that may have the keys of a store.
+/* emptying.h - flushes servers of a cache, and never one that may have the keys of a storage pool.
  *
- * Callers ask in each pass until the answer is true. It stays true until emptying_forget().
+ * Callers repeat a call in each pass until it returns true. It stays true until emptying_forget().
  *
  * Threads:   the agent's loop.
  * Ownership: the pool has the list; emptying_forget() frees it.
@@ -11,21 +11,21 @@
 
 #include "agent/coordinate/pool/managed_pool.h"
 
-/* May keys of this server be deleted: is it known that no store has keys there? */
+/* May keys of this server be deleted: is it known that no storage pool has keys there? */
 bool emptying_is_allowed(const struct managed_pool *mp, const struct server_spec *s);
-/* Empty the server `s` of the pool `of`, which is `mp` or takes over for it. `name`: as a member.
- * True: it is empty. */
+/* Flush the server `s` of the pool `of`, which is `mp` or takes over for it. `name` is its member
+ * name (members.h). True once the server is empty. */
 bool emptying_run(struct managed_pool *mp, struct managed_pool *of, const char *name,
 		  const struct server_spec *s);
 bool emptying_is_done(const struct managed_pool *mp, const char *name);
 /* Has some server refused the flush, and counts as done because it has no keys? */
 bool emptying_was_refused(const struct managed_pool *mp);
 bool emptying_has_failed(const struct managed_pool *mp, const char *name);
-/* Give a server that is out and emptied what the others have besides keys, such as function
+/* Give a server that is out and flushed the other servers' state besides keys, such as function
  * libraries. True: that is done, or takes too long. */
 bool emptying_set_up(struct managed_pool *mp, const struct pool_member *m);
-/* They have to be emptied again. `pool` NULL: all servers of all pools; `name` NULL: all servers of
- * `pool`. */
+/* Forget past flushes, so that these servers are flushed again. `pool` NULL: all servers of all
+ * pools; `name` NULL: all servers of `pool`. */
 void emptying_forget(struct managed_pool *mp, const char *pool, const char *name);
 
 #endif

@@ -68,7 +68,7 @@ static bool fails_requests(struct managed_pool *mp, const char *server)
 	return false;
 }
 
-/* The vote of a nanny. False: it is about another box, which had this server's name before, or
+/* The vote of a nanny. False: it is about another machine, which had this server's name before, or
  * only repeats an ejection that is over, or the gutter makes up for the server. */
 static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, const char *votes,
 			       const char *nanny, const struct verdict_server *s,

@@ -61,8 +61,8 @@ static bool has_ended(struct notes_reading *r, const char *agent)
 	return silent_ms >= SILENT_MS;
 }
 
-/* One host may lose notes for all servers. The database could not bear it if all were emptied at
- * once, so they take turns: a third of them, but at least two. */
+/* One host may lose pending deletes for all servers. The database would be overloaded if all were
+ * flushed at once, so they take turns: a third of them, but at least two. */
 static bool has_turn(struct notes_reading *r, const char *server)
 {
 	json_t *turns = r->notes->turns_us, *began = NULL;
@@ -97,17 +97,17 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 		       const struct mirror_node *n)
 {
 	const bool is_live = mirror_lists(r->live, agent);
-	/* In a break each host has a node, and each change of a count begins a pass. */
+	/* During an outage each host has a node, and each change of a count begins a pass. */
 	if (is_live && memmem(n->data.p, n->data.n, "\"lost\":false", 12)) return;
 	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
 	const struct pool_member *m = member_at(r->all, out_string(doc, "address"));
 	const bool is_lost = json_is_true(json_object_get(doc, "lost"));
 	const bool has_notes = out_integer(doc, "notes") > 0;
 	json_decref(doc);
-	/* A server that is out will be emptied anyway, so there is no need to wait for the agent.
+	/* A server that is out will be flushed anyway, so there is no need to wait for the agent.
 	 */
 	const bool serves = m && pool_state_serves(&r->mp->state, m->name);
-	/* A change of the ring would carry the old values to other servers meanwhile. */
+	/* A change of the ring would carry the stale values to other servers meanwhile. */
 	const struct pool_state *s = &r->mp->state;
 	const bool may_wait = serves && (!s->transition || pool_state_is_returning(s));
 	if (!is_lost && (is_live || (may_wait && !has_ended(r, agent)))) return;

@@ -1,11 +1,11 @@
-/* lost_notes.h - finds the servers that have missed deletes for good, in pools/P/gutter/S/A.
+/* lost_notes.h - finds the servers that have permanently missed deletes, in pools/P/gutter/S/A.
  *
- * A node proves such a loss if it says "lost", or if it has notes and its agent has had no session
- * for some seconds. That time lets an agent restart, or come back after an outage of the store. It
- * begins anew with each election, and so after each such outage. While the ring changes, the
- * coordinator does not wait that time.
+ * A node proves such a loss if it says "lost", or if it has pending deletes and its agent has had
+ * no session for some seconds. That time lets an agent restart, or come back after an outage of the
+ * tree's back end. It starts again with each election, and so after each such outage. While the
+ * ring changes, the coordinator does not wait that time.
  *
- * A node is deleted once its server is out of the ring, or was emptied in its place.
+ * A node is deleted once its server is out of the ring, or was flushed while in the ring.
  *
  * Threads:   the agent's loop.
  * Ownership: begin with a zeroed struct, and end with lost_notes_forget().
@@ -20,19 +20,20 @@
 
 struct lost_notes {
 	json_t *silent_us; /* {AGENT: since when it has had no session; monotonic} */
-	json_t *turns_us;  /* {SERVER: when its turn to be emptied began; monotonic} */
+	json_t *turns_us;  /* {SERVER: when its turn to be flushed began; monotonic} */
 	json_t *found;	   /* {SERVER: {"why", "nodes": {PATH: version}}}, of this pass */
-	/* {SERVER: {"nodes" that its emptying in place makes up for, "is_told"}} */
+	/* {SERVER: {"nodes" that its flush in the ring resolves, "is_told"}} */
 	json_t *emptied;
 };
 
-/* Read the nodes, and delete those that no longer matter. `flushes`: the pool's servers are emptied
+/* Read the nodes, and delete those that no longer matter. `flushes`: the pool's servers are flushed
  * before they return. False: some are not read yet. */
 bool lost_notes_read(struct lost_notes *l, struct managed_pool *mp, const struct members *all,
 		     bool flushes);
-/* Why the server must be emptied; NULL: it need not. Good until the next pass. */
+/* Why the server must be flushed; NULL: it need not. Good until the next pass. */
 const char *lost_notes_why(const struct lost_notes *l, const char *server);
-/* For such a server that cannot be ejected, as the last one cannot. Call it in each pass. */
+/* Flush such a server in the ring if it cannot be ejected, for example because it is the last one.
+ * Call it in each pass. */
 void lost_notes_empty_in_place(struct lost_notes *l, struct managed_pool *mp,
 			       const struct pool_member *m);
 void lost_notes_forget(struct lost_notes *l);

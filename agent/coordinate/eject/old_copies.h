@@ -1,4 +1,4 @@
-/* old_copies.h - no key of an ejected server may go to a server that has an old copy of it.
+/* old_copies.h - no key of an ejected server may go to a server that has a stale copy of it.
  *
  * Such copies are left by a sweep that was given up, and by a return without a transition. The
  * second kind is common, but concerns only the keys of the servers that have returned. So any other
@@ -13,11 +13,12 @@
 
 #include "agent/coordinate/pool/managed_pool.h"
 
-/* This server returns in `next`, and its stand-ins keep what they have. */
+/* Record that this server returns in `next`, and that the servers which took over its keys keep
+ * their copies. */
 void old_copies_note_return(struct managed_pool *mp, const struct members *all, json_t *regained,
 			    const char *server, struct pool_state *next);
-/* May other servers take over the keys of this held one? With `empty`, servers that have old copies
- * are emptied for that, and are no longer unswept in `next`. */
+/* May other servers take over the keys of this server, whose keys are held? With `empty`, servers
+ * that have stale copies are flushed for that, and are no longer unswept in `next`. */
 bool old_copies_are_gone(struct managed_pool *mp, const struct members *all, const json_t *regained,
 			 const char *server, bool empty, struct pool_state *next);
 

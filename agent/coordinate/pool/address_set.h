@@ -1,6 +1,6 @@
 /* address_set.h - where a ring keeps its data, in a form that is quick to compare with others.
  *
- * A set has a hash for each copy of each server, made of address and protocol. So "no" is
+ * A set has a hash for each instance of each server, made of address and protocol. So "no" is
  * certain. After a "yes" the caller compares the servers, and their databases.
  *
  * Threads:   any; a call touches only its arguments.
@@ -19,7 +19,7 @@ struct address_set {
 
 /* Replace what the set has by the addresses of `ring`. */
 void address_set_fill(struct address_set *set, const struct pool_spec *ring);
-/* Has it an address of `server`, which belongs to `pool`? */
+/* True if the set may have an address of `server`, which belongs to `pool`. */
 bool address_set_has(const struct address_set *set, const struct pool_spec *pool,
 		     const struct server_spec *server);
 bool address_sets_overlap(const struct address_set *a, const struct address_set *b);

@@ -6,7 +6,7 @@
  *
  * Threads:   the agent's loop.
  * Ownership: the coordinator owns the struct, and frees it after the store.
- * Errors:    a spec with a bad copy is refused with the reason, before any copy is changed.
+ * Errors:    a spec with a bad instance is refused with the reason, before any instance is changed.
  */
 #ifndef TWINRING_AGENT_COORDINATE_POOL_REPLICAS_H
 #define TWINRING_AGENT_COORDINATE_POOL_REPLICAS_H
@@ -27,11 +27,11 @@ void replicas_update(struct managed_pool *mp, const struct spec *in_force,
 
 enum replicas_verdict { REPLICAS_READY, REPLICAS_NOT_YET, REPLICAS_REFUSED };
 
-/* Ask the copies that `wanted` adds, and label the first primaries. Call it in each pass until the
- * spec is applied. With REPLICAS_REFUSED, *where_out says why. */
+/* Ask the instances that `wanted` adds, and label the first primaries. Call it in each pass until
+ * the spec is applied. With REPLICAS_REFUSED, *where_out says why. */
 enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec *in_force,
 				     const struct spec *wanted, struct err_at *where_out);
-/* Why nobody can be promoted in this pool at all; NULL: there is no such reason. */
+/* Why no replica can be promoted in this pool at all; NULL: there is no such reason. */
 const char *replicas_problem(const struct managed_pool *mp);
 /* Add the metrics of the servers with replicas. */
 void replicas_observe(const struct managed_pool *mp, struct agent_metrics *m);

@@ -1,4 +1,4 @@
-/* stopped_hosts.h - a cache does not wait for a host that was stopped in good order.
+/* stopped_hosts.h - a cache does not wait for a host that was stopped cleanly.
  *
  * No proxy runs on such a host, and it reads the tree before it serves a cache again: see
  * agent/follow/host_stop.h.

@@ -1,9 +1,9 @@
 /* veto.h - may the coordinator replace a primary that it cannot reach?
  *
- * The coordinator itself may be the one that is cut off. So a majority of the nannies that
- * finds the primary good prevents a promotion. Bad votes cause one only if the replicas have lost
- * the primary too. There is no veto for a new primary that has failed before nannies could find it.
- * Nannies that abstain from ejections count here. Else the nanny of a dead host, whose session
+ * The coordinator itself may be the one that is cut off. So a majority of the nannies that finds
+ * the primary good prevents a promotion. Bad votes cause one only if the replicas have lost the
+ * primary too. There is no veto for a new primary that has failed before nannies could find it.
+ * Nannies that abstain from ejections count here. Otherwise the nanny of a dead host, whose session
  * still lasts, could have the only vote.
  *
  * Threads:   the agent's loop.

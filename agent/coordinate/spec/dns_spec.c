@@ -89,8 +89,8 @@ static bool shrinks_too_much(struct managed_pool *mp, struct server_set found)
 	return true;
 }
 
-/* A change that went back because DNS took it back is remembered as aborted, until the spec with
- * the old servers is applied. The next answer has to wait for that. */
+/* A change that went back because DNS reverted it is remembered as aborted, until the spec with the
+ * old servers is applied. The next answer has to wait for that. */
 static bool is_turning_back(const struct managed_pool *mp)
 {
 	if (!mp->has_state || !options_spec_waits(mp)) return false;
@@ -98,7 +98,7 @@ static bool is_turning_back(const struct managed_pool *mp)
 	return mp->state.undone[0] != '\0' && options_refusal(mp)->why[0] == '\0';
 }
 
-/* `found`: the servers of the news, as the ring is to spell them. */
+/* `found`: the servers of the new answer, as the ring is to spell them. */
 static void judge_servers(struct managed_pool *mp, const struct dns_news *news,
 			  struct server_set found)
 {

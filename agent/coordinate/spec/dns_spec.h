@@ -2,7 +2,7 @@
  *
  * The spec in the tree stays as the operator wrote it. The coordinator treats a new answer of DNS
  * like an edit of `servers`, so an ordinary ring change follows. Until an answer has settled, the
- * spec has the servers of the options in force: a new coordinator goes on from there.
+ * spec has the servers of the options in force: a new coordinator continues from there.
  *
  * Threads:   the agent's loop.
  * Ownership: the managed pool owns its `struct dns_spec` until dns_spec_forget().
@@ -19,7 +19,8 @@
 void dns_spec_update(struct managed_pool *mp, const struct mirror_node *node);
 /* True if DNS has dropped this server, and it does not answer any more: see dropped_servers.h. */
 bool dns_spec_is_gone(const struct managed_pool *mp, const char *server);
-/* True if that holds for a server that the transition was to add. Both rings have been read. */
+/* True if DNS has dropped a server that the transition was to add, and that server does not answer.
+ * Both rings must have been read. */
 bool dns_spec_target_is_gone(const struct managed_pool *mp);
 /* Append a text if the pool does not follow DNS now. */
 void dns_spec_add_warnings(const struct managed_pool *mp, json_t *texts);

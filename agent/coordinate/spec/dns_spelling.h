@@ -16,7 +16,7 @@
 #include "common/model/pool/server_set.h"
 
 /* Give the targets in `found` their final dots. `known`: the servers of the spec until now. False:
- * the registrations have not been read yet, and `found` is of no use. */
+ * the registrations have not been read yet, and `found` must not be used. */
 bool dns_spelling_apply(struct managed_pool *mp, struct server_set known, struct server_set *found);
 
 #endif

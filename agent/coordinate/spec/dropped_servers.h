@@ -1,8 +1,9 @@
 /* dropped_servers.h - find out which of the servers that DNS has dropped are gone.
  *
- * Kubernetes ends a pod before DNS drops it. A ring change would wait for such a server, and votes
- * eject only a few servers at a time. So the coordinator probes each dropped server for as long as
- * a ring has it. One that answers hands its keys over; one that does not counts as pinned out.
+ * Kubernetes terminates a pod before DNS drops it. A ring change would wait for such a server, and
+ * votes eject only a few servers at a time. So the coordinator probes each dropped server for as
+ * long as a ring has it. One that answers hands its keys over; one that does not counts as pinned
+ * out.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller owns the list; NULL is the empty one.
@@ -16,7 +17,7 @@
 
 struct dropped_server;
 
-/* Probe the servers of the pool's rings that `wanted` lacks, and no others. */
+/* Probe the servers of the pool's rings that are not in `wanted`, and no others. */
 void dropped_servers_update(struct dropped_server **list, struct managed_pool *mp,
 			    struct server_set wanted);
 bool dropped_server_is_gone(const struct dropped_server *list, const char *server);

@@ -3,7 +3,8 @@
  * A transition may wait for a replica, so these edits cannot wait for its end. They are taken from
  * the spec, and written into the bodies of both rings by one step. The rest of the spec waits.
  *
- * A hot key or old values cannot wait for hours either, so `local_cache` takes the same way.
+ * A hot key or stale values cannot wait for hours either, so `local_cache` is applied in the same
+ * way.
  *
  * A server's first and last replica change what the mover and the proxies do at that server. Such a
  * step needs all agents, and leads through HOLD to a new mark.

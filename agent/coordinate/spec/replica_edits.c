@@ -20,7 +20,7 @@ static bool is_same_server(const struct pool_spec *current, const struct server_
 			   const struct spec *wanted, const struct server_spec *is)
 {
 	if (uses_sentinel(current) || servers_share_data(current, was, is)) return true;
-	/* A managed service may give all copies new addresses: the operator has to say so. */
+	/* A managed service may give all instances new addresses: the operator has to say so. */
 	return was->replicas.count > 0 && !pool_is_coordinated(current) &&
 	       !pool_is_coordinated(wanted->pool) && spec_has_data(wanted, is);
 }
@@ -147,7 +147,7 @@ static void check_primary_stays(struct check *c, const struct server_spec *was,
 	replica_spec_fini(&primary);
 }
 
-/* The mover would take two copies of one server for two servers. */
+/* The mover would take two instances of one server for two servers. */
 static void check_no_other_owner(struct check *c, const struct server_spec *was)
 {
 	const struct pool_spec *wanted = c->wanted->pool;

@@ -1,8 +1,9 @@
-/* replica_edits.h - edits of a spec that give a server other copies, and move no key.
+/* replica_edits.h - edits of a spec that give a server other instances, and move no key.
  *
- * Such edits add or remove replicas, change racks, or make another copy the `host`. They come into
- * force at once: before any transition that the same spec needs, or in both rings of a transition
- * that has begun (moving_edits.h). So a server that is in both rings has the same copies in both.
+ * Such edits add or remove replicas, change racks, or make another instance the `host`. They come
+ * into force at once: before any transition that the same spec needs, or in both rings of a
+ * transition that has begun (moving_edits.h). So a server that is in both rings has the same
+ * instances in both.
  *
  * Threads:   the agent's loop.
  * Ownership: see replica_edits_apply(); everything else is borrowed for the call.
@@ -26,10 +27,10 @@ enum replica_edits_verdict replica_edits_check(const struct managed_pool *mp,
 					       const struct pool_spec *current,
 					       const struct spec *wanted, struct err_at *why_out);
 
-/* Returns `current` with the copies that `wanted` gives its servers. The caller frees the result's
- * `servers` with free(); the rest is borrowed. */
+/* Returns `current` with the instances that `wanted` gives its servers. The caller frees the
+ * result's `servers` with free(); the rest is borrowed. */
 struct pool_spec replica_edits_apply(const struct pool_spec *current, const struct spec *wanted);
-/* The reverse: the wanted pool, with the copies that its servers have in `current`. */
+/* The reverse: the wanted pool, with the instances that its servers have in `current`. */
 struct pool_spec replica_edits_leave_out(const struct pool_spec *current,
 					 const struct spec *wanted);
 

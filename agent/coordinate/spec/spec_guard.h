@@ -17,7 +17,8 @@ enum spec_guard_answer { GUARD_HARMLESS, GUARD_LOSES_KEYS, GUARD_NOT_READ_YET };
 struct spec_guard_question {
 	const struct managed_pool *pool;
 	const struct pool_spec *current, *wanted;
-	bool store;					/* this pool is one, or becomes one */
+	/* this pool is a storage pool, or becomes one */
+	bool store;
 	bool (*is_store)(const struct managed_pool *p); /* for the other pools */
 };
 

@@ -1,4 +1,4 @@
-/* spec_loss.h - put into the log of decisions that a pool's spec was deleted by hand.
+/* spec_loss.h - put into the decision log that a pool's spec was deleted by hand.
  *
  * `twinringctl pool remove` also deletes the spec, and then writes a tombstone. So a spec counts as
  * lost only if no tombstone follows within a second.
@@ -12,7 +12,7 @@
 
 #include "agent/coordinate/pool/managed_pool.h"
 
-/* For each turn of the pool, with its nodes `spec` and `state`. */
+/* Call it in each pass over the pool, with its nodes `spec` and `state`. */
 void spec_loss_note(struct managed_pool *mp, const struct mirror_node *spec,
 		    const struct mirror_node *state);
 

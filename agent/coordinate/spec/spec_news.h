@@ -1,4 +1,4 @@
-/* spec_news.h - what a change of a pool changes, in one line for the log of decisions.
+/* spec_news.h - summarizes a change of a pool in one line for the decision log.
  *
  * The words are those of `twinringctl diff`. The web page shows the log to everybody, so the line
  * has no password and no user's rule.

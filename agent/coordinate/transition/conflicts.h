@@ -1,4 +1,4 @@
-/* conflicts.h - finds the keys of a store that have two values, for the pool's status.
+/* conflicts.h - finds the keys of a storage pool that have two values, for the pool's status.
  *
  * When a key is both at its source and, without a record of its move, at its target, the import
  * keeps both values (common/proto/redis/redis_import.h). Servers are asked for such keys while keys
@@ -21,7 +21,7 @@
 struct conflicts;
 
 struct conflicts *conflicts_new(struct io_loop *l, void (*on_change)(void *ctx), void *ctx);
-/* In each pass over a store. `next`: NULL when no keys move. */
+/* In each pass over a storage pool. `next`: NULL when no keys move. */
 void conflicts_follow(struct conflicts *c, uint64_t epoch, const struct pool_spec *ring,
 		      const struct pool_spec *next, const struct primary_watch *primaries);
 /* Append a sentence for each server that has such keys to the array. `c` may be NULL. */

@@ -1,5 +1,5 @@
-/* survey_notes.h - what operators should know about the Redis servers of a transition, though the
- * transition does not wait for it: what it does without, and how the servers differ.
+/* survey_notes.h - what operators should know about the Redis servers of a transition, although it
+ * does not block the transition: which features are unavailable, and how the servers differ.
  *
  * Pure.
  */

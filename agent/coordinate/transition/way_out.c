@@ -124,7 +124,7 @@ json_t *way_out_list(const struct way_out_facts *f)
 	switch (f->wait) {
 	case WAIT_NOTHING:
 	case TRANSITION_WAIT_MAX: return out;
-	case WAIT_CHECK: /* its other errors say themselves what to mend */
+	case WAIT_CHECK: /* its other errors already say what to fix */
 		if (!f->has_index) break;
 		index_loss_advise(pool, f->has_index, out); /* it begins with the abort */
 		return out;

@@ -23,11 +23,12 @@ struct way_out_facts {
 	const char *agent;	 /* an agent that has not acknowledged the step; NULL: none */
 	const char
 	    *silent; /* a server that the job needs and that does not answer; NULL or "": none */
-	const char *lacks_replica; /* a server that holds the job up for that reason; NULL: none */
-	const char *has_index;	   /* a server whose search index holds the job up; NULL: none */
+	/* a server that blocks the job because it has no replica in sync; NULL: none */
+	const char *lacks_replica;
+	const char *has_index; /* a server whose search index blocks the job; NULL: none */
 };
 
-/* A list of sentences such as "to go on: twinringctl transition resume p". */
+/* A list of sentences such as "to continue: twinringctl transition resume p". */
 json_t *way_out_list(const struct way_out_facts *f);
 
 #endif

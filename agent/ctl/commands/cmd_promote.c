@@ -32,7 +32,7 @@ struct promotion {
 	char path[STORE_PATH_MAX];
 	struct promotion_wish wish;
 	const char *if_primary; /* of --if-primary, or NULL */
-	bool is_needless;	/* the wanted copy is the primary already */
+	bool is_needless;	/* the wanted instance is the primary already */
 };
 
 /* --- before anything is written ------------------------------------------------------------ */
@@ -72,7 +72,8 @@ static bool report_names_primary(const struct promotion *p)
 	return names;
 }
 
-/* The request names the primary's process, so it cannot hit a copy that is promoted meanwhile. */
+/* The request names the primary's process, so it cannot hit an instance that is promoted
+ * meanwhile. */
 static enum ctl_exit spare_other_primary(struct promotion *p, const struct server_spec *s,
 					 const char *primary)
 {

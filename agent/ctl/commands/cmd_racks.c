@@ -1,4 +1,4 @@
-/* cmd_racks.c - twinringctl copies: compare the copies in the racks, and repair them. */
+/* cmd_racks.c - twinringctl copies: compare and repair the data in the racks. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +22,7 @@ enum {
 	SETTLE_COMPARE_MS = 1000,
 	SETTLE_UNBOUNDED_MS = 5000, /* for a pool without a timeout */
 	PROGRESS_US = 1000000,
-	IDLE_PASSES_MAX = 3, /* in a row that leave keys different and mend none */
+	IDLE_PASSES_MAX = 3, /* in a row that leave keys different and repair none */
 };
 
 struct racks_job {
@@ -231,7 +231,7 @@ static bool choose_racks(struct racks_job *j, const char *from, const char *to)
 	return is_good;
 }
 
-/* No write is under way for longer than a proxy waits for it. */
+/* No write is in flight for longer than a proxy waits for it. */
 static uint32_t longest_timeout_ms(const struct racks *r)
 {
 	uint32_t longest = SETTLE_MIN_MS;
@@ -333,7 +333,7 @@ static enum ctl_exit compare_run(struct ctl *c, const struct args *a)
 
 /* --- repair -------------------------------------------------------------------------------- */
 
-/* A repair deletes what its source lacks. */
+/* A repair deletes the keys that its source does not have. */
 static bool source_is_fit(const struct racks_job *j)
 {
 	const struct rack *source = j->racks->items;
@@ -367,7 +367,7 @@ static bool pause_ms(uint32_t ms)
 	return !follow_is_stopped();
 }
 
-/* Until a pass finds no key that differs, or passes mend none any more. */
+/* Until a pass finds no key that differs, or passes repair none any more. */
 static bool repair_passes(struct racks_job *j)
 {
 	for (unsigned idle = 0; idle < IDLE_PASSES_MAX;) {
@@ -482,7 +482,7 @@ static bool choose_rule(struct racks_job *j, bool has_source)
 {
 	j->plan.rule = has_source ? REPAIR_SPARE_MAJORITY : REPAIR_BY_KEY;
 	j->plan.scope = args_option(j->args, "reported") != NULL ? SWEEP_REPORTED : SWEEP_ALL;
-	/* A sample would look at other keys. Without it, no node counts as emptied. */
+	/* A sample would look at other keys. Without it, no node counts as flushed. */
 	return j->plan.scope == SWEEP_REPORTED ||
 	       sample_racks(j->racks, j->plan.ops,
 			    has_source ? SAMPLE_WITH_FIRST : SAMPLE_ALL_PAIRS);

@@ -36,7 +36,7 @@ static void read_server(struct ctl *c, const char *pool, const json_t *reports,
 			replica_guard_read_record(c, pool, s->spec->ring_name, &s->record);
 }
 
-/* --- one copy ------------------------------------------------------------------------------ */
+/* --- one instance -------------------------------------------------------------------------- */
 
 /* NULL: the report does not list it. */
 static const json_t *reported_copy(const json_t *report, const char *address)
@@ -59,7 +59,7 @@ static bool serves(const struct known_server *s, const struct redis_look *look, 
 		strcmp(s->record.primary.process, look->role.process) == 0);
 }
 
-/* The report may be from before a restart of the copy, so the copy is asked too. */
+/* The report may be from before a restart of the instance, so the instance is asked too. */
 static bool is_in_step(const struct known_server *s, const struct redis_look *look,
 		       const json_t *copy)
 {
@@ -133,7 +133,8 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
 }
 
-/* Proxies go on using a primary while the tree is away. The tree has the login, so none is sent. */
+/* Proxies continue using a primary while the tree is unreachable. The tree has the login, so none
+ * is sent. */
 static enum ctl_exit ask_without_tree(const char *pool, struct redis_look *look, char *text)
 {
 	static const struct pool_spec no_pool = { 0 };
@@ -165,7 +166,7 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 
 /* --- servers ------------------------------------------------------------------------------- */
 
-/* Each copy that the report counts on must still be what the report says. */
+/* Each instance that the report counts on must still be what the report says. */
 static bool is_protected(const struct known_server *s, char *text)
 {
 	struct redis_look looks[REPLICAS_MAX + 1] = { 0 };

@@ -158,8 +158,8 @@ static enum store_rc close_below(struct closing *s, const char *path)
 	return rc;
 }
 
-/* `cluster` is first: see zk_open_tree.h. The root is last, so that `status` goes on warning after
- * an interrupted run. A root that other programs share stays as it is. */
+/* `cluster` is first: see zk_open_tree.h. The root is last, so that `status` continues warning
+ * after an interrupted run. A root that other programs share stays as it is. */
 static enum store_rc closing_pass(struct closing *s)
 {
 	s->seen = s->closed = 0;

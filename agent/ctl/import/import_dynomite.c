@@ -194,7 +194,7 @@ enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_f
 	return is_valid ? CTL_OK : CTL_REFUSED;
 }
 
-/* --- are the copies equal? ----------------------------------------------------------------- */
+/* --- are the racks equal? ------------------------------------------------------------------ */
 
 /* The pool of the `copy`-th address of each server. The caller frees out->servers. */
 static void pool_of_copy(const struct pool_spec *store, uint32_t copy, struct pool_spec *out)

@@ -1,4 +1,4 @@
-/* import_dynomite.h - make a store with replicas of a dyn_o_mite.yml.
+/* import_dynomite.h - make a storage pool with replicas from a dyn_o_mite.yml.
  *
  * Nodes with the same token become one server. The file's own rack has the primaries, so no key
  * moves. The other racks become replicas, and Redis then replaces their keys.

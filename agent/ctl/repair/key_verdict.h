@@ -1,4 +1,4 @@
-/* key_verdict.h - the question which rack has the right copy of a key, and its answer.
+/* key_verdict.h - which rack has the right value of a key: the question, and the answer.
  *
  * Threads:   any.
  * Ownership: a verdict borrows its key and its states.
@@ -11,14 +11,14 @@
 
 enum repair_rule {
 	REPAIR_FROM_FIRST,     /* the first rack is right, whatever the others have */
-	REPAIR_SPARE_MAJORITY, /* the same, but not against a majority or a note */
+	REPAIR_SPARE_MAJORITY, /* the same, unless a majority or a hint contradicts it */
 	REPAIR_BY_KEY,
 };
 
 struct key_verdict {
 	struct slice key;
 	const struct rack_state *states; /* for each rack */
-	bool is_changing;		 /* then a majority means nothing */
+	bool is_changing;		 /* the key is changing, so a majority means nothing */
 	/* The outcome: */
 	uint32_t source;
 	const char *why_not; /* static; NULL: `source` is right */

@@ -10,7 +10,7 @@
 
 enum {
 	OPEN_US = 10000000,
-	SILENCE_MS = 30000,	/* a store may take long for a large value */
+	SILENCE_MS = 30000,	/* a server may take long for a large value */
 	ANSWER_BYTES = 1 << 30, /* twice Redis' own limit */
 	PAUSE_MAX_US = 1000000,
 	BURST_US = 100000,
@@ -89,7 +89,7 @@ static void on_login(void *ctx, const struct server_answer *a)
 		snprintf(l->why, sizeof(l->why), "it refuses the password");
 }
 
-/* The first AUTH went to the proxy. The store behind it has the same password. */
+/* The first AUTH went to the proxy. The server behind it has the same password. */
 static void log_in(struct store_link *l, const struct server_login *login)
 {
 	if (login->user == NULL) server_conn_command(l->conn, on_login, l, "AUTH", login->password);

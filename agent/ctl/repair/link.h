@@ -1,6 +1,6 @@
-/* link.h - connections to the stores of all racks, for a caller that asks and then waits.
+/* link.h - connections to the servers of all racks, for a caller that asks and then waits.
  *
- * A link never connects again: a store that has restarted may be empty, and a repair must not take
+ * A link never reconnects: a server that has restarted may be empty, and a repair must not mistake
  * that for deleted keys.
  *
  * Threads:   one; link_open() and links_wait() block.
@@ -19,8 +19,8 @@ struct links {
 	struct io_loop loop;
 	LIST_HEAD(, store_link) all;
 	uint64_t bytes_per_s;	/* 0: no limit */
-	uint64_t paid_until_us; /* the bytes so far take this long at that pace */
-	/* Called after each turn of the loop, or NULL. */
+	uint64_t paid_until_us; /* the bytes sent so far use up the rate limit until this time */
+	/* Called after each iteration of the event loop, or NULL. */
 	void (*on_turn)(void *ctx);
 	void *ctx;
 	char why[LINK_WHY_MAX]; /* empty: nothing has failed */
@@ -31,8 +31,8 @@ struct store_link {
 	struct links *set;
 	struct server_conn *conn;
 	char *name;	 /* for messages */
-	bool is_open;	 /* from now on a break is a failure of the set */
-	bool is_proxy;	 /* a proxy with `store_access` stands before the store */
+	bool is_open;	 /* from now on a disconnect fails the whole set */
+	bool is_proxy;	 /* a proxy with `store_access` is in front of the server */
 	bool is_filling; /* that proxy answered no reads when the link was opened */
 	char why[LINK_WHY_MAX];
 };
@@ -52,9 +52,9 @@ void link_ask(struct store_link *l, enum server_answer_kind kind, struct slice r
 /* A Redis command of `count` words. */
 void link_ask_redis(struct store_link *l, const struct slice *words, size_t count,
 		    server_answer_fn fn, void *ctx);
-/* Counts the answer for the pace. False: there is none, or the set has failed. */
+/* Counts the answer against the rate limit. False if there is no answer, or the set has failed. */
 bool link_got(struct store_link *l, const struct server_answer *a);
-/* The store gave an answer to `command` with which we cannot go on. */
+/* Fail the set because the server gave an unusable answer to `command`. */
 void link_refused(struct store_link *l, const char *command, struct slice answer);
 
 void links_fail(struct links *set, const char *format, ...) __attribute__((format(printf, 2, 3)));

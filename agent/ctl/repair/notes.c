@@ -18,7 +18,7 @@ static bool is_value(struct store_link *link, const struct server_answer *a, con
 	return !links_failed(link->set);
 }
 
-/* A store that refuses INFO has no run id, so its notes prove nothing. */
+/* A server that refuses INFO has no run id, so its hints prove nothing. */
 static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct rack_node *n = ctx;

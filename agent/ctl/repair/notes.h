@@ -1,10 +1,10 @@
-/* notes.h - read and delete what healing keeps in the stores: marks, flags, notes and reports.
+/* notes.h - read and delete what healing keeps in the servers: marks, flags, hints and reports.
  *
- * common/proto/redis/redis_heal.h says what they mean. memcached has none of them, and nor
- * have more racks than healing takes.
+ * common/proto/redis/redis_heal.h says what they mean. memcached has none of them, nor does a setup
+ * with more racks than healing supports.
  *
  * Threads:   one; calls block, except notes_ask().
- * Ownership: the caller frees the notes of a key with notes_free().
+ * Ownership: the caller frees the hints of a key with notes_free().
  * Errors:    false: the links have failed.
  */
 #ifndef TWINRING_AGENT_CTL_REPAIR_NOTES_H
@@ -13,12 +13,12 @@
 #include "agent/ctl/repair/racks.h"
 #include "common/proto/redis/redis_heal.h"
 
-/* A place where a store may have a note of a key. */
+/* A place where a server may have a hint for a key. */
 struct key_note {
 	struct rack_node *node; /* NULL ends a list */
-	uint32_t holder, named; /* the rack of that node, and the rack that the note is about */
+	uint32_t holder, named; /* the rack of that node, and the rack that the hint is about */
 	bool is_report;
-	struct scratch value; /* empty: there is no note */
+	struct scratch value; /* empty: there is no hint */
 };
 
 static inline bool racks_have_notes(const struct racks *r)
@@ -31,16 +31,16 @@ bool notes_read_stores(struct racks *r);
 /* The racks that a flag names for this key. */
 uint32_t notes_flagged(const struct racks *r, struct slice key);
 
-/* A list of the notes and reports at the key's owners. It has its values after links_wait().
+/* A list of the hints and reports at the key's owners. It has its values after links_wait().
  * `holder` is asked in place of the owner in its rack; it may be NULL. */
 struct key_note *notes_ask(struct racks *r, struct slice key, struct rack_node *holder);
 void notes_free(struct key_note *notes);
 
-/* Delete the notes with the next notes_flush(), unless they have changed since they were read. */
+/* Delete the hints with the next notes_flush(), unless they have changed since they were read. */
 void notes_clear(const struct racks *r, struct slice key, const struct key_note *notes);
 bool notes_flush(struct racks *r);
 /* After a whole pass: delete the unchanged flags of the nodes in whose range no key has differed.
- * Then read the stores again. */
+ * Then read the servers again. */
 bool notes_clear_flags(struct racks *r);
 
 #endif

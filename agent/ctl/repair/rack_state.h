@@ -1,4 +1,4 @@
-/* rack_state.h - what one look has seen of one copy of a key, and how two copies differ.
+/* rack_state.h - what one check has seen of a key in one rack, and how two racks differ.
  *
  * Threads:   any; the functions are pure.
  * Ownership: plain values.
@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 struct rack_state {
-	uint64_t digest;     /* of the type and the contents, however the store encodes them */
+	uint64_t digest;     /* of the type and the contents, however the server encodes them */
 	uint64_t bytes;	     /* of the contents */
 	uint64_t cas;	     /* memcached */
 	int64_t deadline_ms; /* by clock_now_us(); 0: it does not expire */
@@ -23,8 +23,8 @@ struct rack_state {
 
 enum rack_difference {
 	DIFFERENCE_NONE,
-	DIFFERENCE_MISSING, /* the second copy lacks the key */
-	DIFFERENCE_EXTRA,   /* only the second copy has it */
+	DIFFERENCE_MISSING, /* the second rack does not have the key */
+	DIFFERENCE_EXTRA,   /* only the second rack has it */
 	DIFFERENCE_VALUE,
 	DIFFERENCE_TTL,
 	DIFFERENCE_MAX

@@ -11,29 +11,30 @@
 
 enum { RACKS_MAX = 256 };
 
-/* What a Redis store has said before a pass: notes.h. */
+/* What a Redis server has reported before a pass: notes.h. */
 struct store_facts {
 	char run_id[48];
 	struct scratch fields; /* its answer to HGETALL of REDIS_HEAL_KEY */
 	uint32_t flagged;      /* the racks that its flags name */
 	uint32_t proven;       /* those of them whose flag is from its present run */
 	bool is_filling, has_restarted, has_evicted;
-	bool evicts_any; /* else only keys with a lifetime */
+	bool evicts_any; /* else only keys with a TTL */
 	bool differs;	 /* the pass has found a key of its range that differs */
 };
 
 struct rack_node {
 	const struct pool_spec *rack_pool;
 	char *name; /* "rack a, 10.0.0.1:8101", for messages */
-	/* The node's proxy, or the store itself. Borrows from the pool, unless it is replaced. */
+	/* The node's proxy, or the server itself. Borrows from the pool, unless it is replaced. */
 	struct server_peer door;
-	struct endpoint store; /* the store behind that proxy; host NULL: not known. Owned */
+	struct endpoint store; /* the server behind that proxy; host NULL: not known. Owned */
 	bool prefers_store;    /* else `store` is only for when the proxy does not run */
 	struct store_link *link;
-	bool refuses_dumps;	   /* Redis: it is older than a source */
-	bool refuses_scripts;	   /* Redis */
-	bool lacks_field_ttls;	   /* Redis: it does not know HPTTL */
-	uint64_t sampled, lacking; /* keys that it should have; of those, it has not: sample.h */
+	bool refuses_dumps;    /* Redis: it is older than a source */
+	bool refuses_scripts;  /* Redis */
+	bool lacks_field_ttls; /* Redis: it does not know HPTTL */
+	/* keys that it should have, and how many of those are missing: sample.h */
+	uint64_t sampled, lacking;
 	struct store_facts facts;
 	struct scratch clears; /* words that wait for notes_flush() */
 	uint64_t clear_words;
@@ -47,14 +48,14 @@ struct rack {
 };
 
 struct racks {
-	struct rack *items; /* the first is the one that the others are held against */
+	struct rack *items; /* the first is the one that the others are compared with */
 	uint32_t count;
 	uint32_t flagged; /* the racks that any flag names: notes.h */
 	bool writes_need_quorum;
 	struct links links;
 };
 
-/* False: the pools cannot be copies of each other. Call racks_fini() in any case. */
+/* False: the pools cannot be replicas of each other. Call racks_fini() in any case. */
 bool racks_init(struct racks *r, const struct pool_spec *const *pools, uint32_t count);
 void racks_fini(struct racks *r);
 

@@ -215,7 +215,7 @@ static void part_queue_staged(struct key_write *p)
 	p->commands = 2;
 }
 
-/* For a server that refuses scripts. The clock plus the lifetime must fit into 63 bits. */
+/* For a server that refuses scripts. The clock plus the TTL must fit into 63 bits. */
 static void part_queue_dump(struct key_write *p)
 {
 	char ttl[NUMBER_CHARS];
@@ -289,7 +289,7 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (p->is_left_out) continue;
-		/* A key that came or went between DUMP and PTTL is left for the next look. */
+		/* A key that came or went between DUMP and PTTL is left for the next check. */
 		if (p->staged[0] != '\0') part_queue_staged(p);
 		else if ((p->dump.n == 0) != (p->left_ms == -2)) continue;
 		else if (p->target->refuses_scripts) part_queue_dump(p);

@@ -1,4 +1,4 @@
-/* redis_racks.h - compare and copy the keys of Redis stores.
+/* redis_racks.h - compare and copy the keys of Redis servers.
  *
  * A copy is a transaction at the target, under WATCH. It restores the source's dump. A large value,
  * or one whose dump the target cannot read, is first built in pages under a name of ours; the

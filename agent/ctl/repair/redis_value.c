@@ -21,7 +21,7 @@ enum {
 	DUMP_FOOTER_BYTES = 10, /* the version of the format, and a checksum */
 };
 
-/* What was built by a repair that broke off goes away by itself. */
+/* What was built by a repair that was aborted expires by itself. */
 #define STAGED_TTL_MS "3600000"
 
 struct redis_type {
@@ -71,7 +71,7 @@ static void on_built(void *ctx, const struct server_answer *a)
 		link_refused(r->builder, r->type->build_verb, a->bytes);
 }
 
-/* The next page is read only now, so that one page of a key is under way at a time. */
+/* The next page is read only now, so that one page of a key is in flight at a time. */
 static void on_page_built(void *ctx, const struct server_answer *a)
 {
 	struct redis_reading *r = ctx;
@@ -266,7 +266,7 @@ static void scan_take(struct redis_reading *r, struct slice answer)
 
 /* --- streams ------------------------------------------------------------------------------- */
 
-/* Of XINFO's names and values, those that every copy has alike, in every version. */
+/* Of XINFO's names and values, those that are the same in every rack, in every version. */
 static void digest_add_facts(struct redis_reading *r, struct slice pairs)
 {
 	static const char *const facts[] = { "last-generated-id", "name", "pending",

@@ -4,7 +4,7 @@
  * Redis all show in a dump. So the digest is made of the contents. Only a module's type is taken by
  * its dump. No request makes Redis work on more than one page.
  *
- * Threads:   one. A reading goes on in links_wait().
+ * Threads:   one. A reading continues in links_wait().
  * Ownership: the caller keeps the reading, and all that it points to, until that wait is over.
  * Errors:    fail the links. A key that changes meanwhile gets a digest of no real value.
  */
@@ -14,7 +14,7 @@
 #include "agent/ctl/repair/rack_state.h"
 #include "agent/ctl/repair/racks.h"
 
-/* Begin with the first five members and zeros. */
+/* Set the first five members, and zero the others. */
 struct redis_reading {
 	struct rack_node *node;
 	struct slice key;

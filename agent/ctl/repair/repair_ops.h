@@ -1,4 +1,4 @@
-/* repair_ops.h - what a sweep needs of a protocol: list keys, look at them, and copy them.
+/* repair_ops.h - what a sweep needs of a protocol: list keys, inspect them, and copy them.
  *
  * Threads:   one; every function waits for its answers.
  * Ownership: everything is borrowed for the call.
@@ -37,12 +37,12 @@ struct rack_look {
 	struct rack_state *state_out;
 };
 
-/* Make one key at a target what it is at its source. */
+/* Copy one key from its source to a target, or delete it there. */
 struct repair_order {
 	struct slice key;
 	struct rack_node *source;
-	const struct rack_state *at_source, *at_target; /* by the last look */
-	bool is_hasty; /* the key changes often: the target need not be as it was at that look */
+	const struct rack_state *at_source, *at_target; /* by the last check */
+	bool is_hasty; /* the key changes often: the target may have changed since that check */
 	/* The outcome. With neither, a client has written the key meanwhile. */
 	bool is_done;
 	const char *why_not; /* static: this key can never be copied */

@@ -1,4 +1,4 @@
-/* sample.h - find the nodes that lack most of their keys, by a sample.
+/* sample.h - find the nodes that are missing most of their keys, by a sample.
  *
  * The number of keys of a node does not tell: hash tags and some hashes fill nodes unevenly.
  *
@@ -11,7 +11,7 @@
 
 #include "agent/ctl/repair/repair_ops.h"
 
-enum { SAMPLE_ENOUGH = 20 }; /* keys, to tell an emptied node from one that has deleted some */
+enum { SAMPLE_ENOUGH = 20 }; /* keys, to tell a flushed node from one that has deleted some */
 
 enum sample_pairs {
 	/* The nodes of the first rack are asked for keys of the other racks, and those for keys of
@@ -28,7 +28,8 @@ static inline bool node_needs_filling(const struct rack_node *n)
 	return 2 * n->lacking > n->sampled;
 }
 
-/* Without a mark of healing: by an operator's word, or by a sample that is large enough. */
+/* True if the node has no healing mark, but an operator or a large enough sample says that it is
+ * filling. */
 static inline bool node_seems_filling(const struct rack_node *n)
 {
 	return n->link->is_filling || n->rack_pool->filling ||

@@ -14,12 +14,12 @@
 enum {
 	BATCH_KEYS = 256,
 	WAITING_BYTES_MAX = 64 << 20,
-	SOON_US = 40000,     /* between two looks at a key that may be changing */
+	SOON_US = 40000,     /* between two checks of a key that may be changing */
 	DIFFERENT_LOOKS = 6, /* in a row, before a key that changes counts as different */
 	EQUAL_LOOKS = 3,     /* in a row, before it counts as equal */
-	LOOKS_MAX = 200,     /* then the pass gives up a key that does not come to rest */
+	LOOKS_MAX = 200,     /* then the pass gives up a key that keeps changing */
 	LOOKS_AFTER_STOP = 25,
-	EXISTS_PER_KEY = 10, /* so many keys that are only found elsewhere cost as much as one */
+	EXISTS_PER_KEY = 10, /* this many keys that are only found elsewhere cost as much as one */
 	SEEN_SLOTS_MAX = 1 << 24,
 	EXAMPLE_CHARS = 200,
 };
@@ -27,8 +27,8 @@ enum {
 struct swept_key {
 	STAILQ_ENTRY(swept_key) link;
 	struct slice name;
-	uint64_t due_us;	   /* of its next look */
-	uint64_t differs_since_us; /* 0: the last look found it equal */
+	uint64_t due_us;	   /* of its next check */
+	uint64_t differs_since_us; /* 0: the last check found it equal */
 	uint32_t source;	   /* the rack that it is copied from */
 	uint16_t looks, different_looks, equal_looks;
 	bool is_changing; /* since differs_since_us */
@@ -36,7 +36,7 @@ struct swept_key {
 	bool was_written, is_hasty;
 	const char *why_not;	   /* it cannot be copied */
 	struct key_note *notes;	   /* to delete when it is equal; or NULL */
-	struct rack_state *before; /* by the look before, for each rack */
+	struct rack_state *before; /* by the check before, for each rack */
 	struct rack_state now[];   /* for each rack; behind them `before`, and the name */
 };
 
@@ -62,8 +62,8 @@ struct rack_sweep {
 	size_t bytes;		      /* of all tracked keys */
 	struct swept_key **batch;
 	size_t batch_count, batch_capacity;
-	struct seen_keys counted;  /* a store may list a key twice */
-	struct seen_keys reported; /* several stores report a key, and the racks list it later */
+	struct seen_keys counted;  /* a server may list a key twice */
+	struct seen_keys reported; /* several servers report a key, and the racks list it later */
 	bool is_stopped;
 };
 
@@ -162,7 +162,7 @@ static bool seen_add(struct seen_keys *set, struct slice name)
 	return seen_put(set, seen_digest(name));
 }
 
-/* --- what a look means --------------------------------------------------------------------- */
+/* --- what a check means -------------------------------------------------------------------- */
 
 static enum rack_difference key_difference(const struct rack_sweep *s, const struct swept_key *k,
 					   uint32_t rack)
@@ -236,7 +236,7 @@ static bool key_count(struct rack_sweep *s, struct swept_key *k)
 	return true;
 }
 
-/* One equal look at a key that changes may be luck: a write under way may hide a difference. */
+/* One equal check of a key that changes may be luck: a write in flight may hide a difference. */
 static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	k->differs_since_us = 0;
@@ -251,7 +251,7 @@ static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_cha
 	key_free(s, k);
 }
 
-/* True: the difference is real. Else the key waits for another look. */
+/* True: the difference is real. Else the key waits for another check. */
 static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	const uint64_t now = clock_now_us(), settle_us = s->plan->settle_ms * 1000ULL;
@@ -293,7 +293,7 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 
 /* --- a batch ------------------------------------------------------------------------------- */
 
-/* Looks at the keys of the batch in the first `racks` racks. */
+/* Checks the keys of the batch in the first `racks` racks. */
 static bool batch_look(struct rack_sweep *s, uint32_t racks, enum look_depth depth)
 {
 	struct rack_look *looks = xcalloc(s->batch_count * racks + 1, sizeof(*looks));
@@ -338,7 +338,7 @@ static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node 
 		keys[i]->was_written = true;
 		keys[i]->different_looks = 0;
 		keys[i]->now[rack] =
-		    keys[i]->now[keys[i]->source]; /* what the next look should find */
+		    keys[i]->now[keys[i]->source]; /* what the next check should find */
 		s->tally->hasty += keys[i]->is_hasty;
 	}
 	free(keys);
@@ -431,7 +431,7 @@ static void on_listed(void *ctx, struct slice key)
 	if (!seen_has(&s->reported, key)) batch_add(s, key_new(s, key));
 }
 
-/* After a ring has changed, a report may lie in a store that does not own its key. */
+/* After a ring has changed, a report may lie in a server that does not own its key. */
 static void on_reported(void *ctx, struct slice key)
 {
 	struct rack_sweep *s = ctx;
@@ -446,7 +446,7 @@ static void batch_read_notes(struct rack_sweep *s)
 	links_wait(&s->racks->links);
 }
 
-/* A key that an earlier rack has was looked at when that rack was listed. */
+/* A key that an earlier rack has was checked when that rack was listed. */
 static void drop_known(struct rack_sweep *s)
 {
 	size_t kept = 0;

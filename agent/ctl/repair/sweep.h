@@ -1,24 +1,24 @@
 /* sweep.h - one pass over all keys of all racks: count the keys that differ, or repair them.
  *
- * Each key is looked at in all racks, when the first rack that has it lists it. A write reaches the
- * racks at different moments, so one look proves nothing. A key differs only if every look for
- * `settle_ms` has found a difference. That is the longest time for which a write is under way.
+ * Each key is checked in all racks, when the first rack that has it lists it. A write reaches the
+ * racks at different moments, so one check proves nothing. A key differs only if every check for
+ * `settle_ms` has found a difference. That is the longest time for which a write is in flight.
  *
- * A repair makes the key in the other racks what it is in its source, which verdict.h names:
- *   - If no copy has changed in that time, no write is under way, and the source has no older
- *     value than a client was promised. The copy is conditional, so a write that comes later wins.
+ * A repair copies the key to the other racks from the source that verdict.h chooses:
+ *   - If no copy has changed in that time, no write is in flight, and the source has no older value
+ *     than a client was promised. The copy is conditional, so a write that comes later wins.
  *   - A key that keeps changing is copied "in haste", and that may overwrite a write that has not
- *     reached the source yet. The sweep goes on looking at the key, and copies it again, until
- *     it is equal. The caller must wait `settle_ms` after such a pass and then make another one.
+ *     reached the source yet. The sweep keeps checking the key, and copies it again, until it is
+ *     equal. The caller must wait `settle_ms` after such a pass and then make another one.
  * The racks are equal when a pass finds no key that differs.
  *
- * A repair's pass begins with the keys that healing has reported. It reads their notes before it
- * looks at them, and deletes those notes if it finds the key equal without a write of its own.
+ * A repair's pass begins with the keys that healing has reported. It reads their hints before it
+ * checks them, and deletes those hints if it finds the key equal without a write of its own.
  *
  * Threads:   one; sweep_run() blocks.
  * Ownership: the caller frees the tally with sweep_tally_fini().
  * Errors:    in the racks' links.
- * Memory:    bounded. The pass lists no more keys while many wait for their next look.
+ * Memory:    bounded. The pass lists no more keys while many wait for their next check.
  */
 #ifndef TWINRING_AGENT_CTL_REPAIR_SWEEP_H
 #define TWINRING_AGENT_CTL_REPAIR_SWEEP_H
@@ -28,9 +28,9 @@
 enum { SWEEP_TOLERANCE_MS = 2000 }; /* memcached counts in whole seconds */
 
 enum sweep_scope {
-	SWEEP_STORED,	/* the keys that the stores have; no note is read */
+	SWEEP_STORED,	/* the keys that the servers have; no hint is read */
 	SWEEP_ALL,	/* those, and the reported keys */
-	SWEEP_REPORTED, /* the reported keys, and the ranges of the stores that hold a flag */
+	SWEEP_REPORTED, /* the reported keys, and the ranges of the servers that hold a flag */
 };
 
 struct rack_tally {
@@ -43,11 +43,11 @@ struct rack_tally {
 };
 
 struct sweep_tally {
-	uint64_t expected; /* about so many keys are there: those of the fullest rack */
+	uint64_t expected; /* estimated number of keys: that of the fullest rack */
 	uint64_t keys;	   /* looked at */
-	uint64_t waiting;  /* for their next look */
+	uint64_t waiting;  /* for their next check */
 	uint64_t differ;
-	uint64_t changing;  /* of those: they changed between the looks */
+	uint64_t changing;  /* of those: they changed between the checks */
 	uint64_t repaired;  /* of those: they are equal now */
 	uint64_t undecided; /* of those: the plan's rule names no source */
 	uint64_t hasty;	    /* copies that were made in haste */

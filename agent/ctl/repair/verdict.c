@@ -13,15 +13,15 @@ struct key_ballot {
 	const struct racks *racks;
 	const struct key_verdict *verdict;
 	const struct key_note *notes;
-	struct heal_evidence stores; /* without the notes */
+	struct heal_evidence stores; /* without the hints */
 	struct heal_evidence all;    /* with them */
 	uint32_t absent;	     /* they do not have the key */
 	uint32_t missed;	     /* they have certainly missed an acknowledged write */
-	uint32_t old_lacking;	     /* a report without proof says that they lack a write */
-	uint32_t in_doubt;	     /* they hold a doubt of themselves */
-	uint32_t claimants;	     /* they hold a note that healing still works on */
+	uint32_t old_lacking;	     /* a report without proof says that they have missed a write */
+	uint32_t in_doubt;	     /* they have marked their own value as unverified */
+	uint32_t claimants;	     /* they hold a hint that healing still works on */
 	uint32_t suspects;	/* no mark, but a sample or an operator says they are filling */
-	uint32_t maybe_emptied; /* they lack all keys of a sample, however small */
+	uint32_t maybe_emptied; /* they are missing all keys of a sample, however small */
 	uint32_t voters;
 	bool is_reported;
 };
@@ -39,7 +39,7 @@ static const struct rack_node *node_of(const struct key_ballot *b, uint32_t rack
 	return rack_owner(&b->racks->items[rack], b->verdict->key);
 }
 
-/* Lifetimes are equal within a tolerance, so a digest is the number of the first equal copy. */
+/* TTLs are equal within a tolerance, so a digest is the number of the first equal copy. */
 static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms)
 {
 	const struct rack_state *states = b->verdict->states;
@@ -84,7 +84,7 @@ static uint32_t equal_to(const struct key_ballot *b, uint32_t rack)
 	return equal;
 }
 
-/* A rack votes unless a rack with another value has less against it. */
+/* A rack votes unless a rack with another value has less evidence against it. */
 static bool has_vote(const struct key_ballot *b, uint32_t rack)
 {
 	bool is_clear = false;
@@ -162,7 +162,7 @@ static uint32_t common_source(const struct key_ballot *b, uint32_t among)
 	return among != 0 && (among & ~equal_to(b, first)) == 0 ? first : HEAL_NO_SOURCE;
 }
 
-/* Racks that have deleted most of their keys look like emptied ones. Their quorum counts if it has
+/* Racks that have deleted most of their keys look like flushed ones. Their quorum counts if it has
  * the key, or if the source has missed writes itself. */
 static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
 {

@@ -1,6 +1,6 @@
 /* wide_vote.h - the verdict on a key of more than HEAL_RACKS_MAX racks.
  *
- * Such racks do not heal, and so have no notes. Only a majority can decide.
+ * Such racks do not heal, and so have no hints. Only a majority can decide.
  *
  * Threads:   any.
  * Ownership: everything is borrowed for the call.

@@ -30,7 +30,7 @@ struct waiting {
 	char phase[32]; /* told last */
 	uint64_t told_us;
 	uint64_t led_us;     /* an agent was last seen to coordinate */
-	uint64_t whole_us;   /* the state was last seen valid: the coordinator may mend it */
+	uint64_t whole_us;   /* the state was last seen valid: the coordinator may repair it */
 	uint64_t applied_us; /* the change was first seen in force; 0: not yet */
 	bool line_is_open;   /* on a terminal: the progress, which is drawn again */
 };
@@ -156,7 +156,7 @@ static bool is_done(struct waiting *w, const json_t *pool)
 	const char *state = out_string(pool, "state");
 	if (is_moving(pool) || !is_applied(w, pool)) return false;
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
-	/* The coordinator writes the state first. Until it writes the status, "ok" is old news. */
+	/* The coordinator writes the state first. Until it writes the status, "ok" is stale. */
 	const bool is_old = json_is_integer(json_object_get(pool, "reported_version")) &&
 			    (out_integer(pool, "reported_version") < w->spec_version ||
 			     json_is_false(json_object_get(pool, "is_step_reported")));
@@ -166,8 +166,8 @@ static bool is_done(struct waiting *w, const json_t *pool)
 	       clock_now_us() - w->applied_us > FOLLOW_US;
 }
 
-/* During a transition: does the server have the copies that the spec names, and has the coordinator
- * acted on that? */
+/* During a transition: does the server have the instances that the spec names, and has the
+ * coordinator acted on that? */
 static bool has_wanted_copies(const struct waiting *w)
 {
 	struct pool_views views;

@@ -82,7 +82,8 @@ static bool has_node(const struct rack *rack, bool (*is_such)(const struct rack_
 	return false;
 }
 
-/* After a rolling restart each rack lacks other keys, and yet a quorum has each of them. */
+/* After a rolling restart each rack is missing different keys, and yet a quorum has each of
+ * them. */
 static bool is_needed_for_quorum(const struct racks *r, const struct rack *rack)
 {
 	uint32_t all = 0, needy = 0;

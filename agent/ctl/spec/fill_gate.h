@@ -1,8 +1,8 @@
 /* fill_gate.h - keep clients from reading the nodes that a repair fills.
  *
- * A node with a proxy before its store is told so through that proxy. In the tree the node's pool
- * gets `filling: true`. Both last until a repair has ended well, so a repair that breaks off leaves
- * no half-filled node in use.
+ * A node with a proxy in front of its server is told so through that proxy. In the tree the node's
+ * pool gets `filling: true`. Both last until a repair has succeeded, so a repair that is aborted
+ * leaves no half-filled node in use.
  *
  * Threads:   one; calls block.
  * Ownership: nothing is kept.
@@ -13,12 +13,13 @@
 
 #include "agent/ctl/racks_source.h"
 
-/* Which of the nodes that lack most of their keys. After a small sample such a node may be right.
+/* Which of the nodes that are missing most of their keys. After a small sample such a node may be
+ * right.
  */
 enum fill_sample { FILL_LARGE_SAMPLES, FILL_SMALL_SAMPLES };
 
-/* For the nodes that lack most of their keys (repair/sample.h), in the racks from `first` on.
- * Appends the names of those that are not read now to `names_out`. If no rack is the source, as
+/* For the nodes that are missing most of their keys (repair/sample.h), in the racks from `first`
+ * on. Appends the names of those that are not read now to `names_out`. If no rack is the source, as
  * `first` is 0, it does not take several racks out of a quorum that needs them, unless they are
  * nearly empty. */
 enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, uint32_t first,

@@ -30,7 +30,8 @@ enum ctl_exit gutter_default_add_timeout(struct ctl *c, const char *pool, struct
 enum ctl_exit gutter_default_keep_timeout(const struct pool_view *now, struct scratch *text);
 
 /* Commands that were written before the option must still work on a new cache. So the value that
- * `pool add` writes gives way to an edit that cannot have a gutter. Any other value refuses it. */
+ * `pool add` writes is removed by an edit that rules out a gutter. With any other value, such an
+ * edit is refused. */
 bool gutter_default_is_set(const struct pool_view *now);
 /* For an edited text of the pool `now`: remove that value if the text is invalid with it. */
 enum ctl_exit gutter_default_yield(struct ctl *c, const struct pool_view *now,

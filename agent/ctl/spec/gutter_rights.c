@@ -13,7 +13,7 @@ struct rights_check {
 	bool is_denied;
 };
 
-/* Redis and Valkey say "to run" if it is the command that the user lacks. */
+/* Redis and Valkey say "to run" if it is the command that the user may not run. */
 static void on_answer(void *ctx, const struct server_answer *a)
 {
 	struct rights_check *check = ctx;

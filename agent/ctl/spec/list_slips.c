@@ -70,7 +70,7 @@ static bool is_list(const char *assignment)
 	return good;
 }
 
-/* The shell has cut the value at its blanks: the operands without '=' belong to it. */
+/* The shell has cut the value at its spaces: the operands without '=' belong to it. */
 static enum ctl_exit check_operand(const struct args *a, unsigned at)
 {
 	const char *operand = a->operands[at], *equals = strchr(operand, '=');

@@ -1,4 +1,5 @@
-/* list_slips.h - notices a list of addresses on the command line that lacks its brackets or quotes.
+/* list_slips.h - notices a list of addresses on the command line that is missing its brackets or
+ * quotes.
  *
  * Threads:   one.
  * Ownership: arguments are borrowed.
@@ -9,8 +10,8 @@
 
 #include "agent/ctl/ctl.h"
 
-/* For commands whose operands are POOL KEY=VALUE... CTL_OK: there is no such slip. Otherwise it has
- * printed the argument as it should be. */
+/* For commands whose operands are POOL KEY=VALUE... CTL_OK: there is no such mistake. Otherwise it
+ * has printed the argument as it should be. */
 enum ctl_exit list_slips_check(const struct args *a);
 
 #endif

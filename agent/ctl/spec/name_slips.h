@@ -12,7 +12,7 @@
 
 #include "agent/ctl/ctl.h"
 
-/* The advice to print once the change is written. Zeroed: there is no slip. */
+/* The advice to print once the change is written. Zeroed: there is no mistake. */
 struct name_slip {
 	char *undo, *redo; /* `redo` may be NULL */
 };

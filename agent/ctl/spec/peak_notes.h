@@ -8,8 +8,8 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/peaks.h"
 
-/* A note for each server that does not fit. With --dry-run also one with all peaks. `spec`: the one
- * that the change leads to. */
+/* Print a note for each server with too little memory. With --dry-run also print all peaks. `spec`
+ * is the spec after the change. */
 void peak_notes(const struct ctl *c, const char *pool, const struct spec *spec,
 		const struct peaks *peaks);
 

@@ -13,7 +13,7 @@
 /* What is NULL stays as the tree has it. */
 struct reach_edit {
 	json_t *routes;		       /* all routes after the edit */
-	const struct topology *coming; /* pools that are about to be made */
+	const struct topology *coming; /* pools that are about to be created */
 	const struct spec *spec;       /* the new spec of one pool */
 	const struct pool_spec *was;   /* that pool as it was before it was removed */
 };

@@ -18,9 +18,9 @@ bool replica_guard_fleet_knows(struct ctl *c, const struct pool_spec *wanted,
 bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct pool_spec *wanted,
 			struct err_at *why_out);
 
-/* Ask the addresses of `server`. Its copies from `first_new` on are to become replicas, and so to
- * lose what they hold. CTL_REFUSED, which is printed: one has keys and is no copy of the server, or
- * an address forbids the coordinator's commands. A silent address gets a warning. */
+/* Ask the addresses of `server`. Its instances from `first_new` on are to become replicas, and so
+ * to lose what they hold. CTL_REFUSED, which is printed: one has keys and is not an instance of the
+ * server, or an address forbids the coordinator's commands. A silent address gets a warning. */
 enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server_spec *server,
 				uint32_t first_new);
 
@@ -28,7 +28,7 @@ enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server
 bool replica_guard_read_record(struct ctl *c, const char *pool, const char *server,
 			       struct primary_record *out);
 /* For `replace --has-data`: refuses `address` if `server` answers with a later term, as a former
- * primary lacks all that was written after the promotion. */
+ * primary is missing all writes after the promotion. */
 enum ctl_exit replica_guard_has_data(const struct pool_view *now, const struct server_spec *server,
 				     const char *address);
 

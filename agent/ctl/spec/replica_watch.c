@@ -44,7 +44,7 @@ static enum join_progress progress_of(const json_t *server, const char *address,
 	return STUCK;
 }
 
-/* The new copy has the files of a failed primary, so it has nobody to follow. */
+/* The new instance has the files of a failed primary, so it has nobody to follow. */
 static bool awaits_promotion(const json_t *server, const char *address)
 {
 	return address != NULL && json_is_true(json_object_get(server, "needs_operator")) &&

@@ -12,9 +12,10 @@
 /* The server's member of replica_status(): a new reference, or NULL if it has no replicas. */
 enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *server, json_t **out);
 
-/* Wait until the server is protected and its copy `address` is in step; NULL: all its copies. The
- * wait also ends well if the server has no primary, and `address` is the copy to promote. A copy
- * that syncs is waited for without limit. CTL_FAILED: nothing has synced for 20 s, or Ctrl-C.
+/* Wait until the server is protected and its instance `address` is in sync; NULL: all its
+ * instances. The wait also succeeds if the server has no primary, and `address` is the instance to
+ * promote. An instance that syncs is waited for without limit. CTL_FAILED: nothing has synced for
+ * 20 s, or Ctrl-C.
  */
 enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char *server,
 				    const char *address);

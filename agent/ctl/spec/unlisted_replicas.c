@@ -17,7 +17,7 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 }
 
 /* The spec may list a replica by a host name or a NAT address, which its primary does not report.
- * So warn only if the primary has more replicas than there are listed copies that follow it. */
+ * So warn only if the primary has more replicas than there are listed instances that follow it. */
 static void warn_of_primary(const struct redis_look *primary, const struct redis_look *copies)
 {
 	const uint32_t count = server_copy_count(primary->server);
@@ -27,8 +27,8 @@ static void warn_of_primary(const struct redis_look *primary, const struct redis
 	for (uint32_t i = 0; i < count; i++) {
 		json_t *address = replica_address_json(&copies[i].endpoint);
 		const struct redis_role *role = &copies[i].role;
-		/* A listed copy follows if the primary reports its address, or if the copy is
-		 * linked and has the primary's replication id. */
+		/* A listed instance follows if the primary reports its address, or if the instance
+		 * is linked and has the primary's replication id. */
 		following += json_object_del(unmatched, json_string_value(address)) == 0 ||
 			     (role->is_linked && strcmp(role->history, primary->role.history) == 0);
 		json_decref(address);
@@ -49,7 +49,7 @@ static void warn_of_primary(const struct redis_look *primary, const struct redis
 	json_decref(unmatched);
 }
 
-/* `looks` has all copies of some servers, in their order. */
+/* `looks` has all instances of some servers, in their order. */
 static void look_and_warn(const struct pool_spec *pool, struct redis_look *looks, uint32_t count)
 {
 	if (count > 0) redis_look_all(pool, looks, count);

@@ -47,9 +47,9 @@ struct checkpoint_server {
 	int64_t record_count, lasting_count; /* its records; those last listed, and not freed */
 	int64_t given_count, given_before;   /* REDIS_ROOM_PREFIX; at the last checkpoint */
 	uint64_t looked_us;
-	double added_bytes, key_bytes; /* guesses: of the keys since that look; of the last key */
+	double added_bytes, key_bytes; /* guesses: of the keys since that check; of the last key */
 	bool is_looking;
-	bool has_work, is_asked; /* in this step: requests are to be sent; one is under way */
+	bool has_work, is_asked; /* in this step: requests are to be sent; one is in flight */
 	char cursor[REDIS_CURSOR_MAX];
 	struct name_queue to_drop, to_free; /* as a source; as a target */
 };
@@ -73,7 +73,7 @@ static bool is_source(const struct checkpoint_server *n)
 	return n->node->conn && mover_node_is_listed(n->node) && mover_node_may_have_keys(n->node);
 }
 
-/* A key that a source evicts later is still on its disk, and its dump may be on the way. */
+/* A key that a source evicts later is still on its disk, and its dump may be in flight. */
 static bool may_note(const struct checkpoint_server *n)
 {
 	const struct redis_memory *memory = &n->memory;
@@ -88,8 +88,8 @@ static bool is_target(const struct checkpoint_server *n)
 
 /* --- when a checkpoint is due -------------------------------------------------------------- */
 
-/* What the job may add to a server before it looks again. That is half of the room, as requests
- * under way and growing tables take memory too. */
+/* What the job may add to a server before it checks again. That is half of the free memory, as
+ * requests in flight and growing tables take memory too. */
 static double allowed_bytes(const struct checkpoint_server *n)
 {
 	const double limit = (double)n->memory.limit_bytes;
@@ -174,7 +174,7 @@ static bool needs_checkpoint(const struct checkpoint_server *n)
 	const uint64_t used = n->memory.used_bytes;
 	if (limit == 0 || bytes <= (int64_t)redis_checkpoint_due_bytes(limit)) return false;
 	/* Clients add records during a checkpoint, and a large one takes long. So it begins while
-	 * the server still has as much room as it is going to free. */
+	 * the server still has as much free memory as it is going to free. */
 	return used + (uint64_t)bytes > limit || used > limit / 100 * CHECKPOINT_FULL_PERCENT;
 }
 
@@ -341,7 +341,7 @@ static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step st
 	case STEP_NO_CHECKPOINT:
 		forget_names(n);
 		mover_saving_begin(saving, n->node, SAVING_IMPORTS); /* for STAGE_SAVE, not now */
-		n->record_count = n->given_count = 0;		     /* until the next look */
+		n->record_count = n->given_count = 0;		     /* until the next check */
 		n->looked_us = 0;
 		if (n->chore->has_failed) n->lasting_count = n->given_before = 0;
 		break;

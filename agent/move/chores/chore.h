@@ -1,4 +1,5 @@
-/* chore.h - what all chores have in common. ../README.md says how to add a chore.
+/* chore.h - what all chores have in common. A chore is a task of a job other than moving keys.
+ * ../README.md says how to add a chore.
  *
  * Threads:   the loop's.
  * Ownership: a chore borrows the job. Free it after mover_nodes_close().

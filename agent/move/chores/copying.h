@@ -1,4 +1,4 @@
-/* copying.h - waits until a replica of each server has all that was written there.
+/* copying.h - waits until a replica of each server has all its writes.
  *
  * Otherwise a promotion could bring back keys that the job, or a proxy, had taken from a source.
  *
@@ -20,8 +20,8 @@ enum chore_result mover_copying_turn(struct mover_copying *c, uint64_t now_us);
 
 struct copying_progress {
 	bool is_due;	 /* the server's replica has not confirmed yet */
-	bool is_asked;	 /* a request is under way */
-	bool has_failed; /* the last wait has */
+	bool is_asked;	 /* a request is in flight */
+	bool has_failed; /* the last wait has failed */
 };
 
 struct copying_progress mover_copying_progress(const struct mover_copying *c,

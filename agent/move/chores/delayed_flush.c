@@ -75,7 +75,7 @@ static bool is_known(struct flush_server *n)
 	return n->flush.step >= FLUSH_KNOWN;
 }
 
-/* While keys move, a server that has failed must not hold up the keys of the others. */
+/* While keys move, a server that has failed must not block the keys of the others. */
 static bool is_left_out(const struct flush_server *n)
 {
 	return n->node->was_down && (n->m->kind == MOVER_MOVE || !server_conn_up(n->node->conn));
@@ -131,7 +131,7 @@ static void on_given(void *ctx, const struct server_answer *a)
 }
 
 /* memcached flushes a second before the delay is over, and also drops what it gets in that second.
- * So a key that is on its way at that moment does not survive. */
+ * So a key that is in flight at that moment does not survive. */
 static void give(struct flush_server *n)
 {
 	char request[48];
@@ -154,7 +154,8 @@ static bool target_turn(struct flush_server *n)
 {
 	if (!is_known(n)) return n->m->kind == MOVER_MOVE && is_left_out(n);
 	if (has_flush(n)) return true;
-	/* While keys move, only a server that has had no flush since its start can lack the pool's.
+	/* While keys move, only a server that has had no flush since its start can be missing the
+	 * pool's.
 	 */
 	if (n->m->kind == MOVER_MOVE && n->flush.oldest_s != 0) return true;
 	/* No job deletes the flushed items of keys that a server keeps. */

@@ -5,11 +5,12 @@
  *
  * memcached keeps one flush, and deletes its items lazily. So a delayed flush brings back the items
  * of an earlier one, and a flush without delay cancels a delayed one. A new server gets the flush
- * before its old copies are deleted. Where a flush could bring back old values, the job waits until
- * the delay is over.
+ * before its stale copies are deleted. Where a flush could bring back stale values, the job waits
+ * until the delay is over.
  *
- * A server that joins may have a flush that the pool lacks, as from a change that was aborted. That
- * flush is cancelled. A target that restarts while keys move gets the pool's flush again.
+ * A server that joins may have a flush that the pool does not have, as from a change that was
+ * aborted. That flush is cancelled. A target that restarts while keys move gets the pool's flush
+ * again.
  *
  * Threads, ownership: as chore.h.
  * Errors:    reported through servers/outcome.h.

@@ -32,7 +32,8 @@ struct events_server {
 	struct mover_job *m;
 	struct mover_node *node;
 	struct node_events events;
-	struct events_copy *events_copies; /* one for each listed copy of a new server, or NULL */
+	/* one for each listed instance of a new server, or NULL */
+	struct events_copy *events_copies;
 };
 
 struct mover_redis_events {
@@ -106,7 +107,7 @@ static void flag_note(const struct wanted_flags *wanted, char flag, char out[MOV
 		 flag);
 }
 
-/* Asks which flags the mover has set at the process, of those that the pool lacks. */
+/* Asks which flags the mover has set at the process, of those that the pool does not have. */
 static bool are_notes_known(struct node_events *e, struct server_conn *conn,
 			    const struct wanted_flags *wanted)
 {
@@ -155,7 +156,7 @@ static void copy_on_down(void *ctx, const char *why)
 	c->is_over = true;
 }
 
-/* The primary is among the copies: which one it is may change at any time. */
+/* The primary is among the instances: which one it is may change at any time. */
 static void connect_copies(struct events_server *n)
 {
 	static const struct server_conn_events conn_events = { NULL, copy_on_down };

@@ -2,11 +2,11 @@
  *
  * Session stores turn them on with CONFIG SET when they start, and never again. So this is done
  * only for a pool with `allow_config`. The new server keeps its own flags. It loses those that the
- * mover has set in an earlier change if the pool lacks them now, and nobody else uses the server.
- * Redis does not replicate settings, so each listed replica gets the flags, too.
+ * mover has set in an earlier change if the pool no longer has them, and nobody else uses the
+ * server. Redis does not replicate settings, so each listed replica gets the flags, too.
  *
  * Threads, ownership: as chore.h.
- * Errors:    a refusal and a replica that does not answer are logged, and the job goes on.
+ * Errors:    a refusal and a replica that does not answer are logged, and the job continues.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_EVENTS_H
 #define TWINRING_AGENT_MOVE_CHORES_EVENTS_H

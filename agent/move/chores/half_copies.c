@@ -14,7 +14,7 @@ struct half_copies_server {
 	struct mover_job *m;
 	struct mover_node *node;
 	uint64_t look_at_us;
-	bool is_busy;		       /* a request is under way */
+	bool is_busy;		       /* a request is in flight */
 	char cursor[REDIS_CURSOR_MAX]; /* of the next list */
 	struct scratch keys;	       /* of the last list, as bulk strings */
 	struct slice key, unchecked;   /* point into `keys` */

@@ -1,11 +1,12 @@
-/* half_copies.h - deletes half copies of Redis keys that nobody will finish.
+/* half_copies.h - deletes partial copies of Redis keys that nobody will finish.
  *
- * A half copy takes room that other keys may need. Its key may have gone without a word to the
- * target: the source has evicted it, or somebody has deleted it there. So the mover lists the half
- * copies of each server now and then, and asks the sources whether they still have the keys.
+ * A partial copy takes memory that other keys may need. Its key may have gone without the target's
+ * knowledge: the source has evicted it, or somebody has deleted it there. So the mover lists the
+ * partial copies of each server now and then, and asks the sources whether they still have the
+ * keys.
  *
  * Threads, ownership: as chore.h.
- * Errors:    none; after a failure the next look tries again.
+ * Errors:    none; after a failure the next check tries again.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_HALF_COPIES_H
 #define TWINRING_AGENT_MOVE_CHORES_HALF_COPIES_H

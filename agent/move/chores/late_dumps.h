@@ -1,6 +1,6 @@
-/* late_dumps.h - after the last key of a Redis cache, its targets refuse the dumps on their way.
+/* late_dumps.h - after the last key of a Redis cache, its targets refuse the dumps in flight.
  *
- * A source may have evicted a key whose dump is still on its way, and a delete in DRAIN leaves no
+ * A source may have evicted a key whose dump is still in flight, and a delete in DRAIN leaves no
  * record. Without their id, the records refuse that dump.
  *
  * Threads, ownership: as chore.h.

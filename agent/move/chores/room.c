@@ -16,7 +16,7 @@ struct room_server {
 	struct mover_node *node;
 	struct redis_memory memory;
 	uint64_t looked_us;
-	double added_bytes;  /* a guess: of the keys since that look */
+	double added_bytes;  /* a guess: of the keys since that check */
 	uint32_t full_looks; /* in a row */
 	bool is_looking;
 };
@@ -47,7 +47,7 @@ bool mover_room_admits(struct mover_room *c, const struct mover_node *target, si
 	if (m->protocol != PROTOCOL_REDIS || m->storage) return true;
 	if (c->is_lacking) return false;
 	if (!dst->node->conn || !server_conn_up(dst->node->conn)) return true;
-	/* Half of the room, as the sizes of the keys are only a guess. */
+	/* Half of the free memory, as the sizes of the keys are only a guess. */
 	const double most = (double)redis_memory_fill_limit(&dst->memory);
 	const double room = most - (double)dst->memory.used_bytes;
 	const bool must_look = most > 0 && dst->added_bytes > room / 2;

@@ -4,7 +4,7 @@
  * the coordinator gives up the keys that are left.
  *
  * Threads, ownership: as chore.h.
- * Errors:    a server that does not tell its memory counts as one with room.
+ * Errors:    a server that does not report its memory is assumed to have enough.
  */
 #ifndef TWINRING_AGENT_MOVE_CHORES_ROOM_H
 #define TWINRING_AGENT_MOVE_CHORES_ROOM_H
@@ -16,9 +16,9 @@ struct mover_room;
 /* For free(). */
 struct mover_room *mover_room_new(struct mover_job *m);
 /* May a key begin to move to `target`? If so, it counts against that server's memory until the next
- * look. */
+ * check. */
 bool mover_room_admits(struct mover_room *c, const struct mover_node *target, size_t name_bytes);
-/* True: the job has stopped for good. */
+/* True: the job has stopped permanently. */
 bool mover_room_is_lacking(const struct mover_room *c);
 
 #endif

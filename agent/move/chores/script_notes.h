@@ -28,7 +28,7 @@ struct mover_notes {
 void mover_note_write(struct server_conn *conn, const char *text);
 /* Adds a note to those that mover_notes_turn() asks for. */
 void mover_notes_want(struct mover_notes *notes, const char *text);
-/* Asks the process which of the wanted notes it has, unless that question is under way or answered.
+/* Asks the process which of the wanted notes it has, unless that request is in flight or answered.
  * Call it until it returns true: then mover_notes_have() knows the answer. */
 bool mover_notes_turn(struct mover_notes *notes, struct server_conn *conn);
 bool mover_notes_have(const struct mover_notes *notes, const char *text);

@@ -1,10 +1,10 @@
 /* batch.h - collect the keys that wait for the same step at the same Redis server, and run
  * one script for them.
  *
- * Each key gets the answer that a script of its own would have got (common/proto/redis/
- * redis_batch.h), and goes on to its next step only then. So a batch changes nothing in the order
- * of a key's steps. A server has at most one script of each step under way (servers/requests.h);
- * keys that come meanwhile form the next batch.
+ * Each key gets the answer that a script of its own would have got
+ * (common/proto/redis/redis_batch.h), and continues to its next step only then. So a batch changes
+ * nothing in the order of a key's steps. A server has at most one script of each step in flight
+ * (servers/requests.h); keys that come meanwhile form the next batch.
  *
  * Threads:   the loop's. `fn` never comes from within mover_batch_add().
  * Ownership: keys stay with their source's list of busy keys.

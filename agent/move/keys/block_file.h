@@ -1,7 +1,7 @@
 /* block_file.h - a queue of blocks of bytes in a temporary file.
  *
- * The file is made for the first block, in $TMPDIR, /var/tmp or /tmp. It has no name, so it goes
- * with the process. Reads and writes block; they usually reach only the kernel's cache.
+ * The file is made for the first block, in $TMPDIR, /var/tmp or /tmp. It has no name, so it
+ * disappears with the process. Reads and writes block; they usually reach only the kernel's cache.
  *
  * Threads:   one.
  * Ownership: blocks are copied.

@@ -1,4 +1,4 @@
-/* clock.h - tell the target of a key when its lifetime was read: see redis_clock.h.
+/* clock.h - tell the target of a key when its TTL was read: see redis_clock.h.
  *
  * Threads, ownership, errors: as pipeline_state.h.
  */
@@ -7,7 +7,7 @@
 
 #include "agent/move/keys/pipeline_state.h"
 
-/* For a value with a lifetime that was just read. True: it may go to the target, with *read_ms_out.
+/* For a value with a TTL that was just read. True: it may go to the target, with *read_ms_out.
  * False: the target is asked for its time, and then `read_again` is called, unless the key fails.
  */
 bool mover_clock_stamp(struct mover_key *k, void (*read_again)(struct mover_key *k),

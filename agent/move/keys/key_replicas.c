@@ -4,7 +4,7 @@
 #include "agent/move/servers/protection.h"
 #include "common/base/list.h"
 
-/* --- a target without a replica in step ---------------------------------------------------- */
+/* --- a target without a replica in sync ---------------------------------------------------- */
 
 bool mover_replicas_see_refusal(struct key_server *n, struct slice answer)
 {

@@ -2,7 +2,7 @@
  *
  * A source gives a key up only when a replica of the target has it; one wait serves all keys that
  * arrived meanwhile. A key is released only when a replica of the source has given it up. A target
- * without a replica in step gets no keys: see servers/protection.h.
+ * without a replica in sync gets no keys: see servers/protection.h.
  *
  * Threads:   the loop's.
  * Ownership: keys stay with their source's list of busy keys.

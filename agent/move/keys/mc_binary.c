@@ -76,7 +76,7 @@ static void key_ask(struct mover_key *k, struct key_server *n, struct mc_binary_
 }
 
 /* A server may not speak binary at all (-B ascii, -Y). The job must end all the same: no client of
- * a proxy can read this key, so it costs neither a miss nor an old value there. */
+ * a proxy can read this key, so it costs neither a miss nor a stale value there. */
 static void key_retry(struct mover_key *k, struct key_server *n, const char *why)
 {
 	if (k->tries < TRIES_MAX) {

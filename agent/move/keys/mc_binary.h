@@ -1,6 +1,6 @@
 /* mc_binary.h - move or delete a memcached key that only the binary protocol can name.
  *
- * Such a key has a blank, a line end or a NUL, and is too long for base64 in a meta command. A
+ * Such a key has a space, a line end or a NUL, and is too long for base64 in a meta command. A
  * client has written it directly to its server. Proxies refuse these keys, so no lease is needed.
  *
  * Threads, ownership, errors: as mover.h.
@@ -10,7 +10,7 @@
 
 #include "agent/move/keys/pipeline_state.h"
 
-/* Can the key stand in a line of the text protocol as it is? */
+/* Can the key be used in the text protocol without encoding? */
 bool mc_key_is_text(struct slice key);
 bool mc_key_needs_binary(struct slice key);
 /* As mover_ops.work. In a job that moves keys, k->cas is the Unix time at which the key expires, or

@@ -24,7 +24,7 @@ bool pipeline_turn(struct key_pipeline *p, uint64_t now_us);
 void pipeline_fail_if_keys_stay(struct key_pipeline *p);
 
 /* These serve the keys that have begun, in each turn and between two turns, also in a pause. */
-void pipeline_tend(struct key_pipeline *p); /* waits for replicas; limits the values under way */
+void pipeline_tend(struct key_pipeline *p); /* waits for replicas; limits the values in flight */
 void pipeline_list_more(struct key_pipeline *p); /* where few keys wait */
 void pipeline_send(struct key_pipeline *p);	 /* the batches that are due */
 

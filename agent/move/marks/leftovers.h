@@ -32,7 +32,7 @@ struct leftovers {
 
 void leftovers_init(struct leftovers *l, struct io_loop *loop, struct server_conn *conn,
 		    leftovers_fn on_step, void *ctx);
-/* Begin, or begin anew, with the transitions up to `epoch`. The connection must be up. */
+/* Begin, or begin again, with the transitions up to `epoch`. The connection must be up. */
 void leftovers_delete(struct leftovers *l, uint64_t epoch);
 /* Call it when the connection breaks, and before the connection is freed. */
 void leftovers_stop(struct leftovers *l);

@@ -19,13 +19,13 @@ struct mark_keeper_plan {
 	const struct pool_spec *ring, *next;   /* with their ejected servers */
 	const struct pool_state *state;	       /* in transition, with a mark */
 	const struct primary_watch *primaries; /* may be NULL */
-	bool (*may_write)(void *ctx);	       /* false: this agent may have lost the lead */
+	bool (*may_write)(void *ctx);	       /* false: this agent may have lost leadership */
 	void *ctx;
 };
 
 struct mark_keeper;
 
-/* In each pass: make *keeper, or make it anew if the step or a primary has changed. */
+/* In each pass: create *keeper, or recreate it if the step or a primary has changed. */
 void mark_keeper_follow(struct mark_keeper **keeper, struct io_loop *l,
 			const struct mark_keeper_plan *plan);
 /* Sets *keeper to NULL; does nothing for NULL. */

@@ -307,7 +307,8 @@ static void stop_tracking(struct tag_list *t)
 		if (t->nodes[i].is_source) ask_line(&t->nodes[i], "CLIENT TRACKING OFF", on_any);
 }
 
-/* A server sends its reports at the end of the turn of its loop, so before it reads this PING. */
+/* A server sends its reports at the end of the iteration of its event loop, so before it reads this
+ * PING. */
 static void on_sync_written(void *ctx, const struct server_answer *a)
 {
 	if (answered(ctx, a)) ask_line(ctx, "PING", on_any);
@@ -518,7 +519,7 @@ static void await_copy(struct list_node *n)
 	replica_wait_start(&n->replica_wait, n->conn, rule, on_copied, n);
 }
 
-/* The scan or the sync is over. Reports for other slices may go on without end, so we wait for a
+/* The scan or the sync is over. Reports for other slices may continue without end, so we wait for a
  * PING behind the entries that were sent: if one of them has failed, nothing is sealed. */
 static void flush_begin(struct tag_list *t)
 {
@@ -668,7 +669,7 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 }
 
 /* Which keys move where depends on the epoch, and on the servers that are lost or, in a cache,
- * ejected. A new primary may lack entries, and reports to new connections only. An old proxy
+ * ejected. A new primary may be missing entries, and reports to new connections only. An old proxy
  * needs a list without packed entries. */
 static void put_about(struct scratch *out, const struct tag_list_plan *plan)
 {

@@ -7,7 +7,7 @@
  *
  * If a server cannot report, the scan begins only in DUAL, and scripts wait for it. After any
  * failure the list is made again in the same way. What is sealed stays valid meanwhile. An agent
- * that has lost the lead without knowing does no harm: its seals need the mark, and its own run.
+ * that has lost leadership without knowing does no harm: its seals need the mark, and its own run.
  *
  * Threads:   the loop's; nothing blocks. Events come from the loop, never from within a call.
  * Ownership: the plan is copied.
@@ -39,8 +39,8 @@ struct tag_list;
 /* In each pass: make, update or free *list, as the plan needs it. */
 void tag_list_follow(struct tag_list **list, struct io_loop *l, const struct tag_list_plan *plan,
 		     const struct tag_list_events *events);
-/* Is a scan under way that scripts would wait for, if keys changed hands now? Not while a server
- * fails: the list holds up no transition. False for NULL. */
+/* Is a scan under way that scripts would wait for, if keys changed their owner now? Not while a
+ * server fails: the list blocks no transition. False for NULL. */
 bool tag_list_is_behind(const struct tag_list *list);
 /* The name of its connections, which a new mark must not close. */
 const char *tag_list_client_name(const struct tag_list *list);

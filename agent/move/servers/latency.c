@@ -8,9 +8,9 @@
 
 enum {
 	PING_US = 50000,    /* between two PINGs to a server */
-	HALTED_US = 500000, /* no answer to a PING for so long: not slow, but halted */
+	HALTED_US = 500000, /* no answer to a PING for this long: not slow, but stalled */
 	COUNT_US = 200000,  /* between two questions for the statistics */
-	ACK_BYTES = 70,	    /* at most so much a replica sends for each WAIT */
+	ACK_BYTES = 70,	    /* the most that a replica sends for each WAIT */
 };
 
 bool mover_node_has_clients(const struct mover_node *n, uint64_t now_us)
@@ -61,8 +61,8 @@ uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys
 
 /* --- PINGs --------------------------------------------------------------------------------- */
 
-/* A server that has halted gets no new requests anyway. If that time counted, the job would go on
- * too slowly after the server is back. */
+/* A server that has stalled gets no new requests anyway. If that time counted, the job would
+ * continue too slowly after the server is back. */
 static void note_ping(struct mover_node *n, uint64_t now_us)
 {
 	const uint64_t took_us = now_us - n->latency.pinged_us;

@@ -1,4 +1,4 @@
-/* latency.h - watch how a job's servers answer, and spare those that have clients.
+/* latency.h - measures the latency of a job's servers, and throttles the job on those with clients.
  *
  * A server without clients is worked on at full speed, however slowly it answers. At a server with
  * clients the job takes only a share of the time (pace.h), unless an operator has set a pace. There
@@ -25,7 +25,7 @@ bool mover_node_has_time(struct mover_node *n, uint64_t now_us);
 /* Keys/s that the server may be worked on now. */
 double mover_node_pace(const struct mover_node *n);
 /* When the next SCAN may go by the server's pace. The last one was due at `last_us`, and counts as
- * so many moved keys. */
+ * this many moved keys. */
 uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys);
 
 #endif

@@ -5,14 +5,14 @@ enum {
 	CLIENTS_SLACK_BYTES = 1500, /* a few probes at the same moment */
 	CLIENTS_WINDOW_US = 2000000,
 	CREDIT_MAX_US = 12000 * SHARE_PERCENT / 100, /* of a little more than one turn of the job */
-	DEBT_MAX_US = 20000, /* a server that had halted is not spared for long */
+	DEBT_MAX_US = 20000, /* a server that had stalled is not spared for long */
 };
 
 /* --- keys per second ----------------------------------------------------------------------- */
 
 /* With each decision, about four times a second. */
 static const double grow = 1.2, shrink = 0.5;
-/* Tokens may be saved up for so long: more than a turn of the loop takes. */
+/* Tokens may be saved up for this long: more than a turn of the loop takes. */
 static const double burst_s = 0.05;
 
 void rate_init(struct mover_rate *r, uint64_t now_us)
@@ -52,7 +52,7 @@ void rate_take(struct mover_rate *r)
 
 /* --- does the server have clients? --------------------------------------------------------- */
 
-/* The job's bytes under way blur a sample, but they do not add up. So a few clients show as well,
+/* The job's bytes in flight blur a sample, but they do not add up. So a few clients show as well,
  * only later: the first sample is kept for a while. */
 void clients_sample(struct client_traffic *w, uint64_t now_us, const struct client_sample *s)
 {

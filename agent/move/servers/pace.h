@@ -20,12 +20,12 @@
 
 enum {
 	RATE_SAMPLES = 5,   /* PINGs for one decision */
-	RATE_MIN = 500,	    /* keys/s: however slow a server is, the job goes on */
+	RATE_MIN = 500,	    /* keys/s: however slow a server is, the job continues */
 	RATE_MAX = 1000000, /* keys/s: no limit */
 };
 
 struct mover_rate {
-	double pace;   /* keys/s that the server can bear */
+	double pace;   /* keys/s that the server can tolerate */
 	double tokens; /* keys that may be begun now */
 	uint64_t at_us;
 	uint64_t decided_us;
@@ -48,7 +48,7 @@ void rate_take(struct mover_rate *r);
 
 enum {
 	CLIENTS_BYTES_PER_S = 3000, /* about 100 small requests */
-	CLIENTS_STAY_US = 3000000,  /* they count for so long after they were last seen */
+	CLIENTS_STAY_US = 3000000,  /* they count for this long after they were last seen */
 };
 
 struct client_traffic {
@@ -106,7 +106,7 @@ enum { BATCH_US = 300, BATCH_FIRST_KEYS = 8, BATCH_MIN_KEYS = 4 };
 /* Zeroed: no batch has run yet. */
 struct batch_size {
 	uint32_t keys;
-	uint32_t fits[2]; /* so many keys would have taken BATCH_US, by the last two batches */
+	uint32_t fits[2]; /* this many keys would have taken BATCH_US, by the last two batches */
 };
 
 /* `keys` have taken the server `took_us`. `most`: as for batch_size_get(). */

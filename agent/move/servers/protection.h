@@ -1,8 +1,8 @@
-/* protection.h - does a target have a replica in step?
+/* protection.h - does a target have a replica in sync?
  *
- * A primary that goes on alone gets no keys from the job. Proxies still import the keys that
- * clients ask for, but a store's source keeps a copy of each. The job deletes these copies only
- * when a replica of each target has everything.
+ * A primary that continues alone gets no keys from the job. Proxies still import the keys that
+ * clients ask for, but a storage pool's source keeps a copy of each. The job deletes these copies
+ * only when a replica of each target has everything.
  *
  * Threads:   the loop's.
  * Ownership: the state is the node's. The pipeline sets `is_missing`, and saving `must_prove`.

@@ -3,7 +3,7 @@
 #include "agent/move/servers/latency.h"
 
 enum {
-	DISTANT_US = 1000,		/* the fastest PING of a distant server takes so long */
+	DISTANT_US = 1000,		/* the fastest PING of a distant server takes this long */
 	REQUEST_MAX_US = 10 * BATCH_US, /* a longer wait for one request is the clients' time */
 };
 

@@ -17,7 +17,7 @@
 struct request_sizes {
 	uint32_t batch_keys, release_keys; /* of one script, at most */
 	uint32_t list_count, drop_count;   /* COUNT of a SCAN for keys, and for kept copies */
-	uint32_t window; /* keys of this source under way: at least a batch for each step */
+	uint32_t window; /* keys of this source in flight: at least a batch for each step */
 };
 
 /* The scripts of one step at one server. */

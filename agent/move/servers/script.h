@@ -1,7 +1,7 @@
 /* script.h - run one of our scripts at a Redis server, by its digest if the server knows it.
  *
- * A script that the server lacks is sent again with its text. So it may run after requests that
- * were sent later on the same connection.
+ * A script that the server does not have is sent again with its text. So it may run after requests
+ * that were sent later on the same connection.
  *
  * Threads:   the loop's.
  * Ownership: the node keeps a request until it is answered, or until mover_scripts_free().
