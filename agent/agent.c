@@ -15,7 +15,7 @@
 #include "agent/coordinate/reach_contest.h"
 #include "agent/coordinate/transition/transition.h"
 #include "agent/follow/follower.h"
-#include "agent/follow/host_notes.h"
+#include "agent/follow/host_gutter.h"
 #include "agent/follow/host_stop.h"
 #include "agent/follow/identity.h"
 #include "agent/follow/lease.h"
@@ -24,7 +24,7 @@
 #include "agent/follow/push.h"
 #include "agent/follow/reader.h"
 #include "agent/follow/registration.h"
-#include "agent/follow/usage_teller.h"
+#include "agent/follow/usage_reporter.h"
 #include "agent/gauges.h"
 #include "agent/health/nanny.h"
 #include "agent/health/nanny_duty.h"
@@ -55,8 +55,8 @@ struct agent {
 	struct voter voter;	 /* its nanny is NULL unless this agent is one */
 	struct nanny_duty *duty; /* NULL unless `nanny` is auto */
 	struct suspects suspects;
-	struct host_notes *notes;
-	struct usage_teller *teller;
+	struct host_gutter *notes;
+	struct usage_reporter *teller;
 	struct origins_watch *origins;
 	struct newer *newer;		 /* gives the tree back what it has lost */
 	struct election *election;	 /* NULL: never coordinates */
@@ -213,7 +213,7 @@ static void agent_on_topology(void *ctx, const json_t *doc, const struct topolog
 	agent_count(&a->metrics, AGENT_METRIC_topologies);
 	log_notice("topology %llu%s", (unsigned long long)t->version,
 		   confirmed ? "" : ", from the cache, not confirmed");
-	if (confirmed) host_notes_update(a->notes); /* before this host follows a new transition */
+	if (confirmed) host_gutter_update(a->notes); /* before this host follows a new transition */
 	push_topology(a->host.push, doc);
 	/* Proxies cannot say that they follow a transition without a lease for it. */
 	for (uint32_t i = 0; i < t->pool_count; i++)
@@ -272,7 +272,7 @@ static void agent_check_alarm(struct agent *a)
 static void agent_on_push(void *ctx)
 {
 	struct agent *a = ctx;
-	host_notes_update(a->notes);
+	host_gutter_update(a->notes);
 	registration_update(&a->registration);
 }
 
@@ -292,7 +292,7 @@ static void agent_on_health(void *ctx, const struct push_proxy *from, const json
 {
 	struct agent *a = ctx;
 	const char *proxy = from->name;
-	host_notes_take(a->notes, from, event);
+	host_gutter_take(a->notes, from, event);
 	suspects_note(&a->suspects, proxy, event);
 	agent_note_hits(a, proxy, event);
 	host_faults_note(&a->registration.faults, proxy, event, clock_now_us());
@@ -414,9 +414,9 @@ static void agent_on_session(void *ctx, enum store_session session)
 		reader_poke(a->host.reader);
 		mirror_changed(a->voter.mirror, NULL);
 		if (a->duty) nanny_duty_changed(a->duty, NULL);
-		usage_teller_changed(a->teller, NULL);
+		usage_reporter_changed(a->teller, NULL);
 		origins_watch_changed(a->origins, NULL);
-		host_notes_changed(a->notes, NULL);
+		host_gutter_changed(a->notes, NULL);
 		if (a->serials) serial_memory_changed(a->serials, NULL);
 		if (a->contest) reach_contest_changed(a->contest, NULL);
 	}
@@ -442,9 +442,9 @@ static void agent_on_change(void *ctx, const char *path)
 	reader_changed(a->host.reader, path);
 	mirror_changed(a->voter.mirror, path);
 	if (a->duty) nanny_duty_changed(a->duty, path);
-	usage_teller_changed(a->teller, path);
+	usage_reporter_changed(a->teller, path);
 	origins_watch_changed(a->origins, path);
-	host_notes_changed(a->notes, path);
+	host_gutter_changed(a->notes, path);
 	if (a->serials) serial_memory_changed(a->serials, path);
 	if (a->office == a->host.store) agent_on_office_change(a, path);
 	if (a->contest) reach_contest_changed(a->contest, path);
@@ -462,7 +462,7 @@ static void agent_on_second(int fd, short what, void *owner)
 	(void)what;
 	struct agent *a = owner;
 	suspects_check(&a->suspects);
-	host_notes_update(a->notes);
+	host_gutter_update(a->notes);
 	goodbye_check_return(&a->goodbye);
 	agent_check_alarm(a);
 	agent_check_age(a);
@@ -555,8 +555,8 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 				   .mirror = mirror_new(a->loop, a->host.store, agent_on_mirror, a),
 				   .metrics = &a->metrics,
 				   .restarts = a->registration.restarts };
-	a->notes = host_notes_new(a->loop, &a->host, &a->topology);
-	a->teller = usage_teller_new(a->loop, &a->host);
+	a->notes = host_gutter_new(a->loop, &a->host, &a->topology);
+	a->teller = usage_reporter_new(a->loop, &a->host);
 	a->origins = origins_watch_new(a->loop, a->host.store, agent_tell_state, a);
 	a->newer = newer_new(a->host.store);
 	if (c->nanny == NANNY_ALWAYS) voter_start(&a->voter, a->loop);
@@ -638,9 +638,9 @@ void agent_free(struct agent **a)
 	newer_free(&x->newer);
 	reader_free(&x->host.reader);
 	identity_free(&x->host.identity);
-	usage_teller_free(&x->teller);
+	usage_reporter_free(&x->teller);
 	origins_watch_free(&x->origins);
-	host_notes_free(&x->notes);
+	host_gutter_free(&x->notes);
 	keeper_free(&x->host.keeper);
 	mirror_free(&x->voter.mirror);
 	nanny_duty_free(&x->duty);

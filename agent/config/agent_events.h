@@ -31,7 +31,8 @@
 	X(GIVEN_UP,    "keys given up", "a cache stopped moving its keys; reports how many become misses") \
 	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have stale copies") \
 	X(SWEPT,       "swept",       "the stale copies at such a server are deleted")               \
-	X(EMPTIED,     "emptied",     "a server in the ring was flushed: it takes over keys of an ejected one and is not swept, or its pending deletes are lost and it cannot be ejected") \
+	X(EMPTIED,     "emptied",     "a server in the ring was flushed: it takes over keys of an ejected one and is not swept, " \
+				      "or its pending deletes are lost and it cannot be ejected") \
 	X(RESTARTED,   "server restarted", "a server has restarted, and may have lost its keys") \
 	X(PROMOTED,    "promoted",    "another instance of a server is its primary now")               \
 	X(UNPROTECTED, "unprotected", "a server with replicas has no primary, or no replica in sync") \

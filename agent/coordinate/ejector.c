@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "agent/coordinate/eject/emptying.h"
+#include "agent/coordinate/eject/flushing.h"
 #include "agent/coordinate/eject/evidence.h"
-#include "agent/coordinate/eject/lost_notes.h"
-#include "agent/coordinate/eject/old_copies.h"
+#include "agent/coordinate/eject/lost_deletes.h"
+#include "agent/coordinate/eject/stale_copies.h"
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/transition/transition.h"
@@ -36,7 +36,7 @@ struct ejector {
 	json_t *unheard;       /* {SERVER: true}: some host has missed their return; may be NULL */
 	uint64_t stuck_us;     /* see ejector_awaited(); 0: nothing waits */
 	bool gutter_due;       /* the pool that takes over has to be emptied */
-	struct lost_notes lost;
+	struct lost_deletes lost;
 };
 
 /* How an ejected server gets its keys back. */
@@ -156,7 +156,7 @@ static enum way_back choose_way_back(const struct judging *j)
 	const bool fits = j->room_bytes > TRANSITION_BYTES + (size_t)s->ejected_count * FLAG_BYTES;
 	/* A Redis is flushed by a script, and keys move by scripts. */
 	const bool can_move =
-	    j->mp->body->pools[0].protocol != PROTOCOL_REDIS || !emptying_was_refused(j->mp);
+	    j->mp->body->pools[0].protocol != PROTOCOL_REDIS || !flushing_was_refused(j->mp);
 	return is_quiet && fits && can_move ? BACK_BY_TRANSITION : BACK_BY_HOLD;
 }
 
@@ -172,7 +172,7 @@ static bool keys_change_hands(const struct judging *j)
 
 static bool is_ready_to_return(const struct judging *j, const char *server)
 {
-	if (j->flushes && !emptying_is_done(j->mp, server)) return false;
+	if (j->flushes && !flushing_is_done(j->mp, server)) return false;
 	if (keys_change_hands(j)) return false;
 	return j->way_back != BACK_BY_HOLD ||
 	       is_held_for(j, server, j->barrier->heard ? 0 : HOLD_MAX_MS);
@@ -183,7 +183,7 @@ static void complete_evidence(struct judging *j, struct evidence *ev)
 	size_t longest = 0;
 	for (uint32_t i = 0; i < j->all.count; i++) {
 		struct verdict_server *s = &ev->servers[i];
-		s->lost_notes = lost_notes_why(&j->mp->ejector->lost, s->name);
+		s->lost_notes = lost_deletes_why(&j->mp->ejector->lost, s->name);
 		/* Their nodes go first, or they would eject the server again. */
 		s->hold = !is_ready_to_return(j, s->name) || s->lost_notes;
 		s->leaves = j->is_cache && (s->vote_count > 0 || !s->serves) &&
@@ -213,8 +213,8 @@ static void eject(struct judging *j, const char *server, const struct verdict_st
 	const struct pool_spec *ring = &j->mp->body->pools[0];
 	const bool keys_move = transition_is_under_way(j->mp->state.transition);
 	if (keys_move && !j->is_cache) return;
-	emptying_forget(j->mp, j->mp->name, server);
-	if (ring->failover == FAILOVER_POOL) emptying_forget(j->mp, ring->failover_pool, NULL);
+	flushing_forget(j->mp, j->mp->name, server);
+	if (ring->failover == FAILOVER_POOL) flushing_forget(j->mp, ring->failover_pool, NULL);
 	pool_state_restore(&j->next, server); /* it may be on its way back */
 	pool_state_eject(&j->next, server, s->since_ms, s->why);
 	next_ejection(j, server)->held = ring->failover != FAILOVER_ERROR || keys_move;
@@ -225,7 +225,7 @@ static void take_back(struct judging *j, const char *server)
 {
 	struct managed_pool *mp = j->mp;
 	struct pool_state *next = &j->next;
-	emptying_forget(mp, mp->name, server);
+	flushing_forget(mp, mp->name, server);
 	if (j->way_back != BACK_AT_ONCE && barrier_silent_count(mp->c) > 0) {
 		if (!mp->ejector->unheard) mp->ejector->unheard = json_object();
 		json_object_set_new(mp->ejector->unheard, server, json_true());
@@ -239,8 +239,8 @@ static void take_back(struct judging *j, const char *server)
 	}
 	pool_state_restore(next, server);
 	if (j->way_back == BACK_BY_HOLD)
-		old_copies_note_return(mp, &j->all, verdict_regained(mp->ejector->verdict), server,
-				       next);
+		stale_copies_note_return(mp, &j->all, verdict_regained(mp->ejector->verdict),
+					 server, next);
 	/* It keeps its values, but those of keys that move away are old. */
 	if (j->is_cache && !j->flushes && transition_is_under_way(next->transition))
 		transition_add_lost(&next->transition->rules, server);
@@ -258,7 +258,7 @@ static void prepare_return(struct judging *j, const struct pool_member *m)
 					    "returns as soon as all running agents follow");
 		return;
 	}
-	if (!emptying_run(mp, mp, m->name, m->server) || !holds || !emptying_set_up(mp, m) ||
+	if (!flushing_run(mp, mp, m->name, m->server) || !holds || !flushing_set_up(mp, m) ||
 	    pool_state_room(&j->next) < FLAG_BYTES)
 		return;
 	next_ejection(j, m->name)->held = true;
@@ -281,7 +281,7 @@ static bool gutter_is_clean(struct managed_pool *mp)
 	for (uint32_t i = 0; now && i < now->server_count; i++)
 		if (!pool_state_ejection(&gutter->state, now->servers[i].ring_name))
 			clean &=
-			    emptying_run(mp, gutter, now->servers[i].ring_name, &now->servers[i]);
+			    flushing_run(mp, gutter, now->servers[i].ring_name, &now->servers[i]);
 	if (!now || !clean) return false;
 	ej->gutter_due = false;
 	verdict_forget_returns(ej->verdict);
@@ -308,10 +308,10 @@ static void release(struct judging *j, const char *server, const struct verdict_
 	const bool is_unused = j->barrier->heard || (s->refuses && !s->answers &&
 						     is_held_for(j, server, HOLD_REFUSING_MS));
 	const bool returns =
-	    s->returnable && emptying_is_done(j->mp, server) && !keys_change_hands(j);
+	    s->returnable && flushing_is_done(j->mp, server) && !keys_change_hands(j);
 	if (returns || !(is_late || (is_unused && is_gutter_clean))) return;
-	if (!old_copies_are_gone(j->mp, &j->all, verdict_regained(j->mp->ejector->verdict), server,
-				 is_sweep_late(j, server, s), &j->next))
+	if (!stale_copies_are_gone(j->mp, &j->all, verdict_regained(j->mp->ejector->verdict),
+				   server, is_sweep_late(j, server, s), &j->next))
 		return;
 	next_ejection(j, server)->held = false;
 	j->has_other_holds = true;
@@ -345,8 +345,8 @@ static void sweep_behind_hosts(struct judging *j)
 		const char *server = j->all.items[i].name;
 		if (!json_object_get(ej->unheard, server) || !pool_state_serves(&j->next, server))
 			continue;
-		old_copies_note_return(j->mp, &j->all, verdict_regained(ej->verdict), server,
-				       &j->next);
+		stale_copies_note_return(j->mp, &j->all, verdict_regained(ej->verdict), server,
+					 &j->next);
 		j->has_other_holds = true;
 	}
 	json_decref(ej->unheard);
@@ -365,9 +365,9 @@ static void make_next_state(struct judging *j, const struct verdict_output *out)
 		if (s->out && serves) eject(j, m->name, s);
 		else if (!s->out && !serves) take_back(j, m->name);
 		else if (s->returnable) prepare_return(j, m);
-		else if (s->out) emptying_forget(mp, mp->name, m->name);
-		else if (lost_notes_why(&mp->ejector->lost, m->name))
-			lost_notes_empty_in_place(&mp->ejector->lost, mp, m);
+		else if (s->out) flushing_forget(mp, mp->name, m->name);
+		else if (lost_deletes_why(&mp->ejector->lost, m->name))
+			lost_deletes_flush_in_place(&mp->ejector->lost, mp, m);
 	}
 	stop_vain_return(j);
 	sweep_behind_hosts(j);
@@ -472,7 +472,7 @@ void ejector_judge(struct managed_pool *mp, const struct mirror_node *state,
 	mp->notices = NULL;
 	note_held(mp);
 	evidence_read(&ev, mp, &j.all);
-	ev.pending |= !lost_notes_read(&mp->ejector->lost, mp, &j.all, j.flushes);
+	ev.pending |= !lost_deletes_read(&mp->ejector->lost, mp, &j.all, j.flushes);
 	complete_evidence(&j, &ev);
 	if (!ev.pending) decide(&j, &ev, verdict, state);
 	const bool waits = mp->notices || pool_state_holds_keys(&mp->state) ||
@@ -503,7 +503,7 @@ void ejector_awaited(const struct managed_pool *mp, json_t *out)
 		return;
 	for (uint32_t i = 0; i < mp->body->pools[0].server_count; i++) {
 		const char *server = mp->body->pools[0].servers[i].ring_name;
-		if (pool_state_serves(&mp->state, server) || emptying_has_failed(mp, server))
+		if (pool_state_serves(&mp->state, server) || flushing_has_failed(mp, server))
 			json_object_set_new(out, server, json_true());
 	}
 }
@@ -546,9 +546,9 @@ void ejector_forget(struct managed_pool *mp)
 	verdict_free(&ej->verdict);
 	json_decref(ej->held_since_us);
 	json_decref(ej->unheard);
-	lost_notes_forget(&ej->lost);
+	lost_deletes_forget(&ej->lost);
 	*ej = (struct ejector){ 0 };
-	emptying_forget(mp, NULL, NULL);
+	flushing_forget(mp, NULL, NULL);
 	json_decref(mp->notices);
 	mp->notices = NULL;
 }

@@ -4,7 +4,7 @@
 
 #include "agent/config/agent_events.h"
 #include "agent/coordinate/spec/options.h"
-#include "agent/coordinate/spec/spec_news.h"
+#include "agent/coordinate/spec/spec_summary.h"
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
 #include "common/model/routes/topology_routes.h"
@@ -71,7 +71,7 @@ void routes_log_note(struct routes_log *l, struct coordination *c)
 	if (report_outcome(&r, &at) != ERR_NONE) {
 		tell_refusal(c, &at, is_read);
 	} else if (l->routes != NULL) {
-		char *change = routes_news(l->routes, routes);
+		char *change = routes_summary(l->routes, routes);
 		coordination_announce_change(c, agent_event_name(AGENT_EVENT_ROUTES_APPLIED),
 					     change, change);
 		free(change);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/eject/emptying.h"
+#include "agent/coordinate/eject/flushing.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/transition/transition.h"
@@ -252,10 +252,10 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 		struct sweep *s = &w->sweeps[i];
 		/* The ejector takes a server off the list that it has flushed for held keys. */
 		if (!is_unswept(s, m) || !pool_state_serves(&mp->state, m->name) ||
-		    (pool_state_holds_keys(&mp->state) && emptying_is_done(mp, m->name))) {
+		    (pool_state_holds_keys(&mp->state) && flushing_is_done(mp, m->name))) {
 			mover_free(&s->mover);
 			s->why[0] = 0;
-		} else if (emptying_is_allowed(mp, m->server)) {
+		} else if (flushing_is_allowed(mp, m->server)) {
 			sweep_run(s, m);
 		}
 	}

@@ -5,7 +5,7 @@
  * takes the server off that list. A successor of the coordinator continues from the list.
  *
  * Until then no stale copy is read. A transition deletes them in PREPARE, before it gives keys to
- * the server. For ejections see eject/old_copies.h.
+ * the server. For ejections see eject/stale_copies.h.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller keeps the pointer; sweeper_run() makes and frees the sweeper as needed.

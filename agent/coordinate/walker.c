@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/eject/emptying.h"
+#include "agent/coordinate/eject/flushing.h"
 #include "agent/coordinate/lost_servers.h"
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/old_programs.h"
@@ -87,7 +87,7 @@ static const struct pool_spec *swept_ring(const struct managed_pool *mp)
 static bool has_old_copies(struct managed_pool *mp, const struct server_spec *s)
 {
 	const struct server_spec *known = pool_spec_server(&mp->body->pools[0], s->ring_name);
-	bool emptied = known && server_spec_same(known, s) && emptying_is_done(mp, s->ring_name);
+	bool emptied = known && server_spec_same(known, s) && flushing_is_done(mp, s->ring_name);
 	return !emptied && !jobs_has_swept(mp->walker->jobs, s->ring_name);
 }
 
@@ -105,7 +105,7 @@ static bool sources_are_emptied(struct managed_pool *mp, bool empty)
 		    pool_state_ejection(&mp->state, s->ring_name))
 			continue;
 		all = false;
-		if (empty) emptying_run(mp, mp, s->ring_name, s);
+		if (empty) flushing_run(mp, mp, s->ring_name, s);
 	}
 	return all;
 }
@@ -531,7 +531,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	switch (c->move) {
 	case MOVE_STEP:
 		/* What was emptied has been in use since. */
-		if (!pool_state_holds_keys(&mp->state)) emptying_forget(mp, mp->name, NULL);
+		if (!pool_state_holds_keys(&mp->state)) flushing_forget(mp, mp->name, NULL);
 		note_given_up(mp, c, &next);
 		state_set_step(mp, c, &next);
 		snprintf(why, sizeof(why), "%s > %s: %s", from,

@@ -2,7 +2,7 @@
 
 #include <stdbool.h>
 
-#include "agent/follow/heard_reports.h"
+#include "agent/follow/proxy_reports.h"
 #include "common/model/usage/cluster_report.h"
 
 enum {
@@ -13,7 +13,7 @@ enum {
 void host_clusters_note(struct host_clusters *h, const char *proxy, const json_t *event,
 			uint64_t now_us)
 {
-	heard_reports_note(&h->heard, proxy, json_object_get(event, "clusters"), now_us);
+	proxy_reports_note(&h->heard, proxy, json_object_get(event, "clusters"), now_us);
 }
 
 /* A copy of the reports that fits into the node. */
@@ -62,7 +62,7 @@ static bool is_due(const struct host_clusters *h, const json_t *reports, uint64_
 
 void host_clusters_report(struct host_clusters *h, uint64_t now_us, json_t *registration)
 {
-	json_t *sum = heard_reports_sum(h->heard, now_us, cluster_reports_add);
+	json_t *sum = proxy_reports_sum(h->heard, now_us, cluster_reports_add);
 	json_t *reports = cut_to_size(sum);
 	if (is_due(h, reports, now_us)) {
 		json_decref(h->told);

@@ -43,7 +43,7 @@ static enum mover_stage save_or_end(const struct mover_job *job)
 static enum mover_stage turn_keys(struct mover *m, uint64_t now_us)
 {
 	mover_checkpoint_turn(m->checkpoint, now_us);
-	mover_half_copies_turn(m->half_copies, now_us);
+	mover_partial_copies_turn(m->partial_copies, now_us);
 	if (!pipeline_turn(m->pipeline, now_us) || mover_checkpoint_runs(m->checkpoint) ||
 	    mover_late_dumps_turn(m->late_dumps) != CHORE_DONE)
 		return STAGE_KEYS;
@@ -241,7 +241,7 @@ static void parts_new(struct mover *m, const struct mover_plan *plan)
 	m->redis_events = mover_redis_events_new(job, m->roles);
 	m->functions = mover_functions_new(job, m->roles);
 	m->room = mover_room_new(job);
-	m->half_copies = mover_half_copies_new(job);
+	m->partial_copies = mover_partial_copies_new(job);
 	m->late_dumps = mover_late_dumps_new(job);
 	m->copying = mover_copying_new(job);
 	m->saving = mover_saving_new(job);
@@ -256,7 +256,7 @@ static void parts_free(struct mover *m)
 	free(m->saving);
 	free(m->copying);
 	free(m->late_dumps);
-	mover_half_copies_free(m->half_copies);
+	mover_partial_copies_free(m->partial_copies);
 	free(m->room);
 	mover_functions_free(m->functions);
 	mover_redis_events_free(m->redis_events);

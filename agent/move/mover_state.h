@@ -12,7 +12,7 @@
 #include "agent/move/chores/dropping.h"
 #include "agent/move/chores/events.h"
 #include "agent/move/chores/functions.h"
-#include "agent/move/chores/half_copies.h"
+#include "agent/move/chores/partial_copies.h"
 #include "agent/move/chores/late_dumps.h"
 #include "agent/move/chores/room.h"
 #include "agent/move/keys/pipeline.h"
@@ -48,7 +48,7 @@ struct mover {
 	struct mover_functions *functions;
 	struct mover_room *room;
 	struct mover_checkpoint *checkpoint;
-	struct mover_half_copies *half_copies;
+	struct mover_partial_copies *partial_copies;
 	struct mover_late_dumps *late_dumps;
 	struct mover_copying *copying;
 	struct mover_saving *saving;

@@ -30,7 +30,7 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 		SAY(out->problem, "it %.590s", why);
 	} else if (case_is_follower(c, copy)) {
 		const bool is_in_step =
-		    (v->role.is_linked || !primary) && lag_is_in_step(c, copy, case_stale_us(c));
+		    (v->role.is_linked || !primary) && lag_is_in_sync(c, copy, case_stale_us(c));
 		out->role = is_in_step ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;
 		if (copy->notes.is_slow && v->role.is_linked && !out->problem[0])
 			SAY(out->problem, "it confirms too slowly: later than %u ms",
@@ -79,7 +79,7 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 			continue;
 		if (copy_is(copy, follower->process)
 			? !progress_is_known(c, copy)
-			: case_has_failed(c, copy) && client && client->is_in_full_copy)
+			: case_has_failed(c, copy) && client && client->is_in_full_sync)
 			return copy;
 	}
 	return NULL;

@@ -51,7 +51,7 @@ bool forced_next(struct server_case *c, const char *fault, struct step *out)
 {
 	const char *to = c->wish.to;
 	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (!c->copies[i]->is_tried || c->copies[i]->is_greeting) return false;
+		if (!c->copies[i]->is_tried || c->copies[i]->is_in_handshake) return false;
 	struct copy *choice = to[0] ? case_copy(c, to) : forced_choice(c);
 	if (!choice || !may_be_forced(c, choice, true))
 		return step_refuse(out,

@@ -10,7 +10,7 @@ enum { RELEASE_US = 5000000 }; /* proxies with the old ring still read the numbe
 
 /* --- the primary --------------------------------------------------------------------------- */
 
-bool healthy_primary_is_in_office(const struct server_case *c)
+bool healthy_primary_is_active(const struct server_case *c)
 {
 	const struct copy *primary = case_primary(c);
 	if (!copy_is(primary, c->record.primary.process)) return false;
@@ -53,8 +53,8 @@ static uint32_t wanted_copies(struct server_case *c, const struct replica_view *
 		case_hurry(c, JOINING_POLL_MS);
 		return 2;
 	}
-	const bool asks_two = primary->copies == 2 && healthy_primary_is_in_office(c);
-	return lag_any_in_step(c, asks_two ? case_stale_us(c) : IN_STEP_US) ? 2 : 1;
+	const bool asks_two = primary->copies == 2 && healthy_primary_is_active(c);
+	return lag_any_in_sync(c, asks_two ? case_stale_us(c) : IN_SYNC_US) ? 2 : 1;
 }
 
 static bool mark(struct server_case *c, struct copy *primary, struct step *out)
@@ -62,10 +62,10 @@ static bool mark(struct server_case *c, struct copy *primary, struct step *out)
 	const struct replica_view *v = &primary->view;
 	const uint32_t copies = wanted_copies(c, v);
 	if (v->copies != 2 || copies != 2) c->notes.needs_replica_since_us = 0;
-	if (v->copies == 1 && !c->record.alone && healthy_primary_is_in_office(c))
+	if (v->copies == 1 && !c->record.alone && healthy_primary_is_active(c))
 		return leaving_set_alone(c, "somebody else has set its number of copies to 1", out);
-	if (healthy_primary_is_in_office(c) && v->copies == copies &&
-	    v->min_replicas == copies - 1 && v->max_lag_s == REPLICA_LAG_MAX_S)
+	if (healthy_primary_is_active(c) && v->copies == copies && v->min_replicas == copies - 1 &&
+	    v->max_lag_s == REPLICA_LAG_MAX_S)
 		return false;
 	if (replica_view_refuses_writes(v)) return false;
 	out->copies = copies;
@@ -75,7 +75,7 @@ static bool mark(struct server_case *c, struct copy *primary, struct step *out)
 /* A successor judges the replicas by these traits when the primary is dead. */
 static bool record_traits(const struct server_case *c, const struct copy *primary, struct step *out)
 {
-	if (!healthy_primary_is_in_office(c) ||
+	if (!healthy_primary_is_active(c) ||
 	    fitness_same_traits(&c->record.traits, &primary->view.traits))
 		return false;
 	struct primary_record next = c->record;
@@ -157,6 +157,6 @@ bool healthy_primary_next(struct server_case *c, struct step *out)
 	if ((c->dismiss_us == 0 && leaving_next(c, out)) || joining_next(c, out) ||
 	    record_traits(c, primary, out) || clear_alone(c, primary, out))
 		return true;
-	return mode == CASE_IN_FORCE && healthy_primary_is_in_office(c) &&
+	return mode == CASE_IN_FORCE && healthy_primary_is_active(c) &&
 	       !replica_view_refuses_writes(&primary->view) && counting_next(c, out);
 }

@@ -17,6 +17,6 @@
 /* The recorded primary answers, and is not busy. False: there is nothing to do now. */
 bool healthy_primary_next(struct server_case *c, struct step *out);
 /* True if the recorded primary is a master with the label of the recorded term. */
-bool healthy_primary_is_in_office(const struct server_case *c);
+bool healthy_primary_is_active(const struct server_case *c);
 
 #endif

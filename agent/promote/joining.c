@@ -9,14 +9,14 @@
 enum {
 	REJOIN_US = 5000000, /* a follower without a link is told again */
 	JOINING_US = 2000000,
-	FULL_COPIES_MAX = 3, /* in a row, without getting in sync */
+	FULL_SYNCS_MAX = 3, /* in a row, without getting in sync */
 	REST_MAX_MINUTES = 32,
 };
 
-static void count_full_copy(const struct server_case *c, struct copy_notes *n)
+static void count_full_sync(const struct server_case *c, struct copy_notes *n)
 {
-	if (++n->full_copy_count <= FULL_COPIES_MAX) return;
-	n->full_copy_count = 0;
+	if (++n->full_sync_count <= FULL_SYNCS_MAX) return;
+	n->full_sync_count = 0;
 	if (n->rest_minutes < REST_MAX_MINUTES)
 		n->rest_minutes += n->rest_minutes + !n->rest_minutes;
 	n->rest_until_us = c->now_us + n->rest_minutes * 60000000ULL;
@@ -25,10 +25,10 @@ static void count_full_copy(const struct server_case *c, struct copy_notes *n)
 void joining_watch(struct server_case *c)
 {
 	const struct replica_view *primary = &case_primary(c)->view;
-	const bool has_begun_one = primary->full_copy_count > c->notes.full_copy_count;
+	const bool has_begun_one = primary->full_sync_count > c->notes.full_sync_count;
 	/* CONFIG RESETSTAT hides a CONFIG REWRITE. New passwords make the saved ones useless. */
 	const bool was_reset = primary->info_calls < c->notes.info_calls;
-	c->notes.full_copy_count = primary->full_copy_count;
+	c->notes.full_sync_count = primary->full_sync_count;
 	c->notes.info_calls = primary->info_calls;
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
@@ -40,9 +40,9 @@ void joining_watch(struct server_case *c)
 		/* The primary does not say whose full sync it was. It needs a new connection. */
 		if (has_begun_one && n->joined_us != 0 &&
 		    (!client || client->id != n->connection_id))
-			count_full_copy(c, n);
+			count_full_sync(c, n);
 		else if (copy->view.role.is_linked && lag_has_kept_up(c, copy, case_stale_us(c)))
-			n->full_copy_count = n->rest_minutes = 0;
+			n->full_sync_count = n->rest_minutes = 0;
 		n->connection_id = client ? client->id : 0;
 		if (was_reset) n->joined_us = 0;
 	}
@@ -108,11 +108,11 @@ static bool gets_snapshot(const struct copy *copy)
 	return copy->view.role.is_syncing || copy->view.is_loading;
 }
 
-static bool has_other_in_step(const struct server_case *c, const struct copy *copy)
+static bool has_other_in_sync(const struct server_case *c, const struct copy *copy)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i] != copy && c->copies[i]->view.role.is_linked &&
-		    lag_is_in_step(c, c->copies[i], case_stale_us(c)))
+		    lag_is_in_sync(c, c->copies[i], case_stale_us(c)))
 			return true;
 	return false;
 }
@@ -137,7 +137,7 @@ static bool set_aside(struct server_case *c, struct copy *copy, struct step *out
 {
 	if (c->record.alone || !case_follows_as(c, copy, FOLLOWER_ACTIVE) ||
 	    progress_is_known(c, copy) || copy->view.role.is_linked || gets_snapshot(copy) ||
-	    !has_other_in_step(c, copy))
+	    !has_other_in_sync(c, copy))
 		return false;
 	if (copy->notes.held_us == 0) return step_order(out, STEP_HOLD, copy);
 	return lag_any_has_all(c, copy->notes.held_us) &&
@@ -185,10 +185,10 @@ static bool follow(struct server_case *c, struct copy *copy, struct step *out)
 	const bool has_link = is_linked(copy, primary);
 	const bool holds =
 	    case_follows_as(c, copy, FOLLOWER_JOINING) || (n->held_us != 0 && !has_link);
-	const bool needs_full_copy =
+	const bool needs_full_sync =
 	    primary_record_is_damaged(&c->record, copy->address) && !n->has_lost_history;
 	out->follower = copy;
-	if (!needs_full_copy && (holds || n->held_us == 0) &&
+	if (!needs_full_sync && (holds || n->held_us == 0) &&
 	    !needs_order_to_follow(c, primary, copy))
 		return has_link && n->nudged_us == 0 && case_follows_as(c, copy, FOLLOWER_ACTIVE) &&
 		       !primary_record_is_damaged(&c->record, copy->address) &&
@@ -197,7 +197,7 @@ static bool follow(struct server_case *c, struct copy *copy, struct step *out)
 	n->granted_us = 0;
 	if (!holds) n->held_us = 0;
 	out->holds = holds;
-	out->needs_full_copy = needs_full_copy;
+	out->needs_full_sync = needs_full_sync;
 	return step_order(out, STEP_FOLLOW, copy);
 }
 
@@ -214,7 +214,7 @@ static bool join(struct server_case *c, struct copy *copy, struct step *out)
 									     : SYNCING_POLL_MS);
 	if (change_state(c, copy, follower->state, out) || set_aside(c, copy, out)) return true;
 	if (follower->state == FOLLOWER_HELD) return false;
-	if (gets_snapshot(copy) && points_at(copy, case_primary(c)) && has_other_in_step(c, copy))
+	if (gets_snapshot(copy) && points_at(copy, case_primary(c)) && has_other_in_sync(c, copy))
 		return hold(c, copy, out);
 	return !copy->view.is_loading && follow(c, copy, out);
 }

@@ -71,22 +71,22 @@ bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint6
 	       copy->notes.progress.proven_us + age_us >= primary->asked_us;
 }
 
-bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+bool lag_is_in_sync(const struct server_case *c, const struct copy *copy, uint64_t age_us)
 {
 	return !copy->notes.is_slow && lag_has_kept_up(c, copy, age_us);
 }
 
-bool lag_any_in_step(const struct server_case *c, uint64_t age_us)
+bool lag_any_in_sync(const struct server_case *c, uint64_t age_us)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (lag_is_in_step(c, c->copies[i], age_us)) return true;
+		if (lag_is_in_sync(c, c->copies[i], age_us)) return true;
 	return false;
 }
 
 bool lag_any_has_all(const struct server_case *c, uint64_t at_us)
 {
 	for (uint32_t i = 0; at_us != 0 && i < c->copy_count; i++)
-		if (lag_is_in_step(c, c->copies[i], case_stale_us(c)) &&
+		if (lag_is_in_sync(c, c->copies[i], case_stale_us(c)) &&
 		    c->copies[i]->notes.progress.proven_us >= at_us)
 			return true;
 	return false;

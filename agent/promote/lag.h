@@ -8,7 +8,7 @@
 #include "agent/promote/server_case.h"
 
 /* A follower that lags by less than this can be waited for, and can take over. */
-enum { IN_STEP_US = 500000 };
+enum { IN_SYNC_US = 500000 };
 /* `status` and `servers` warn of a follower that takes longer to confirm a write. */
 enum { LAG_WARNING_MS = 500 };
 
@@ -18,8 +18,8 @@ void lag_measure(struct server_case *c);
  * primary's last view. */
 bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us);
 /* True if lag_has_kept_up(), and the instance confirms writes in time. */
-bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us);
-bool lag_any_in_step(const struct server_case *c, uint64_t age_us);
+bool lag_is_in_sync(const struct server_case *c, const struct copy *copy, uint64_t age_us);
+bool lag_any_in_sync(const struct server_case *c, uint64_t age_us);
 /* True if a follower in sync has all that the primary had at this time. */
 bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
 

@@ -21,13 +21,13 @@ bool leaving_is_useless(const struct server_case *c, const struct follower_entry
 	 * sync. The primary ends a connection that stays silent for its repl-timeout. */
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
-	return case_has_failed(c, copy) && !(client && client->is_in_full_copy);
+	return case_has_failed(c, copy) && !(client && client->is_in_full_sync);
 }
 
 bool leaving_nobody_waits(const struct server_case *c)
 {
 	return c->record.alone && !c->settings.needs_two && case_primary(c)->view.copies == 1 &&
-	       !lag_any_in_step(c, IN_STEP_US);
+	       !lag_any_in_sync(c, IN_SYNC_US);
 }
 
 bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower)
@@ -80,7 +80,7 @@ static bool expects_follower(const struct server_case *c)
 	const uint64_t asked_us = case_primary(c)->view.asked_us;
 	const bool is_early = asked_us < early_us || (c->notes.unseen_us > early_us &&
 						      asked_us < c->notes.unseen_us + stale_us);
-	return any_stays && (is_early || lag_any_in_step(c, stale_us));
+	return any_stays && (is_early || lag_any_in_sync(c, stale_us));
 }
 
 static bool may_have_its_data(const struct server_case *c, const struct copy *copy,

@@ -163,7 +163,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	const struct replica_view *v = &step->copy->view;
 	char user[USER_SIZE];
 	/* As a master it gets a replication id that the primary does not know. */
-	if (step->needs_full_copy) batch_add(b, "REPLICAOF", "NO", "ONE");
+	if (step->needs_full_sync) batch_add(b, "REPLICAOF", "NO", "ONE");
 	if (step->holds) write_hold(b);
 	config_set(b, "masteruser", user_of(v->role.process, user));
 	config_set(b, "masterauth", d->password);

@@ -135,7 +135,7 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 		return admission_first_record(c, &first, why) == ADMISSION_ABSENT
 			   ? ADMISSION_GOOD
 			   : ADMISSION_PENDING;
-	if (c->record.is_doubted || healthy_primary_is_in_office(c)) return ADMISSION_GOOD;
+	if (c->record.is_doubted || healthy_primary_is_active(c)) return ADMISSION_GOOD;
 	const struct copy *primary = case_primary(c);
 	if (!primary || !primary->is_answering || !primary->why[0]) return ADMISSION_PENDING;
 	snprintf(why, REPORT_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,

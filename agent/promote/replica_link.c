@@ -97,7 +97,7 @@ static void fail(struct replica_link *l, const char *why)
 		copy->failing_since_ms = clock_wall_us() / 1000;
 	}
 	copy->is_tried = true;
-	copy->is_answering = copy->is_greeting = false;
+	copy->is_answering = copy->is_in_handshake = false;
 	l->events.on_news(l->events.ctx, copy, STEP_NONE);
 }
 
@@ -184,7 +184,7 @@ static void end_probe(struct replica_link *l)
 	}
 	copy->view = *v;
 	copy->is_tried = copy->is_answering = copy->was_heard = true;
-	copy->is_greeting = false;
+	copy->is_in_handshake = false;
 	copy->failing_us = copy->failing_since_ms = 0;
 	l->events.on_news(l->events.ctx, copy, done);
 }
@@ -293,7 +293,7 @@ struct slice replica_link_user_rules(const struct replica_link *link)
 
 /* --- the handshake ------------------------------------------------------------------------- */
 
-static void fail_greeting(struct replica_link *l)
+static void fail_handshake(struct replica_link *l)
 {
 	l->state = LINK_REFUSED;
 	l->copy->is_stalled = false;
@@ -308,7 +308,7 @@ static void on_killed(void *ctx, const struct server_answer *a)
 	note_error(l->error, a->bytes);
 	if (server_conn_asked(l->conn) > 0) return;
 	if (l->error[0]) {
-		fail_greeting(l);
+		fail_handshake(l);
 		return;
 	}
 	note_answer(l);
@@ -390,12 +390,12 @@ static void on_named(void *ctx, const struct server_answer *a)
 	memcpy(l->copy->forbidden, l->forbidden, sizeof(l->forbidden));
 	note_error(l->error, a->bytes);
 	if (l->error[0]) {
-		fail_greeting(l);
+		fail_handshake(l);
 		return;
 	}
 	l->state = LINK_CONFIRMING;
 	l->named_us = clock_boot_us();
-	l->copy->is_greeting = true;
+	l->copy->is_in_handshake = true;
 	confirm(l);
 }
 
@@ -471,7 +471,7 @@ struct replica_link *replica_link_new(struct io_loop *loop, const struct server_
 	l->leadership = leadership;
 	l->copy = copy;
 	l->events = *events;
-	copy->is_tried = copy->is_answering = copy->is_greeting = copy->is_busy = false;
+	copy->is_tried = copy->is_answering = copy->is_in_handshake = copy->is_busy = false;
 	io_timer_init(&l->timer, loop, on_timer, l);
 	io_timer_init(&l->late, loop, on_late, l);
 	io_timer_set(&l->late, l->timeout_ms * 1000ULL);

@@ -59,7 +59,7 @@ static const struct {
 	{ "maxmemory", AT(traits.maxmemory_bytes) },
 	{ "evicted_keys", AT(evicted_count) },
 	{ "unexpected_error_replies", AT(skipped_count) },
-	{ "sync_full", AT(full_copy_count) },
+	{ "sync_full", AT(full_sync_count) },
 };
 
 /* The member becomes true if the line has this value. */
@@ -260,7 +260,7 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply)
 		process_of_user(client_list_field(listed.line, "user"), client->process);
 		keep(ip_of(client_list_field(listed.line, "addr")), client->ip, sizeof(client->ip));
 		/* Its first acknowledgement makes REPLCONF its last command. */
-		client->is_in_full_copy = contains(client_list_field(listed.line, "cmd"), "sync");
+		client->is_in_full_sync = contains(client_list_field(listed.line, "cmd"), "sync");
 	}
 }
 

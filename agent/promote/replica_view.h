@@ -25,7 +25,7 @@ struct replica_client {
 	uint64_t id;
 	char process[COPY_PROCESS_SIZE]; /* by its user; "": that is no user of ours */
 	char ip[VIEW_NAME_SIZE];
-	bool is_in_full_copy; /* it has acknowledged nothing yet */
+	bool is_in_full_sync; /* it has acknowledged nothing yet */
 };
 
 /* A replica that is online, as INFO shows it. */
@@ -56,7 +56,7 @@ struct replica_view {
 	uint64_t evicted_count;
 	uint64_t info_calls;	  /* falls at CONFIG RESETSTAT */
 	uint64_t skipped_count;	  /* commands of its primary that have failed here */
-	uint64_t full_copy_count; /* that it has begun for its replicas */
+	uint64_t full_sync_count; /* that it has begun for its replicas */
 	uint32_t acking_count;	  /* replicas that are online and have acknowledged recently */
 	struct replica_ack acks[VIEW_LIST_MAX];
 	uint32_t ack_count;

@@ -149,7 +149,7 @@ static bool is_stranded(const struct server_case *c, const struct copy *primary)
 static bool is_cut_off(const struct server_case *c)
 {
 	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
-	    c->notes.switchover.phase != SWITCHOVER_NONE || lag_any_in_step(c, case_stale_us(c)) ||
+	    c->notes.switchover.phase != SWITCHOVER_NONE || lag_any_in_sync(c, case_stale_us(c)) ||
 	    c->now_us < c->notes.recorded_us + TAKING_OFFICE_US + case_stale_us(c))
 		return false;
 	/* After a slow command the votes are old, and the replicas are running that command. */
@@ -215,7 +215,7 @@ static bool grant_wish(const struct server_case *c, struct step *out)
 /* A request ends when the primary that it was to replace is no longer active. */
 static bool answer_wish(const struct server_case *c, struct step *out)
 {
-	if (!c->has_wish || !healthy_primary_is_in_office(c)) return false;
+	if (!c->has_wish || !healthy_primary_is_active(c)) return false;
 	const bool is_replaced =
 	    c->is_wish_granted || strcmp(c->wish.process, c->record.primary.process) != 0;
 	if (strcmp(c->wish.to, c->record.primary.address) == 0 || (is_replaced && !c->wish.to[0]))

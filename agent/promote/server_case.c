@@ -70,7 +70,7 @@ bool case_has_failed(const struct server_case *c, const struct copy *copy)
 	/* A new coordinator need not repeat what others have seen. */
 	if (!copy->was_heard && others_miss(c, copy)) ms = 0;
 	if (ms < BUSY_PRIMARY_MS && may_run_slow_command(c, copy)) ms = BUSY_PRIMARY_MS;
-	return copy->failing_us != 0 && !copy->is_greeting &&
+	return copy->failing_us != 0 && !copy->is_in_handshake &&
 	       c->now_us >= copy->failing_us + ms * 1000;
 }
 

@@ -57,7 +57,7 @@ struct copy_notes {
 	/* The id of its connection in the primary's last view; 0: it has none. */
 	uint64_t connection_id;
 	/* How many full syncs it has begun since it was last in sync. */
-	uint32_t full_copy_count;
+	uint32_t full_sync_count;
 	uint32_t rest_minutes;	/* How long it was last kept from another full sync. */
 	uint64_t rest_until_us; /* It gets no other full sync before this time. */
 };
@@ -78,7 +78,7 @@ struct copy {
 	bool is_tried;		  /* it has answered or failed at least once */
 	/* it answers, and no other coordinator can give it orders */
 	bool is_answering;
-	bool is_greeting; /* it is connected, and the handshake is not done */
+	bool is_in_handshake; /* it is connected, and the handshake is not done */
 	/* an order is in flight, or has just failed: `view` may be out of date */
 	bool is_busy;
 	bool is_refusing;	       /* nothing listens on its port */
@@ -170,7 +170,7 @@ struct case_notes {
 	bool is_released;
 	uint64_t raised_term; /* the term that was raised for the attempt under way; 0: none */
 	uint64_t raised_us;
-	uint64_t full_copy_count, info_calls; /* in its last view */
+	uint64_t full_sync_count, info_calls; /* in its last view */
 	struct counting_notes counting;
 	struct planned_switchover switchover;
 };
@@ -239,7 +239,7 @@ struct step {
 	struct copy *follower;		 /* STEP_GRANT, STEP_NUDGE */
 	char process[COPY_PROCESS_SIZE]; /* STEP_REVOKE */
 	bool holds;			 /* STEP_FOLLOW: as after STEP_HOLD */
-	bool needs_full_copy;		 /* STEP_FOLLOW */
+	bool needs_full_sync;		 /* STEP_FOLLOW */
 	uint32_t copies;		 /* STEP_MARK */
 	struct primary_record record;	 /* STEP_RECORD */
 	bool is_promotion;		 /* STEP_RECORD */

@@ -37,7 +37,7 @@ static bool can_take_over(const struct server_case *c, const struct copy *copy, 
 	    leaving_is_useless(c, primary_record_follower(&c->record, copy->address)))
 		return false;
 	return has_all_of_sick_primary(c, copy) ||
-	       (copy->view.role.is_linked && lag_is_in_step(c, copy, age_us));
+	       (copy->view.role.is_linked && lag_is_in_sync(c, copy, age_us));
 }
 
 /* `address` "": any. NULL: none is in sync. A target that has just failed is the last choice. */
@@ -74,7 +74,7 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	char why[REPORT_WHY_SIZE];
 	if (named && named->is_answering && !fitness_check(c, case_primary(c), named, why))
 		return step_refuse(out, "%.100s %.450s", to, why);
-	const struct copy *target = choose_target(c, to, IN_STEP_US);
+	const struct copy *target = choose_target(c, to, IN_SYNC_US);
 	if (target) return start(c, target, out);
 	if (h->wanted_us == 0) h->wanted_us = c->now_us;
 	case_hurry(c, TARGET_POLL_MS);
@@ -127,7 +127,7 @@ bool switchover_begin(struct server_case *c, struct step *out)
 	if (primary->is_listed && !(c->settings.is_automatic && (is_sick || leads_back)))
 		return false;
 	case_hurry(c, TARGET_POLL_MS);
-	return can_take_over(c, target, IN_STEP_US) && start(c, target, out);
+	return can_take_over(c, target, IN_SYNC_US) && start(c, target, out);
 }
 
 /* healthy_primary.c makes a primary that was cut a master again. */

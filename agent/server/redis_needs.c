@@ -61,8 +61,8 @@ static const struct needed_command rows[] = {
 	{ "OBJECT", " IDLETIME" KEY("none"), NEED_USAGE, IN_SCRIPT },
 	{ "DUMP", KEY("string"), NEED_DUMPS, IN_SCRIPT },
 	{ "RESTORE", KEY("string") " 0 x", NEED_DUMPS, IN_SCRIPT }, /* allowed: BUSYKEY */
-	{ "HPTTL", KEY("hash") " FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },
-	{ "HPEXPIREAT", KEY("hash") " 1 FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },
+	{ "HPTTL", KEY("hash") " FIELDS 1 f", NEED_FIELD_TTLS, IN_SCRIPT },
+	{ "HPEXPIREAT", KEY("hash") " 1 FIELDS 1 f", NEED_FIELD_TTLS, IN_SCRIPT },
 	{ "PUBLISH", " " REDIS_QUIET_CHANNEL " end", NEED_QUIET, IN_SCRIPT },
 	{ "EXISTS", " ~no-pattern-names-this-key~", NEED_ANY_KEY, IN_SCRIPT },
 	{ "PING", "", NEED_ALWAYS, ALONE },
@@ -121,7 +121,7 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 		if (error.n == 0) continue;
 		/* Where fields may have TTLs, we must be allowed to copy them. */
 		const bool forbidden =
-		    rows[i].need == NEED_FIELD_LIFETIMES && !memmem(error.p, error.n, "Unknown", 7);
+		    rows[i].need == NEED_FIELD_TTLS && !memmem(error.p, error.n, "Unknown", 7);
 		note_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,
 			  error);
 	}

@@ -22,11 +22,11 @@ enum redis_need {
 	NEED_LISTS,
 	NEED_SORTED_SETS,
 	NEED_STREAMS,
-	NEED_DUMPS,	      /* to copy a key in one piece                    */
-	NEED_FIELD_LIFETIMES, /* of hash fields                                */
-	NEED_ANY_KEY,	      /* missing if an ACL limits the user to some keys */
-	NEED_KILL,	      /* to close the connections of forgotten proxies */
-	NEED_TRACKING,	      /* to hear of new keys                           */
+	NEED_DUMPS,	 /* to copy a key in one piece                    */
+	NEED_FIELD_TTLS, /* of hash fields                                */
+	NEED_ANY_KEY,	 /* missing if an ACL limits the user to some keys */
+	NEED_KILL,	 /* to close the connections of forgotten proxies */
+	NEED_TRACKING,	 /* to hear of new keys                           */
 	NEED_INFO,
 	NEED_TOKENS, /* to notice a restart without INFO */
 	NEED_SNAPSHOTS,

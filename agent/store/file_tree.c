@@ -696,7 +696,7 @@ static void file_watch_on_read(int fd, short what, void *owner)
 			/* A watch ends after an event that says why, or because we ended it. */
 			if (e->mask & IN_IGNORED || !file_watch_cares(w, e)) continue;
 			cares = true;
-			file_news_add(&w->news, e->wd, e->len ? e->name : NULL);
+			file_changes_add(&w->news, e->wd, e->len ? e->name : NULL);
 		}
 	}
 	if (cares) w->on_event(w->ctx);
@@ -720,7 +720,7 @@ void file_watch_fini(struct file_watch *w)
 	close(w->fd);
 	free(w->wds);
 	free(w->old);
-	file_news_fini(&w->news);
+	file_changes_fini(&w->news);
 	w->fd = -1;
 }
 
@@ -738,7 +738,7 @@ static int file_watch_dir(struct file_watch *w, const char *name, uint32_t mask)
 		w->wds = xrealloc(w->wds, w->room * sizeof(*w->wds));
 	}
 	w->wds[w->count++] = wd;
-	if (mask == FILE_WATCH_MASK) file_news_watch(&w->news, wd, name + strlen(w->dir));
+	if (mask == FILE_WATCH_MASK) file_changes_watch(&w->news, wd, name + strlen(w->dir));
 	return wd;
 }
 
@@ -793,7 +793,7 @@ void file_watch_end(struct file_watch *w)
 		if (i && w->old[i] == w->old[i - 1]) continue;
 		if (at < w->count && w->wds[at] == w->old[i]) continue;
 		inotify_rm_watch(w->fd, w->old[i]); /* may be gone with its directory */
-		file_news_unwatch(&w->news, w->old[i]);
+		file_changes_unwatch(&w->news, w->old[i]);
 	}
 }
 

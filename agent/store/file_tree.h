@@ -14,7 +14,7 @@
 
 #include <limits.h>
 
-#include "agent/store/file_news.h"
+#include "agent/store/file_changes.h"
 #include "agent/store/store.h"
 
 /* --- what a directory of files does not remember by itself --------------------------------- */
@@ -122,7 +122,7 @@ struct file_watch {
 	size_t count, room;
 	int *old; /* of the round before: removed when they are not used again */
 	size_t old_count, old_room;
-	struct file_news news; /* what the events were about; the owner clears it */
+	struct file_changes news; /* what the events were about; the owner clears it */
 	void (*on_event)(void *ctx);
 	void *ctx;
 };

@@ -176,7 +176,7 @@ static void notes_add(struct mirror_notes *notes, struct mirror_entry *e)
 	e->noted++;
 }
 
-static void notes_clear(struct mirror_notes *notes)
+static void hints_clear(struct mirror_notes *notes)
 {
 	while (notes->count > 0) notes->entries[--notes->count]->noted--;
 	notes->saw_pending = false;
@@ -186,7 +186,7 @@ void mirror_note(struct mirror *m, struct mirror_notes *notes)
 {
 	m->notes = notes;
 	if (!notes) return;
-	notes_clear(notes);
+	hints_clear(notes);
 	notes->changes = m->changes;
 }
 
@@ -199,7 +199,7 @@ bool mirror_has_news(const struct mirror_notes *notes)
 
 void mirror_notes_fini(struct mirror_notes *notes)
 {
-	notes_clear(notes);
+	hints_clear(notes);
 	free(notes->entries);
 	*notes = (struct mirror_notes){ 0 };
 }

@@ -121,14 +121,14 @@ static void file_tell_changes(struct store_file *f, bool all)
 	if (all) file_watch_begin(&f->watch);
 	file_watch_add(&f->watch, "");
 	TAILQ_FOREACH_SAFE (a, &f->armed, entry, next) {
-		if (!all && !a->missed && !file_news_concern(&f->watch.news, a->path)) continue;
+		if (!all && !a->missed && !file_changes_concern(&f->watch.news, a->path)) continue;
 		file_watch_add(&f->watch, a->path);
 		if (!a->missed && file_armed_now(f, a) == a->seen) continue;
 		TAILQ_REMOVE(&f->armed, a, entry);
 		TAILQ_INSERT_TAIL(&changed, a, entry);
 	}
 	if (all) file_watch_end(&f->watch);
-	file_news_clear(&f->watch.news);
+	file_changes_clear(&f->watch.news);
 	while ((a = TAILQ_FIRST(&changed))) {
 		TAILQ_REMOVE(&changed, a, entry);
 		if (f->s.events.on_change) f->s.events.on_change(f->s.events.ctx, a->path);

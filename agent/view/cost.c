@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/server/primary_topology.h"
-#include "agent/view/index_look.h"
+#include "agent/view/index_query.h"
 #include "agent/view/out.h"
 #include "common/client/server_round.h"
 #include "common/base/memory.h"
@@ -146,7 +146,7 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 		}
 	}
 	if (moves.moved > 0 || changes_servers_or_tags(from, to))
-		index_look(from, to, &out->indexes);
+		index_query(from, to, &out->indexes);
 	key_moves_fini(&moves);
 }
 

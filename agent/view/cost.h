@@ -1,7 +1,7 @@
 /* cost.h - how many keys change their server with a new spec, and what happens to them.
  *
  * Threads:   one. Waits up to KEY_COUNT_MS for servers to say how many keys they have, and
- *            as index_look.h says.
+ *            as index_query.h says.
  * Ownership: the caller frees results with the _fini functions.
  * Errors:    a server that does not answer is named in the result.
  */

@@ -1,7 +1,7 @@
 /* fleet_usage.h - asks the hosts of a fleet for their traffic and usage, through the tree.
  *
  * The caller creates the ephemeral node usage/asked/NAME, which lists hosts. While it exists, these
- * hosts keep the ephemeral nodes usage/told/AGENT up to date: follow/usage_teller.h.
+ * hosts keep the ephemeral nodes usage/told/AGENT up to date: follow/usage_reporter.h.
  *
  * Threads:   one; calls block.
  * Ownership: begin with a zeroed struct fleet_usage. Its question goes with fleet_usage_end(), or

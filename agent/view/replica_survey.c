@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "common/base/memory.h"
 #include "common/client/primary_search.h"
 #include "common/client/server_round.h"
@@ -164,7 +164,7 @@ static void judge(struct replica_set_report *r, const struct search_result *resu
 
 /* `primary`: NULL if none answers. */
 static json_t *report_of_server(const struct server_spec *s, const struct search_result *result,
-				const struct redis_look *primary)
+				const struct redis_query *primary)
 {
 	struct replica_set_report *r = xcalloc(1, sizeof(*r));
 	struct linked_replicas linked = { 0 };
@@ -184,7 +184,7 @@ static json_t *report_of_server(const struct server_spec *s, const struct search
 
 struct searched_server {
 	struct primary_search *search; /* NULL: the server has no replicas */
-	const struct redis_look *primary;
+	const struct redis_query *primary;
 };
 
 static void ignore_change(void *ctx, bool has_changed)
@@ -208,7 +208,7 @@ static bool all_are_settled(const void *ctx)
 
 /* Returns how many of `looks` are used. */
 static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_server *servers,
-				  struct redis_look *looks)
+				  struct redis_query *looks)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < pool->server_count; i++) {
@@ -219,7 +219,7 @@ static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_
 		looks[count].endpoint = found->spec.endpoint;
 		servers[i].primary = &looks[count++];
 	}
-	redis_look_all(pool, looks, count);
+	redis_query_all(pool, looks, count);
 	return count;
 }
 
@@ -233,7 +233,7 @@ json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
 						.resolver = resolver,
 						.on_change = ignore_change };
 	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
-	struct redis_look *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
+	struct redis_query *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
 	json_t *out = json_object();
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
@@ -251,7 +251,7 @@ json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
 		    report_of_server(&pool->servers[i], result, servers[i].primary));
 		primary_search_free(&servers[i].search);
 	}
-	while (look_count > 0) redis_look_fini(&looks[--look_count]);
+	while (look_count > 0) redis_query_fini(&looks[--look_count]);
 	free(looks);
 	free(servers);
 	resolver_free(&resolver);

@@ -1,7 +1,7 @@
 /* saved_deletes.h - keeps the gutter's pending deletes across a stop and a start.
  *
  * A proxy that stops writes them to a file beside the saved topology. The next proxy reads and
- * deletes that file, and tells the agent whose deletes it has taken: agent/follow/host_notes.h.
+ * deletes that file, and tells the agent whose deletes it has taken: agent/follow/host_gutter.h.
  *
  * The file begins with one line of JSON, {"format": 7, "processes": [CLIENT_NAME...]}. The rest is
  * what an upgrade passes on: spool/note_record.h. The list has the writer, and then the processes

@@ -166,7 +166,7 @@ struct managed_pool {
 	struct shared_servers *shared; /* shared_servers.c */
 	struct barrier *barrier;       /* barrier.c */
 	struct ejector *ejector;       /* ejector.c */
-	struct emptying *emptyings;    /* emptying.c; a list */
+	struct flushing *emptyings;    /* flushing.c; a list */
 	struct walker *walker;	       /* walker.c */
 	struct replicas *replicas;     /* replicas.c */
 	struct pool_status *status;    /* pool_status.c */
@@ -245,7 +245,8 @@ void managed_pool_announce_server(struct managed_pool *mp, const char *what, con
 /* The same for what concerns an agent and no pool. */
 void coordination_announce(struct coordination *c, const char *what, const char *agent,
 			   const char *why);
-/* As managed_pool_decide(), with what it changes (spec_news.h). Takes `change`, which may be NULL.
+/* As managed_pool_decide(), with what it changes (spec_summary.h). Takes `change`, which may be
+ * NULL.
  */
 void managed_pool_decide_change(struct managed_pool *mp, const char *what, const char *why,
 				char *change);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/spec/options.h"
-#include "agent/coordinate/spec/spec_news.h"
+#include "agent/coordinate/spec/spec_summary.h"
 #include "agent/coordinate/transition/transition.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
@@ -190,7 +190,8 @@ void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
 		 e->edited.server_count > 0 ? "replicas" : "local_cache", next.ring, t->next,
 		 (unsigned long long)next.epoch);
 	managed_pool_decide_change(
-	    mp, "applied", why, spec_news(ring_in_force(mp, shown), &e->rings[shown], NULL, NULL));
+	    mp, "applied", why,
+	    spec_summary(ring_in_force(mp, shown), &e->rings[shown], NULL, NULL));
 	managed_pool_add_parts(mp, json_object());
 	managed_pool_commit(mp, chain, &next, state->stat.version);
 	pool_state_fini(&next);

@@ -5,7 +5,7 @@
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
-#include "agent/coordinate/spec/spec_news.h"
+#include "agent/coordinate/spec/spec_summary.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
@@ -320,10 +320,11 @@ char *options_news(const struct managed_pool *mp, const struct pool_spec *pool, 
 {
 	const struct pool_options *o = mp->options;
 	if (!mp->has_state || !mp->body) return NULL;
-	if (!o->in_force || keeps_options) return spec_news(&mp->body->pools[0], pool, NULL, NULL);
+	if (!o->in_force || keeps_options)
+		return spec_summary(&mp->body->pools[0], pool, NULL, NULL);
 	struct spec was = *o->in_force;
 	was.dns = o->knows_dns ? o->dns : o->spec->dns;
-	return spec_news(&mp->body->pools[0], pool, &was, o->spec);
+	return spec_summary(&mp->body->pools[0], pool, &was, o->spec);
 }
 
 const struct moving_spec *options_moving(const struct managed_pool *mp)

@@ -97,9 +97,8 @@ static void note_modules(const struct note_text *n)
 
 static void note_differences(const struct note_text *n)
 {
-	if (first_with(n, NEED_FIELD_LIFETIMES, false))
-		note_lack(n, NEED_FIELD_LIFETIMES,
-			  "hashes whose fields have TTLs cannot move there");
+	if (first_with(n, NEED_FIELD_TTLS, false))
+		note_lack(n, NEED_FIELD_TTLS, "hashes whose fields have TTLs cannot move there");
 	if (first_with(n, NEED_FUNCTIONS, false))
 		note_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
 	note_modules(n);

@@ -13,7 +13,7 @@
 #include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/last_good_spec.h"
-#include "agent/ctl/spec/list_slips.h"
+#include "agent/ctl/spec/list_mistakes.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/spec/unlisted_replicas.h"
 #include "agent/ctl/spec/wrong_protocol.h"
@@ -47,7 +47,7 @@ static enum ctl_exit wanted_edit(const struct args *a, const struct pool_view *n
 {
 	struct assign *owners = xcalloc(ASSIGNS_MAX, sizeof(*owners));
 	struct edit *edits = xcalloc(ASSIGNS_MAX, sizeof(*edits));
-	enum ctl_exit e = list_slips_check(a);
+	enum ctl_exit e = list_mistakes_check(a);
 	uint32_t n = 0;
 	for (unsigned i = 1; i < a->count && e == CTL_OK; i++, n++) {
 		struct err_at why;

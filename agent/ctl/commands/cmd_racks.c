@@ -5,7 +5,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/racks_source.h"
-#include "agent/ctl/repair/notes.h"
+#include "agent/ctl/repair/hints.h"
 #include "agent/ctl/repair/sample.h"
 #include "agent/ctl/repair/sweep.h"
 #include "agent/ctl/spec/fill_gate.h"
@@ -280,7 +280,7 @@ static enum ctl_exit job_begin(struct racks_job *j, struct ctl *c, const struct 
 	if (e != CTL_OK) return e;
 	const uint32_t all_racks = j->racks->count;
 	if (!choose_racks(j, args_option(a, "from"), args_option(a, "to"))) return CTL_USAGE;
-	j->plan.clears_notes = j->racks->count == all_racks;
+	j->plan.clears_hints = j->racks->count == all_racks;
 	j->plan.ops = sweep_ops(j->racks);
 	j->plan.settle_ms = longest_timeout_ms(j->racks);
 	if (!repairs && j->plan.settle_ms > SETTLE_COMPARE_MS)
@@ -464,16 +464,16 @@ static enum ctl_exit repair(struct racks_job *j, bool lose_keys)
 		e = fill_gate_close(j->ctl, &j->source, 1, FILL_SMALL_SAMPLES, j->filled);
 	if (e != CTL_OK) return note_unread(j, e);
 	const bool is_complete =
-	    repair_passes(j) && (!j->plan.clears_notes || notes_clear_flags(j->racks));
+	    repair_passes(j) && (!j->plan.clears_hints || hints_clear_flags(j->racks));
 	const bool is_equal = is_complete && j->tally.differ == 0;
 	if (is_equal && is_whole) e = fill_gate_open(j->ctl, &j->source, has_source);
 	print_result(j, is_complete);
 	if (!is_complete) job_failed(j);
 	else if (!is_equal) say_why_unequal(j);
 	if (!is_equal) return note_unread(j, CTL_FAILED);
-	if (!j->plan.clears_notes && (!is_whole || j->racks->flagged != 0))
+	if (!j->plan.clears_hints && (!is_whole || j->racks->flagged != 0))
 		out_note("note: reports and flags stay until a repair has seen all racks");
-	if (!j->plan.clears_notes || j->racks->flagged == 0) return e;
+	if (!j->plan.clears_hints || j->racks->flagged == 0) return e;
 	ctl_say("a rack has missed more writes meanwhile, and its flag stays: repair again");
 	return CTL_FAILED;
 }
@@ -498,7 +498,7 @@ static enum ctl_exit repair_run(struct ctl *c, const struct args *a)
 	}
 	enum ctl_exit e = job_begin(&j, c, a, !c->dry_run);
 	if (e == CTL_OK && !choose_rule(&j, has_source)) e = job_failed(&j);
-	if (e == CTL_OK && j.plan.scope == SWEEP_REPORTED && !racks_have_notes(j.racks)) {
+	if (e == CTL_OK && j.plan.scope == SWEEP_REPORTED && !racks_have_hints(j.racks)) {
 		ctl_say("only Redis racks have reports: repair memcached without --reported");
 		e = CTL_USAGE;
 	}

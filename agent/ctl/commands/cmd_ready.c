@@ -7,7 +7,7 @@
 #include "agent/ctl/spec/replica_guard.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "agent/view/replica_status.h"
 #include "common/base/clock.h"
 #include "common/model/pool/replication.h"
@@ -48,9 +48,10 @@ static const json_t *reported_copy(const json_t *report, const char *address)
 	return NULL;
 }
 
-static bool serves(const struct known_server *s, const struct redis_look *look, const char *address)
+static bool serves(const struct known_server *s, const struct redis_query *look,
+		   const char *address)
 {
-	if (!look->role.is_master || redis_look_is_loading(look)) return false;
+	if (!look->role.is_master || redis_query_is_loading(look)) return false;
 	if (s->report == NULL) return true;
 	if (!pool_is_coordinated(s->ring))
 		return strcmp(out_string(s->report, "primary"), address) == 0;
@@ -60,7 +61,7 @@ static bool serves(const struct known_server *s, const struct redis_look *look, 
 }
 
 /* The report may be from before a restart of the instance, so the instance is asked too. */
-static bool is_in_step(const struct known_server *s, const struct redis_look *look,
+static bool is_in_step(const struct known_server *s, const struct redis_query *look,
 		       const json_t *copy)
 {
 	if (strcmp(out_string(copy, "role"), "replica") != 0 || !look->role.is_linked) return false;
@@ -73,7 +74,7 @@ static bool is_in_step(const struct known_server *s, const struct redis_look *lo
 
 enum readiness { NOT_READY, READY_PRIMARY, READY_REPLICA };
 
-static enum readiness judge_copy(const struct known_server *s, const struct redis_look *look,
+static enum readiness judge_copy(const struct known_server *s, const struct redis_query *look,
 				 char *text)
 {
 	json_t *name = replica_address_json(&look->endpoint);
@@ -117,7 +118,7 @@ static bool find_copy(const struct pool_view *v, const struct endpoint *at,
 }
 
 static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
-				   struct redis_look *look, char *text)
+				   struct redis_query *look, char *text)
 {
 	struct known_server s = { 0 };
 	if (!find_copy(v, &look->endpoint, &s) || s.ring->protocol != PROTOCOL_REDIS) {
@@ -127,7 +128,7 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 	json_t *reports = replica_status(c->client, v);
 	read_server(c, v->name, reports, &s);
 	look->server = s.spec;
-	redis_look_all(s.ring, look, 1);
+	redis_query_all(s.ring, look, 1);
 	const enum readiness readiness = judge_copy(&s, look, text);
 	json_decref(reports);
 	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
@@ -135,12 +136,12 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 
 /* Proxies continue using a primary while the tree is unreachable. The tree has the login, so none
  * is sent. */
-static enum ctl_exit ask_without_tree(const char *pool, struct redis_look *look, char *text)
+static enum ctl_exit ask_without_tree(const char *pool, struct redis_query *look, char *text)
 {
 	static const struct pool_spec no_pool = { 0 };
 	static const struct server_spec no_server = { 0 };
 	look->server = &no_server;
-	redis_look_all(&no_pool, look, 1);
+	redis_query_all(&no_pool, look, 1);
 	if (!redis_role_is_labelled_primary(&look->role, &look->label) ||
 	    strcmp(look->label.pool, pool) != 0)
 		return CTL_AWAY;
@@ -153,12 +154,12 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 	struct replica_spec copy;
 	struct pool_views views;
 	if (!copy_parse(a->operands[1], &copy)) return CTL_USAGE;
-	struct redis_look look = { .endpoint = copy.endpoint };
+	struct redis_query look = { .endpoint = copy.endpoint };
 	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE, &views);
 	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
 	if (e == CTL_OK) e = ask_with_tree(c, views.items, &look, text);
 	else if (e == CTL_AWAY) e = ask_without_tree(a->operands[0], &look, text);
-	redis_look_fini(&look);
+	redis_query_fini(&look);
 	views_fini(&views);
 	replica_spec_fini(&copy);
 	return e;
@@ -169,7 +170,7 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 /* Each instance that the report counts on must still be what the report says. */
 static bool is_protected(const struct known_server *s, char *text)
 {
-	struct redis_look looks[REPLICAS_MAX + 1] = { 0 };
+	struct redis_query looks[REPLICAS_MAX + 1] = { 0 };
 	char why[ANSWER_SIZE];
 	uint32_t count = 0;
 	bool is = json_is_true(json_object_get(s->report, "protected"));
@@ -181,13 +182,13 @@ static bool is_protected(const struct known_server *s, char *text)
 		    out_string(reported_copy(s->report, json_string_value(address)), "role");
 		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0)
 			looks[count++] =
-			    (struct redis_look){ .server = s->spec, .endpoint = endpoint };
+			    (struct redis_query){ .server = s->spec, .endpoint = endpoint };
 		json_decref(address);
 	}
-	if (count > 0) redis_look_all(s->ring, looks, count);
+	if (count > 0) redis_query_all(s->ring, looks, count);
 	for (uint32_t i = 0; i < count; i++) {
 		is = is && judge_copy(s, &looks[i], why) != NOT_READY;
-		redis_look_fini(&looks[i]);
+		redis_query_fini(&looks[i]);
 	}
 	if (!is) SAY(text, "%.100s is not protected: %.800s", s->spec->ring_name, why);
 	return is;

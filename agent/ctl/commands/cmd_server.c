@@ -11,7 +11,7 @@
 #include "agent/ctl/local_status.h"
 #include "agent/ctl/spec/replica_guard.h"
 #include "agent/ctl/spec/edit.h"
-#include "agent/ctl/spec/name_slips.h"
+#include "agent/ctl/spec/name_mistakes.h"
 #include "agent/ctl/spec/single_guard.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/spec/tokens.h"
@@ -130,10 +130,10 @@ static enum ctl_exit rename_plan(const struct args *a, const struct pool_view *n
 
 static enum ctl_exit rename_run(struct ctl *c, const struct args *a)
 {
-	struct name_slip slip;
+	struct name_mistake slip;
 	struct server_change one = { a, rename_plan };
 	char *done = xasprintf("%s renamed", a->operands[1]);
-	enum ctl_exit e = name_slip_of_rename(c, a, &slip);
+	enum ctl_exit e = name_mistake_of_rename(c, a, &slip);
 	const struct spec_change change = { .pool = a->operands[0],
 					    .fn = server_text,
 					    .ctx = &one,
@@ -141,13 +141,13 @@ static enum ctl_exit rename_run(struct ctl *c, const struct args *a)
 					    .notes = { slip.undo, slip.redo },
 					    .lose_keys = lose_keys_given(a) };
 	if (e == CTL_OK) e = spec_change(c, &change);
-	name_slip_fini(&slip);
+	name_mistake_fini(&slip);
 	free(done);
 	return e;
 }
 
 static const struct ctl_option rename_options[] = {
-	NAME_SLIP_OPTION,
+	NAME_MISTAKE_OPTION,
 	LOSE_KEYS_OPTION,
 	{ NULL, 0, NULL, NULL },
 };
@@ -325,7 +325,7 @@ struct ring_change {
 	unsigned width;
 	enum ctl_exit (*plan)(const struct args *a, const struct pool_view *now,
 			      const char *const *operands, struct edit *edits);
-	struct name_slip slip;
+	struct name_mistake slip;
 };
 
 /* Later items first, so that the places of those that are to go stay right. */
@@ -498,14 +498,14 @@ static enum ctl_exit expand_run(struct ctl *c, const struct args *a)
 		return CTL_USAGE;
 	}
 	struct ring_change change = { .args = a, .width = 2, .plan = expand_plan };
-	enum ctl_exit e = name_slip_of_expand(c, a, &change.slip);
+	enum ctl_exit e = name_mistake_of_expand(c, a, &change.slip);
 	if (e == CTL_OK) e = change_run(c, &change, "added");
-	name_slip_fini(&change.slip);
+	name_mistake_fini(&change.slip);
 	return e;
 }
 
 static const struct ctl_option expand_options[] = {
-	NAME_SLIP_OPTION,
+	NAME_MISTAKE_OPTION,
 	WAIT_OPTION,
 	LOSE_KEYS_OPTION,
 	{ "rack", 0, "RACK", "the rack of the new Redis servers" },

@@ -3,7 +3,7 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
-#include "agent/ctl/fleet_look.h"
+#include "agent/ctl/fleet_query.h"
 #include "agent/ctl/local_status.h"
 #include "agent/view/local_usage.h"
 #include "agent/view/out.h"
@@ -16,7 +16,7 @@ static enum ctl_exit read_local(struct ctl *c, const char *socket, const char *p
 {
 	struct client_names paths;
 	struct err_at why = { 0 };
-	fleet_look_paths(c, socket, &paths);
+	fleet_query_paths(c, socket, &paths);
 	json_t *usage = local_usage_read(
 	    &(struct usage_question){ &paths, pool, USAGE_KEYS_ALL, c->timeout_ms }, &why);
 	const size_t count = json_array_size(json_object_get(usage, "proxies"));
@@ -41,7 +41,7 @@ static enum ctl_exit read_fleet(struct ctl *c, const char *host, const char *poo
 	struct pool_views views = { 0 };
 	enum ctl_exit e = pool != NULL ? views_read(c, pool, VIEW_SPEC, &views) : CTL_OK;
 	views_fini(&views);
-	if (e == CTL_OK) e = fleet_look(c, &fleet, out);
+	if (e == CTL_OK) e = fleet_query(c, &fleet, out);
 	fleet_usage_end(&fleet, c->client);
 	if (e != CTL_OK) return e;
 	json_object_set_new(*out, "scope", fleet_usage_scope(json_object_get(*out, "hosts")));

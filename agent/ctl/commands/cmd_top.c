@@ -9,7 +9,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/ctl.h"
-#include "agent/ctl/fleet_look.h"
+#include "agent/ctl/fleet_query.h"
 #include "agent/ctl/keyboard.h"
 #include "agent/store/store_client.h"
 #include "agent/view/local_proxies.h"
@@ -203,7 +203,7 @@ static enum ctl_exit fleet_report(struct top *t, const json_t *traffic, json_t *
 static enum ctl_exit fleet_read(struct top *t, json_t **out)
 {
 	json_t *told = NULL, *report = NULL;
-	enum ctl_exit e = fleet_look(t->ctl, &t->fleet, &told);
+	enum ctl_exit e = fleet_query(t->ctl, &t->fleet, &told);
 	const json_t *traffic = json_object_get(told, "traffic"),
 		     *usage = json_object_get(told, "usage");
 	if (e == CTL_OK) e = fleet_report(t, traffic, &report);
@@ -678,7 +678,7 @@ static enum ctl_exit top_run(struct ctl *c, const struct args *a)
 	}
 	follow_begin();
 	t.shares = json_object();
-	if (!t.of_fleet) fleet_look_paths(c, socket, &t.paths);
+	if (!t.of_fleet) fleet_query_paths(c, socket, &t.paths);
 	t.before = top_ask(&t, "stats.show", &why);
 	t.before_us = clock_now_us();
 	if (!t.of_fleet && json_object_size(t.before) == 0)

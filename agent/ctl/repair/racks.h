@@ -11,8 +11,8 @@
 
 enum { RACKS_MAX = 256 };
 
-/* What a Redis server has reported before a pass: notes.h. */
-struct store_facts {
+/* What a Redis server has reported before a pass: hints.h. */
+struct server_facts {
 	char run_id[48];
 	struct scratch fields; /* its answer to HGETALL of REDIS_HEAL_KEY */
 	uint32_t flagged;      /* the racks that its flags name */
@@ -35,8 +35,8 @@ struct rack_node {
 	bool lacks_field_ttls; /* Redis: it does not know HPTTL */
 	/* keys that it should have, and how many of those are missing: sample.h */
 	uint64_t sampled, lacking;
-	struct store_facts facts;
-	struct scratch clears; /* words that wait for notes_flush() */
+	struct server_facts facts;
+	struct scratch clears; /* words that wait for hints_flush() */
 	uint64_t clear_words;
 };
 
@@ -50,7 +50,7 @@ struct rack {
 struct racks {
 	struct rack *items; /* the first is the one that the others are compared with */
 	uint32_t count;
-	uint32_t flagged; /* the racks that any flag names: notes.h */
+	uint32_t flagged; /* the racks that any flag names: hints.h */
 	bool writes_need_quorum;
 	struct links links;
 };

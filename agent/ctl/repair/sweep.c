@@ -5,7 +5,7 @@
 #include <xxhash.h>
 
 #include "agent/ctl/repair/memcached_racks.h"
-#include "agent/ctl/repair/notes.h"
+#include "agent/ctl/repair/hints.h"
 #include "agent/ctl/repair/redis_racks.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
@@ -35,7 +35,7 @@ struct swept_key {
 	bool is_counted;  /* in tally.differ */
 	bool was_written, is_hasty;
 	const char *why_not;	   /* it cannot be copied */
-	struct key_note *notes;	   /* to delete when it is equal; or NULL */
+	struct key_hint *hints;	   /* to delete when it is equal; or NULL */
 	struct rack_state *before; /* by the check before, for each rack */
 	struct rack_state now[];   /* for each rack; behind them `before`, and the name */
 };
@@ -93,7 +93,7 @@ static struct swept_key *key_new(struct rack_sweep *s, struct slice name)
 static void key_free(struct rack_sweep *s, struct swept_key *k)
 {
 	s->bytes -= key_bytes(s, k->name.n);
-	notes_free(k->notes);
+	hints_free(k->hints);
 	free(k);
 }
 
@@ -247,7 +247,7 @@ static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_cha
 		return;
 	}
 	s->tally->repaired += k->is_counted;
-	if (k->notes != NULL && !k->was_written) notes_clear(s->racks, k->name, k->notes);
+	if (k->hints != NULL && !k->was_written) hints_clear(s->racks, k->name, k->hints);
 	key_free(s, k);
 }
 
@@ -393,7 +393,7 @@ static void batch_work(struct rack_sweep *s)
 	for (size_t i = 0; i < s->batch_count; i++)
 		if (key_judge(s, s->batch[i])) s->batch[kept++] = s->batch[i];
 	s->batch_count = kept;
-	if (!notes_flush(s->racks)) return;
+	if (!hints_flush(s->racks)) return;
 	if (kept > 0) batch_decide(s);
 	if (s->batch_count > 0) batch_copy(s);
 	for (size_t i = 0; i < s->batch_count; i++) key_look_soon(s, s->batch[i]);
@@ -423,7 +423,7 @@ static void on_listed(void *ctx, struct slice key)
 		tally->misplaced++;
 		return;
 	}
-	if (s->plan->scope == SWEEP_REPORTED && notes_flagged(s->racks, key) == 0) {
+	if (s->plan->scope == SWEEP_REPORTED && hints_flagged(s->racks, key) == 0) {
 		s->skipped++;
 		return;
 	}
@@ -439,10 +439,10 @@ static void on_reported(void *ctx, struct slice key)
 	if (!is_owner || seen_add(&s->reported, key)) batch_add(s, key_new(s, key));
 }
 
-static void batch_read_notes(struct rack_sweep *s)
+static void batch_read_hints(struct rack_sweep *s)
 {
-	for (size_t i = 0; s->plan->repairs && s->plan->clears_notes && i < s->batch_count; i++)
-		s->batch[i]->notes = notes_ask(s->racks, s->batch[i]->name, s->listing.node);
+	for (size_t i = 0; s->plan->repairs && s->plan->clears_hints && i < s->batch_count; i++)
+		s->batch[i]->hints = hints_ask(s->racks, s->batch[i]->name, s->listing.node);
 	links_wait(&s->racks->links);
 }
 
@@ -489,7 +489,7 @@ static void take_listed(struct rack_sweep *s, uint64_t now)
 	if (!s->plan->ops->list(&s->listing, wanted, s->lists_reports ? on_reported : on_listed, s))
 		return;
 	const size_t listed = s->batch_count + s->skipped;
-	if (s->lists_reports) batch_read_notes(s);
+	if (s->lists_reports) batch_read_hints(s);
 	else drop_known(s);
 	s->tally->keys += s->batch_count;
 	const uint64_t cost = s->batch_count * EXISTS_PER_KEY + (listed - s->batch_count);
@@ -544,7 +544,7 @@ bool sweep_run(struct racks *r, const struct sweep_plan *plan, struct sweep_tall
 				     .examples = json_array() };
 	for (uint32_t i = 0; i < r->count; i++) out->racks[i].lost = json_array();
 	if (plan->scope != SWEEP_STORED)
-		s.lists_reports = notes_read_stores(r) && racks_have_notes(r);
+		s.lists_reports = hints_read_servers(r) && racks_have_hints(r);
 	STAILQ_INIT(&s.soon);
 	STAILQ_INIT(&s.later);
 	if (plan->scope != SWEEP_REPORTED) count_expected(&s);

@@ -61,7 +61,7 @@ struct sweep_plan {
 	const struct repair_ops *ops;
 	enum sweep_scope scope;
 	bool repairs;
-	bool clears_notes; /* only if no rack is left out */
+	bool clears_hints; /* only if no rack is left out */
 	enum repair_rule rule;
 	uint32_t keys_per_s; /* 0: no limit */
 	uint32_t settle_ms;

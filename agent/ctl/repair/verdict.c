@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "agent/ctl/repair/notes.h"
+#include "agent/ctl/repair/hints.h"
 #include "agent/ctl/repair/sample.h"
 #include "agent/ctl/repair/wide_vote.h"
 #include "common/base/memory.h"
@@ -12,7 +12,7 @@
 struct key_ballot {
 	const struct racks *racks;
 	const struct key_verdict *verdict;
-	const struct key_note *notes;
+	const struct key_hint *hints;
 	struct heal_evidence stores; /* without the hints */
 	struct heal_evidence all;    /* with them */
 	uint32_t absent;	     /* they do not have the key */
@@ -28,7 +28,7 @@ struct key_ballot {
 
 /* --- the evidence ---------------------------------------------------------------------------- */
 
-static unsigned kinds_of(const struct key_note *n)
+static unsigned kinds_of(const struct key_hint *n)
 {
 	if (n->value.n == 0) return 0;
 	return heal_note_kinds(scratch_slice(&n->value), slice_of(n->node->facts.run_id));
@@ -65,7 +65,7 @@ static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms
 
 /* A report from an earlier run may be true, or may have come back with a snapshot. So it takes
  * no rack's vote, and a majority can overrule it. */
-static void add_note(struct key_ballot *b, const struct key_note *n)
+static void add_hint(struct key_ballot *b, const struct key_hint *n)
 {
 	const unsigned kinds = kinds_of(n);
 	b->is_reported |= n->is_report && kinds != 0;
@@ -100,12 +100,12 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 {
 	for (uint32_t rack = 0; rack < b->racks->count; rack++) add_store(b, rack, tolerance_ms);
 	b->stores.filling |= b->suspects;
-	const uint32_t flagged = notes_flagged(b->racks, b->verdict->key);
+	const uint32_t flagged = hints_flagged(b->racks, b->verdict->key);
 	b->is_reported = flagged != 0;
 	/* The holder of a flag from an earlier run may have lost writes since. */
 	b->old_lacking = flagged & ~b->stores.barred;
 	b->all = b->stores;
-	for (const struct key_note *n = b->notes; n->node != NULL; n++) add_note(b, n);
+	for (const struct key_hint *n = b->hints; n->node != NULL; n++) add_hint(b, n);
 	/* A flag stands for keys that nobody knows. A quorum has each write all the same. */
 	if (b->racks->writes_need_quorum &&
 	    (b->all.lacking | b->all.barred | b->all.filling) == b->all.seen)
@@ -122,8 +122,8 @@ static uint32_t proven_source(const struct key_ballot *b)
 	RACKS_FOREACH (target, b->all.lacking | b->all.failed) {
 		struct heal_evidence e = b->stores;
 		e.target = target;
-		e.barred = notes_flagged(b->racks, b->verdict->key);
-		for (const struct key_note *n = b->notes; n->node != NULL; n++)
+		e.barred = hints_flagged(b->racks, b->verdict->key);
+		for (const struct key_hint *n = b->hints; n->node != NULL; n++)
 			if (n->value.n > 0) heal_evidence_add(&e, n->holder, n->named, kinds_of(n));
 		const uint32_t source = heal_proven_source(&e);
 		if (source != HEAL_NO_SOURCE) return source;
@@ -251,17 +251,17 @@ bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_m
 		for (size_t i = 0; i < count; i++) wide_vote(r, rule, tolerance_ms, &verdicts[i]);
 		return true;
 	}
-	struct key_note **notes = xcalloc(count + 1, sizeof(struct key_note *));
-	for (size_t i = 0; i < count; i++) notes[i] = notes_ask(r, verdicts[i].key, NULL);
+	struct key_hint **hints = xcalloc(count + 1, sizeof(struct key_hint *));
+	for (size_t i = 0; i < count; i++) hints[i] = hints_ask(r, verdicts[i].key, NULL);
 	const bool is_good = links_wait(&r->links);
 	for (size_t i = 0; is_good && i < count; i++) {
 		struct key_verdict *v = &verdicts[i];
-		struct key_ballot b = { .racks = r, .verdict = v, .notes = notes[i] };
+		struct key_ballot b = { .racks = r, .verdict = v, .hints = hints[i] };
 		gather(&b, tolerance_ms);
 		v->why_not =
 		    rule == REPAIR_BY_KEY ? decide_by_key(&b, &v->source) : objection_to_first(&b);
 	}
-	for (size_t i = 0; i < count; i++) notes_free(notes[i]);
-	free(notes);
+	for (size_t i = 0; i < count; i++) hints_free(hints[i]);
+	free(hints);
 	return is_good;
 }

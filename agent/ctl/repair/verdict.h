@@ -12,7 +12,7 @@
 
 #include "agent/ctl/repair/key_verdict.h"
 
-/* Call notes_read_stores() before. */
+/* Call hints_read_servers() before. */
 bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_ms,
 		    struct key_verdict *verdicts, size_t count);
 

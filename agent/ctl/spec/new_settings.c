@@ -5,7 +5,7 @@
 #include "agent/server/redis_settings.h"
 #include "agent/server/size_settings.h"
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 
@@ -48,17 +48,17 @@ static uint32_t add_new(const struct pool_spec *from, const struct server_spec *
 
 static void ask_redis(const struct pool_spec *pool, struct compared *all, uint32_t count)
 {
-	struct redis_look *looks = xcalloc(count, sizeof(*looks));
+	struct redis_query *looks = xcalloc(count, sizeof(*looks));
 	for (uint32_t i = 0; i < count; i++)
-		looks[i] = (struct redis_look){ .server = all[i].server,
-						.endpoint = all[i].endpoint,
-						.reads_settings = true };
-	redis_look_all(pool, looks, count);
+		looks[i] = (struct redis_query){ .server = all[i].server,
+						 .endpoint = all[i].endpoint,
+						 .reads_settings = true };
+	redis_query_all(pool, looks, count);
 	for (uint32_t i = 0; i < count; i++) {
 		all[i].settings = json_incref(looks[i].settings);
 		all[i].is_cluster_node =
 		    looks[i].info != NULL && strstr(looks[i].info, "cluster_enabled:1") != NULL;
-		redis_look_fini(&looks[i]);
+		redis_query_fini(&looks[i]);
 	}
 	free(looks);
 }

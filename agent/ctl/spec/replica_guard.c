@@ -5,7 +5,7 @@
 
 #include "agent/change/old_agents.h"
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "agent/view/replica_status.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
@@ -106,8 +106,8 @@ bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct
 
 /* It has the server's label, or shares the history of replication with one of the `old`
  * instances. */
-static bool is_copy(const struct pool_view *now, const struct redis_look *look,
-		    const struct redis_look *old, uint32_t old_count)
+static bool is_copy(const struct pool_view *now, const struct redis_query *look,
+		    const struct redis_query *old, uint32_t old_count)
 {
 	const struct label *label = &look->label;
 	if (strcmp(label->pool, now->name) == 0 &&
@@ -120,7 +120,7 @@ static bool is_copy(const struct pool_view *now, const struct redis_look *look,
 }
 
 /* One Redis under two addresses would be told to follow itself. */
-static bool is_listed_before(const struct redis_look *looks, uint32_t index)
+static bool is_listed_before(const struct redis_query *looks, uint32_t index)
 {
 	const char *process = looks[index].role.process;
 	for (uint32_t i = 0; i < index && process[0] != '\0'; i++)
@@ -128,10 +128,10 @@ static bool is_listed_before(const struct redis_look *looks, uint32_t index)
 	return false;
 }
 
-static enum ctl_exit judge(const struct pool_view *now, const struct redis_look *looks,
+static enum ctl_exit judge(const struct pool_view *now, const struct redis_query *looks,
 			   uint32_t index, uint32_t first_new)
 {
-	const struct redis_look *look = &looks[index];
+	const struct redis_query *look = &looks[index];
 	const char *server = look->server->ring_name;
 	json_t *text = replica_address_json(&look->endpoint);
 	const char *address = json_string_value(text);
@@ -142,7 +142,7 @@ static enum ctl_exit judge(const struct pool_view *now, const struct redis_look 
 	else if (index >= first_new && is_listed_before(looks, index))
 		ctl_say("%s: %s is the same Redis as another address of %s", now->name, address,
 			server);
-	else if (index >= first_new && look->tries_commands && redis_look_is_loading(look) &&
+	else if (index >= first_new && look->tries_commands && redis_query_is_loading(look) &&
 		 !is_copy(now, look, looks, first_new))
 		ctl_say("%s: %s is loading its data; try again when it has finished", now->name,
 			address);
@@ -163,7 +163,7 @@ enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server
 				uint32_t first_new)
 {
 	const uint32_t count = server_copy_count(server);
-	struct redis_look *looks = xcalloc(count, sizeof(*looks));
+	struct redis_query *looks = xcalloc(count, sizeof(*looks));
 	enum ctl_exit e = CTL_OK;
 	for (uint32_t i = 0; i < count; i++) {
 		looks[i].server = server;
@@ -171,9 +171,9 @@ enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server
 		/* Only the coordinator makes a Redis a replica, and so erases its data. */
 		looks[i].tries_commands = pool_is_coordinated(now->spec->pool);
 	}
-	redis_look_all(now->spec->pool, looks, count);
+	redis_query_all(now->spec->pool, looks, count);
 	for (uint32_t i = 0; i < count && e == CTL_OK; i++) e = judge(now, looks, i, first_new);
-	for (uint32_t i = 0; i < count; i++) redis_look_fini(&looks[i]);
+	for (uint32_t i = 0; i < count; i++) redis_query_fini(&looks[i]);
 	free(looks);
 	return e;
 }
@@ -185,11 +185,11 @@ enum ctl_exit replica_guard_has_data(const struct pool_view *now, const struct s
 	const char *why = NULL;
 	if (now->spec->pool->protocol != PROTOCOL_REDIS) return CTL_OK;
 	const bool is_address = listen_spec_parse(address, &other, &why);
-	struct redis_look looks[] = { { .server = server, .endpoint = server->endpoint },
-				      { .server = server, .endpoint = server->endpoint } };
+	struct redis_query looks[] = { { .server = server, .endpoint = server->endpoint },
+				       { .server = server, .endpoint = server->endpoint } };
 	looks[1].endpoint.host = other.host;
 	looks[1].endpoint.port = other.port;
-	if (is_address) redis_look_all(now->spec->pool, looks, 2);
+	if (is_address) redis_query_all(now->spec->pool, looks, 2);
 	const struct label *is = &looks[0].label, *next = &looks[1].label;
 	const bool is_behind = strcmp(is->cluster, next->cluster) == 0 && next->term < is->term;
 	if (is_behind)
@@ -197,8 +197,8 @@ enum ctl_exit replica_guard_has_data(const struct pool_view *now, const struct s
 			"has them. To give them up, stop that server first",
 			now->name, address, server->ring_name, server->endpoint.host,
 			server->endpoint.port);
-	redis_look_fini(&looks[0]);
-	redis_look_fini(&looks[1]);
+	redis_query_fini(&looks[0]);
+	redis_query_fini(&looks[1]);
 	listen_spec_fini(&other);
 	return is_behind ? CTL_REFUSED : CTL_OK;
 }

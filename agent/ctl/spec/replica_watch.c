@@ -9,7 +9,7 @@
 
 enum { LOOK_MS = 200, LINE_US = 5000000, GIVE_UP_US = 20000000, WHAT_MAX = 1000 };
 
-enum join_progress { IN_STEP, SYNCING, STUCK };
+enum join_progress { IN_SYNC, SYNCING, STUCK };
 
 enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *server, json_t **out)
 {
@@ -22,7 +22,7 @@ enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *se
 	return e;
 }
 
-/* Unless the result is IN_STEP, `what_out` says what is missing. */
+/* Unless the result is IN_SYNC, `what_out` says what is missing. */
 static enum join_progress progress_of(const json_t *server, const char *address,
 				      char what_out[WHAT_MAX])
 {
@@ -38,7 +38,7 @@ static enum join_progress progress_of(const json_t *server, const char *address,
 			 *problem != '\0' ? ": " : "", problem);
 		return strcmp(role, "syncing") == 0 && *problem == '\0' ? SYNCING : STUCK;
 	}
-	if (is_listed && json_is_true(json_object_get(server, "protected"))) return IN_STEP;
+	if (is_listed && json_is_true(json_object_get(server, "protected"))) return IN_SYNC;
 	snprintf(what_out, WHAT_MAX, "%s",
 		 is_listed ? out_string(server, "why") : "the replica is not in force");
 	return STUCK;
@@ -51,7 +51,7 @@ static bool awaits_promotion(const json_t *server, const char *address)
 	       strcmp(out_string(server, "newest"), address) == 0;
 }
 
-enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char *server,
+enum ctl_exit replica_watch_in_sync(struct ctl *c, const char *pool, const char *server,
 				    const char *address)
 {
 	uint64_t synced_us = clock_now_us(), told_us = synced_us - LINE_US / 2;
@@ -68,7 +68,7 @@ enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char 
 			    "%s: %s: %s is the most up to date of the instances that answer; %s",
 			    pool, server, address, out_string(report, "why"));
 		json_decref(report);
-		if (!follow_goes_on(c, e) || progress == IN_STEP || is_newest) return e;
+		if (!follow_goes_on(c, e) || progress == IN_SYNC || is_newest) return e;
 		if (progress == SYNCING) synced_us = now_us;
 		if (now_us - synced_us > GIVE_UP_US) break;
 		if (now_us - told_us < LINE_US) continue;

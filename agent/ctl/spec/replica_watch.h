@@ -17,7 +17,7 @@ enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *se
  * promote. An instance that syncs is waited for without limit. CTL_FAILED: nothing has synced for
  * 20 s, or Ctrl-C.
  */
-enum ctl_exit replica_watch_in_step(struct ctl *c, const char *pool, const char *server,
+enum ctl_exit replica_watch_in_sync(struct ctl *c, const char *pool, const char *server,
 				    const char *address);
 
 #endif

@@ -29,7 +29,7 @@
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
-#include "agent/view/peak_look.h"
+#include "agent/view/peak_query.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
@@ -408,7 +408,7 @@ static void draft_tell_peaks(const struct ctl *c, struct draft *d, const struct 
 					 .to = wanted->pool,
 					 .is_store = d->cost.store };
 	struct peaks peaks;
-	peak_look(q, json_object_get(doc, "has_data"), &peaks);
+	peak_query(q, json_object_get(doc, "has_data"), &peaks);
 	peak_notes(c, d->now->name, wanted, &peaks);
 	json_decref(d->peaks);
 	d->peaks = peaks_json(&peaks);
@@ -766,7 +766,7 @@ enum ctl_exit spec_change(struct ctl *c, const struct spec_change *change)
 		? change_wait_replicas(c, change->pool, written, change->replicas_of)
 		: change_wait(c, change->pool, written, change->is_quiet);
 	if (e == CTL_OK && change->copies_of != NULL)
-		e = replica_watch_in_step(c, change->pool, change->copies_of, change->copy);
+		e = replica_watch_in_sync(c, change->pool, change->copies_of, change->copy);
 	if (e == CTL_OK && !c->json && !change->is_quiet) out_line("%s: done", change->pool);
 	return e;
 }

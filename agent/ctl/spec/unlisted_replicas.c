@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "agent/view/replica_status.h"
 #include "agent/view/replica_survey.h"
 #include "common/base/memory.h"
@@ -18,7 +18,7 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 
 /* The spec may list a replica by a host name or a NAT address, which its primary does not report.
  * So warn only if the primary has more replicas than there are listed instances that follow it. */
-static void warn_of_primary(const struct redis_look *primary, const struct redis_look *copies)
+static void warn_of_primary(const struct redis_query *primary, const struct redis_query *copies)
 {
 	const uint32_t count = server_copy_count(primary->server);
 	json_t *unmatched = replica_survey_linked(primary->info), *unused;
@@ -50,20 +50,20 @@ static void warn_of_primary(const struct redis_look *primary, const struct redis
 }
 
 /* `looks` has all instances of some servers, in their order. */
-static void look_and_warn(const struct pool_spec *pool, struct redis_look *looks, uint32_t count)
+static void look_and_warn(const struct pool_spec *pool, struct redis_query *looks, uint32_t count)
 {
-	if (count > 0) redis_look_all(pool, looks, count);
+	if (count > 0) redis_query_all(pool, looks, count);
 	for (uint32_t i = 0, first = 0; i < count; i++) {
 		if (looks[i].server != looks[first].server) first = i;
 		if (looks[i].info != NULL && looks[i].role.is_master)
 			warn_of_primary(&looks[i], &looks[first]);
 	}
-	for (uint32_t i = 0; i < count; i++) redis_look_fini(&looks[i]);
+	for (uint32_t i = 0; i < count; i++) redis_query_fini(&looks[i]);
 }
 
 void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec *to)
 {
-	struct redis_look *looks = xcalloc(LOOKS_MAX, sizeof(*looks));
+	struct redis_query *looks = xcalloc(LOOKS_MAX, sizeof(*looks));
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *s = &to->servers[i];
@@ -76,8 +76,8 @@ void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec
 		}
 		for (uint32_t k = 0; k < server_copy_count(s); k++)
 			looks[count++] =
-			    (struct redis_look){ .server = s,
-						 .endpoint = server_copy_at(s, k).endpoint };
+			    (struct redis_query){ .server = s,
+						  .endpoint = server_copy_at(s, k).endpoint };
 	}
 	look_and_warn(to, looks, count);
 	free(looks);

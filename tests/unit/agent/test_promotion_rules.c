@@ -616,7 +616,7 @@ END_TEST
 
 START_TEST(test_a_silent_follower_in_a_full_copy_keeps_its_connection)
 {
-	a->view.replicas[0] = (struct replica_client){ .process = "d", .is_in_full_copy = _i };
+	a->view.replicas[0] = (struct replica_client){ .process = "d", .is_in_full_sync = _i };
 	a->view.replica_count = 1;
 	silence(d);
 	pass(10 * SECOND_US);
@@ -630,10 +630,10 @@ START_TEST(test_full_copies_that_fail_come_to_an_end)
 	a->view.replica_count = 1;
 	d->view.role.is_linked = false;
 	for (int i = 0; i < 3; i++) {
-		a->view.full_copy_count++;
+		a->view.full_sync_count++;
 		ck_assert(!comes(STEP_REVOKE, a));
 	}
-	a->view.full_copy_count++;
+	a->view.full_sync_count++;
 	ck_assert(comes(STEP_REVOKE, a));
 }
 END_TEST

@@ -1,0 +1,17 @@
+/* list_mistakes.h - notices a list of addresses on the command line that is missing its brackets or
+ * quotes.
+ *
+ * Threads:   one.
+ * Ownership: arguments are borrowed.
+ * Errors:    printed on stderr; the exit status is returned.
+ */
+#ifndef TWINRING_AGENT_CTL_SPEC_LIST_MISTAKES_H
+#define TWINRING_AGENT_CTL_SPEC_LIST_MISTAKES_H
+
+#include "agent/ctl/ctl.h"
+
+/* For commands whose operands are POOL KEY=VALUE... CTL_OK: there is no such mistake. Otherwise it
+ * has printed the argument as it should be. */
+enum ctl_exit list_mistakes_check(const struct args *a);
+
+#endif

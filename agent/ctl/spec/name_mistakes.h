@@ -1,0 +1,34 @@
+/* name_mistakes.h - notices an address where a server's name belongs, and says what was likely
+ * meant.
+ *
+ * `expand p A:1 B:2` adds one server that is named B:2. Rings that began in twemproxy do have such
+ * names, so it is not refused: a script gets a warning, and a person is asked first.
+ *
+ * Threads:   one; calls block.
+ * Ownership: the caller frees a struct name_mistake with name_mistake_fini(), also after an error.
+ * Errors:    printed on stderr; the exit status is returned.
+ */
+#ifndef TWINRING_AGENT_CTL_SPEC_NAME_MISTAKES_H
+#define TWINRING_AGENT_CTL_SPEC_NAME_MISTAKES_H
+
+#include "agent/ctl/ctl.h"
+
+/* The advice to print once the change is written. Zeroed: there is no mistake. */
+struct name_mistake {
+	char *undo, *redo; /* `redo` may be NULL */
+};
+
+/* The option that answers the question. */
+#define NAME_MISTAKE_OPTION                                                  \
+	{                                                                    \
+		"yes", 'y', NULL, "yes, also if a name is another HOST:PORT" \
+	}
+
+/* For `expand`. CTL_USAGE: the operands are not pairs of an address and a name. CTL_REFUSED: the
+ * person at the terminal has said no. */
+enum ctl_exit name_mistake_of_expand(struct ctl *c, const struct args *a, struct name_mistake *out);
+/* For `server rename`. */
+enum ctl_exit name_mistake_of_rename(struct ctl *c, const struct args *a, struct name_mistake *out);
+void name_mistake_fini(struct name_mistake *mistake);
+
+#endif

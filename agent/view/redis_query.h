@@ -1,0 +1,43 @@
+/* redis_query.h - ask some Redis addresses once what they are, and what they hold.
+ *
+ * Threads:   one. Blocks for REDIS_LOOK_MS at most.
+ * Ownership: the pool and the servers are borrowed. redis_query_fini() frees the result.
+ * Errors:    an address that does not answer has the reason in `why`.
+ */
+#ifndef TWINRING_AGENT_VIEW_REDIS_QUERY_H
+#define TWINRING_AGENT_VIEW_REDIS_QUERY_H
+
+#include <jansson.h>
+
+#include "common/client/redis_role.h"
+#include "common/client/server_round.h"
+
+enum { REDIS_LOOK_MS = 1500 };
+
+struct redis_query {
+	/* The caller sets these, and zeroes the rest. */
+	const struct server_spec *server; /* has the credentials */
+	struct endpoint endpoint;
+	bool tries_commands; /* find out whether the coordinator's commands are allowed */
+	bool reads_settings;
+
+	char *info;    /* the text of INFO; NULL: there was no answer */
+	char why[160]; /* with no `info` */
+	struct redis_role role;
+	struct label label;    /* zeroed: it has none */
+	uint64_t keys;	       /* in all databases */
+	const char *forbidden; /* a command that it refuses; NULL: none */
+	json_t *settings;      /* see redis_settings.h */
+
+	/* Private. */
+	struct round_call call;
+	uint32_t answers;
+};
+
+/* Ask all `count` addresses at the same time. Nothing is changed at any of them. */
+void redis_query_all(const struct pool_spec *pool, struct redis_query *looks, uint32_t count);
+/* True if it loads its data, so that its label cannot be read. */
+bool redis_query_is_loading(const struct redis_query *look);
+void redis_query_fini(struct redis_query *look);
+
+#endif
