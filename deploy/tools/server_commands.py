@@ -20,7 +20,7 @@ ACL_RULE = re.compile(r"^ACL SETUSER twinring .*$", re.M)
 
 CONDITIONS = {
     "NEED_ALWAYS": "always",
-    "NEED_FIELD_LIFETIMES": "if the server has them",
+    "NEED_FIELD_TTLS": "if the server has them",
     "NEED_STRINGS": "for strings",
     "NEED_LISTS": "for lists",
     "NEED_SORTED_SETS": "for sorted sets",

@@ -529,7 +529,7 @@ def test_the_label_of_another_pool_stays(world, plane):
     text = json.dumps(other)
     assert s.boxes[3].call("SET", "twinring:label", text) == b"+OK\r\n"
     s.set({**s.now, "s3": s.boxes[3]})
-    s.waits_for("s3: it belongs to pool other of this cluster")
+    s.waits_for("s3: it belongs to pool other of this fleet")
     assert s.label(s.boxes[3]) == other
     assert s.boxes[3].call("DEL", "twinring:label") == b":1\r\n"
     s.wait_end()

@@ -396,7 +396,7 @@ START_TEST(labels_of_others_stay)
 	snprintf(command, sizeof(command), other, "main", 9);
 	ck_assert_str_eq(say(&admin[1], command), "+OK");
 	ck_assert(!label_all(EPOCH_LABEL, "", 7, "aaaaaaaaaaaaaaaa"));
-	ck_assert_ptr_nonnull(strstr(conflicts, "c0: it belongs to pool other of this cluster"));
+	ck_assert_ptr_nonnull(strstr(conflicts, "c0: it belongs to pool other of this fleet"));
 	ck_assert_ptr_nonnull(strstr(conflicts, "c1: it was used with a later ring, of epoch 9"));
 	ck_assert_str_eq(label_at(0).pool, "other");
 	ck_assert_uint_eq(label_at(1).epoch, 9);

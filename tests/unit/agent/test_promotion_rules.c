@@ -561,7 +561,7 @@ START_TEST(test_a_damaged_copy_needs_a_full_copy_also_after_a_restart)
 	b->view.skipped_count = 0;
 	restart(b, 0);
 	ck_assert(comes(STEP_FOLLOW, b));
-	ck_assert(step.needs_full_copy && step.holds);
+	ck_assert(step.needs_full_sync && step.holds);
 }
 END_TEST
 

@@ -178,7 +178,7 @@ START_TEST(labels_of_others)
 {
 	facts[3].has_label = true;
 	facts[3].label = (struct label){ .cluster = "c", .pool = "other", .server = "x" };
-	ck_assert(refused("s2: it belongs to pool other of this cluster"));
+	ck_assert(refused("s2: it belongs to pool other of this fleet"));
 	facts[3].label = (struct label){ .cluster = "c", .pool = "p", .server = "x", .epoch = 9 };
 	ck_assert(refused("s2: it was used with a later ring, of epoch 9"));
 }
