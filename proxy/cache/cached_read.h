@@ -1,11 +1,10 @@
 /* cached_read.h - which reads a local cache can answer, and their forms in both protocols.
  *
- * Redis: the cache keeps a reply as it is. MGET uses the replies to GET.
- * memcached: the cache reads an item with `mg`, to learn its lifetime. It makes the replies to
- * `get` and `mg` from that item.
+ * Redis: the cache keeps a reply as it is. MGET uses the replies to GET. memcached: the cache reads
+ * an item with `mg`, to learn its TTL. It makes the replies to `get` and `mg` from that item.
  *
  * Threads:   any; the functions are pure.
- * Ownership: results point into the arguments, which the codec has found legal.
+ * Ownership: results point into the arguments, which the codec has validated.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_CACHE_CACHED_READ_H
@@ -40,7 +39,7 @@ enum read_form cached_read_form(enum protocol protocol, const struct op_info *in
 /* Append the request that fetches the reply. */
 void cached_read_put_fetch(enum protocol protocol, const struct cached_read *read,
 			   struct scratch *out);
-/* The reply to `head`, a READ_OF_ONE_KEY. It lies in `reply` or in `room`. */
+/* The reply to `head`, a READ_OF_ONE_KEY. It points into `reply` or in `room`. */
 struct slice cached_read_answer(enum protocol protocol, const struct op_info *info,
 				struct slice head, const struct cached_reply *reply,
 				uint64_t now_us, struct scratch *room);

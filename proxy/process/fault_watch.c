@@ -15,7 +15,7 @@
 #include "proxy/stats/refusals.h"
 #include "proxy/stats/slowness.h"
 
-/* The timer is not exact, so a look or a point of the history may come a little early. */
+/* The timer is not exact, so a check or a point of the history may come a little early. */
 enum { LOOK_US = 950000, EARLY_US = 100000 };
 
 struct fault_look {
@@ -69,7 +69,7 @@ static void look_at_rack(const struct config *config, const struct server_pool *
 	stats->logged_flagged_servers = flags;
 	json_t *report = rack_report(config, pool), *line = fault_differs_sentence(report);
 	if (line != NULL) log_warn("pool %s: %s", stats->name, json_string_value(line));
-	else log_notice("pool %s: this rack needs no repair any more", stats->name);
+	else log_notice("pool %s: this rack no longer needs a repair", stats->name);
 	json_decref(line);
 	json_decref(report);
 }

@@ -8,7 +8,7 @@
 #include "proxy/process/life.h"
 #include "proxy/process/publish.h"
 
-/* Dynomite's text. By its first word, other nodes know that they must ask another copy. */
+/* Dynomite's text. By its first word, other nodes know that they must ask another replica. */
 #define STANDBY_TEXT "Dynomite: Dynomite's current state does not allow this request"
 
 static bool is_filling(enum dynomite_state state)
@@ -26,8 +26,8 @@ enum dynomite_state node_state_at_start(const struct options *o)
 	return state;
 }
 
-/* While the store is filled, this node reaches it as the others do, through `dyn_listen`. So one
- * pool refuses all reads of the store, and the rest of the rack is still read. */
+/* While the local server is filled, this node reaches it as the others do, through `dyn_listen`. So
+ * one pool refuses all reads of that server, and the rest of the rack is still read. */
 static void point_at_store(struct pool_spec *own_rack, const struct dynomite_file *f, bool filling)
 {
 	for (uint32_t i = 0; i < own_rack->server_count; i++) {
@@ -57,10 +57,10 @@ void node_state_configure(struct config *c, enum dynomite_state state)
 static bool may_change(const struct proxy *p, struct err_at *where_out)
 {
 	const char *why = NULL;
-	if (p->config->dynomite == NULL) why = "the configuration is no dyn_o_mite.yml";
+	if (p->config->dynomite == NULL) why = "the configuration is not a dyn_o_mite.yml";
 	else if (p->pushed) why = "the pools are those of an agent";
 	else if (!life_allows(p, ACT_CONFIGURE))
-		why = "the process is ending, or another one takes its place";
+		why = "the process is shutting down, or is being replaced";
 	if (why == NULL) return true;
 	snprintf(where_out->where, sizeof(where_out->where), "node");
 	snprintf(where_out->why, sizeof(where_out->why), "%s", why);

@@ -2,7 +2,7 @@
  *
  * Threads:   any; the functions are pure.
  * Ownership: names are static.
- * Errors:    false for a word that is no state.
+ * Errors:    false for a word that is not a state.
  */
 #ifndef TWINRING_PROXY_PROCESS_NODE_STATE_NAMES_H
 #define TWINRING_PROXY_PROCESS_NODE_STATE_NAMES_H
@@ -15,14 +15,14 @@
 enum dynomite_state {
 	NODE_NORMAL,
 	NODE_STANDBY,	  /* clients and peers get an error for every request */
-	NODE_WRITES_ONLY, /* the store gets its writes, but nobody reads it */
-	NODE_RESUMING,	  /* the same; Dynomite needs it to empty a queue, which we do not have */
+	NODE_WRITES_ONLY, /* the local server gets writes, but no reads */
+	NODE_RESUMING, /* like writes_only; Dynomite uses it to drain a queue that we do not have */
 	NODE_STATE_MAX
 };
 
 /* Dynomite's word, such as "WRITES_ONLY". */
 const char *node_state_name(enum dynomite_state state);
-/* The same word in any case. */
+/* Parse a state's name, ignoring case. */
 bool node_state_parse(const char *word, enum dynomite_state *state_out);
 
 #endif

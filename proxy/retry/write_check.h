@@ -1,11 +1,11 @@
 /* write_check.h - ask the primary whether it has a write whose check has failed.
  *
  * The write check sends INFO replication and GET twinring:label, and a check confirms both replies
- * (conn_confirm.h). So all that this primary has is counted and on enough copies. It has the write
- * if it is
+ * (conn_confirm.h). So all that this primary has is counted and on enough instances. It has the
+ * write if it is
  *
  *   - the process that ran the write, and has followed no other primary since; or
- *   - the heir of that process, by a planned promotion: common/model/pool/label.h.
+ *   - the successor of that process, by a planned promotion: common/model/pool/label.h.
  *
  * With `distribution: single` it also reads how far a connection has come. That tells for any
  * primary whether it has a write of that connection: conn/conn_position.h.
@@ -54,7 +54,7 @@ struct write_origin write_origin_of(const struct server_copy *primary);
 void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uint64_t connection);
 /* The write must have run before the write check began. */
 bool write_check_proves(const struct write_findings *found, const struct write_origin *write);
-/* The same for a write that has a reply, by its position. */
+/* Like write_check_proves(), for a write that has a reply: decides by its position. */
 bool write_check_has_passed(const struct write_findings *found, struct write_position at);
 /* True if the primary does not have the write, and can never get it. */
 bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,

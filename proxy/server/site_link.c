@@ -13,8 +13,8 @@
 #include "proxy/server/dest_lanes.h"
 
 enum {
-	LOOK_US = 2000,	     /* between two looks while the way changes */
-	CHANGE_US = 3000000, /* for the greeting, and for the answers to straight writes */
+	LOOK_US = 2000,	     /* between two checks while the path changes */
+	CHANGE_US = 3000000, /* for the handshake, and for the answers to straight writes */
 	SETTLE_US = 200000,  /* for a forwarder that is lost to finish the writes that it has */
 	BUSY_US = 100000,    /* until the next try, if no node could be asked */
 	FAILED_US = 1000000, /* the same after a failure */
@@ -26,8 +26,8 @@ enum {
 
 enum site_link_state {
 	LINK_STRAIGHT,
-	LINK_GREETING, /* holds writes until the forwarder agrees, and straight writes are answered
-			*/
+	LINK_HANDSHAKE, /* holds writes until the forwarder agrees, and straight writes are answered
+			 */
 	LINK_FORWARDS,
 	LINK_DRAINING, /* holds writes until the forwarded ones are answered */
 };
@@ -54,9 +54,9 @@ struct site_link {
 	enum site_link_state state;
 	enum consent consent;
 	struct dest *forwarder; /* one reference; NULL while LINK_STRAIGHT */
-	uint32_t skip;		/* nodes to pass over, from the first forwarder on */
+	uint32_t skip;		/* nodes to skip, from the first forwarder on */
 	uint32_t forwarded;	/* writes without an answer */
-	uint64_t until_us;    /* LINK_STRAIGHT: the next try; LINK_GREETING: the end of this one */
+	uint64_t until_us;    /* LINK_STRAIGHT: the next try; LINK_HANDSHAKE: the end of this one */
 	uint64_t lost_us;     /* when it last stopped forwarding */
 	uint64_t straight_us; /* no forwarding until then */
 	TAILQ_HEAD(, site_write) held;
@@ -143,7 +143,7 @@ static uint64_t oldest_straight_us(const struct site_link *l)
 	return oldest_us;
 }
 
-/* A new connection in the same lane would lead to the node's store alone. */
+/* A new connection in the same lane would lead to the node's local server alone. */
 static bool has_connection(const struct site_link *l)
 {
 	const struct conn *c = dest_own_conn(l->forwarder, link_lane());
@@ -286,7 +286,7 @@ static void go_straight(struct site_link *l, uint64_t for_us)
 
 static void go_forward(struct site_link *l)
 {
-	log_notice("writes for site %s go by its node %s", l->site,
+	log_notice("writes for site %s go through its node %s", l->site,
 		   l->forwarder->server->spec->ring_name);
 	link_set_state(l, LINK_FORWARDS);
 	for (struct site_write *w; (w = take_held(l)) != NULL;) write_forward(w);
@@ -317,7 +317,7 @@ static bool begin_greeting(struct site_link *l)
 	l->forwarder = d;
 	l->consent = CONSENT_OPEN;
 	l->until_us = now_us + CHANGE_US;
-	link_set_state(l, LINK_GREETING);
+	link_set_state(l, LINK_HANDSHAKE);
 	dest_send_direct(d, req);
 	struct conn *c = dest_own_conn(d, link_lane());
 	if (c != NULL) c->is_site_link = true;
@@ -352,7 +352,7 @@ static void link_on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct site_link *l = owner;
-	if (l->state == LINK_GREETING) look_at_greeting(l);
+	if (l->state == LINK_HANDSHAKE) look_at_greeting(l);
 	else if (l->state == LINK_DRAINING) look_at_drain(l);
 }
 

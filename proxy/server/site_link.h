@@ -9,11 +9,11 @@
  * If no node agrees to forward, the requests go straight to their racks. A node refuses if it is
  * too old, or if it knows other racks or tokens than we do.
  *
- * Order:     all writes for a site take one way. Before the way changes, the link holds new writes
- *            until those on the old way are answered.
+ * Order:     all writes for a site take one path. Before the path changes, the link holds new
+ *            writes until those on the old path are answered.
  * Threads:   the worker's own.
  * Ownership: the links are in core.sites. A link holds requests as a connection does.
- * Errors:    if the forwarder fails, its writes fail for all racks, in doubt.
+ * Errors:    if the forwarder fails, its writes fail for all racks, with an unknown outcome.
  */
 #ifndef TWINRING_PROXY_SERVER_SITE_LINK_H
 #define TWINRING_PROXY_SERVER_SITE_LINK_H
@@ -50,7 +50,7 @@ const struct op_info *site_link_op(const struct codec *codec);
 /* True if a write for the site has waited for its forwarder for more than a second. A request that
  * goes straight to a rack would overtake it. */
 bool site_link_lags(struct core *core, const char *site);
-/* True while writes wait for a change of the way. */
+/* True while writes wait for a change of path. */
 bool site_links_hold_writes(const struct core *core);
 /* After conns_close(): fail those writes, and free the links. */
 void site_links_close(struct core *core);

@@ -12,7 +12,8 @@
 
 #include "common/base/scratch.h"
 
-/* An answer is kept for so long. A client that asks the servers holds others back for as long. */
+/* An answer is kept for this long. A client that asks the servers delays other clients for at most
+ * as long. */
 enum { KEPT_INFO_US = 1000000 };
 
 struct kept_info;
@@ -25,7 +26,7 @@ struct info_claim {
 
 enum kept_info_result {
 	KEPT_INFO_FOUND, /* the answer was appended to `out` */
-	KEPT_INFO_WAIT,	 /* another client asks the servers: look again soon */
+	KEPT_INFO_WAIT,	 /* another client asks the servers: check again soon */
 	KEPT_INFO_ASK,	 /* ask the servers, then call kept_info_put() or kept_info_give_up() */
 };
 
@@ -40,7 +41,7 @@ void kept_info_put(struct kept_info *table, const struct info_claim *claim, uint
 /* The client has left, so the next one asks the servers. */
 void kept_info_give_up(struct kept_info *table, const struct info_claim *claim);
 
-/* A client has changed the servers. Drop all answers, also those that are still on their way. This
+/* A client has changed the servers. Drop all answers, also those that are still in flight. This
  * covers all pools, because pools can share servers. */
 void kept_info_forget(struct kept_info *table);
 

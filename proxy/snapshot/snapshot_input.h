@@ -17,12 +17,12 @@ struct labelled;
 struct searches;
 
 struct snapshot_input {
-	/* The snapshot in force, or NULL. Its pools stay where the topology shares their specs. So
-	 * a caller that changes `proxy` or `dialect` must pass a deep copy of the topology. */
+	/* The current snapshot, or NULL. Its pools stay where the topology shares their specs. So a
+	 * caller that changes `proxy` or `dialect` must pass a deep copy of the topology. */
 	const struct snapshot *before;
 	struct stats *stats;
 	struct identities *identities;
-	struct note_book *notes; /* NULL: no pool has a gutter */
+	struct pending_deletes *notes; /* NULL: no pool has a gutter */
 	const struct proxy_spec *proxy;
 	struct dialect dialect;
 	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */

@@ -327,7 +327,7 @@ static void notes_fini(struct notes *n)
 }
 
 /* If nobody has the file locked, its process has died: keep what was on its way. */
-static void notes_adopt(struct spool *s, const char *path)
+static void pending_deletes_adopt(struct spool *s, const char *path)
 {
 	struct kept_delete d;
 	uint32_t count = 0;
@@ -343,7 +343,7 @@ static void notes_adopt(struct spool *s, const char *path)
 		count += good;
 	}
 	if (count > 0)
-		log_notice("%u deletes were on their way when a proxy died: they are kept", count);
+		log_notice("%u deletes were in flight when a proxy died: they are kept", count);
 	if (good) unlink(path);
 	if (fd >= 0) close(fd);
 }
@@ -380,7 +380,7 @@ static bool batch_next_line(const struct spool_batch *b, uint32_t *at, struct sl
 		*line_out = (struct slice){ p, end ? (size_t)(end + 1 - p) : b->bytes - *at };
 		*at += (uint32_t)line_out->n;
 		if (spool_line_read(*line_out, out)) return true;
-		log_warn("%s: a line is skipped, as it is no delete: %.80s", b->file->path, p);
+		log_warn("%s: a line is skipped, as it is not a delete: %.80s", b->file->path, p);
 	}
 	return false;
 }
@@ -528,7 +528,7 @@ static void spool_look(struct spool *s, const char *folder)
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		char *path = xasprintf("%s/%s", folder, e->d_name);
 		if (is_top && name_is(e->d_name, "*" DELETES)) spool_add(s, path, false);
-		else if (is_top && name_is(e->d_name, "*" PENDING)) notes_adopt(s, path);
+		else if (is_top && name_is(e->d_name, "*" PENDING)) pending_deletes_adopt(s, path);
 		else if (is_top && name_is(e->d_name, MCROUTER_NAME)) spool_look(s, path);
 		else if (name_is(e->d_name, MCROUTER_NAME)) spool_add(s, path, true);
 		free(path);
@@ -565,7 +565,7 @@ static uint32_t batch_settle(const struct spool_batch *b, struct spool_file *f)
 			return (uint32_t)(k->line.p - b->text);
 		if (k->state == KEY_DONE) continue;
 		if (k->is_old || !f->has_told_refusal)
-			log_warn("%s: a kept delete is refused, and %s: %.*s", f->path,
+			log_warn("%s: a spooled delete is refused, and %s: %.*s", f->path,
 				 k->is_old ? "given up after a week" : "tried again later",
 				 (int)k->key_bytes, b->keys_text.p + k->key_at);
 		f->has_told_refusal |= !k->is_old;

@@ -7,7 +7,7 @@
 #include "proxy/spool/spool.h"
 
 enum {
-	TRIES_MAX = 3,	  /* a counter that never rests must not keep its wrong value */
+	TRIES_MAX = 3,	  /* a counter that changes all the time must not keep its wrong value */
 	LIFE_SLACK_S = 2, /* the clocks of servers tick once a second, each at its own time */
 };
 
@@ -86,7 +86,7 @@ static void delete_own_item(struct batch_key *k)
 	ask(k, k->batch->dest, &mc_ops[MC_MD], "", k->seen.cas, on_deleted);
 }
 
-/* The server that has the key in another copy. NULL: it may have missed the write, too. */
+/* The key's server in another replica pool. NULL: that server may have missed the write too. */
 static struct dest *witness_in(const struct batch_key *k, const struct server_pool *pool)
 {
 	const struct spool_batch *b = k->batch;
@@ -106,7 +106,7 @@ static void read_next_copy(struct batch_key *k)
 	k->seen.witness = NULL;
 	while (!k->seen.witness && k->seen.next_copy < b->copy_count)
 		k->seen.witness = witness_in(k, b->copies[k->seen.next_copy++]);
-	if (k->seen.witness && (b->is_late || !b->lacks_witness))
+	if (k->seen.witness && (b->is_late || !b->has_silent_witness))
 		ask(k, k->seen.witness, &mc_ops[MC_MG], READ_FLAGS, 0, on_other_item);
 	else if (!k->seen.witness && k->seen.is_confirmed) k->seen.fn(k, SPOOL_SETTLED);
 	else if (b->is_late) k->seen.fn(k, k->seen.must_wait ? SPOOL_NO_ANSWER : SPOOL_SETTLED);
@@ -126,13 +126,14 @@ static void on_other_item(struct frame *frame, struct request *req, const struct
 	struct batch_key *k = frame->owner;
 	struct mc_item item;
 	/* The other keys of the batch need not wait for the same timeout. */
-	k->batch->lacks_witness |= a->err != ERR_NONE;
+	k->batch->has_silent_witness |= a->err != ERR_NONE;
 	const bool is_silent = is_away(a);
 	const uint64_t digest = take_item(k->batch->core, req, a, &item);
 	const bool outlives =
 	    item.ttl >= 0 && (k->seen.ttl < 0 || k->seen.ttl > item.ttl + LIFE_SLACK_S);
 	if (item.won) {
-		/* We have got the right to fill a stale item. A client must get it. */
+		/* Our read has won the lease of a stale item. Give it back, because a client must
+		 * get it. */
 		ask(k, k->seen.witness, &mc_ops[MC_MD], "I", item.cas, on_given_back);
 	} else if (is_plain_value(&item) && digest == k->seen.digest && !outlives) {
 		k->seen.is_confirmed = true;

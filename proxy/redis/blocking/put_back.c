@@ -23,7 +23,7 @@ static int key_shown(struct slice key)
 	return key.n < KEY_SHOWN_MAX ? (int)key.n : KEY_SHOWN_MAX;
 }
 
-/* Elements on their way back. */
+/* Elements that are being put back. */
 struct put_back {
 	struct write_check check; /* must be first */
 	LIST_ENTRY(put_back) entry;
@@ -59,7 +59,7 @@ static void put_back_lose(struct put_back *b, const char *why)
 	log_warn("an element of '%.*s' %s, and %s", key_shown(key), key.p,
 		 b->primary_id || b->unproven_at
 		     ? "may be lost: no replica confirmed its pop"
-		     : "is lost: the client that it was taken for has gone",
+		     : "is lost: the client that popped it has disconnected",
 		 why);
 	put_back_free(b);
 }
@@ -175,7 +175,7 @@ static void put_back_send(struct put_back *b)
 		put_back_lose(b, b->primary_id ? "its pool is gone" : "so has its pool");
 }
 
-/* It has waited for its timer, or for the end of the turn. */
+/* It has waited for its timer, or for the end of the loop iteration. */
 static void put_back_resume(struct put_back *b)
 {
 	struct worker *w = b->by.worker;
@@ -199,7 +199,7 @@ void put_backs_send(struct worker *w)
 	struct put_back *b, *next;
 	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		if (!b->is_new) break;
-		/* A worker that ends reads no more replies. */
+		/* An exiting worker reads no more replies. */
 		if (!w->stopping || (w->core.view && !b->unproven_at)) put_back_resume(b);
 	}
 }
@@ -233,7 +233,7 @@ void put_backs_close(struct worker *w)
 	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		w->waits.takes--;
 		if (is_saved && !b->primary_id) put_back_free(b);
-		else put_back_lose(b, "the proxy ends");
+		else put_back_lose(b, "the proxy is shutting down");
 	}
 }
 

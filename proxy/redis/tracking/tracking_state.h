@@ -9,9 +9,9 @@
 
 #include "proxy/redis/tracking/key_servers.h"
 
-/* How often invalidations that wait are sent ahead, and lost links are looked at. */
+/* How often invalidations that wait are sent ahead, and lost links are checked. */
 enum { TRACKING_TICK_US = 250000 };
-/* How often a command that waits for links to open is looked at. */
+/* How often a command that waits for links to open is checked. */
 enum { TRACKING_LOOK_AGAIN_US = 2000 };
 
 enum redirect_check { CHECK_NONE, CHECK_ASKED, CHECK_FOUND, CHECK_MISSING };
@@ -111,7 +111,7 @@ struct tracking *tracking_find(const struct worker *w, uint32_t client);
 void tracking_free(struct tracking *t);
 /* Moves the client's share of the gauges to these metrics; NULL: to none. */
 void tracking_count_at(struct tracking *t, uint64_t *metrics);
-/* The end of this turn looks at what the client is to be told. */
+/* Check this client's invalidations at the end of this loop iteration. */
 void tracking_mark_due(struct tracking *t);
 void worker_tracking_free(struct worker *w);
 

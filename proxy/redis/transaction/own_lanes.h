@@ -2,9 +2,9 @@
  * WAIT.
  *
  * Most clients give a lane back within a few round trips, so 32 lanes serve many. A client that
- * finds none free waits in a queue. While the queue stands still or moves slowly, the worker adds
- * lanes, up to `watch_max`. It never takes a lane away. The connections of a lane stay open for the
- * next client, until the lane was not needed for a minute or two.
+ * finds none free waits in a queue. While the queue stalls or moves slowly, the worker adds lanes,
+ * up to `watch_max`. It never takes a lane away. The connections of a lane stay open for the next
+ * client, until the lane was not needed for a minute or two.
  *
  * Threads:   the worker's own.
  * Ownership: the state is worker.watches. Guards are borrowed.
@@ -28,7 +28,7 @@ void own_lanes_forget(struct client_conn *c);
 
 /* A lane for `g`, at once. NO_LANE: `watch_max` lanes are in use. */
 uint32_t own_lanes_lend(struct worker *w, struct guard *g);
-/* The same for the second lane that a client needs during EXEC. There always is one. */
+/* Lends the second lane that a client needs during EXEC. It never fails. */
 uint32_t own_lanes_lend_spare(struct worker *w, struct guard *g);
 void own_lanes_give_back(struct worker *w, uint32_t lane);
 

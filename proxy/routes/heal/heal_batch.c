@@ -5,21 +5,22 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_missed.h"
 
 enum {
-	REST_US = 1000000, /* a worker tells of an open write after two ticks at most */
+	REST_US = 1000000, /* a worker announces a write in flight within two ticks */
 	RUNNING_MAX = 4,   /* if a server is distant; else one */
 	DISTANT_US = 2000,
-	/* After a request, a server is left alone for as long as it has worked. A comparison only
-	 * reports, and all nodes may run one at once: it leaves so many times as much. */
+	/* After a request, healing pauses for as long as the server has worked. A comparison only
+	 * reports, and all nodes may run one at once, so its pause is this many times longer. */
 	COMPARE_PAUSES = 4,
 	/* Clients wait behind our scripts, and a script that times out does its work in vain. So a
 	 * step this slow halves the keys of a request, and any other step adds CALL_KEYS_MIN. */
 	SLOW_STEP_US = 250000,
 	CALL_KEYS_MIN = 16,
 	CALL_KEYS_MAX = 2 * HEAL_BATCH_KEYS, /* a scan may return more keys than it was asked for */
-	OUR_STATE = '!',   /* we have just written the copy, so its next state is no change */
+	/* We have just written the replica, so its next state does not count as a change. */
+	OUR_STATE = '!',
 	SUSPECTS_MAX = 64, /* of one rack in a second */
 };
 
@@ -39,7 +40,7 @@ struct heal_batch {
 	bool is_due;	    /* it waits for one of the RUNNING_MAX places */
 	uint32_t rests;
 	uint64_t asked_us, busy_us; /* the pending requests; the time of all earlier ones */
-	uint64_t rest_us;	    /* when the last rest began; 0: there was none */
+	uint64_t rest_us;	    /* when the last wait began; 0: there was none */
 	struct io_timer timer, pause_timer;
 	batch_done_fn *done;
 	void *ctx;
@@ -126,7 +127,7 @@ static void batch_free(struct heal_batch *b)
 	io_timer_stop(&b->pause_timer);
 	KEYS_FOREACH(k, b)
 	{
-		RACKS_FOREACH (rack, b->healer->all) scratch_fini(&k->copies[rack].notes);
+		RACKS_FOREACH (rack, b->healer->all) scratch_fini(&k->copies[rack].hints);
 		scratch_fini(&k->name);
 		scratch_fini(&k->dump);
 		free(k->copies);
@@ -141,14 +142,14 @@ void batches_free(struct healer *h)
 	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
-/* True if filling must look at all racks before it copies the key: another rack may have a better
+/* True if filling must check all racks before it copies the key: another rack may have a better
  * value, or the source is being filled too. */
 static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
-	struct key_lacks lacks = { 0 };
-	lacks_of_key(b->healer, scratch_slice(&k->name), &lacks);
-	const uint32_t unsure = lacks.lacking | lacks.doubted | lacks.restarted |
-				(lacks.filling & rack_bit(b->order.source));
+	struct key_missed missed = { 0 };
+	missed_of_key(b->healer, scratch_slice(&k->name), &missed);
+	const uint32_t unsure = missed.lacking | missed.doubted | missed.restarted |
+				(missed.filling & rack_bit(b->order.source));
 	return (unsure & ~rack_bit(b->order.target)) != 0;
 }
 
@@ -181,7 +182,8 @@ static void end_copy(struct looked_key *k)
 	scratch_fini(&k->dump);
 }
 
-/* `answer`: the elements of heal_look.lua for this key. `store`: what holds for all its keys. */
+/* `answer`: the elements of heal_look.lua for this key. `store`: the facts that apply to all keys
+ * of the server. */
 static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_copy *store,
 		      struct slice answer, enum key_step step)
 {
@@ -200,7 +202,7 @@ static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_c
 			end_copy(k);
 		if (!is_first) return;
 	}
-	struct scratch notes = c->notes;
+	struct scratch hints = c->hints;
 	*c = *store;
 	heal_keep_text(c->state, sizeof(c->state), state);
 	if (step == STEP_LOOK && extra.n > 0) {
@@ -210,9 +212,9 @@ static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_c
 		    (struct slice){ extra.p, order != NULL ? (size_t)(order - extra.p) : extra.n });
 	}
 	c->is_rough = step == STEP_LOOK && slice_begins(extra, SLICE("~"));
-	scratch_clear(&notes);
-	scratch_puts(&notes, answer);
-	c->notes = notes;
+	scratch_clear(&hints);
+	scratch_puts(&hints, answer);
+	c->hints = hints;
 	k->seen |= rack_bit(rack);
 	if (!is_same) k->changed |= rack_bit(rack);
 }
@@ -225,8 +227,8 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 	else end_copy(k);
 }
 
-/* False: the store has restarted since its last poll, and has no mark yet. */
-static bool take_store(struct heal_server *s, struct slice *reply, struct looked_copy *out)
+/* False: the server has restarted since its last poll, and has no mark yet. */
+static bool take_server(struct heal_server *s, struct slice *reply, struct looked_copy *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
 		board_alarm(s->healer->core->heal.board);
@@ -235,19 +237,19 @@ static bool take_store(struct heal_server *s, struct slice *reply, struct looked
 	const struct slice mark = heal_next_text(reply);
 	*out = (struct looked_copy){ .server = s };
 	out->is_filling = heal_mark_is_of_empty(mark) || heal_server_is_filling(s);
-	out->has_restarted = mark.n > 0 || s->wish != WISH_NONE;
+	out->has_restarted = mark.n > 0 || s->wanted_mark != WANT_NONE;
 	out->evicts = (uint8_t)heal_next_number(reply);
 	out->flagged = (uint32_t)heal_next_number(reply);
 	out->awaited = (uint32_t)heal_next_number(reply);
 	return true;
 }
 
-/* The keys behind the last answer are asked again. */
+/* Keys that the reply did not cover are requested again. */
 static void take_look(const struct batch_call *call, struct heal_server *s, struct slice reply)
 {
 	const struct heal_batch *b = call->batch;
 	struct looked_copy store;
-	const bool is_good = reply.n > 0 && take_store(s, &reply, &store) && reply.n > 0;
+	const bool is_good = reply.n > 0 && take_server(s, &reply, &store) && reply.n > 0;
 	for (uint32_t i = 0; i < call->count && (reply.n > 0 || !is_good); i++) {
 		struct looked_key *k = &b->keys[call->keys[i]];
 		struct slice answer = heal_next_elements(&reply);
@@ -264,7 +266,7 @@ static void take_put(const struct batch_call *call, const struct heal_server *s,
 		struct looked_key *k = &call->batch->keys[call->keys[i]];
 		const struct slice result = reply.n > 0 ? resp_next_value(&reply) : SLICE(":0\r\n");
 		if (resp_text(result).p != NULL)
-			heal_warn(s, "does not take a key", resp_text(result));
+			heal_warn(s, "refuses to store a key", resp_text(result));
 		k->is_written = slice_eq(result, SLICE(":1\r\n"));
 		k->is_ours |= k->is_written;
 		if (k->is_written) strcpy(k->copies[s->rack].state, (char[]){ OUR_STATE, '\0' });
@@ -290,7 +292,8 @@ static uint64_t later(uint64_t a_us, uint64_t b_us)
 	return a_us > b_us ? a_us : b_us;
 }
 
-/* The time on the network, and behind our earlier request, is not work for this one. */
+/* Time on the network, or queued behind our earlier request, does not count as the server's
+ * work. */
 static void spare_server(const struct heal_batch *b, struct heal_server *s)
 {
 	const uint64_t now_us = core_now(b->healer->core);
@@ -359,12 +362,12 @@ static void put_key(const struct heal_batch *b, const struct looked_key *k, uint
 {
 	const struct looked_copy *c = &k->copies[rack];
 	if (b->step == STEP_DONE) {
-		struct slice notes = scratch_slice(&c->notes), note;
-		for (uint32_t named; key_next_note(b->healer, &notes, &named, &note);)
+		struct slice hints = scratch_slice(&c->hints), hint;
+		for (uint32_t named; key_next_hint(b->healer, &hints, &named, &hint);)
 			if (named == b->order.target)
 				heal_arg_clear(args, b->healer,
 					       k->settled & rack_bit(rack) ? "note" : "report",
-					       named, scratch_slice(&k->name), note);
+					       named, scratch_slice(&k->name), hint);
 		return;
 	}
 	heal_arg(args, scratch_slice(&k->name));
@@ -447,7 +450,7 @@ static enum key_step next_step(struct heal_batch *b)
 	return first;
 }
 
-/* True: the batch goes on later, and keeps its place. */
+/* True: the batch continues later, and keeps its place among the running batches. */
 static bool pauses(struct heal_batch *b, enum key_step step)
 {
 	const uint32_t target = rack_bit(b->order.target);

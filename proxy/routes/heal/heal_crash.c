@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_journal.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 
 struct crash_reading {
 	struct healer *healer;
@@ -18,15 +18,15 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	struct healer *h = r->healer;
 	if (e->first_rack >= h->rack_count || ((e->asked | e->confirmed) & ~h->all) != 0) return;
 	r->keys++;
-	/* If no copy had confirmed the write, any of them will do. */
+	/* If no replica had confirmed the write, any of them will do. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
 	/* A write without an acknowledgement may be a pop, which must not spread. */
 	unsigned kinds = NOTE_DOUBT;
 	if (e->proof != PROOF_NONE && !h->has_older_peer)
 		kinds = e->proof == PROOF_CREATED ? NOTE_CREATED : NOTE_MISSED;
-	notes_add(
+	hints_add(
 	    h, key,
-	    (struct heal_note){ holders, e->asked & ~holders, kinds, PLACE_NOTE, e->start_us });
+	    (struct heal_hint){ holders, e->asked & ~holders, kinds, PLACE_HINT, e->start_us });
 }
 
 static void adopt(struct healer *h)
@@ -35,7 +35,7 @@ static void adopt(struct healer *h)
 	if (h->is_in_use) journal_read_orphans(h->journal, on_key, &r);
 	if (r.keys > 0)
 		log_notice("healing: %" PRIu64
-			   " keys had a write or a hint under way when a proxy ended; they are %s",
+			   " keys had a write or a hint in flight when a proxy exited; they are %s",
 			   r.keys,
 			   h->has_older_peer ? "only reported, because another node does not heal"
 					     : "compared");

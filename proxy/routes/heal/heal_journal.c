@@ -42,7 +42,8 @@ static void read_boot(char boot_out[40])
 	disk_read_proc("/proc/sys/kernel/random/boot_id", boot_out, 40);
 }
 
-/* The disk has room for the new slots: a write to a hole would kill us if it were full. */
+/* Allocate disk space for the new slots: on a full disk, a write to a hole would kill the
+ * process. */
 static __attribute__((noinline)) bool grow(struct heal_journal *j)
 {
 	const uint32_t first = j->count;
@@ -70,8 +71,8 @@ struct heal_journal *journal_open(const char *folder, uint64_t racks, const char
 			: MAP_FAILED;
 	j->slots = map != MAP_FAILED ? map : NULL;
 	if (j->slots == NULL || !grow(j)) {
-		log_warn("healing: %s: %s; a crash of this proxy may leave copies different",
-			 j->path, j->slots == NULL ? strerror(errno) : "no room on the disk");
+		log_warn("healing: %s: %s; a crash of this proxy may leave replicas inconsistent",
+			 j->path, j->slots == NULL ? strerror(errno) : "the disk is full");
 		journal_close(j);
 		return NULL;
 	}
@@ -165,7 +166,7 @@ void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
 	scratch_fini(&key);
 }
 
-/* The file, locked; -1: its worker lives, or it is none of ours. */
+/* Returns the locked file. -1: its worker is alive, or it is not one of our journals. */
 static int open_orphan(const struct heal_journal *j, int folder, const char *name,
 		       struct journal_header *header_out)
 {

@@ -6,8 +6,8 @@
 #include "common/base/log.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_lacks.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_missed.h"
+#include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/heal_status.h"
 
 enum {
@@ -21,24 +21,25 @@ enum {
 static void publish(struct heal_server *s)
 {
 	s->facts.is_filling =
-	    s->wish >= WISH_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
+	    s->wanted_mark >= WANT_FILL || heal_mark_is_of_empty(slice_of(s->facts.mark));
 	board_write(s->entry, &s->facts);
 }
 
-void polls_wish(struct heal_server *s, enum heal_wish wish)
+void polls_want_mark(struct heal_server *s, enum heal_wanted_mark wanted_mark)
 {
-	if (s->healer->core->index != 0 || !s->healer->is_whole || wish <= s->wish) return;
-	s->wish = wish;
+	if (s->healer->core->index != 0 || !s->healer->is_whole || wanted_mark <= s->wanted_mark)
+		return;
+	s->wanted_mark = wanted_mark;
 	s->healer->core->heal.is_wary = true;
 	publish(s);
 }
 
 static bool names_racks(const struct heal_server *s)
 {
-	return (s->facts.noted | s->facts.reported | s->facts.flagged) != 0;
+	return (s->facts.hinted | s->facts.reported | s->facts.flagged) != 0;
 }
 
-/* --- what a store answers -------------------------------------------------------------------- */
+/* --- what a server answers ------------------------------------------------------------------- */
 
 static void forget_list(struct heal_server *s)
 {
@@ -47,15 +48,16 @@ static void forget_list(struct heal_server *s)
 	s->version[0] = '\0';
 }
 
-/* A flag or the report of a busy key may stand for days. Clients must not wait for another site for
- * so long. */
+/* A flag, or the report of a busy key, may last for days. Clients must not be sent to another site
+ * for that long. */
 static bool is_in_site(const struct heal_server *s, uint32_t rack)
 {
 	return (heal_site_of(s->healer, rack) & rack_bit(s->rack)) != 0;
 }
 
-/* For a flag, or a list that is too long: the rack may differ in any key. It yields only if it has
- * missed writes. A store that evicts lacks the keys that only the other rack's clients read. */
+/* With a flag, or a list that is too long, the rack may differ in any key. Another rack answers for
+ * it only if it has missed writes. A server that evicts is missing the keys that only the other
+ * rack's clients read. */
 static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint32_t rack,
 				 bool has_missed)
 {
@@ -63,8 +65,8 @@ static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint3
 	return heal_bits(rack_bit(rack), yields ? NOTE_MISSED : NOTE_DOUBT);
 }
 
-/* `pairs` are all notes of one hash, or a sample. Returns what holds for the keys beyond them. */
-static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum note_place place,
+/* `pairs` are all hints of one hash, or a sample. Returns the bits that apply to all other keys. */
+static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum hint_place place,
 			  uint64_t count, struct slice pairs)
 {
 	const bool is_far_report = place == PLACE_REPORT && !is_in_site(s, rack);
@@ -78,7 +80,8 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enu
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
 		}
-		/* The holder may have evicted the key before the write, and have a fragment. */
+		/* The holder may have evicted the key before the write, and so have only part of
+		 * it. */
 		const bool is_whole = !evicts || kinds & (NOTE_REPLACED | NOTE_OLD | NOTE_CREATED);
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
 			      heal_bits(rack_bit(rack), kinds) |
@@ -96,34 +99,35 @@ static void take_racks(struct heal_server *s, struct slice reply)
 	const bool is_new = version.n == 0 || !slice_eq(version, slice_of(s->version));
 	if (is_new) forget_list(s);
 	heal_keep_text(s->version, sizeof(s->version), version);
-	facts->noted = facts->reported = facts->flagged = 0;
+	facts->hinted = facts->reported = facts->flagged = 0;
 	RACKS_FOREACH (rack, s->healer->all) {
 		const struct slice flag = heal_next_text(&reply);
-		const uint64_t notes = s->note_counts[rack] = heal_next_number(&reply);
-		const struct slice note_pairs = heal_next_elements(&reply);
+		const uint64_t hints = s->hint_counts[rack] = heal_next_number(&reply);
+		const struct slice hint_pairs = heal_next_elements(&reply);
 		const uint64_t reports = s->report_counts[rack] = heal_next_number(&reply);
 		const struct slice report_pairs = heal_next_elements(&reply);
 		free(s->flags[rack]);
 		s->flags[rack] = flag.n > 0 ? xasprintf("%.*s", (int)flag.n, flag.p) : NULL;
-		if (notes > 0) facts->noted |= rack_bit(rack);
+		if (hints > 0) facts->hinted |= rack_bit(rack);
 		if (reports > 0) facts->reported |= rack_bit(rack);
 		if (flag.n > 0) facts->flagged |= rack_bit(rack);
 		if (!is_new) continue;
 		facts->of_all_keys |=
-		    take_list(s, evicts, rack, PLACE_NOTE, notes, note_pairs) |
+		    take_list(s, evicts, rack, PLACE_HINT, hints, hint_pairs) |
 		    take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
 		if (flag.n == 0) continue;
-		/* A rack does not yield all its keys to a store that may have lost writes since. */
+		/* A server that may have lost writes since must not answer for all keys of another
+		 * rack. */
 		const unsigned kinds = heal_note_kinds(flag, slice_of(facts->run_id));
 		facts->of_all_keys |=
 		    bits_of_all_keys(s, evicts, rack, (kinds & (NOTE_MISSED | NOTE_CREATED)) != 0);
 	}
 }
 
-/* Nobody has seen the restart of a store if all proxies have restarted too. A store that was found
- * empty before the others answered is filled only if it still is, or if they have loaded their keys
- * from disk. Else they may have got their first keys since. */
-static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
+/* If all proxies have restarted too, none has seen a server's restart. A server that was found
+ * empty before the others answered is filled only if it is still empty, or if the others loaded
+ * their keys from disk. Otherwise they may have got their first keys since. */
+static void fill_if_empty(struct heal_server *s, enum heal_wanted_mark wanted_mark)
 {
 	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
 	     o = o->next) {
@@ -131,15 +135,17 @@ static void fill_if_empty(struct heal_server *s, enum heal_wish wish)
 		    !heal_servers_overlap(s, o))
 			continue;
 		s->was_empty = false;
-		if (s->facts.mark[0] == '\0') polls_wish(s, o->had_loaded_keys ? WISH_FILL : wish);
+		if (s->facts.mark[0] == '\0')
+			polls_want_mark(s, o->had_loaded_keys ? WANT_FILL : wanted_mark);
 	}
 }
 
-/* A node that does not heal has left no notes of what our store missed while we were away. */
+/* A node that does not heal has left no hints for the writes that our server missed while we were
+ * down. */
 static void on_other_node(void *ctx, const struct heal_reply *reply)
 {
 	struct healer *h = ctx;
-	if (reply->is_refused && h->own_store != NULL) polls_wish(h->own_store, WISH_COMPARE);
+	if (reply->is_refused && h->own_store != NULL) polls_want_mark(h->own_store, WANT_COMPARE);
 }
 
 static void log_mark(const struct heal_server *s, struct slice mark)
@@ -156,12 +162,12 @@ static void log_mark(const struct heal_server *s, struct slice mark)
 						: "is compared");
 }
 
-/* If the store has evicted the hash with its flags, each rack that it has named gets a new one. */
+/* If the server has evicted the hash with its flags, each rack that it has named gets a new one. */
 static void take_birth(struct heal_server *s, struct slice birth, bool is_same_run)
 {
 	const uint32_t named = __atomic_exchange_n(&s->entry->named, 0, __ATOMIC_RELAXED);
 	if (is_same_run && s->birth[0] != '\0' && !slice_eq(birth, slice_of(s->birth)))
-		s->dropped |= named | s->facts.noted | s->facts.reported | s->facts.flagged;
+		s->dropped |= named | s->facts.hinted | s->facts.reported | s->facts.flagged;
 	heal_keep_text(s->birth, sizeof(s->birth), birth);
 }
 
@@ -169,7 +175,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 {
 	struct healer *h = s->healer;
 	struct heal_facts *facts = &s->facts;
-	const bool had_news = facts->noted != 0 || facts->mark[0] != '\0';
+	const bool had_news = facts->hinted != 0 || facts->mark[0] != '\0';
 	const bool is_new_to_healing = h->memory_path != NULL && facts->run_id[0] == '\0';
 	const struct slice run_id = heal_next_text(&reply);
 	const uint64_t keys = heal_next_number(&reply);
@@ -177,16 +183,16 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	take_birth(s, heal_next_text(&reply), slice_eq(run_id, slice_of(facts->run_id)));
 	const struct slice mark = heal_next_text(&reply);
 	if (!slice_eq(run_id, slice_of(facts->run_id))) {
-		/* What began after the last broken connection has reached the new process. Behind
-		 * another node no connection breaks. */
+		/* Requests that began after the last broken connection have reached the new
+		 * process. If the server is behind another node, no connection breaks. */
 		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
 		s->saw_restart = s->has_answered;
-		/* The store may have loaded a snapshot with its old mark. Assume that filling has
+		/* The server may have loaded a snapshot with its old mark. Assume that filling has
 		 * already copied keys under that mark. */
 		slice_number_after(slice_of(facts->mark), " ", &s->walked_ms);
-		s->settled = s->has_answered ? ~(facts->noted | facts->reported) : 0;
+		s->settled = s->has_answered ? ~(facts->hinted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
 		h->has_news = true;
 	}
@@ -195,17 +201,17 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	heal_keep_text(facts->mark, sizeof(facts->mark), mark);
 	s->leads = heal_next_number(&reply) != 0;
 	take_racks(s, reply);
-	h->has_news |= s->wish != WISH_NONE || !s->has_answered;
-	if (s->wish == s->sent_wish) s->wish = s->sent_wish = WISH_NONE;
+	h->has_news |= s->wanted_mark != WANT_NONE || !s->has_answered;
+	if (s->wanted_mark == s->sent_mark) s->wanted_mark = s->sent_mark = WANT_NONE;
 	for (struct heal_server *o = h->servers; o != NULL && s == h->own_store; o = o->next)
-		o->is_told &= had_news || (facts->noted == 0 && mark.n == 0);
+		o->is_told &= had_news || (facts->hinted == 0 && mark.n == 0);
 	/* A server that joins a ring later does not count: it is empty until keys move there. */
 	const bool is_first = !s->has_answered && s->is_of_start;
 	if (is_first && h->own_store != NULL && s != h->own_store)
 		heal_ask_node(s, on_other_node, h);
-	/* No note tells what the store has missed before its node began to heal. */
+	/* No hint records what the server missed before its node began to heal. */
 	if (s == h->own_store && is_new_to_healing && keys > 0 && mark.n == 0)
-		polls_wish(s, WISH_COMPARE);
+		polls_want_mark(s, WANT_COMPARE);
 	s->has_answered = true;
 	s->answered_us = core_now(h->core);
 	s->was_empty |= is_first && keys == 0;
@@ -214,7 +220,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	s->had_loaded_keys |= is_first && keys > 0 && mark.n > 0 && !heal_mark_is_of_empty(mark);
 	for (struct heal_server *o = h->servers; is_first && h->is_informed && o != NULL;
 	     o = o->next)
-		fill_if_empty(o, o == s ? WISH_FILL : WISH_EMPTY);
+		fill_if_empty(o, o == s ? WANT_FILL : WANT_EMPTY);
 }
 
 static void set_away(struct heal_server *s, bool is_away)
@@ -234,8 +240,8 @@ static void end_first_polls(struct healer *h)
 	h->is_informed = true;
 	status_begin_catch_up(h);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
-		fill_if_empty(s, WISH_FILL);
-	lacks_update_wary(h->core);
+		fill_if_empty(s, WANT_FILL);
+	missed_update_wary(h->core);
 }
 
 static void on_poll(void *ctx, const struct heal_reply *reply)
@@ -259,9 +265,9 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	else s->leads = false;
 	publish(s);
 	if (!h->is_informed) end_first_polls(h);
-	lacks_update_wary(h->core);
+	missed_update_wary(h->core);
 	status_set_readiness(h);
-	notes_send(s);
+	hints_send(s);
 }
 
 /* --- what it is asked ------------------------------------------------------------------------ */
@@ -276,27 +282,29 @@ static uint32_t racks_to_list(const struct heal_server *s)
 	return racks;
 }
 
-/* A node works only for its own store. */
-static const char *lease_wish(const struct heal_server *s)
+/* A node works only for its local server. */
+static const char *lease_request(const struct heal_server *s)
 {
 	const struct healer *h = s->healer;
 	if (h->own_store != NULL && s != h->own_store) return "0";
 	for (const struct heal_server *o = h->servers; o != NULL; o = o->next)
-		if ((o->facts.noted | o->facts.reported) & rack_bit(s->rack) &&
+		if ((o->facts.hinted | o->facts.reported) & rack_bit(s->rack) &&
 		    heal_servers_overlap(s, o))
 			return "2";
 	return "1";
 }
 
-/* A store that was away at our start has started since, if it is younger than we are. Clients may
- * have written to it before this poll. Uptimes are in whole seconds, and in doubt only the own
- * store counts: another one is also away while its node starts. */
+/* A server that was unreachable when we started has restarted if its uptime is shorter than ours.
+ * Clients may have written to it before this poll. Uptimes are in whole seconds. In a close case
+ * only the local server counts, because a remote server is also unreachable while its node
+ * starts. */
 static void put_known_run(const struct heal_server *s, struct heal_args *args)
 {
 	const struct healer *h = s->healer;
 	int age_s =
 	    (int)((core_now(h->core) - h->began_us) / 1000000) + (s == h->own_store ? 2 : -1);
-	if (s->wish == WISH_COMPARE) age_s = INT32_MAX; /* its rack is new, and starts after us */
+	if (s->wanted_mark == WANT_COMPARE)
+		age_s = INT32_MAX; /* its rack is new, and starts after us */
 	char young[16] = "";
 	if (s->is_of_start && s->facts.is_away && age_s > 0)
 		snprintf(young, sizeof(young), "<%d", age_s);
@@ -311,13 +319,13 @@ static void send_poll(struct heal_server *s)
 	const uint32_t listed = racks_to_list(s);
 	s->is_of_start |= !h->is_informed;
 	s->is_due = false;
-	s->sent_wish = s->wish;
+	s->sent_mark = s->wanted_mark;
 	s->sent_us = core_now(h->core);
 	s->sent_tick = h->ticks;
 	heal_arg(&args, slice_of(h->worker));
-	heal_arg(&args, slice_of(lease_wish(s)));
+	heal_arg(&args, slice_of(lease_request(s)));
 	put_known_run(s, &args);
-	heal_arg(&args, slice_of(wishes[s->wish]));
+	heal_arg(&args, slice_of(wishes[s->wanted_mark]));
 	heal_arg(&args, slice_of(s->version));
 	heal_arg_number(&args, s->has_answered ? s->flushes : UINT32_MAX);
 	RACKS_FOREACH (rack, h->all) {
@@ -332,10 +340,11 @@ static bool is_to_poll(const struct heal_server *s, bool has_work)
 	const struct healer *h = s->healer;
 	const uint32_t ticks = h->ticks - s->sent_tick;
 	if (s->facts.polled_us == 0 || heal_server_has_broken(s)) return true;
-	if (s->wish > s->sent_wish) return true;
+	if (s->wanted_mark > s->sent_mark) return true;
 	if (has_work || s->is_due) return ticks >= BUSY_TICKS;
-	return ticks >= CALM_TICKS && (h->own_store == NULL || s == h->own_store ||
-				       names_racks(s) || s->facts.is_away || s->wish != WISH_NONE);
+	return ticks >= CALM_TICKS &&
+	       (h->own_store == NULL || s == h->own_store || names_racks(s) || s->facts.is_away ||
+		s->wanted_mark != WANT_NONE);
 }
 
 static void tell_other_nodes(struct healer *h)
@@ -360,7 +369,7 @@ static void follow_board(struct healer *h)
 	}
 }
 
-static void poll_stores(struct healer *h)
+static void poll_servers(struct healer *h)
 {
 	struct heal_board *board = h->core->heal.board;
 	const uint32_t alarms = __atomic_load_n(&board->alarms, __ATOMIC_RELAXED);
@@ -370,13 +379,13 @@ static void poll_stores(struct healer *h)
 		s->is_due |= alarms != h->alarms;
 		if (__atomic_load_n(&s->entry->wants_compare, __ATOMIC_RELAXED) &&
 		    __atomic_exchange_n(&s->entry->wants_compare, false, __ATOMIC_RELAXED))
-			polls_wish(s, WISH_COMPARE);
+			polls_want_mark(s, WANT_COMPARE);
 		if (s->sent_us != 0 && h->ticks - s->sent_tick >= SILENT_TICKS &&
 		    !s->facts.is_away) {
 			set_away(s, true);
 			publish(s);
 		}
-		has_work |= s->facts.noted != 0 || s->facts.mark[0] != '\0';
+		has_work |= s->facts.hinted != 0 || s->facts.mark[0] != '\0';
 	}
 	h->alarms = alarms;
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
@@ -393,5 +402,5 @@ void polls_on_tick(struct healer *h)
 {
 	if (h->core->index != 0) follow_board(h);
 	if (!h->is_informed) end_first_polls(h);
-	if (h->core->index == 0) poll_stores(h);
+	if (h->core->index == 0) poll_servers(h);
 }

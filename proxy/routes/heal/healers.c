@@ -6,10 +6,10 @@
 #include "proxy/routes/heal/heal_batch.h"
 #include "proxy/routes/heal/heal_crash.h"
 #include "proxy/routes/heal/heal_journal.h"
-#include "proxy/routes/heal/heal_lacks.h"
-#include "proxy/routes/heal/heal_open.h"
+#include "proxy/routes/heal/heal_missed.h"
+#include "proxy/routes/heal/heal_in_flight.h"
 #include "proxy/routes/heal/heal_memory.h"
-#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/heal_poll.h"
 #include "proxy/routes/heal/heal_walk.h"
 
@@ -25,7 +25,7 @@ static void free_left_servers(struct healer *h)
 			continue;
 		}
 		*at = s->next;
-		notes_drop(s);
+		hints_drop(s);
 		board_leave(h->core->heal.board, s->entry);
 		heal_facts_set_list(&s->facts, NULL);
 		RACKS_FOREACH (rack, h->all) free(s->flags[rack]);
@@ -37,10 +37,10 @@ static void free_left_servers(struct healer *h)
 
 static void healer_on_tick(struct healer *h)
 {
-	lacks_on_tick(h);
+	missed_on_tick(h);
 	polls_on_tick(h);
-	open_writes_on_tick(h);
-	notes_flush(h);
+	in_flight_on_tick(h);
+	hints_flush(h);
 	batches_on_tick(h);
 	if (h->core->index == 0) {
 		if (h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
@@ -50,7 +50,7 @@ static void healer_on_tick(struct healer *h)
 	h->ticks++;
 }
 
-/* The writes that wait for silent servers fail, while there is time to store their notes. */
+/* Fail the writes that wait for silent servers, while there is still time to save their hints. */
 static void stop_waiting(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
@@ -67,7 +67,7 @@ static void on_tick(int fd, short what, void *owner)
 			stop_waiting(h);
 		free_left_servers(h);
 	}
-	lacks_update_wary(core);
+	missed_update_wary(core);
 	io_timer_set(&core->heal.tick, HEAL_TICK_US);
 }
 
@@ -86,8 +86,8 @@ static uint32_t count_shared(const struct heal_route *a, const struct heal_route
 	return count;
 }
 
-/* Does it have all pools of each route with which it shares one? Else a pool holds copies of
- * different sets of keys, and a note would not say of which. */
+/* True if `r` has all pools of each route with which it shares a pool. Otherwise a pool holds
+ * replicas of different key sets, and a hint would be ambiguous. */
 static bool is_widest(const struct heal_route *r, const struct core_heal *heal)
 {
 	for (const struct heal_route *o = heal->routes; o < heal->routes + heal->route_count; o++)
@@ -136,7 +136,7 @@ static struct healer *healer_of(struct core *core, const struct heal_route *r)
 	TAILQ_INIT(&h->young_writes);
 	TAILQ_INIT(&h->late_writes);
 	TAILQ_INIT(&h->batches);
-	notes_init(h);
+	hints_init(h);
 	return h;
 }
 
@@ -149,7 +149,7 @@ static uint64_t board_id(const struct healer *h, uint32_t rack, const char *name
 	return id;
 }
 
-/* A server keeps its state under its name, so another store in its place counts as a restart. */
+/* State is kept by server name, so a replacement under the same name counts as a restart. */
 static struct heal_server *server_of(struct healer *h, uint32_t rack, struct dest *d,
 				     const char *name)
 {
@@ -179,7 +179,7 @@ static uint64_t ring_of(const struct pool_spec *spec)
 	return sum;
 }
 
-/* With tokens, only its own and the next lower one say which keys a server has. */
+/* With tokens, a server's range depends only on its own token and the next lower one. */
 static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t ring)
 {
 	const uint32_t token = spec->servers[server].token.value;
@@ -191,7 +191,7 @@ static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t
 	return (uint64_t)token << 32 | gap;
 }
 
-/* No keys move if a reload changes a ring, or if a dead server is given up. So a server with a new
+/* No keys move if a reload changes a ring, or if a dead server is removed. So a server with a new
  * range is filled, like an empty one. A proxy that follows an agent may only have missed the move.
  */
 static void notice_new_ring(struct healer *h, uint32_t index)
@@ -202,25 +202,29 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 		   has_moved = is_moving || rack->was_moving;
 	const uint64_t ring = ring_of(pool->spec);
 	const bool has_changed = rack->ring != 0 && ring != rack->ring;
-	enum heal_wish wish = has_moved ? WISH_NONE : pool->cluster[0] ? WISH_COMPARE : WISH_RANGE;
-	uint32_t lost = 0; /* the racks whose notes leave with a server */
+	enum heal_wanted_mark wanted_mark = has_moved	       ? WANT_NONE
+					    : pool->cluster[0] ? WANT_COMPARE
+							       : WANT_RANGE;
+	uint32_t lost = 0; /* the racks whose hints leave with a server */
 	rack->ring = ring;
 	rack->was_moving = is_moving;
 	h->era += has_changed || has_moved;
 	if (h->core->index != 0) return;
 	for (const struct heal_server *s = h->servers; has_changed && s != NULL; s = s->next) {
 		if (s->rack != index) continue;
-		/* Keys that have moved are only as whole as their old server. */
-		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away)) wish = WISH_RANGE;
-		else if (s->facts.mark[0] != '\0' && wish == WISH_NONE) wish = WISH_COMPARE;
+		/* Moved keys are only as complete as their old server was. */
+		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away))
+			wanted_mark = WANT_RANGE;
+		else if (s->facts.mark[0] != '\0' && wanted_mark == WANT_NONE)
+			wanted_mark = WANT_COMPARE;
 		if (s->dest == NULL && !s->facts.is_away)
-			lost |= s->facts.noted | s->facts.reported | s->facts.flagged;
+			lost |= s->facts.hinted | s->facts.reported | s->facts.flagged;
 	}
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		struct heal_server *s = rack->servers[i];
 		const uint64_t range = range_of(pool->spec, i, ring);
 		if (has_changed && heal_range_has_grown(s->range, range)) {
-			polls_wish(s, wish);
+			polls_want_mark(s, wanted_mark);
 			s->dropped |= lost;
 		}
 		h->has_news |= range != s->range && s->range != 0;
@@ -261,13 +265,14 @@ static uint32_t racks_of_last_view(const struct healer *h)
 	return racks;
 }
 
-/* A rack that joins has none of this worker's earlier writes, whoever has filled it. */
+/* A rack that joins has none of this worker's earlier writes, however it was filled. */
 static void notice_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
 	for (struct heal_server *s = h->servers; old != 0 && s != NULL; s = s->next)
 		if (!(old & rack_bit(s->rack)) && s->dest != NULL)
-			polls_wish(s, s->dest->pool->spec->filling ? WISH_RANGE : WISH_COMPARE);
+			polls_want_mark(s,
+					s->dest->pool->spec->filling ? WANT_RANGE : WANT_COMPARE);
 }
 
 /* Clusters may share a folder, and the names of their racks. */
@@ -286,7 +291,7 @@ static uint64_t identity_of(const struct healer *h)
 	return digest;
 }
 
-/* Requests of older views still use theirs, so equal ones are shared and all are kept. */
+/* Requests of older views still use their mappings, so none is freed, and equal ones are shared. */
 static const struct heal_copies *copies_of(struct healer *h, const struct heal_route *r)
 {
 	struct heal_copies wanted = { .next = h->plans, .healer = h, .count = r->count };
@@ -364,7 +369,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 		__atomic_store_n(&core->heal.board->store_is_behind, false, __ATOMIC_RELAXED);
 	if (core->heal.healers == NULL) return;
 	reset_gauges(core);
-	lacks_update_wary(core);
+	missed_update_wary(core);
 	if (had_healers) return;
 	io_timer_init(&core->heal.tick, &core->loop, on_tick, core);
 	io_timer_set(&core->heal.tick, HEAL_TICK_US);
@@ -372,17 +377,17 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 
 /* --- the end --------------------------------------------------------------------------------- */
 
-bool heal_has_notes(const struct core *core)
+bool heal_has_hints(const struct core *core)
 {
 	for (const struct healer *h = core->heal.healers; h != NULL; h = h->next)
-		if (h->is_in_use && notes_are_under_way(h)) return true;
+		if (h->is_in_use && hints_are_in_flight(h)) return true;
 	return false;
 }
 
 void heal_on_drain(struct core *core, uint32_t timeout_ms)
 {
 	core->heal.wait_until_us = core_now(core) + timeout_ms * UINT64_C(1000) / 2;
-	/* Only a poll finds a server silent, and a calm node polls no other node. */
+	/* Only a poll detects a silent server, and a node without work polls no other node. */
 	if (core->heal.healers != NULL) board_alarm(core->heal.board);
 }
 
@@ -398,12 +403,12 @@ void heal_stop(struct core *core)
 
 static void healer_free(struct healer *h)
 {
-	io_timer_stop(&h->note_timer);
+	io_timer_stop(&h->hint_timer);
 	batches_free(h);
 	journal_close(h->journal);
-	h->journal = NULL; /* the next process gets the notes that are not stored */
-	key_table_fini(&h->noted[0]);
-	key_table_fini(&h->noted[1]);
+	h->journal = NULL; /* the next process gets the hints that are not stored */
+	key_table_fini(&h->hinted[0]);
+	key_table_fini(&h->hinted[1]);
 	free(h->memory_path);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->users = 0;
 	free_left_servers(h);

@@ -2,7 +2,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: a request belongs to its flow until it is answered.
- * Errors:    requests are answered with them.
+ * Errors:    become the reply to the request.
  */
 #ifndef TWINRING_PROXY_ROUTES_MOVING_DUAL_REDIS_H
 #define TWINRING_PROXY_ROUTES_MOVING_DUAL_REDIS_H
@@ -20,8 +20,8 @@ void dual_redis_send(const struct dual_way *way, struct request *req);
 /* An MGET in DUAL whose keys all go this way, and for which read_run_takes_groups() holds. */
 void dual_redis_send_group(const struct dual_way *way, struct request *req);
 
-/* Must `req` be a flow, also if its key needs none? Yes behind a flow of its client, and as a part
- * of a split request, whose other parts may need one. */
+/* True if `req` must be a flow even if its key needs none. That is so behind a flow of its client,
+ * and for a part of a split request, whose other parts may need one. */
 bool dual_redis_must_wait(struct core *core, const struct request *req);
 /* A request for a key that stays, at the owner, behind all that its client has asked for before. */
 void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
@@ -40,7 +40,7 @@ bool dual_redis_is_retagged(const struct server_pool *pool, const struct request
 /* Send such a request with one key. False: the phase has no rules for it. */
 bool dual_redis_send_retagged(const struct route *r, struct request *req);
 
-/* Do all its keys belong to one server, whichever ring is in force when it runs? While the hash tag
+/* Do all its keys belong to one server, whichever ring is active when it runs? While the hash tag
  * changes, the present owner counts. */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd);

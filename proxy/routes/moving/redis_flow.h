@@ -17,19 +17,19 @@ struct redis_key {
 	struct slice name;
 	struct dest *source; /* where it may still be */
 	bool lost;	     /* the source is lost for good, and is not asked */
-	bool back;	     /* on the way back, after an abort */
+	bool back;	     /* a rollback, after an abort */
 	bool is_tag;
 	uint8_t slice;	  /* of a tag: transition_slice() */
 	bool has_arrived; /* in a group of read_run.h: the owner's answer counts */
 	bool is_open;	  /* in a run: it has no answer yet */
 };
 
-/* How an import ended. Good only during the call. */
+/* How an import ended. Valid only during the call. */
 struct import_end {
 	enum import_how {
 		IMPORT_MOVED,	   /* the source does not have the key (any more)              */
 		IMPORT_STAYS,	   /* the key is at the source, and its value there counts     */
-		IMPORT_UNFINISHED, /* this takes long: start the flow again, and go on         */
+		IMPORT_UNFINISHED, /* this takes long: restart the flow, and continue */
 		IMPORT_UNLISTED,   /* the keys of the tag are not known yet: ask again soon    */
 		IMPORT_UNMARKED,   /* a cache has evicted its mark: ask again soon             */
 		IMPORT_OTHER_MARK, /* a server has the mark of another step: wait for that step */
@@ -37,17 +37,16 @@ struct import_end {
 				      be done */
 	} how;
 	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
-	const char *server; /* ... and at whom; ring name                                     */
+	const char *server; /* ... and the ring name of its server */
 	bool brought;	    /* MOVED: the source had the key until now                        */
-	bool unrecorded;    /* MOVED: the owner lacks the record that a write would need      */
+	bool unrecorded;    /* MOVED: the owner is missing the record that a write would need */
 	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
 };
 
 enum redis_rule {
 	REDIS_AT_A,   /* the authority has it                                        */
-	REDIS_HELD,   /* a read while nobody writes: at the source; what the source has not, at the
-			 owner      */
-	REDIS_PARK,   /* a write, and nobody may                                     */
+	REDIS_HELD,   /* a read while writes are paused: at the source, then at the owner */
+	REDIS_PARK,   /* a write while writes are paused */
 	REDIS_IMPORT, /* first bring it to the owner                                         */
 	REDIS_REFUSE, /* this proxy has lost touch                                   */
 	REDIS_RULES
@@ -72,7 +71,7 @@ struct import_turn {
 /* The state of import_key.c. */
 struct key_import {
 	struct import_turn turn;
-	bool drops;	   /* the owner only records the key as moved: the value is given up */
+	bool drops;	   /* the owner only records the key as moved: the value is discarded */
 	bool absent;	   /* the owner only records the key as moved: it has no value       */
 	bool large;	   /* it goes in pieces because of its size                          */
 	bool is_recorded;  /* the owner had a record of the key that is not released */
@@ -82,15 +81,14 @@ struct key_import {
 /* The state of import_tag.c. It lasts from one start of the flow to the next. */
 struct tag_import {
 	struct import_turn turn;
-	uint8_t step;	      /* enum redis_tags_step: under way                        */
+	uint8_t step;	      /* enum redis_tags_step: in flight */
 	struct scratch names; /* of the batch, as bulk strings                          */
 	uint64_t name_count;
-	bool one_by_one;      /* the batch goes key by key ...                          */
-	size_t names_done;    /* ... and is done up to this byte                        */
-	struct redis_key one; /* ... and this key is on its way                         */
-	bool scans_records;   /* on the way back, after the scan of the keys            */
-	char
-	    cursor[REDIS_CURSOR_MAX]; /* nobody lists the keys, so we scan the source; "": not so */
+	bool one_by_one;	       /* the batch goes key by key ...                          */
+	size_t names_done;	       /* ... and is done up to this byte                        */
+	struct redis_key one;	       /* ... and this key is being moved */
+	bool scans_records;	       /* on the way back, after the scan of the keys            */
+	char cursor[REDIS_CURSOR_MAX]; /* no list of keys exists, so we scan the source; else "" */
 };
 
 typedef void (*record_done_fn)(struct redis_flow *f, enum redis_record record);
@@ -159,9 +157,9 @@ struct redis_flow {
 	bool moves_no_key; /* a plain read: read_run.h */
 	bool may_read_at_source; /* if the first key stays there */
 	bool brought;		 /* some of the keys were at the source until now */
-	bool unrecorded;	 /* of some the owner does not know that they count as moved */
-	bool deleted;		 /* DEL has given the value up: it does not run at the owner */
-	bool has_dropped;	 /* an import has given a value up, or has tried to */
+	bool unrecorded;	 /* the owner does not know that some keys count as moved */
+	bool deleted;		 /* DEL has discarded the value: it does not run at the owner */
+	bool has_dropped;	 /* an import has discarded a value, or has tried to */
 	struct answer held;	 /* a read's answer, until it is known to count */
 
 	struct key_import key;

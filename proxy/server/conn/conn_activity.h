@@ -16,7 +16,7 @@ enum { SWEEP_US = 10000 }; /* how exact timeouts are */
 #define CONNS_FOREACH_ACTIVE(c, core, next) \
 	LIST_FOREACH_SAFE (c, &(core)->conns.active, activity.link, next)
 
-/* Have conn_flush() called at the end of this turn. */
+/* Have conn_flush() called at the end of this loop iteration. */
 static inline void conn_mark_dirty(struct conn *c)
 {
 	if (c->activity.is_dirty) return;
@@ -56,19 +56,19 @@ static inline void conn_set_active(struct conn *c, bool active)
 	if (!io_timer_armed(&c->core->conns.sweep)) conns_schedule_sweep(c->core);
 }
 
-/* The server has made progress without a reply, so its silence begins anew. */
+/* The server has made progress without a reply, so its silence is timed from now. */
 static inline void conn_note_progress(struct conn *c, uint64_t now_us)
 {
 	c->activity.owed_us = now_us;
 }
 
-/* The time in which the worker stood still is not the server's silence. */
+/* Time in which the worker was stalled does not count as the server's silence. */
 static inline void conn_excuse_stall(struct conn *c, uint64_t stall_us, uint64_t now_us)
 {
 	c->activity.owed_us = MIN(c->activity.owed_us + stall_us, now_us);
 }
 
-/* For how long the server has owed it something, and has sent nothing. */
+/* How long the server has owed this connection a reply without sending anything. */
 static inline uint64_t conn_silence_us(const struct conn *c, uint64_t now_us)
 {
 	const uint64_t since_us = MAX(c->read_us, c->activity.owed_us);

@@ -32,8 +32,8 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 {
 	struct dest *d = f->owner;
 	if (a->err == ERR_NONE && a->kind == REPLY_ERROR && !greeting_needs_no_password(a->bytes))
-		log_warn("pool %s: server %s refuses the new password: open connections go on, new "
-			 "ones fail",
+		log_warn("pool %s: server %s refuses the new password: open connections still "
+			 "work, new ones fail",
 			 d->pool->spec->name, d->server->spec->ring_name);
 	request_drop(d->core, req);
 }
@@ -47,7 +47,7 @@ void conn_login_before(struct conn *c, const struct request *req)
 	if (c->is_site_link || (d->quirks.greeting.left_out & GREETING_AUTH)) return;
 	struct scratch head = { 0 };
 	const struct pool_spec login = pool_spec_for_server(d->pool->spec, d->server->spec);
-	/* With a password, the first request of a greeting in RESP2 is AUTH. */
+	/* With a password, the first request of a handshake in RESP2 is AUTH. */
 	const struct op_info *info = d->pool->codec->handshake(&login, NULL, 2, 0, &head);
 	const struct frame bottom = { .reply = on_answer, .owner = d };
 	conn_queue_own(c, info, bottom, scratch_slice(&head), req->deadline_us);

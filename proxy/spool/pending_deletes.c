@@ -1,0 +1,632 @@
+#include "proxy/spool/pending_deletes.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/base/list.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "proxy/spool/pending_file.h"
+#include "proxy/spool/spool_batch.h"
+#include "proxy/spool/spool_line.h"
+
+enum {
+	/* The table never grows, because that would stall the workers. A full one has about three
+	 * pending deletes in each bucket. */
+	BUCKETS = 1 << 18,
+	BUCKETS_PER_LOCK = 4096,
+	MALLOC_BYTES = 16,
+	AGAIN_US = 1000000,
+	REFUSING_US = 10000000,
+	FILE_SLACK_BYTES = 1 << 20,
+};
+
+struct pending_delete {
+	struct pending_delete *next; /* in its bucket */
+	TAILQ_ENTRY(pending_delete) in_list;
+	struct pending_list *list;
+	struct pending_list *gutter_at; /* one reference; or NULL */
+	uint32_t version;
+	uint32_t carrier; /* of the delete that is in flight; 0: none is */
+	uint32_t key_bytes;
+	uint8_t kind; /* enum pending_kind */
+	bool is_refused;
+	char key[];
+};
+
+struct pending_list {
+	uint32_t alarms; /* atomic */
+	uint32_t refs;	 /* one of them while it is busy */
+	struct pending_deletes *all;
+	char *name; /* "POOL\0HOST\0PORT": the key in all->by_name */
+	struct endpoint server;
+	TAILQ_HEAD(, pending_delete) entries;
+	uint32_t count, copy_count;
+	bool has_overflowed;
+	uint64_t refused_us; /* the server has refused all deletes since then; 0: it has not */
+	bool is_busy;
+	LIST_ENTRY(pending_list) busy;
+	UT_hash_handle hh;
+	/* A pass sends each pending delete once. */
+	struct spool_batch *batch; /* in flight, or NULL */
+	uint32_t pass_left;
+	bool pass_has_failed;
+	uint64_t pass_serial, again_us;
+};
+
+struct pending_deletes {
+	pthread_mutex_t lock;
+	struct mailbox *main;
+	char *folder; /* or NULL */
+	struct pending_file file;
+	struct scratch record;
+	struct pending_delete **buckets; /* [BUCKETS]; NULL while there is no pending delete */
+	uint64_t seed, bytes;
+	uint64_t record_bytes; /* an upper bound for the size of a new file */
+	uint32_t version;
+	struct pending_list *by_name;
+	LIST_HEAD(, pending_list)
+	busy; /* lists with entries, or that pending_deletes_tidy() has not seen */
+};
+
+/* --- lists; the caller has the lock -------------------------------------------------------- */
+
+static void list_unref(struct pending_list *list)
+{
+	if (!list || --list->refs > 0) return;
+	HASH_DEL(list->all->by_name, list);
+	free(list->name);
+	free(list);
+}
+
+static void list_set_alarm(struct pending_list *list, uint32_t alarm, bool is_on)
+{
+	if (is_on) __atomic_fetch_or(&list->alarms, alarm, __ATOMIC_SEQ_CST);
+	else __atomic_fetch_and(&list->alarms, ~alarm, __ATOMIC_SEQ_CST);
+}
+
+static void list_set_busy(struct pending_list *list)
+{
+	const struct mail mail = { .kind = MAIN_NOTES, .number = !list->is_busy };
+	mailbox_post(list->all->main, &mail);
+	if (list->is_busy) return;
+	list->is_busy = true;
+	list->refs++;
+	LIST_INSERT_HEAD(&list->all->busy, list, busy);
+}
+
+static void list_put_record(const struct pending_list *list, struct pending_name name,
+			    struct scratch *out)
+{
+	pending_record_put(&(struct pending_record){ list->name, list->server, name }, out);
+}
+
+static void list_write_down(const struct pending_list *list, struct pending_name name)
+{
+	struct pending_deletes *all = list->all;
+	if (!all->folder) return;
+	scratch_clear(&all->record);
+	list_put_record(list, name, &all->record);
+	pending_file_append(&all->file, all->folder, scratch_slice(&all->record));
+}
+
+static void list_overflow(struct pending_list *list)
+{
+	if (list->has_overflowed) return;
+	list->has_overflowed = true;
+	list_write_down(list, (struct pending_name){ .kind = PENDING_LOSS });
+	list_set_busy(list);
+	log_error("pool %s: server %s:%u keeps stale values, because the memory for pending "
+		  "deletes is full",
+		  list->name, list->server.host, list->server.port);
+}
+
+/* --- the table; the caller has the lock ---------------------------------------------------- */
+
+static struct pending_name name_of(const struct pending_delete *n)
+{
+	return (struct pending_name){ n->kind, { n->key, n->key_bytes } };
+}
+
+static size_t bytes_of(struct pending_name name)
+{
+	return sizeof(struct pending_delete) + name.key.n + MALLOC_BYTES;
+}
+
+static size_t record_bytes_of(const struct pending_list *list, struct pending_name name)
+{
+	const size_t with_copy = 2;
+	return with_copy * (sizeof(struct pending_delete) + list->hh.keylen + name.key.n);
+}
+
+/* The link that leads to the pending delete, or the end of its bucket. There must be buckets. */
+static struct pending_delete **link_to(const struct pending_list *list, struct pending_name name)
+{
+	const struct pending_deletes *all = list->all;
+	const uint64_t hash = XXH3_64bits_withSeed(name.key.p, name.key.n, all->seed);
+	struct pending_delete **link = &all->buckets[hash % BUCKETS];
+	for (const struct pending_delete *n; (n = *link); link = &(*link)->next)
+		if (n->list == list && n->kind == name.kind && slice_eq(name_of(n).key, name.key))
+			break;
+	return link;
+}
+
+static struct pending_delete *find(const struct pending_list *list, struct pending_name name)
+{
+	return list->count > 0 ? *link_to(list, name) : NULL;
+}
+
+/* A gutter value expires anyway, so deletes of gutter values leave half of the memory to deletes of
+ * keys. */
+static bool has_room(const struct pending_deletes *all, struct pending_name name)
+{
+	const size_t most = name.kind == PENDING_GUTTER_VALUE ? PENDING_DELETES_BYTES_MAX / 2
+							      : PENDING_DELETES_BYTES_MAX;
+	return name.kind == PENDING_FLUSH || name.kind == PENDING_WATCH ||
+	       all->bytes + bytes_of(name) <= most;
+}
+
+static struct pending_delete *insert(struct pending_list *list, struct pending_name name)
+{
+	struct pending_deletes *all = list->all;
+	struct pending_delete *n = xmalloc(sizeof(*n) + name.key.n);
+	*n = (struct pending_delete){ .list = list,
+				      .key_bytes = (uint32_t)name.key.n,
+				      .kind = name.kind };
+	if (name.key.n > 0) memcpy(n->key, name.key.p, name.key.n);
+	if (!all->buckets) all->buckets = xcalloc(BUCKETS, sizeof(struct pending_delete *));
+	*link_to(list, name) = n;
+	all->bytes += bytes_of(name);
+	all->record_bytes += record_bytes_of(list, name);
+	if (name.kind == PENDING_FLUSH) {
+		TAILQ_INSERT_HEAD(&list->entries, n, in_list);
+		list_set_alarm(list, ALARM_FLUSH, true);
+	} else {
+		TAILQ_INSERT_TAIL(&list->entries, n, in_list);
+	}
+	list_write_down(list, name);
+	list->copy_count += name.kind == PENDING_GUTTER_VALUE;
+	if (list->count++ > 0) return n;
+	list_set_alarm(list, ALARM_NOTES, true);
+	list->again_us = 0;
+	list_set_busy(list);
+	return n;
+}
+
+static void renew(struct pending_delete *n)
+{
+	n->version = ++n->list->all->version;
+	n->carrier = 0;
+}
+
+/* The entry replaces one that is removed, so the memory limit does not apply. */
+static void replace(struct pending_list *list, struct pending_name name)
+{
+	struct pending_delete *n = find(list, name);
+	renew(n ? n : insert(list, name));
+}
+
+/* The entry's gutter value is no longer needed, so record a pending delete for it. */
+static void end_gutter_value(struct pending_delete *n)
+{
+	if (n->gutter_at)
+		replace(n->gutter_at,
+			(struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
+	list_unref(n->gutter_at);
+	n->gutter_at = NULL;
+}
+
+static void set_copy(struct pending_delete *n, struct pending_list *gutter_at)
+{
+	if (!gutter_at || gutter_at == n->gutter_at) return;
+	end_gutter_value(n);
+	gutter_at->refs++;
+	n->gutter_at = gutter_at;
+	list_write_down(gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
+}
+
+static void drop(struct pending_delete *n)
+{
+	struct pending_list *list = n->list;
+	end_gutter_value(n);
+	*link_to(list, name_of(n)) = n->next;
+	TAILQ_REMOVE(&list->entries, n, in_list);
+	list->all->bytes -= bytes_of(name_of(n));
+	list->all->record_bytes -= record_bytes_of(list, name_of(n));
+	if (n->kind == PENDING_FLUSH) list_set_alarm(list, ALARM_FLUSH, false);
+	list->copy_count -= n->kind == PENDING_GUTTER_VALUE;
+	if (--list->count == 0) list_set_alarm(list, ALARM_NOTES, false);
+	free(n);
+}
+
+static void refuse(struct pending_delete *n)
+{
+	n->is_refused = true;
+	if (!n->list->refused_us) n->list->refused_us = clock_now_us();
+}
+
+/* A server that stays dead must not use up the memory of all others. Its pending deletes are lost
+ * anyway. */
+static void take_room_from_longest(struct pending_list *list, struct pending_name name)
+{
+	struct pending_list *longest = list, *other = NULL;
+	LIST_FOREACH (other, &list->all->busy, busy)
+		if (other->count > longest->count) longest = other;
+	struct pending_delete *n = longest == list ? NULL : TAILQ_FIRST(&longest->entries);
+	for (struct pending_delete *next = NULL; n && !has_room(list->all, name); n = next) {
+		next = TAILQ_NEXT(n, in_list);
+		if (n->kind == PENDING_FLUSH || n->kind == PENDING_WATCH) continue;
+		if (n->kind == PENDING_KEY) list_overflow(longest);
+		/* A delete for its gutter value would use the memory again. */
+		list_unref(n->gutter_at);
+		n->gutter_at = NULL;
+		drop(n);
+	}
+}
+
+/* --- one pending delete -------------------------------------------------------------------- */
+
+enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
+				       struct pending_list *gutter_at)
+{
+	pthread_mutex_lock(&list->all->lock);
+	struct pending_delete *n = find(list, name);
+	if (!n && name.kind == PENDING_KEY && !has_room(list->all, name))
+		take_room_from_longest(list, name);
+	const enum pending_result result = n			       ? PENDING_IS_RENEWED
+					   : has_room(list->all, name) ? PENDING_IS_NEW
+								       : PENDING_IS_LOST;
+	if (result == PENDING_IS_NEW) n = insert(list, name);
+	if (n) {
+		renew(n);
+		set_copy(n, gutter_at);
+	} else if (name.kind != PENDING_GUTTER_VALUE) {
+		list_overflow(list);
+	}
+	pthread_mutex_unlock(&list->all->lock);
+	return result;
+}
+
+bool pending_delete_exists(struct pending_list *list, struct pending_name name)
+{
+	pthread_mutex_lock(&list->all->lock);
+	const bool exists = find(list, name) != NULL;
+	pthread_mutex_unlock(&list->all->lock);
+	return exists;
+}
+
+static enum pending_delete_claim claim_of(const struct pending_delete *n, uint32_t carrier)
+{
+	if (!n || n->carrier == carrier) return CLAIM_NEEDLESS;
+	if (carrier == CARRIER_BATCH) return n->carrier ? CLAIM_NEEDLESS : CLAIM_GRANTED;
+	return n->is_refused ? CLAIM_REFUSED : CLAIM_GRANTED;
+}
+
+enum pending_delete_claim pending_delete_claim(struct pending_list *list, struct pending_name name,
+					       uint32_t carrier, uint32_t *version_out)
+{
+	pthread_mutex_lock(&list->all->lock);
+	struct pending_delete *n = find(list, name);
+	const enum pending_delete_claim claim = claim_of(n, carrier);
+	if (n && claim == CLAIM_GRANTED) {
+		n->carrier = carrier;
+		*version_out = n->version;
+	}
+	pthread_mutex_unlock(&list->all->lock);
+	return claim;
+}
+
+static void settle(struct pending_delete *n, bool is_current, enum pending_outcome outcome)
+{
+	if (outcome == PENDING_REFUSED && n->kind != PENDING_GUTTER_VALUE) refuse(n);
+	if (outcome == PENDING_DONE) {
+		n->is_refused = false;
+		n->list->refused_us = 0;
+	}
+	if (!is_current) return;
+	n->carrier = 0;
+	if (outcome == PENDING_DONE) drop(n);
+}
+
+void pending_delete_settle(struct pending_list *list, struct pending_name name, uint32_t version,
+			   enum pending_outcome outcome)
+{
+	pthread_mutex_lock(&list->all->lock);
+	struct pending_delete *n = find(list, name);
+	if (n) settle(n, n->version == version, outcome);
+	pthread_mutex_unlock(&list->all->lock);
+}
+
+void pending_delete_on_refusal(struct pending_list *list, struct pending_name name)
+{
+	pthread_mutex_lock(&list->all->lock);
+	struct pending_delete *n = find(list, name);
+	if (n) refuse(n);
+	pthread_mutex_unlock(&list->all->lock);
+}
+
+void pending_delete_pass_on(struct pending_list *list, struct pending_name name,
+			    struct pending_list *to)
+{
+	pthread_mutex_lock(&list->all->lock);
+	struct pending_delete *n = find(list, name);
+	if (n && to != list) {
+		replace(to, name);
+		drop(n);
+	}
+	pthread_mutex_unlock(&list->all->lock);
+}
+
+/* --- batches ------------------------------------------------------------------------------- */
+
+static bool list_is_due(struct pending_list *list, uint64_t serial)
+{
+	const bool is_down = __atomic_load_n(&list->alarms, __ATOMIC_RELAXED) & ALARMS_DOWN;
+	if (list->batch || list->count == 0) return false;
+	if (list->pass_serial == serial && list->pass_left > 0) return true;
+	if (list->pass_serial == serial && (is_down || clock_now_us() < list->again_us))
+		return false;
+	list->pass_serial = serial;
+	list->pass_left = list->count;
+	list->pass_has_failed = false;
+	return true;
+}
+
+/* The pending deletes of the batch go to the end of the list. */
+static struct spool_batch *batch_new(struct pending_list *list)
+{
+	struct spool_batch *b = list->batch = xcalloc(1, sizeof(*b));
+	b->list = list;
+	kept_delete_init(&b->first, list->name, &(struct server_spec){ .endpoint = list->server },
+			 SLICE(""));
+	if (list->pass_left > list->count) list->pass_left = list->count;
+	for (; list->pass_left > 0 && b->count < KEYS_MAX && b->keys_text.n < BATCH_BYTES;
+	     list->pass_left--) {
+		struct pending_delete *n = TAILQ_FIRST(&list->entries);
+		b->keys[b->count++] = (struct batch_key){ .batch = b,
+							  .key_at = (uint32_t)b->keys_text.n,
+							  .key_bytes = n->key_bytes,
+							  .kind = n->kind };
+		scratch_put(&b->keys_text, n->key, n->key_bytes);
+		TAILQ_REMOVE(&list->entries, n, in_list);
+		TAILQ_INSERT_TAIL(&list->entries, n, in_list);
+	}
+	scratch_reserve(&b->keys_text, 1); /* an empty key needs a place, too */
+	return b;
+}
+
+struct spool_batch *pending_deletes_next_batch(struct pending_deletes *all, uint64_t serial)
+{
+	pthread_mutex_lock(&all->lock);
+	struct pending_list *list = LIST_FIRST(&all->busy);
+	while (list && !list_is_due(list, serial)) list = LIST_NEXT(list, busy);
+	struct spool_batch *b = list ? batch_new(list) : NULL;
+	pthread_mutex_unlock(&all->lock);
+	return b;
+}
+
+static void batch_free(struct pending_list *list)
+{
+	if (list->batch) scratch_fini(&list->batch->keys_text);
+	free(list->batch);
+	list->batch = NULL;
+}
+
+void pending_deletes_on_batch(struct spool_batch *b)
+{
+	struct pending_list *list = b->list;
+	pthread_mutex_lock(&list->all->lock);
+	for (uint32_t i = 0; i < b->count; i++)
+		list->pass_has_failed |= b->keys[i].state != KEY_DONE;
+	if (b->stops) list->pass_left = 0;
+	if (list->pass_has_failed && !b->is_outdated) list->again_us = clock_now_us() + AGAIN_US;
+	if (b->is_outdated) list->pass_serial = 0;
+	batch_free(list);
+	pthread_mutex_unlock(&list->all->lock);
+}
+
+void pending_deletes_hurry(struct pending_deletes *all)
+{
+	struct pending_list *list = NULL;
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH (list, &all->busy, busy) {
+		list->again_us = 0;
+		if (list->batch) list->pass_serial = 0; /* it may have failed a moment ago */
+	}
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* --- for main ------------------------------------------------------------------------------ */
+
+void pending_deletes_report(struct pending_deletes *all,
+			    void (*fn)(void *ctx, struct pending_report *report), void *ctx)
+{
+	struct pending_list *list = NULL;
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH (list, &all->busy, busy) {
+		if (list->count == 0 ||
+		    (__atomic_load_n(&list->alarms, __ATOMIC_RELAXED) & ALARMS_DOWN))
+			list->refused_us = 0;
+		const bool is_refusing =
+		    list->refused_us && clock_now_us() - list->refused_us >= REFUSING_US;
+		struct pending_report report = { list->name,	       &list->server,
+						 list->count,	       list->copy_count,
+						 list->has_overflowed, is_refusing };
+		fn(ctx, &report);
+		list->has_overflowed = report.has_overflowed;
+	}
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* Append the records of some buckets from `first` on. The caller has the lock. */
+static void put_records(const struct pending_deletes *all, uint32_t first, struct scratch *out)
+{
+	const struct pending_list *list = first == 0 ? LIST_FIRST(&all->busy) : NULL;
+	for (; list; list = LIST_NEXT(list, busy))
+		if (list->has_overflowed)
+			list_put_record(list, (struct pending_name){ .kind = PENDING_LOSS }, out);
+	for (uint32_t i = first; all->buckets && i < first + BUCKETS_PER_LOCK; i++)
+		for (const struct pending_delete *n = all->buckets[i]; n; n = n->next) {
+			list_put_record(n->list, name_of(n), out);
+			if (n->gutter_at)
+				list_put_record(
+				    n->gutter_at,
+				    (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key },
+				    out);
+		}
+}
+
+bool pending_deletes_write(struct pending_deletes *all, int fd)
+{
+	struct scratch text = { 0 };
+	bool is_good = true;
+	scratch_puts(&text, SLICE(PENDING_FILE_HEAD));
+	for (uint32_t first = 0; is_good && first < BUCKETS; first += BUCKETS_PER_LOCK) {
+		pthread_mutex_lock(&all->lock);
+		put_records(all, first, &text);
+		pthread_mutex_unlock(&all->lock);
+		is_good = write(fd, text.p, text.n) == (ssize_t)text.n;
+		scratch_clear(&text);
+	}
+	scratch_fini(&text);
+	return is_good;
+}
+
+/* New entries go to the new file at once. The old file is deleted when the new one is complete. */
+static void rewrite_file(struct pending_deletes *all)
+{
+	struct pending_file old = all->file;
+	bool is_good = true;
+	all->file = (struct pending_file){ .told_us = old.told_us };
+	for (uint32_t first = 0; first < BUCKETS; first += BUCKETS_PER_LOCK) {
+		scratch_clear(&all->record);
+		put_records(all, first, &all->record);
+		if (all->record.n > 0)
+			is_good &= pending_file_append(&all->file, all->folder,
+						       scratch_slice(&all->record));
+		pthread_mutex_unlock(&all->lock);
+		give_way();
+		pthread_mutex_lock(&all->lock);
+	}
+	pending_file_close(&old, is_good ? PENDING_FILE_GOES : PENDING_FILE_STAYS);
+}
+
+void pending_deletes_tidy(struct pending_deletes *all)
+{
+	struct pending_list *list = NULL, *next = NULL;
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH_SAFE (list, &all->busy, busy, next) {
+		if (list->count > 0 || list->has_overflowed || list->batch) continue;
+		LIST_REMOVE(list, busy);
+		list->is_busy = false;
+		list_unref(list);
+	}
+	if (LIST_EMPTY(&all->busy)) {
+		pending_file_close(&all->file, PENDING_FILE_GOES);
+		free((void *)all->buckets);
+		all->buckets = NULL;
+	} else if (all->file.bytes > 2 * all->record_bytes + FILE_SLACK_BYTES) {
+		rewrite_file(all);
+	}
+	scratch_fini(&all->record);
+	pthread_mutex_unlock(&all->lock);
+}
+
+bool pending_deletes_are_empty(struct pending_deletes *all)
+{
+	pthread_mutex_lock(&all->lock);
+	const bool is_empty = LIST_EMPTY(&all->busy);
+	pthread_mutex_unlock(&all->lock);
+	return is_empty;
+}
+
+void pending_deletes_adopt(struct pending_deletes *all, const struct pending_record *record)
+{
+	struct pending_list *list = pending_list_get(all, record->pool, &record->server);
+	if (record->name.kind != PENDING_LOSS) pending_delete_add(list, record->name, NULL);
+	pthread_mutex_lock(&all->lock);
+	if (record->name.kind == PENDING_LOSS) list_overflow(list);
+	list_unref(list);
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* --- setup and teardown -------------------------------------------------------------------- */
+
+struct pending_list *pending_list_get(struct pending_deletes *all, const char *pool,
+				      const struct endpoint *server)
+{
+	struct scratch name = { 0 };
+	struct pending_list *list = NULL;
+	scratch_printf(&name, "%s%c%s%c%u", pool, 0, server->host, 0, server->port);
+	pthread_mutex_lock(&all->lock);
+	HASH_FIND(hh, all->by_name, name.p, name.n, list);
+	if (!list) {
+		list = xcalloc(1, sizeof(*list));
+		list->all = all;
+		list->name = memcpy(xmalloc(name.n), name.p, name.n);
+		list->server = (struct endpoint){ list->name + strlen(pool) + 1, server->port };
+		TAILQ_INIT(&list->entries);
+		HASH_ADD_KEYPTR(hh, all->by_name, list->name, name.n, list);
+	}
+	list->refs++;
+	pthread_mutex_unlock(&all->lock);
+	scratch_fini(&name);
+	return list;
+}
+
+void pending_list_unref(struct pending_list *list)
+{
+	if (!list) return;
+	struct pending_deletes *all = list->all;
+	pthread_mutex_lock(&all->lock);
+	list_unref(list);
+	pthread_mutex_unlock(&all->lock);
+}
+
+uint32_t *pending_list_alarms(struct pending_list *list)
+{
+	return &list->alarms;
+}
+
+struct pending_deletes *pending_deletes_new(struct mailbox *main, const char *folder)
+{
+	struct pending_deletes *all = xcalloc(1, sizeof(*all));
+	pthread_mutex_init(&all->lock, NULL);
+	all->main = main;
+	all->folder = xstrdup(folder);
+	random_bytes(&all->seed, sizeof(all->seed));
+	LIST_INIT(&all->busy);
+	return all;
+}
+
+uint32_t pending_deletes_free(struct pending_deletes **all)
+{
+	uint32_t left = 0;
+	bool has_copies = false;
+	if (!*all) return 0;
+	for (struct pending_list *list; (list = LIST_FIRST(&(*all)->busy));) {
+		left += list->has_overflowed;
+		has_copies |= list->copy_count > 0;
+		for (struct pending_delete *n = TAILQ_FIRST(&list->entries), *next; n; n = next) {
+			next = TAILQ_NEXT(n, in_list);
+			left += n->kind != PENDING_GUTTER_VALUE;
+			list_unref(n->gutter_at);
+			free(n);
+		}
+		batch_free(list);
+		LIST_REMOVE(list, busy);
+		list_unref(list);
+	}
+	pending_file_close(&(*all)->file,
+			   left > 0 || has_copies ? PENDING_FILE_STAYS : PENDING_FILE_GOES);
+	pthread_mutex_destroy(&(*all)->lock);
+	scratch_fini(&(*all)->record);
+	free((void *)(*all)->buckets);
+	free((*all)->folder);
+	free(*all);
+	*all = NULL;
+	return left;
+}
