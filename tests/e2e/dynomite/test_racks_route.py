@@ -158,7 +158,8 @@ def test_status_shows_what_a_rack_lacks_until_it_is_healed(world, plane):
     assert behind.call("ACL", "SETUSER", "default", "-set", "-eval", "-evalsha") == OK
     with fleet.proxies[0].raw() as c:
         assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {OK}
-    wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use; lacks 100 keys", 60, "the status")
+    wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use; is missing 100 keys", 60,
+             "the status")
     assert "lacks writes of 100 keys" in fleet.ctl("status").stdout
     behind.call("ACL", "SETUSER", "default", "+@all")
     wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use", 60, "the rack to be whole")
