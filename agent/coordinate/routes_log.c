@@ -4,7 +4,7 @@
 
 #include "agent/config/agent_events.h"
 #include "agent/coordinate/spec/options.h"
-#include "agent/coordinate/spec/spec_news.h"
+#include "agent/coordinate/spec/spec_summary.h"
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
 #include "common/model/routes/topology_routes.h"
@@ -45,7 +45,7 @@ static void tell_refusal(struct coordination *c, const struct err_at *at, bool i
 {
 	char *change = xasprintf("%s: %s; %s", at->where, at->why,
 				 is_read ? "agents keep their routes if one that works would "
-					   "break, and else leave that route out"
+					   "break, and otherwise leave that route out"
 					 : "agents keep the pools and routes that they have");
 	text_make_valid(change);
 	coordination_announce_change(c, agent_event_name(AGENT_EVENT_ROUTES_REFUSED), at->why,
@@ -71,7 +71,7 @@ void routes_log_note(struct routes_log *l, struct coordination *c)
 	if (report_outcome(&r, &at) != ERR_NONE) {
 		tell_refusal(c, &at, is_read);
 	} else if (l->routes != NULL) {
-		char *change = routes_news(l->routes, routes);
+		char *change = routes_summary(l->routes, routes);
 		coordination_announce_change(c, agent_event_name(AGENT_EVENT_ROUTES_APPLIED),
 					     change, change);
 		free(change);

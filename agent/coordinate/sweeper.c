@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/eject/emptying.h"
+#include "agent/coordinate/eject/flushing.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/transition/transition.h"
@@ -19,14 +19,14 @@ enum {
 	LEAD_POLL_MS = 50,
 };
 
-/* Each server has its own mover, so that one that does not answer holds up no other. */
+/* Each server has its own mover, so that one that does not answer blocks no other. */
 struct sweep {
 	struct sweeper *sweeper;
 	struct mover *mover; /* NULL: none runs */
 	uint64_t retry_us;   /* no other begins before, by clock_now_us() */
 	uint64_t errors;     /* of the mover, a second ago */
 	bool is_swept;
-	char why[300]; /* it does not go on; "": it does */
+	char why[300]; /* why it is stalled; "": it is not */
 };
 
 struct sweeper {
@@ -197,8 +197,8 @@ static void sweeper_set_limits(struct sweeper *w)
 		if (w->sweeps[i].mover) mover_throttle(w->sweeps[i].mover, &w->limits);
 }
 
-/* A store never gives keys to another server outside of a transition, so it has no list. An ejected
- * server is emptied before it returns, or else swept afterwards. */
+/* A storage pool never gives keys to another server outside of a transition, so it has no list. An
+ * ejected server is flushed before it returns, or else swept afterwards. */
 static bool is_unswept(const struct sweep *s, const struct pool_member *m)
 {
 	const struct managed_pool *mp = s->sweeper->mp;
@@ -225,9 +225,9 @@ static void sweeper_publish(struct sweeper *w, const struct members *all,
 		if (!w->sweeps[i].is_swept || !pool_state_is_unswept(&mp->state, m->server) ||
 		    pool_state_is_unswept(&next, m->server))
 			continue;
-		/* After a return that is no news. */
+		/* After a return that is not worth a log entry. */
 		if (!next.unswept_by_returns)
-			managed_pool_decide(mp, "swept", m->name, "its old copies are deleted");
+			managed_pool_decide(mp, "swept", m->name, "its stale copies are deleted");
 		changed = true;
 	}
 	if (!next.unswept[0]) next.unswept_by_returns = false;
@@ -250,12 +250,12 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	for (uint32_t i = 0; i < w->count; i++) {
 		const struct pool_member *m = &all.items[i];
 		struct sweep *s = &w->sweeps[i];
-		/* The ejector takes a server off the list that it has emptied for held keys. */
+		/* The ejector takes a server off the list that it has flushed for held keys. */
 		if (!is_unswept(s, m) || !pool_state_serves(&mp->state, m->name) ||
-		    (pool_state_holds_keys(&mp->state) && emptying_is_done(mp, m->name))) {
+		    (pool_state_holds_keys(&mp->state) && flushing_is_done(mp, m->name))) {
 			mover_free(&s->mover);
 			s->why[0] = 0;
-		} else if (emptying_is_allowed(mp, m->server)) {
+		} else if (flushing_is_allowed(mp, m->server)) {
 			sweep_run(s, m);
 		}
 	}

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/eject/emptying.h"
+#include "agent/coordinate/eject/flushing.h"
 #include "agent/coordinate/lost_servers.h"
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/old_programs.h"
@@ -87,7 +87,7 @@ static const struct pool_spec *swept_ring(const struct managed_pool *mp)
 static bool has_old_copies(struct managed_pool *mp, const struct server_spec *s)
 {
 	const struct server_spec *known = pool_spec_server(&mp->body->pools[0], s->ring_name);
-	bool emptied = known && server_spec_same(known, s) && emptying_is_done(mp, s->ring_name);
+	bool emptied = known && server_spec_same(known, s) && flushing_is_done(mp, s->ring_name);
 	return !emptied && !jobs_has_swept(mp->walker->jobs, s->ring_name);
 }
 
@@ -105,7 +105,7 @@ static bool sources_are_emptied(struct managed_pool *mp, bool empty)
 		    pool_state_ejection(&mp->state, s->ring_name))
 			continue;
 		all = false;
-		if (empty) emptying_run(mp, mp, s->ring_name, s);
+		if (empty) flushing_run(mp, mp, s->ring_name, s);
 	}
 	return all;
 }
@@ -132,10 +132,9 @@ static void note_unswept(struct managed_pool *mp, const struct pool_spec *ring,
 		}
 		if (left || pool_state_is_unswept(&mp->state, s)) pool_state_add_unswept(next, s);
 		if (left)
-			managed_pool_decide(
-			    mp, "sweep unfinished", s->ring_name,
-			    "it may have old copies: it gets no keys back before it "
-			    "is swept or emptied");
+			managed_pool_decide(mp, "sweep unfinished", s->ring_name,
+					    "it may have stale copies: it gets no keys back before "
+					    "it is swept or flushed");
 	}
 }
 
@@ -532,7 +531,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	switch (c->move) {
 	case MOVE_STEP:
 		/* What was emptied has been in use since. */
-		if (!pool_state_holds_keys(&mp->state)) emptying_forget(mp, mp->name, NULL);
+		if (!pool_state_holds_keys(&mp->state)) flushing_forget(mp, mp->name, NULL);
 		note_given_up(mp, c, &next);
 		state_set_step(mp, c, &next);
 		snprintf(why, sizeof(why), "%s > %s: %s", from,
@@ -712,8 +711,8 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 		return;
 	}
 	if (wish == WISH_ABORT && f.one_way && !f.back)
-		log_notice("pool %s: not aborted: a server was given up, or replaced by its copy, "
-			   "and the old ring would use it again",
+		log_notice("pool %s: not aborted: a server was given up, or replaced by its "
+			   "replica, and the old ring would use it again",
 			   mp->name);
 	if (c->wish_done) managed_pool_delete_wish(mp);
 	if (c->empty_sources) sources_are_emptied(mp, true);
@@ -814,7 +813,7 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 void walker_add_warnings(const struct managed_pool *mp, json_t *out)
 {
 	const char *problem = sweeper_problem(mp->walker->sweeper);
-	if (problem) json_array_append_new(out, json_sprintf("old copies are left: %s", problem));
+	if (problem) json_array_append_new(out, json_sprintf("stale copies are left: %s", problem));
 	conflicts_describe(mp->walker->conflicts, out);
 }
 

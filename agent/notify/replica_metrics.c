@@ -10,7 +10,7 @@ struct reported_server {
 
 struct replica_family {
 	const char *name, *labels, *help;
-	const char *key; /* of the value, in the report of a server or of a copy */
+	const char *key; /* of the value, in the report of a server or of an instance */
 	void (*render)(const struct replica_family *f, const struct reported_server *s,
 		       struct scratch *out);
 };
@@ -60,16 +60,16 @@ static const struct replica_family families[] = {
 	{ "twinring_agent_server_protected", "pool, server",
 	  "1 while its primary can fail and no acknowledged write is lost", "protected",
 	  render_flag },
-	{ "twinring_agent_server_has_primary", "pool, server", "1 while a copy takes writes",
+	{ "twinring_agent_server_has_primary", "pool, server", "1 while an instance takes writes",
 	  "primary", render_flag },
 	{ "twinring_agent_server_needs_operator", "pool, server",
-	  "1 while it has no primary, and nobody is promoted until an operator acts",
+	  "1 while it has no primary, and no replica is promoted until an operator acts",
 	  "needs_operator", render_flag },
 	{ "twinring_agent_copy", "pool, server, address, rack, role",
-	  "always 1; one for each copy. role: primary, replica, syncing or away", "role",
+	  "always 1; one for each instance. role: primary, replica, syncing or away", "role",
 	  render_roles },
 	{ "twinring_agent_copy_lag_bytes", "pool, server, address, rack",
-	  "what the primary has written and this copy lacks; missing while that is not known",
+	  "what the primary has written and this instance has not received; absent while unknown",
 	  "lag_bytes", render_lags },
 };
 

@@ -21,7 +21,7 @@ static bool is_usable(const struct copy *copy, char why[REPORT_WHY_SIZE])
 		    "%s is a node of a Redis Cluster, which needs 'distribution: redis_cluster'",
 		    copy->address);
 	else if (copy->is_answering && copy->view.has_bad_label)
-		SAY(why, "%s has a key " REDIS_LABEL_KEY " that is no label", copy->address);
+		SAY(why, "%s has a key " REDIS_LABEL_KEY " that is not a label", copy->address);
 	else return true;
 	return false;
 }
@@ -38,7 +38,7 @@ static bool has_same_owner(const struct label *a, const struct label *b)
 	       strcmp(a->server, b->server) == 0;
 }
 
-/* Another copy that is the same process, and comes first; NULL: there is none. */
+/* Another instance that is the same process, and comes first; NULL: there is none. */
 static const struct copy *twin_of(const struct server_case *c, const struct copy *primary,
 				  const struct copy *copy)
 {
@@ -73,16 +73,15 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 {
 	const struct replica_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
-	/* A primary that has failed overwrites nobody, and this copy may be the one to replace it.
+	/* A primary that has failed overwrites nobody, and this instance may be the one to replace
+	 * it.
 	 */
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
 	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
 		SAY(why,
-		    "%.200s may have acknowledged writes that the primary lacks, and as a replica "
-		    "it "
-		    "would lose them; keep its files. To go on with them, stop the other copies "
-		    "and "
-		    "promote it; else use another Redis",
+		    "%.200s may have acknowledged writes that the primary is missing, and as a "
+		    "replica it would lose them; keep its files. To keep them, stop the other "
+		    "instances and promote it; otherwise use another Redis",
 		    copy->address);
 		return false;
 	}
@@ -98,14 +97,13 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 	if (v->has_label && v->label.server[0]) {
 		SAY(why,
 		    "%s has the keys of server %.60s of pool %.60s%s; if it is not used there any "
-		    "more, empty it",
+		    "more, flush it",
 		    copy->address, v->label.server, v->label.pool,
-		    strcmp(v->label.cluster, c->settings.cluster) == 0 ? ""
-								       : " in another cluster");
+		    strcmp(v->label.cluster, c->settings.cluster) == 0 ? "" : " in another fleet");
 		return false;
 	}
 	if (!replica_view_has_data(v)) return true;
-	SAY(why, "%s has keys and is no copy of %.100s; as a replica it would lose them",
+	SAY(why, "%s has keys and is not an instance of %.100s; as a replica it would lose them",
 	    copy->address, c->settings.server);
 	return false;
 }
@@ -116,7 +114,7 @@ struct census {
 	const struct copy *host, *in_use, *silent;
 	const struct copy *labelled;	   /* the primary of the highest term */
 	const struct copy *full[2];	   /* masters with keys */
-	const struct copy *followed;	   /* a master that another copy follows */
+	const struct copy *followed;	   /* a master that another instance follows */
 	const struct copy *latest_replica; /* a replica with a label of the highest term */
 	uint64_t term;
 };
@@ -185,7 +183,7 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 	}
 	if (n->full[1] && !c->settings.confirms_loss && !is_known) {
 		SAY(why,
-		    "%.80s and %.80s are both masters with keys; empty one, or add confirm_loss to "
+		    "%.80s and %.80s are both masters with keys; flush one, or add confirm_loss to "
 		    "keep only the keys of `host`",
 		    n->full[0]->address, n->full[1]->address);
 		return ADMISSION_REFUSED;
@@ -294,7 +292,7 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
 	out->primary = copy_process_of(first);
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
-	/* The first copy may come from a backup, and proxies never go back to a lower term. */
+	/* The first instance may come from a backup, and proxies never go back to a lower term. */
 	if (out->term <= c->past_term) {
 		out->term = c->past_term + 1;
 		if (progress_is_known(c, first) && first->view.label.term > 0)

@@ -11,7 +11,7 @@
 
 #define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 
-/* `primary`: the one in office; NULL: there is none. */
+/* `primary`: the active one; NULL: there is none. */
 static void report_copy(const struct server_case *c, const struct copy *primary,
 			const struct copy *copy, struct replica_report *out)
 {
@@ -30,7 +30,7 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 		SAY(out->problem, "it %.590s", why);
 	} else if (case_is_follower(c, copy)) {
 		const bool is_in_step =
-		    (v->role.is_linked || !primary) && lag_is_in_step(c, copy, case_stale_us(c));
+		    (v->role.is_linked || !primary) && lag_is_in_sync(c, copy, case_stale_us(c));
 		out->role = is_in_step ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;
 		if (copy->notes.is_slow && v->role.is_linked && !out->problem[0])
 			SAY(out->problem, "it confirms too slowly: later than %u ms",
@@ -79,13 +79,13 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 			continue;
 		if (copy_is(copy, follower->process)
 			? !progress_is_known(c, copy)
-			: case_has_failed(c, copy) && client && client->is_in_full_copy)
+			: case_has_failed(c, copy) && client && client->is_in_full_sync)
 			return copy;
 	}
 	return NULL;
 }
 
-/* `r` has its copies. Leaves r->why empty if the primary can fail without harm. */
+/* `r` has its instances. Leaves r->why empty if the primary can fail without harm. */
 static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
 	const struct replica_report *in_step = NULL, *other = NULL;
@@ -98,15 +98,15 @@ static void explain_protection(const struct server_case *c, struct replica_set_r
 	if (in_step && !c->record.alone) {
 		const struct copy *busy = follower_in_the_way(c);
 		if (busy)
-			SAY(r->why, "a promotion would wait for the full copy of %s",
+			SAY(r->why, "a promotion would wait for the full sync of %s",
 			    busy->address);
 		return;
 	}
 	if (in_step || !other) SAY(r->why, "no replica has confirmed all writes yet");
 	else if (other->problem[0])
-		SAY(r->why, "no replica is in step: %.100s: %.400s", other->address,
+		SAY(r->why, "no replica is in sync: %.100s: %.400s", other->address,
 		    other->problem);
-	else SAY(r->why, "no replica is in step: %s is catching up", other->address);
+	else SAY(r->why, "no replica is in sync: %s is catching up", other->address);
 }
 
 bool case_report(const struct server_case *c, struct replica_set_report *out)

@@ -11,8 +11,8 @@
 enum {
 	LAST_COMMON_VERSION = 7002, /* Valkey began as Redis 7.2 ... */
 	FIRST_OWN_VALKEY = 8001,    /* ... and has commands of its own from 8.1 on */
-	/* A replica that joins needs room for this much of the primary's data. Without the margin,
-	 * a replica at its maxmemory would leave and join again and again. */
+	/* A replica that joins needs memory for this much of the primary's data. Without the
+	 * margin, a replica at its maxmemory would leave and join again and again. */
 	JOINING_ROOM_PERCENT = 110,
 };
 
@@ -54,8 +54,8 @@ static bool check_eviction_and_disk(const struct copy_traits *primary,
 				    const struct copy_traits *own, char *why)
 {
 	if (own->eviction > primary->eviction)
-		SAY(why, "has a maxmemory-policy that throws away keys which the primary "
-			 "keeps; " ACCEPT);
+		SAY(why,
+		    "has a maxmemory-policy that evicts keys which the primary keeps; " ACCEPT);
 	else if (primary->persists && !own->persists)
 		SAY(why, "writes nothing to disk (no appendonly, no save), and the primary "
 			 "does; " ACCEPT);
@@ -70,13 +70,14 @@ static bool has_module(const struct replica_view *v, const char *name)
 	return false;
 }
 
-/* A replica skips the commands of a module that it lacks, and confirms them all the same. */
+/* A replica skips the commands of a module that it does not have, and confirms them all the
+ * same. */
 static bool check_modules(const struct replica_view *primary, const struct replica_view *own,
 			  char *why)
 {
 	for (uint32_t i = 0; i < primary->module_count; i++) {
 		if (has_module(own, primary->modules[i])) continue;
-		SAY(why, "lacks the primary's module %s; " ACCEPT, primary->modules[i]);
+		SAY(why, "does not have the primary's module %s; " ACCEPT, primary->modules[i]);
 		return false;
 	}
 	return true;
@@ -102,8 +103,8 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
 {
 	/* Only evictions as a replica do harm: what a master evicts, its replicas delete too. If
-	 * the primary's policy allows evictions, the count may date from a time when this copy was
-	 * the primary. Then it matters only if the copy is set to evict as a replica. */
+	 * the primary's policy allows evictions, the count may date from a time when this instance
+	 * was the primary. Then it matters only if the instance is set to evict as a replica. */
 	return v->evicted_count > 0 && !v->role.is_master &&
 	       v->evicted_count != v->evicted_as_master &&
 	       (v->evicts_as_replica ||
@@ -115,10 +116,10 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 	const struct replica_view *v = &copy->view;
 	if (copy->forbidden[0]) SAY(why, "forbids %s", copy->forbidden);
 	else if (replica_view_refuses_writes(v))
-		SAY(why, "cannot write to its disk; mend that, then send it BGSAVE");
+		SAY(why, "cannot write to its disk; fix that, then send it BGSAVE");
 	else if (c->now_us < copy->notes.rest_until_us)
 		SAY(why,
-		    "has not got in step in three full copies; see its log and the primary's. The "
+		    "is not in sync after three full syncs; see its log and the primary's. The "
 		    "next try is after %u min, or when it restarts",
 		    copy->notes.rest_minutes);
 	else return true;
@@ -128,13 +129,11 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 static bool check_damage(const struct copy_traits *primary, const struct replica_view *v, char *why)
 {
 	if (v->skipped_count > 0)
-		SAY(why, "has skipped commands of its primary (unexpected_error_replies); mend the "
-			 "cause "
-			 "in its log, then restart it or send it CONFIG RESETSTAT");
+		SAY(why, "has skipped commands of its primary (unexpected_error_replies); fix the "
+			 "cause in its log, then restart it or send it CONFIG RESETSTAT");
 	else if (has_evicted(primary, v))
-		SAY(why,
-		    "has evicted keys because of maxmemory; mend the cause, then restart it or "
-		    "send it CONFIG RESETSTAT");
+		SAY(why, "has evicted keys because of maxmemory; fix the cause, then restart it or "
+			 "send it CONFIG RESETSTAT");
 	else return true;
 	return false;
 }
@@ -148,7 +147,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
-	/* The same keys can take more room at this copy. */
+	/* The same keys can take more memory at this instance. */
 	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
 	if (traits->version != 0 && !c->settings.accepts_worse &&
@@ -161,7 +160,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	if (!v->evicts_as_replica || v->traits.eviction == EVICTS_NOTHING ||
 	    v->traits.maxmemory_bytes == 0)
 		return true;
-	SAY(why, "throws keys away as a replica; set replica-ignore-maxmemory yes");
+	SAY(why, "evicts keys as a replica; set replica-ignore-maxmemory yes");
 	return false;
 }
 
@@ -182,8 +181,8 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 			     why);
 }
 
-/* A snapshot that the copy cannot read would only empty it. Within Redis 7, each minor version has
- * its own format; later ones mostly share theirs. */
+/* A snapshot that the instance cannot read would only empty it. Within Redis 7, each minor version
+ * has its own format; later ones mostly share theirs. */
 static bool may_catch_up(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);

@@ -4,8 +4,8 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-/* Keys without a label may be a backup, or another Redis' keys. They are better than none if no
- * copy is away. */
+/* Keys without a label may be a backup, or another Redis' keys. They are better than none if all
+ * instances answer. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
 {
 	const struct replica_view *v = &copy->view;
@@ -51,10 +51,11 @@ bool forced_next(struct server_case *c, const char *fault, struct step *out)
 {
 	const char *to = c->wish.to;
 	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (!c->copies[i]->is_tried || c->copies[i]->is_greeting) return false;
+		if (!c->copies[i]->is_tried || c->copies[i]->is_in_handshake) return false;
 	struct copy *choice = to[0] ? case_copy(c, to) : forced_choice(c);
 	if (!choice || !may_be_forced(c, choice, true))
-		return step_refuse(out, "%s does not answer, is loading, or is no copy of %s",
+		return step_refuse(out,
+				   "%s does not answer, is loading, or is not an instance of %s",
 				   to[0] ? to : "each address", c->settings.server);
 	if (new_term_raise(c, out)) return true;
 	if (!new_term_cut_followers(c, out) || choice->is_busy ||

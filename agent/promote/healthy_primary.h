@@ -1,4 +1,4 @@
-/* healthy_primary.h - the rules while the primary is well: its label, its users, and how many
+/* healthy_primary.h - the rules while the primary is healthy: its label, its users, and how many
  * copies a write needs. They call leaving.h, joining.h and counting.h.
  *
  * Together they keep this true: unless `alone` is set, each acknowledged write is on a recorded
@@ -17,6 +17,6 @@
 /* The recorded primary answers, and is not busy. False: there is nothing to do now. */
 bool healthy_primary_next(struct server_case *c, struct step *out);
 /* True if the recorded primary is a master with the label of the recorded term. */
-bool healthy_primary_is_in_office(const struct server_case *c);
+bool healthy_primary_is_active(const struct server_case *c);
 
 #endif

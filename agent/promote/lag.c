@@ -5,7 +5,7 @@
 #include "agent/promote/fitness.h"
 
 enum {
-	/* so many late tests in the window make a follower slow */
+	/* this many late tests in the window make a follower slow */
 	SLOW_AFTER_LATE = 3,
 	SLOW_WINDOW_BITS = 0xff, /* the window: the last eight tests */
 	QUICK_AFTER_BITS = 0x7,	 /* three tests in time end that */
@@ -20,7 +20,7 @@ static void measure(struct copy *copy, const struct replica_view *primary)
 		n->nudged_us = n->progress.goal_us = 0;
 		return;
 	}
-	/* After a full copy the link is up for a while before the primary sends anything. */
+	/* After a full sync the link is up for a while before the primary sends anything. */
 	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
 	replica_progress_note(&n->progress, v->role.offset, primary->role.offset,
 			      primary->asked_us);
@@ -71,22 +71,22 @@ bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint6
 	       copy->notes.progress.proven_us + age_us >= primary->asked_us;
 }
 
-bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+bool lag_is_in_sync(const struct server_case *c, const struct copy *copy, uint64_t age_us)
 {
 	return !copy->notes.is_slow && lag_has_kept_up(c, copy, age_us);
 }
 
-bool lag_any_in_step(const struct server_case *c, uint64_t age_us)
+bool lag_any_in_sync(const struct server_case *c, uint64_t age_us)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (lag_is_in_step(c, c->copies[i], age_us)) return true;
+		if (lag_is_in_sync(c, c->copies[i], age_us)) return true;
 	return false;
 }
 
 bool lag_any_has_all(const struct server_case *c, uint64_t at_us)
 {
 	for (uint32_t i = 0; at_us != 0 && i < c->copy_count; i++)
-		if (lag_is_in_step(c, c->copies[i], case_stale_us(c)) &&
+		if (lag_is_in_sync(c, c->copies[i], case_stale_us(c)) &&
 		    c->copies[i]->notes.progress.proven_us >= at_us)
 			return true;
 	return false;
@@ -119,7 +119,7 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 	return count;
 }
 
-/* NULL: no line of INFO is clearly about this copy, as when it announces another address. */
+/* NULL: no line of INFO is clearly about this instance, as when it announces another address. */
 static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
 					const struct replica_view *after)
 {

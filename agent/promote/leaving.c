@@ -8,7 +8,7 @@ bool leaving_set_alone(const struct server_case *c, const char *why, struct step
 {
 	struct primary_record next = c->record;
 	next.alone = true;
-	return step_record(out, &next, "the primary goes on alone: %s", why);
+	return step_record(out, &next, "the primary continues alone: %s", why);
 }
 
 bool leaving_is_useless(const struct server_case *c, const struct follower_entry *follower)
@@ -17,17 +17,17 @@ bool leaving_is_useless(const struct server_case *c, const struct follower_entry
 	if (!copy || !copy->is_listed) return true;
 	if (copy->is_answering)
 		return !copy_is(copy, follower->process) || !fitness_is_good(c, copy);
-	/* Redis answers nobody while it frees its old data. A new connection would start the full
-	 * copy anew. The primary ends a connection that stays silent for its repl-timeout. */
+	/* Redis answers nobody while it frees its old data. A new connection would restart the full
+	 * sync. The primary ends a connection that stays silent for its repl-timeout. */
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
-	return case_has_failed(c, copy) && !(client && client->is_in_full_copy);
+	return case_has_failed(c, copy) && !(client && client->is_in_full_sync);
 }
 
 bool leaving_nobody_waits(const struct server_case *c)
 {
 	return c->record.alone && !c->settings.needs_two && case_primary(c)->view.copies == 1 &&
-	       !lag_any_in_step(c, IN_STEP_US);
+	       !lag_any_in_sync(c, IN_SYNC_US);
 }
 
 bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower)
@@ -80,7 +80,7 @@ static bool expects_follower(const struct server_case *c)
 	const uint64_t asked_us = case_primary(c)->view.asked_us;
 	const bool is_early = asked_us < early_us || (c->notes.unseen_us > early_us &&
 						      asked_us < c->notes.unseen_us + stale_us);
-	return any_stays && (is_early || lag_any_in_step(c, stale_us));
+	return any_stays && (is_early || lag_any_in_sync(c, stale_us));
 }
 
 static bool may_have_its_data(const struct server_case *c, const struct copy *copy,
@@ -154,7 +154,7 @@ bool leaving_next(struct server_case *c, struct step *out)
 	if (record_damage(c, out)) return true;
 	/* First, so that writes need no replica when the last one is disconnected. */
 	if (!c->record.alone && !never_alone(c) && !expects_follower(c))
-		return leaving_set_alone(c, "no replica is in step", out);
+		return leaving_set_alone(c, "no replica is in sync", out);
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		if (leaving_is_due(c, follower)) {

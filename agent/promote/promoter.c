@@ -22,8 +22,8 @@ struct promoter_entry {
 	struct server_driver *driver;
 	char name[COPY_SERVER_SIZE];
 	char wish_path[STORE_PATH_MAX];
-	struct store_stat wish_stat; /* of the wish that the driver has */
-	int64_t answered_id;	     /* modification id of the wish that was answered last */
+	struct store_stat wish_stat; /* of the request that the driver has */
+	int64_t answered_id;	     /* modification id of the request that was answered last */
 	bool is_named;
 	bool is_recording; /* `step` waits to be written to the tree */
 	struct step step;
@@ -61,7 +61,7 @@ static void announce(const struct promoter_entry *e, enum agent_event event, con
 	events->on_event(events->ctx, agent_event_name(event), e->name, why);
 }
 
-/* --- wishes -------------------------------------------------------------------------------- */
+/* --- requests ------------------------------------------------------------------------------ */
 
 static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *stat,
 			const char *path)
@@ -69,7 +69,7 @@ static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *st
 	(void)stat, (void)path;
 	struct promoter *p = ctx;
 	if (rc == STORE_OK) return;
-	/* A wish that is still open is heard again. */
+	/* A request that is still open is passed to the driver again. */
 	for (struct promoter_entry *e = p->entries; e; e = e->next) e->answered_id = 0;
 	p->events.on_change(p->events.ctx);
 }
@@ -135,7 +135,7 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 		return admission_first_record(c, &first, why) == ADMISSION_ABSENT
 			   ? ADMISSION_GOOD
 			   : ADMISSION_PENDING;
-	if (c->record.is_doubted || healthy_primary_is_in_office(c)) return ADMISSION_GOOD;
+	if (c->record.is_doubted || healthy_primary_is_active(c)) return ADMISSION_GOOD;
 	const struct copy *primary = case_primary(c);
 	if (!primary || !primary->is_answering || !primary->why[0]) return ADMISSION_PENDING;
 	snprintf(why, REPORT_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,
@@ -176,7 +176,7 @@ static void report(struct promoter_entry *e, const struct server_case *c)
 		announce_unprotected(e, c, &r);
 		return;
 	}
-	if (!e->is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in step");
+	if (!e->is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in sync");
 	e->is_protected = true;
 	e->told_why[0] = e->why[0] = '\0';
 }

@@ -59,7 +59,7 @@ static const struct {
 	{ "maxmemory", AT(traits.maxmemory_bytes) },
 	{ "evicted_keys", AT(evicted_count) },
 	{ "unexpected_error_replies", AT(skipped_count) },
-	{ "sync_full", AT(full_copy_count) },
+	{ "sync_full", AT(full_sync_count) },
 };
 
 /* The member becomes true if the line has this value. */
@@ -207,7 +207,8 @@ void replica_view_read_config(struct replica_view *v, struct slice reply)
 		if (is(name, "repl-diskless-load"))
 			v->flushes_before_load = contains(value, "flush");
 		if (is(name, "save") && value.n > 0) v->has_save_points = v->traits.persists = true;
-		/* INFO does not tell: Redis switches its AOF off while it loads a full copy. */
+		/* INFO does not tell: Redis switches its AOF off while it loads the snapshot of a
+		 * full sync. */
 		if (is(name, "appendonly") && is(value, "yes")) v->traits.persists = true;
 		if (is(name, "stop-writes-on-bgsave-error"))
 			v->stops_on_failed_snapshot = is(value, "yes");
@@ -259,7 +260,7 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply)
 		process_of_user(client_list_field(listed.line, "user"), client->process);
 		keep(ip_of(client_list_field(listed.line, "addr")), client->ip, sizeof(client->ip));
 		/* Its first acknowledgement makes REPLCONF its last command. */
-		client->is_in_full_copy = contains(client_list_field(listed.line, "cmd"), "sync");
+		client->is_in_full_sync = contains(client_list_field(listed.line, "cmd"), "sync");
 	}
 }
 

@@ -44,7 +44,8 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
 }
 
-/* Both have the same data. A copy that has not restarted may also have writes that nobody counted.
+/* Both have the same data. An instance that has not restarted may also have writes that nobody
+ * counted.
  */
 static bool wins_tie(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
@@ -96,12 +97,12 @@ bool restart_go_on(struct server_case *c, const struct copy *leader, bool is_who
 	if (leader == case_primary(c))
 		return step_record(
 		    out, &next,
-		    "the primary %s has restarted, and goes on with the data that it saved",
+		    "the primary %s has restarted, and continues with the data that it saved",
 		    leader->address);
 	out->is_promotion = true;
-	return step_record(
-	    out, &next,
-	    "%s is the primary in term %llu: %s has restarted, and no copy has more; "
-	    "writes that no copy had saved are lost",
-	    leader->address, (unsigned long long)next.term, c->record.primary.address);
+	return step_record(out, &next,
+			   "%s is the primary in term %llu: %s has restarted, and no instance has "
+			   "more; writes that no instance had saved are lost",
+			   leader->address, (unsigned long long)next.term,
+			   c->record.primary.address);
 }

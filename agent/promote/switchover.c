@@ -10,10 +10,11 @@
 #include "common/model/pool/advice.h"
 
 enum {
-	DRAIN_US = 1000000, /* writes pause at most so long for the target to catch up */
-	/* Writes pause at most so long if a copy stops answering after the target has caught up. */
+	DRAIN_US = 1000000, /* writes pause at most this long for the target to catch up */
+	/* Writes pause at most this long if an instance stops answering after the target has caught
+	 * up. */
 	FINISH_US = 3000000,
-	PATIENCE_US = 10000000,	 /* a wish waits so long for its target to be in step */
+	PATIENCE_US = 10000000,	 /* a request waits this long for its target to be in sync */
 	RETRY_US = 60000000,	 /* after a switchover that nobody asked for has failed */
 	SICK_RETRY_US = 2000000, /* the same, if the primary refuses writes */
 	DISMISS_US = 300000,	 /* for proxies to read the last replies of the old primary */
@@ -36,10 +37,10 @@ static bool can_take_over(const struct server_case *c, const struct copy *copy, 
 	    leaving_is_useless(c, primary_record_follower(&c->record, copy->address)))
 		return false;
 	return has_all_of_sick_primary(c, copy) ||
-	       (copy->view.role.is_linked && lag_is_in_step(c, copy, age_us));
+	       (copy->view.role.is_linked && lag_is_in_sync(c, copy, age_us));
 }
 
-/* `address` "": any. NULL: none is in step. A target that has just failed is the last choice. */
+/* `address` "": any. NULL: none is in sync. A target that has just failed is the last choice. */
 static struct copy *choose_target(const struct server_case *c, const char *address, uint64_t age_us)
 {
 	struct copy *best = NULL, *failed = NULL;
@@ -67,20 +68,20 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	const char *to = c->wish.to;
 	const struct copy *named = to[0] ? case_copy(c, to) : NULL;
 	if (to[0] && (!named || !named->is_listed))
-		return step_refuse(out, "%s is no address of %s", to, c->settings.server);
+		return step_refuse(out, "%s is not an address of %s", to, c->settings.server);
 	if (named && case_has_failed(c, named))
 		return step_refuse(out, "%s does not answer: %s", to, named->why);
 	char why[REPORT_WHY_SIZE];
 	if (named && named->is_answering && !fitness_check(c, case_primary(c), named, why))
 		return step_refuse(out, "%.100s %.450s", to, why);
-	const struct copy *target = choose_target(c, to, IN_STEP_US);
+	const struct copy *target = choose_target(c, to, IN_SYNC_US);
 	if (target) return start(c, target, out);
 	if (h->wanted_us == 0) h->wanted_us = c->now_us;
 	case_hurry(c, TARGET_POLL_MS);
 	if (c->record.follower_count > 0 && c->now_us < h->wanted_us + PATIENCE_US) return false;
 	h->wanted_us = 0;
-	if (to[0]) return step_refuse(out, "%s is not in step with the primary", to);
-	return step_refuse(out, "no replica is in step with the primary");
+	if (to[0]) return step_refuse(out, "%s is not in sync with the primary", to);
+	return step_refuse(out, "no replica is in sync with the primary");
 }
 
 static bool could_follow(const struct server_case *c, const struct copy *copy,
@@ -103,7 +104,7 @@ static void explain_broken_disk(struct server_case *c, const struct copy *target
 		snprintf(rest, size, "%.400s",
 			 ADVISE(PROMOTE, .pool = s->pool, .server = s->server));
 	else if (target) snprintf(rest, size, "a replica is being promoted");
-	else snprintf(rest, size, "no fit replica has all its writes, so mend the disk");
+	else snprintf(rest, size, "no fit replica has all its writes, so fix the disk");
 }
 
 bool switchover_begin(struct server_case *c, struct step *out)
@@ -126,7 +127,7 @@ bool switchover_begin(struct server_case *c, struct step *out)
 	if (primary->is_listed && !(c->settings.is_automatic && (is_sick || leads_back)))
 		return false;
 	case_hurry(c, TARGET_POLL_MS);
-	return can_take_over(c, target, IN_STEP_US) && start(c, target, out);
+	return can_take_over(c, target, IN_SYNC_US) && start(c, target, out);
 }
 
 /* healthy_primary.c makes a primary that was cut a master again. */
@@ -144,7 +145,7 @@ static bool end_undone(struct server_case *c, struct step *out)
 	c->notes.switchover =
 	    (struct planned_switchover){ .target = was.target, .failed_us = c->now_us };
 	case_hurry(c, DRAIN_POLL_MS);
-	return c->has_wish && step_refuse(out, "%s; the primary goes on", was.why);
+	return c->has_wish && step_refuse(out, "%s; the primary continues", was.why);
 }
 
 static struct primary_record record_of(const struct server_case *c, const struct copy *target,
@@ -184,7 +185,7 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 	    (h->is_cut_in_time || target->view.role.offset >= primary->view.role.offset);
 	if (!progress_is_known(c, target) ||
 	    (!has_every_write && !has_all_of_sick_primary(c, target)))
-		return undo(c, primary, "lacks writes that came after the pause", out);
+		return undo(c, primary, "is missing writes that came after the pause", out);
 	const struct primary_record next = record_of(c, target, has_every_write);
 	new_term_expect_replica(c);
 	c->retired = c->record.primary;

@@ -25,7 +25,7 @@ __attribute__((format(printf, 2, 3))) static void note(const struct note_text *n
 	va_end(args);
 }
 
-/* Only a server that has run the whole trial says what it has and lacks. */
+/* Only a server that has run the whole trial is known to have or miss a feature. */
 static bool was_tried(const struct surveyed *f)
 {
 	return f->answers && !redis_lacks(&f->lacks, NEED_ALWAYS);
@@ -57,7 +57,7 @@ static void note_clocks(const struct note_text *n)
 
 static void note_dumps(const struct note_text *n)
 {
-	static const char by_contents[] = "keys are copied by their contents";
+	static const char by_contents[] = "keys are copied by value";
 	note_lack(n, NEED_DUMPS, by_contents);
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!f->cannot_read) continue;
@@ -86,7 +86,9 @@ static void note_modules(const struct note_text *n)
 		for (const struct surveyed *b = n->servers; b < n->end; b++) {
 			const struct slice name = module_only_at(a, b);
 			if (name.n == 0) continue;
-			note(n, "%.60s lacks the module %.*s of %.60s: its types cannot move there",
+			note(n,
+			     "%.60s does not have the module %.*s of %.60s: its types cannot move "
+			     "there",
 			     b->name, (int)name.n, name.p, a->name);
 			return;
 		}
@@ -95,9 +97,8 @@ static void note_modules(const struct note_text *n)
 
 static void note_differences(const struct note_text *n)
 {
-	if (first_with(n, NEED_FIELD_LIFETIMES, false))
-		note_lack(n, NEED_FIELD_LIFETIMES,
-			  "hashes whose fields have lifetimes cannot move there");
+	if (first_with(n, NEED_FIELD_TTLS, false))
+		note_lack(n, NEED_FIELD_TTLS, "hashes whose fields have TTLs cannot move there");
 	if (first_with(n, NEED_FUNCTIONS, false))
 		note_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
 	note_modules(n);
@@ -135,7 +136,7 @@ static void note_usage(const struct note_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!strstr(f->policy, "-lru") && !strstr(f->policy, "-lfu")) continue;
-		note_lack(n, NEED_USAGE, "the keys that leave it count as just used");
+		note_lack(n, NEED_USAGE, "the keys that leave it count as recently used");
 		return;
 	}
 }

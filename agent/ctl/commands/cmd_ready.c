@@ -7,7 +7,7 @@
 #include "agent/ctl/spec/replica_guard.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "agent/view/replica_status.h"
 #include "common/base/clock.h"
 #include "common/model/pool/replication.h"
@@ -36,7 +36,7 @@ static void read_server(struct ctl *c, const char *pool, const json_t *reports,
 			replica_guard_read_record(c, pool, s->spec->ring_name, &s->record);
 }
 
-/* --- one copy ------------------------------------------------------------------------------ */
+/* --- one instance -------------------------------------------------------------------------- */
 
 /* NULL: the report does not list it. */
 static const json_t *reported_copy(const json_t *report, const char *address)
@@ -48,9 +48,10 @@ static const json_t *reported_copy(const json_t *report, const char *address)
 	return NULL;
 }
 
-static bool serves(const struct known_server *s, const struct redis_look *look, const char *address)
+static bool serves(const struct known_server *s, const struct redis_query *look,
+		   const char *address)
 {
-	if (!look->role.is_master || redis_look_is_loading(look)) return false;
+	if (!look->role.is_master || redis_query_is_loading(look)) return false;
 	if (s->report == NULL) return true;
 	if (!pool_is_coordinated(s->ring))
 		return strcmp(out_string(s->report, "primary"), address) == 0;
@@ -59,8 +60,8 @@ static bool serves(const struct known_server *s, const struct redis_look *look, 
 		strcmp(s->record.primary.process, look->role.process) == 0);
 }
 
-/* The report may be from before a restart of the copy, so the copy is asked too. */
-static bool is_in_step(const struct known_server *s, const struct redis_look *look,
+/* The report may be from before a restart of the instance, so the instance is asked too. */
+static bool is_in_step(const struct known_server *s, const struct redis_query *look,
 		       const json_t *copy)
 {
 	if (strcmp(out_string(copy, "role"), "replica") != 0 || !look->role.is_linked) return false;
@@ -73,7 +74,7 @@ static bool is_in_step(const struct known_server *s, const struct redis_look *lo
 
 enum readiness { NOT_READY, READY_PRIMARY, READY_REPLICA };
 
-static enum readiness judge_copy(const struct known_server *s, const struct redis_look *look,
+static enum readiness judge_copy(const struct known_server *s, const struct redis_query *look,
 				 char *text)
 {
 	json_t *name = replica_address_json(&look->endpoint);
@@ -88,9 +89,9 @@ static enum readiness judge_copy(const struct known_server *s, const struct redi
 		SAY(text, "%s is the primary of %s", address, server);
 	} else if (is_in_step(s, look, copy)) {
 		readiness = READY_REPLICA;
-		SAY(text, "%s is a replica of %s, and is in step", address, server);
+		SAY(text, "%s is a replica of %s, and is in sync", address, server);
 	} else {
-		SAY(text, "%s is neither the primary of %s nor in step%s%s", address, server,
+		SAY(text, "%s is neither the primary of %s nor in sync%s%s", address, server,
 		    *problem != '\0' ? ": " : "", problem);
 	}
 	json_decref(name);
@@ -117,7 +118,7 @@ static bool find_copy(const struct pool_view *v, const struct endpoint *at,
 }
 
 static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
-				   struct redis_look *look, char *text)
+				   struct redis_query *look, char *text)
 {
 	struct known_server s = { 0 };
 	if (!find_copy(v, &look->endpoint, &s) || s.ring->protocol != PROTOCOL_REDIS) {
@@ -127,19 +128,20 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 	json_t *reports = replica_status(c->client, v);
 	read_server(c, v->name, reports, &s);
 	look->server = s.spec;
-	redis_look_all(s.ring, look, 1);
+	redis_query_all(s.ring, look, 1);
 	const enum readiness readiness = judge_copy(&s, look, text);
 	json_decref(reports);
 	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
 }
 
-/* Proxies go on using a primary while the tree is away. The tree has the login, so none is sent. */
-static enum ctl_exit ask_without_tree(const char *pool, struct redis_look *look, char *text)
+/* Proxies continue using a primary while the tree is unreachable. The tree has the login, so none
+ * is sent. */
+static enum ctl_exit ask_without_tree(const char *pool, struct redis_query *look, char *text)
 {
 	static const struct pool_spec no_pool = { 0 };
 	static const struct server_spec no_server = { 0 };
 	look->server = &no_server;
-	redis_look_all(&no_pool, look, 1);
+	redis_query_all(&no_pool, look, 1);
 	if (!redis_role_is_labelled_primary(&look->role, &look->label) ||
 	    strcmp(look->label.pool, pool) != 0)
 		return CTL_AWAY;
@@ -152,12 +154,12 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 	struct replica_spec copy;
 	struct pool_views views;
 	if (!copy_parse(a->operands[1], &copy)) return CTL_USAGE;
-	struct redis_look look = { .endpoint = copy.endpoint };
+	struct redis_query look = { .endpoint = copy.endpoint };
 	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE, &views);
 	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
 	if (e == CTL_OK) e = ask_with_tree(c, views.items, &look, text);
 	else if (e == CTL_AWAY) e = ask_without_tree(a->operands[0], &look, text);
-	redis_look_fini(&look);
+	redis_query_fini(&look);
 	views_fini(&views);
 	replica_spec_fini(&copy);
 	return e;
@@ -165,10 +167,10 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 
 /* --- servers ------------------------------------------------------------------------------- */
 
-/* Each copy that the report counts on must still be what the report says. */
+/* Each instance that the report counts on must still be what the report says. */
 static bool is_protected(const struct known_server *s, char *text)
 {
-	struct redis_look looks[REPLICAS_MAX + 1] = { 0 };
+	struct redis_query looks[REPLICAS_MAX + 1] = { 0 };
 	char why[ANSWER_SIZE];
 	uint32_t count = 0;
 	bool is = json_is_true(json_object_get(s->report, "protected"));
@@ -180,13 +182,13 @@ static bool is_protected(const struct known_server *s, char *text)
 		    out_string(reported_copy(s->report, json_string_value(address)), "role");
 		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0)
 			looks[count++] =
-			    (struct redis_look){ .server = s->spec, .endpoint = endpoint };
+			    (struct redis_query){ .server = s->spec, .endpoint = endpoint };
 		json_decref(address);
 	}
-	if (count > 0) redis_look_all(s->ring, looks, count);
+	if (count > 0) redis_query_all(s->ring, looks, count);
 	for (uint32_t i = 0; i < count; i++) {
 		is = is && judge_copy(s, &looks[i], why) != NOT_READY;
-		redis_look_fini(&looks[i]);
+		redis_query_fini(&looks[i]);
 	}
 	if (!is) SAY(text, "%.100s is not protected: %.800s", s->spec->ring_name, why);
 	return is;
@@ -274,10 +276,10 @@ static const struct ctl_option wait_options[] = {
 const struct ctl_command cmd_replica_ready = {
 	.name = "replica ready",
 	.operands = "POOL HOST:PORT",
-	.help = "say whether one copy of a Redis server is ready",
+	.help = "say whether one instance of a Redis server is ready",
 	.more =
 	    "Exits with 0 for a primary that serves, also without a replica, and for a replica\n"
-	    "that is in step; else with 1. Write the address as the spec has it.\n",
+	    "that is in sync; else with 1. Write the address as the spec has it.\n",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,
@@ -290,7 +292,7 @@ const struct ctl_command cmd_replica_protected = {
 	.operands = "POOL [NAME]",
 	.help = "say whether replicas protect a server",
 	.more = "Exits with 0 if the primary of NAME can fail now without a loss; else with 1.\n"
-		"Without NAME that must hold for each server with replicas.\n",
+		"Without NAME that must be true for each server with replicas.\n",
 	.least = 1,
 	.most = 2,
 	.first = OPERAND_POOL,

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "agent/ctl/repair/notes.h"
+#include "agent/ctl/repair/hints.h"
 #include "agent/ctl/repair/sample.h"
 #include "agent/ctl/repair/wide_vote.h"
 #include "common/base/memory.h"
@@ -12,23 +12,23 @@
 struct key_ballot {
 	const struct racks *racks;
 	const struct key_verdict *verdict;
-	const struct key_note *notes;
-	struct heal_evidence stores; /* without the notes */
+	const struct key_hint *hints;
+	struct heal_evidence stores; /* without the hints */
 	struct heal_evidence all;    /* with them */
 	uint32_t absent;	     /* they do not have the key */
 	uint32_t missed;	     /* they have certainly missed an acknowledged write */
-	uint32_t old_lacking;	     /* a report without proof says that they lack a write */
-	uint32_t in_doubt;	     /* they hold a doubt of themselves */
-	uint32_t claimants;	     /* they hold a note that healing still works on */
+	uint32_t old_lacking;	     /* a report without proof says that they have missed a write */
+	uint32_t in_doubt;	     /* they have marked their own value as unverified */
+	uint32_t claimants;	     /* they hold a hint that healing still works on */
 	uint32_t suspects;	/* no mark, but a sample or an operator says they are filling */
-	uint32_t maybe_emptied; /* they lack all keys of a sample, however small */
+	uint32_t maybe_emptied; /* they are missing all keys of a sample, however small */
 	uint32_t voters;
 	bool is_reported;
 };
 
 /* --- the evidence ---------------------------------------------------------------------------- */
 
-static unsigned kinds_of(const struct key_note *n)
+static unsigned kinds_of(const struct key_hint *n)
 {
 	if (n->value.n == 0) return 0;
 	return heal_hint_kinds(scratch_slice(&n->value), slice_of(n->node->facts.run_id));
@@ -39,7 +39,7 @@ static const struct rack_node *node_of(const struct key_ballot *b, uint32_t rack
 	return rack_owner(&b->racks->items[rack], b->verdict->key);
 }
 
-/* Lifetimes are equal within a tolerance, so a digest is the number of the first equal copy. */
+/* TTLs are equal within a tolerance, so a digest is the number of the first equal copy. */
 static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms)
 {
 	const struct rack_state *states = b->verdict->states;
@@ -65,7 +65,7 @@ static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms
 
 /* A report from an earlier run may be true, or may have come back with a snapshot. So it takes
  * no rack's vote, and a majority can overrule it. */
-static void add_note(struct key_ballot *b, const struct key_note *n)
+static void add_hint(struct key_ballot *b, const struct key_hint *n)
 {
 	const unsigned kinds = kinds_of(n);
 	b->is_reported |= n->is_report && kinds != 0;
@@ -84,7 +84,7 @@ static uint32_t equal_to(const struct key_ballot *b, uint32_t rack)
 	return equal;
 }
 
-/* A rack votes unless a rack with another value has less against it. */
+/* A rack votes unless a rack with another value has less evidence against it. */
 static bool has_vote(const struct key_ballot *b, uint32_t rack)
 {
 	bool is_clear = false;
@@ -100,12 +100,12 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 {
 	for (uint32_t rack = 0; rack < b->racks->count; rack++) add_store(b, rack, tolerance_ms);
 	b->stores.filling |= b->suspects;
-	const uint32_t flagged = notes_flagged(b->racks, b->verdict->key);
+	const uint32_t flagged = hints_flagged(b->racks, b->verdict->key);
 	b->is_reported = flagged != 0;
 	/* The holder of a flag from an earlier run may have lost writes since. */
 	b->old_lacking = flagged & ~b->stores.barred;
 	b->all = b->stores;
-	for (const struct key_note *n = b->notes; n->node != NULL; n++) add_note(b, n);
+	for (const struct key_hint *n = b->hints; n->node != NULL; n++) add_hint(b, n);
 	/* A flag stands for keys that nobody knows. A quorum has each write all the same. */
 	if (b->racks->writes_need_quorum &&
 	    (b->all.lacking | b->all.barred | b->all.filling) == b->all.seen)
@@ -122,8 +122,8 @@ static uint32_t proven_source(const struct key_ballot *b)
 	RACKS_FOREACH (target, b->all.lacking | b->all.failed) {
 		struct heal_evidence e = b->stores;
 		e.target = target;
-		e.barred = notes_flagged(b->racks, b->verdict->key);
-		for (const struct key_note *n = b->notes; n->node != NULL; n++)
+		e.barred = hints_flagged(b->racks, b->verdict->key);
+		for (const struct key_hint *n = b->hints; n->node != NULL; n++)
 			if (n->value.n > 0) heal_evidence_add(&e, n->holder, n->named, kinds_of(n));
 		const uint32_t source = heal_proven_source(&e);
 		if (source != HEAL_NO_SOURCE) return source;
@@ -162,7 +162,7 @@ static uint32_t common_source(const struct key_ballot *b, uint32_t among)
 	return among != 0 && (among & ~equal_to(b, first)) == 0 ? first : HEAL_NO_SOURCE;
 }
 
-/* Racks that have deleted most of their keys look like emptied ones. Their quorum counts if it has
+/* Racks that have deleted most of their keys look like flushed ones. Their quorum counts if it has
  * the key, or if the source has missed writes itself. */
 static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
 {
@@ -183,11 +183,11 @@ static const char *vote(const struct key_ballot *b, uint32_t *source_out)
 	*source_out = common_source(b, b->voters);
 	if (*source_out != HEAL_NO_SOURCE)
 		return has_quorum_of_suspects(b, *source_out)
-			   ? "a quorum has something else, though it lacks many other keys"
+			   ? "a quorum has a different value, though it is missing many other keys"
 			   : NULL;
 	if (!b->racks->writes_need_quorum && !b->is_reported)
-		return "no note says which copy is right, and writes need no quorum";
-	if (b->verdict->is_changing) return "it does not come to rest";
+		return "no hint says which value is right, and writes need no quorum";
+	if (b->verdict->is_changing) return "it keeps changing";
 	/* A quorum is that of one site. */
 	if (b->racks->writes_need_quorum) {
 		*source_out =
@@ -196,7 +196,7 @@ static const char *vote(const struct key_ballot *b, uint32_t *source_out)
 	}
 	if (!is_majority && b->is_reported)
 		*source_out = heal_likely_source(&b->all, b->voters, &is_majority);
-	return is_majority ? NULL : "no note says which copy is right, and no majority does";
+	return is_majority ? NULL : "no hint says which value is right, and no majority does";
 }
 
 static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_out)
@@ -207,20 +207,21 @@ static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_ou
 	*source_out = proven_source(b);
 	if (*source_out != HEAL_NO_SOURCE) return NULL;
 	if (unfit != 0 && (unfit | b->old_lacking) == e->seen)
-		return "each rack lacks a write, or is being filled";
-	if ((unfit | evicted) == e->seen) return "the racks that lack no write may have evicted it";
+		return "each rack has missed a write, or is being filled";
+	if ((unfit | evicted) == e->seen)
+		return "the racks that missed no write may have evicted it";
 	RACKS_FOREACH (rack, b->voters)
 		if (is_most_of(equal_to(b, rack), e->seen) &&
 		    b->claimants & b->voters & ~equal_to(b, rack))
-			return "a note says that one copy is right, but most racks have something "
-			       "else";
+			return "a hint says that one value is right, but most racks have a "
+			       "different one";
 	const char *why_not = vote(b, source_out);
 	if (why_not != NULL) return why_not;
 	/* They may all have run a pop whose client got an error. */
 	if (!(equal_to(b, *source_out) & ~b->in_doubt))
-		return "the racks that agree are all in doubt";
+		return "the racks that agree are all unverified";
 	if (b->missed != 0 && !is_most_of(equal_to(b, *source_out) & ~unfit, e->seen))
-		return "a rack lacks a write, and the rack that has it may have lost others";
+		return "a rack has missed a write, and the rack that has it may have lost others";
 	return NULL;
 }
 
@@ -229,7 +230,7 @@ static const char *objection_to_first(const struct key_ballot *b)
 	const uint32_t first = rack_bit(0), majorities = site_majorities(b);
 	const uint32_t proven = proven_source(b);
 	if ((b->all.lacking | b->all.barred | b->old_lacking) & first)
-		return "the source is known to lack a write of it";
+		return "the source is known to have missed a write to it";
 	if (proven != HEAL_NO_SOURCE && equal_to(b, proven) & first) return NULL;
 	if (b->absent & b->all.evicting & first) return "the source may have evicted it";
 	RACKS_FOREACH (rack, b->verdict->is_changing ? 0 : b->voters & ~equal_to(b, 0)) {
@@ -237,7 +238,7 @@ static const char *objection_to_first(const struct key_ballot *b)
 		const bool wins_site = majorities & rack_bit(rack) && !(majorities & first);
 		if (__builtin_popcount(alike) > 1 &&
 		    (is_most_of(alike, b->voters) || (b->racks->writes_need_quorum && wins_site)))
-			return "a majority of the racks has something else";
+			return "a majority of the racks has a different value";
 	}
 	return NULL;
 }
@@ -250,17 +251,17 @@ bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_m
 		for (size_t i = 0; i < count; i++) wide_vote(r, rule, tolerance_ms, &verdicts[i]);
 		return true;
 	}
-	struct key_note **notes = xcalloc(count + 1, sizeof(struct key_note *));
-	for (size_t i = 0; i < count; i++) notes[i] = notes_ask(r, verdicts[i].key, NULL);
+	struct key_hint **hints = xcalloc(count + 1, sizeof(struct key_hint *));
+	for (size_t i = 0; i < count; i++) hints[i] = hints_ask(r, verdicts[i].key, NULL);
 	const bool is_good = links_wait(&r->links);
 	for (size_t i = 0; is_good && i < count; i++) {
 		struct key_verdict *v = &verdicts[i];
-		struct key_ballot b = { .racks = r, .verdict = v, .notes = notes[i] };
+		struct key_ballot b = { .racks = r, .verdict = v, .hints = hints[i] };
 		gather(&b, tolerance_ms);
 		v->why_not =
 		    rule == REPAIR_BY_KEY ? decide_by_key(&b, &v->source) : objection_to_first(&b);
 	}
-	for (size_t i = 0; i < count; i++) notes_free(notes[i]);
-	free(notes);
+	for (size_t i = 0; i < count; i++) hints_free(hints[i]);
+	free(hints);
 	return is_good;
 }

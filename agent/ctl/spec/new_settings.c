@@ -5,7 +5,7 @@
 #include "agent/server/redis_settings.h"
 #include "agent/server/size_settings.h"
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 
@@ -48,17 +48,17 @@ static uint32_t add_new(const struct pool_spec *from, const struct server_spec *
 
 static void ask_redis(const struct pool_spec *pool, struct compared *all, uint32_t count)
 {
-	struct redis_look *looks = xcalloc(count, sizeof(*looks));
+	struct redis_query *looks = xcalloc(count, sizeof(*looks));
 	for (uint32_t i = 0; i < count; i++)
-		looks[i] = (struct redis_look){ .server = all[i].server,
-						.endpoint = all[i].endpoint,
-						.reads_settings = true };
-	redis_look_all(pool, looks, count);
+		looks[i] = (struct redis_query){ .server = all[i].server,
+						 .endpoint = all[i].endpoint,
+						 .reads_settings = true };
+	redis_query_all(pool, looks, count);
 	for (uint32_t i = 0; i < count; i++) {
 		all[i].settings = json_incref(looks[i].settings);
 		all[i].is_cluster_node =
 		    looks[i].info != NULL && strstr(looks[i].info, "cluster_enabled:1") != NULL;
-		redis_look_fini(&looks[i]);
+		redis_query_fini(&looks[i]);
 	}
 	free(looks);
 }
@@ -126,10 +126,10 @@ static void warn_of_sizes(const struct spec *spec, const struct compared *one,
 	for (uint32_t i = 0; i < old_count; i++)
 		size_settings_compare(one->settings, old[i].settings, worse);
 	size_settings_put_worse(worse, &text);
-	/* The coordinator checks only the primary, and any copy may be that. */
+	/* The coordinator checks only the primary, and any instance may be that. */
 	if (spec->mode == MODE_STORAGE && !spec->moving.accept_worse &&
 	    server_copy_count(one->server) == 1)
-		scratch_puts(&text, SLICE(". No key moves there before that is mended, or "
+		scratch_puts(&text, SLICE(". No key moves there before that is fixed, or "
 					  "moving.accept_worse is set"));
 	if (json_object_size(worse) > 0) warn(one, scratch_slice(&text));
 	json_decref(worse);

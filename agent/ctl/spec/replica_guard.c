@@ -5,7 +5,7 @@
 
 #include "agent/change/old_agents.h"
 #include "agent/view/out.h"
-#include "agent/view/redis_look.h"
+#include "agent/view/redis_query.h"
 #include "agent/view/replica_status.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
@@ -104,9 +104,10 @@ bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct
 
 /* --- by the servers ------------------------------------------------------------------------ */
 
-/* It has the server's label, or shares the history of replication with one of the `old` copies. */
-static bool is_copy(const struct pool_view *now, const struct redis_look *look,
-		    const struct redis_look *old, uint32_t old_count)
+/* It has the server's label, or shares the history of replication with one of the `old`
+ * instances. */
+static bool is_copy(const struct pool_view *now, const struct redis_query *look,
+		    const struct redis_query *old, uint32_t old_count)
 {
 	const struct label *label = &look->label;
 	if (strcmp(label->pool, now->name) == 0 &&
@@ -119,7 +120,7 @@ static bool is_copy(const struct pool_view *now, const struct redis_look *look,
 }
 
 /* One Redis under two addresses would be told to follow itself. */
-static bool is_listed_before(const struct redis_look *looks, uint32_t index)
+static bool is_listed_before(const struct redis_query *looks, uint32_t index)
 {
 	const char *process = looks[index].role.process;
 	for (uint32_t i = 0; i < index && process[0] != '\0'; i++)
@@ -127,10 +128,10 @@ static bool is_listed_before(const struct redis_look *looks, uint32_t index)
 	return false;
 }
 
-static enum ctl_exit judge(const struct pool_view *now, const struct redis_look *looks,
+static enum ctl_exit judge(const struct pool_view *now, const struct redis_query *looks,
 			   uint32_t index, uint32_t first_new)
 {
-	const struct redis_look *look = &looks[index];
+	const struct redis_query *look = &looks[index];
 	const char *server = look->server->ring_name;
 	json_t *text = replica_address_json(&look->endpoint);
 	const char *address = json_string_value(text);
@@ -141,14 +142,14 @@ static enum ctl_exit judge(const struct pool_view *now, const struct redis_look 
 	else if (index >= first_new && is_listed_before(looks, index))
 		ctl_say("%s: %s is the same Redis as another address of %s", now->name, address,
 			server);
-	else if (index >= first_new && look->tries_commands && redis_look_is_loading(look) &&
+	else if (index >= first_new && look->tries_commands && redis_query_is_loading(look) &&
 		 !is_copy(now, look, looks, first_new))
 		ctl_say("%s: %s is loading its data; try again when it has finished", now->name,
 			address);
 	else if (index >= first_new && look->keys > 0 && look->tries_commands &&
 		 !is_copy(now, look, looks, first_new))
-		ctl_say("%s: %s has %llu key%s and is no copy of %s. As a replica it would lose "
-			"them: empty it first, or use another Redis",
+		ctl_say("%s: %s has %llu key%s and is not an instance of %s. As a replica it would "
+			"lose them: flush it first, or use another Redis",
 			now->name, address, (unsigned long long)look->keys,
 			look->keys == 1 ? "" : "s", server);
 	else e = CTL_OK;
@@ -162,17 +163,17 @@ enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server
 				uint32_t first_new)
 {
 	const uint32_t count = server_copy_count(server);
-	struct redis_look *looks = xcalloc(count, sizeof(*looks));
+	struct redis_query *looks = xcalloc(count, sizeof(*looks));
 	enum ctl_exit e = CTL_OK;
 	for (uint32_t i = 0; i < count; i++) {
 		looks[i].server = server;
 		looks[i].endpoint = server_copy_at(server, i).endpoint;
-		/* Only the coordinator makes a Redis a replica, and so empties it. */
+		/* Only the coordinator makes a Redis a replica, and so erases its data. */
 		looks[i].tries_commands = pool_is_coordinated(now->spec->pool);
 	}
-	redis_look_all(now->spec->pool, looks, count);
+	redis_query_all(now->spec->pool, looks, count);
 	for (uint32_t i = 0; i < count && e == CTL_OK; i++) e = judge(now, looks, i, first_new);
-	for (uint32_t i = 0; i < count; i++) redis_look_fini(&looks[i]);
+	for (uint32_t i = 0; i < count; i++) redis_query_fini(&looks[i]);
 	free(looks);
 	return e;
 }
@@ -184,21 +185,20 @@ enum ctl_exit replica_guard_has_data(const struct pool_view *now, const struct s
 	const char *why = NULL;
 	if (now->spec->pool->protocol != PROTOCOL_REDIS) return CTL_OK;
 	const bool is_address = listen_spec_parse(address, &other, &why);
-	struct redis_look looks[] = { { .server = server, .endpoint = server->endpoint },
-				      { .server = server, .endpoint = server->endpoint } };
+	struct redis_query looks[] = { { .server = server, .endpoint = server->endpoint },
+				       { .server = server, .endpoint = server->endpoint } };
 	looks[1].endpoint.host = other.host;
 	looks[1].endpoint.port = other.port;
-	if (is_address) redis_look_all(now->spec->pool, looks, 2);
+	if (is_address) redis_query_all(now->spec->pool, looks, 2);
 	const struct label *is = &looks[0].label, *next = &looks[1].label;
 	const bool is_behind = strcmp(is->cluster, next->cluster) == 0 && next->term < is->term;
 	if (is_behind)
-		ctl_say(
-		    "%s: %s lacks the writes since the last promotion of %s, and %s:%u has them. "
-		    "To give them up, stop that server first",
-		    now->name, address, server->ring_name, server->endpoint.host,
-		    server->endpoint.port);
-	redis_look_fini(&looks[0]);
-	redis_look_fini(&looks[1]);
+		ctl_say("%s: %s is missing the writes since the last promotion of %s, and %s:%u "
+			"has them. To give them up, stop that server first",
+			now->name, address, server->ring_name, server->endpoint.host,
+			server->endpoint.port);
+	redis_query_fini(&looks[0]);
+	redis_query_fini(&looks[1]);
 	listen_spec_fini(&other);
 	return is_behind ? CTL_REFUSED : CTL_OK;
 }
