@@ -30,10 +30,10 @@ def test_a_hot_key_of_redis(world):
     follow(Site(world, world.redis(1)), "CACHE_HOT_KEYS", read_redis)
 
 
-@enters("CACHE_OLD_VALUES")
+@enters("CACHE_STALE_VALUES")
 def test_a_hot_key_of_memcached(world):
     site = Site(world, world.memcached(1), "memcached")
-    follow(site, "CACHE_OLD_VALUES", read_memcached, PREFIX="key-")
+    follow(site, "CACHE_STALE_VALUES", read_memcached, PREFIX="key-")
 
 
 def finding_of(world, options, step):
