@@ -227,7 +227,7 @@ def test_a_change_is_shown_followed_and_taken_back(world, files):
                             capture_output=True, text=True, timeout=scaled(20))
     told = person.stderr
     assert person.returncode == REFUSED and "--yes" in told
-    assert re.search(r"takes back: \+ mc4 \(stopped half-way\)", told)
+    assert re.search(r"this undoes: \+ mc4 \(stopped half-way\)", told)
     assert "begins afterwards: + mc4; s0 weight 1 -> 2" in told
     assert not files.exists("pools/cache/wish")
     files("reweight", "cache", "s0", "1")
