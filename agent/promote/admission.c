@@ -1,3 +1,4 @@
+/* admission.c - chooses the first primary and admits replicas. server_case.h defines the terms. */
 #include "agent/promote/admission.h"
 
 #include <stdio.h>
@@ -38,7 +39,8 @@ static bool has_same_owner(const struct label *a, const struct label *b)
 	       strcmp(a->server, b->server) == 0;
 }
 
-/* Another instance that is the same process, and comes first; NULL: there is none. */
+/* An instance with the same run_id as `copy`: the primary, or one earlier in the list. NULL: there
+ * is none. */
 static const struct copy *twin_of(const struct server_case *c, const struct copy *primary,
 				  const struct copy *copy)
 {
@@ -57,7 +59,8 @@ static bool has_no_twin(const struct server_case *c, const struct copy *primary,
 	return twin == NULL;
 }
 
-/* A replica with a link may only seem to be ahead, as its view may be the later one. */
+/* True if `copy` has newer data than the primary. A connected replica never counts: it may seem
+ * ahead only because it was polled later. */
 static bool is_ahead(const struct server_case *c, const struct copy *primary,
 		     const struct copy *copy)
 {
@@ -73,9 +76,8 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 {
 	const struct replica_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
-	/* A primary that has failed overwrites nobody, and this instance may be the one to replace
-	 * it.
-	 */
+	/* Check this only while `primary` is the recorded process. A primary that has restarted
+	 * overwrites no instance, and `copy` may have to replace it. */
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
 	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
 		SAY(why,
@@ -173,7 +175,8 @@ static enum admission take_census(const struct server_case *c, struct census *n,
 static enum admission choose_first(const struct server_case *c, const struct census *n,
 				   const struct copy **out, char why[REPORT_WHY_SIZE])
 {
-	/* A replica that was removed is a master with keys, too. Its label tells what it is. */
+	/* A replica that was removed from the spec is also a master with keys. So two masters with
+	 * keys are no conflict if the labels show which is the primary. */
 	const bool is_known = n->labelled || (n->in_use && n->term > 0);
 	if (n->in_use && n->in_use->is_answering && !replica_view_has_data(&n->in_use->view) &&
 	    n->full[0] && n->full[0]->view.has_label && !c->settings.confirms_loss) {
@@ -197,7 +200,8 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 		    first ? first->why : "");
 		return n->in_use ? ADMISSION_REFUSED : ADMISSION_ABSENT;
 	}
-	/* A pool that seems new may have been removed and added again. */
+	/* The silent instance may have the data. That holds even if the pool seems new, because it
+	 * may have been removed and added again. */
 	const bool was_in_use = c->settings.was_labelled && c->settings.mode == CASE_IN_FORCE;
 	const bool seems_new = !c->settings.was_labelled && !replica_view_has_data(&first->view);
 	if (n->silent && !n->in_use && !first->view.has_label && (was_in_use || seems_new)) {
@@ -230,7 +234,8 @@ static bool may_lead(const struct server_case *c, const struct copy *first,
 	return false;
 }
 
-/* The tree has lost its record, and the labels name a primary that is not there. */
+/* True if the record is missing from the tree, and the labels show that the last primary is not
+ * among the masters that answer. */
 static bool has_lost_primary(const struct server_case *c, const struct census *n,
 			     const struct copy *first)
 {
@@ -259,12 +264,14 @@ static enum admission admit_others(const struct server_case *c, const struct cop
 		if (c->settings.mode == CASE_CANDIDATE && !is_fit(c, first, copy, why))
 			return ADMISSION_REFUSED;
 		if (admission_may_join(c, first, copy, why)) continue;
-		/* A running server is not held up by one bad replica: the report names it. */
+		/* One bad replica must not block a server that is already in use. The status report
+		 * names that replica. */
 		if (c->settings.mode == CASE_IN_FORCE && first->view.label.term > 0) continue;
 		if (!c->settings.confirms_loss || !has_no_twin(c, first, copy, why) ||
 		    record->follower_count == PRIMARIES_FOLLOWERS_MAX)
 			return ADMISSION_REFUSED;
-		/* A follower is not asked for its keys again. */
+		/* The operator has confirmed the loss of this instance's keys. Record it as a
+		 * follower, because followers skip admission_may_join(). */
 		const struct copy_process process = copy_process_of(copy);
 		primary_record_set_follower(record, &process, FOLLOWER_ACTIVE);
 	}

@@ -1,3 +1,4 @@
+/* case_report.c - builds the status report of one server. server_case.h defines the terms. */
 #include "agent/promote/case_report.h"
 
 #include <stdio.h>
@@ -11,7 +12,7 @@
 
 #define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 
-/* `primary`: the active one; NULL: there is none. */
+/* `primary` is NULL if the server has no working primary. */
 static void report_copy(const struct server_case *c, const struct copy *primary,
 			const struct copy *copy, struct replica_report *out)
 {
@@ -47,7 +48,8 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 	}
 }
 
-/* What `promote --lose-writes` would keep and lose. `newest` may be NULL. */
+/* Report the instance's data, so that an operator sees what `promote --lose-writes` would keep and
+ * lose. `newest` is the instance that it would promote, or NULL. */
 static void report_data(const struct server_case *c, const struct copy *newest,
 			const struct copy *copy, struct replica_data *out)
 {
@@ -85,7 +87,8 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 	return NULL;
 }
 
-/* `r` has its instances. Leaves r->why empty if the primary can fail without harm. */
+/* Say in r->why why the server is not protected. r->copies must be filled in. r->why stays empty if
+ * the primary can fail without harm. */
 static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
 	const struct replica_report *in_step = NULL, *other = NULL;
@@ -115,7 +118,8 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
 	if (primary && !primary->is_answering && !case_has_failed(c, primary)) return false;
-	/* A term that was raised in vain reaches the label a moment later. */
+	/* Do not compare the terms. After an aborted promotion, the label gets the record's new
+	 * term only a moment later. */
 	if (primary &&
 	    !(copy_is(primary, c->record.primary.process) && primary->view.role.is_master &&
 	      strcmp(primary->view.label.process, c->record.primary.process) == 0))

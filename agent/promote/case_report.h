@@ -9,8 +9,9 @@
 
 #include "agent/promote/server_case.h"
 
-/* Call it after rules_next(). False: it is too early to say, because an instance has not been
- * tried, or the primary has missed a probe and has not failed yet. *out is then unchanged. */
+/* Call it after rules_next(). False: it is too early for a report. Either an instance has not been
+ * polled yet, or the primary has missed a probe but does not count as failed yet. *out is then
+ * unchanged. */
 bool case_report(const struct server_case *c, struct replica_set_report *out);
 
 #endif

@@ -1,9 +1,11 @@
+/* counting.c - maintains the progress counter. server_case.h and counting.h define the terms. */
 #include "agent/promote/counting.h"
 
 enum {
-	SUSPECT_US = 1000000,	/* a writer's count may wait this long behind a WAIT */
+	/* a proxy may raise the counter this late, if its command is queued behind a WAIT */
+	SUSPECT_US = 1000000,
 	CLEAN_UP_US = 10000000, /* the agent deletes its own keys within this time after a move */
-	/* writers that do not count are gone if they are idle for this long */
+	/* writers that do not raise the counter are forgotten after this time without a write */
 	FORGET_US = 600000000,
 };
 
@@ -16,7 +18,8 @@ static void note_view(struct counting_notes *n, const struct replica_view *v)
 	n->label_step = v->label.step;
 }
 
-/* The agent does not count all its own writes of a ring change. No client waits for those. */
+/* True during and shortly after a ring change. The agent then makes some writes without raising the
+ * counter. That is harmless, because no client waits for those writes. */
 static bool agent_writes(const struct server_case *c)
 {
 	return c->settings.moves_keys ||
@@ -31,7 +34,8 @@ void counting_watch(struct server_case *c)
 	if (v->asked_us == n->asked_us) return;
 	const bool is_first = n->asked_us == 0;
 	const bool has_new_label = label_compare(&v->label, n->label_epoch, n->label_step) != 0;
-	/* Our own count is one change. A snapshot lowers the number of changes. */
+	/* Raising the counter is itself one change, which must not look like a client's write.
+	 * change_count falls when Redis saves a snapshot. */
 	const uint64_t own = n->is_counting && v->progress != n->progress;
 	n->is_counting &= !own;
 	n->change_count += own;

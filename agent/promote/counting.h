@@ -1,28 +1,33 @@
-/* counting.h - the coordinator's part in the progress counter.
+/* counting.h - the coordinator's part in maintaining the progress counter.
  *
- * Proxies and the mover raise the counter after their writes. The coordinator starts it, and raises
- * it after the writes of all others, such as proxies of release 0.2.0. It records that such writers
- * exist: equal counters then prove nothing. An idle server is left alone.
+ * The counter is a key that shows which instance is more up to date (progress.h). To "count" a
+ * write is to raise the counter after it. Proxies and the mover count their own writes. The
+ * coordinator creates the counter, and counts for all other writers, such as proxies of release
+ * 0.2.0. It also records that such writers exist, because equal counters then do not prove equal
+ * data. It writes nothing to an idle server.
  *
- * Threads, ownership, errors: as server_case.h. The recorded primary answers.
+ * Threads, ownership, errors: as server_case.h. Call these functions only while the recorded
+ * primary answers.
  */
 #ifndef TWINRING_AGENT_PROMOTE_COUNTING_H
 #define TWINRING_AGENT_PROMOTE_COUNTING_H
 
 #include "agent/promote/server_case.h"
 
-/* Compare the primary's view with the one before. */
+/* Compare the primary's last two views, to find writes that nobody has counted. */
 void counting_watch(struct server_case *c);
-/* The coordinator has just raised the counter, and the primary's view is from after that. */
+/* Call it when the coordinator has raised the counter, and has polled the primary again. */
 void counting_note_own(struct server_case *c);
-/* True if the primary has writes that may not be counted. No order waits for that count. */
+/* True if the coordinator should raise the counter, because the primary may have uncounted writes.
+ * The rules do not wait for that command. */
 bool counting_is_due(const struct server_case *c);
-/* That count has been sent. */
+/* Call it after sending the command that counting_is_due() has asked for. */
 void counting_note_sent(struct server_case *c);
-/* The primary is active, and takes writes. False: there is nothing to do now. */
+/* The next step for the counter. The primary must be active and take writes. False: there is
+ * nothing to do now. */
 bool counting_next(struct server_case *c, struct step *out);
-/* A position that no instance can reach if the primary, by its last view, sends it nothing more.
- * Zero: the counter has not been started. */
+/* The position just after the primary's last view. An instance that gets no more writes from the
+ * primary cannot reach it. Zero: the counter does not exist yet. */
 struct data_position counting_cutoff(const struct server_case *c);
 
 #endif

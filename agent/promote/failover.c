@@ -1,3 +1,4 @@
+/* failover.c - replaces a failed primary. server_case.h and failover.h define the terms. */
 #include "agent/promote/failover.h"
 
 #include <stdio.h>
@@ -15,7 +16,8 @@ enum { WAITING_POLL_MS = 100, REASON_SIZE = REPORT_WHY_SIZE / 2 };
 
 /* --- who has every acknowledged write ------------------------------------------------------ */
 
-/* A full sync that fails empties a follower. One from a restarted primary replaces its data. */
+/* False if the follower has lost the data that it had. A failed full sync leaves it empty, and a
+ * full sync from a restarted primary replaces its data. */
 static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 {
 	return progress_is_known(c, copy) &&
@@ -24,8 +26,10 @@ static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 		 case_primary(c)->view.role.is_master);
 }
 
-/* False if the follower has confirmed nothing that the others do not have. With `write_copies: 1` a
- * held one matters all the same: it lets a primary that is cut off continue taking writes. */
+/* True if a promotion must take this follower into account. A held follower, or a joining one that
+ * is still empty, has confirmed no write that the others are missing. But with `write_copies: 1`,
+ * an unreachable held follower does matter: while it is connected, an isolated primary keeps
+ * accepting writes. */
 static bool matters(const struct server_case *c, const struct follower_entry *follower)
 {
 	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
@@ -61,7 +65,7 @@ bool failover_has_proof(const struct server_case *c, const struct copy *copy)
 	return count > 0;
 }
 
-/* The record has the traits of the last primary that was active. */
+/* The primary has failed, so fitness is checked against its version and settings in the record. */
 static bool may_succeed(const struct server_case *c, const struct copy *copy, char *why)
 {
 	return (copy->is_listed || case_is_follower(c, copy)) &&
@@ -73,13 +77,15 @@ static bool is_wished(const struct server_case *c, const struct copy *copy)
 	return c->has_wish && strcmp(c->wish.to, copy->address) == 0;
 }
 
-/* Both have proof. The others need no full sync from the follower with the highest offset. */
+/* True if `a` is a better successor than `b`. Both have proof. Prefer the highest offset, because
+ * the other followers then need no full sync. */
 static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	if (is_wished(c, a) || is_wished(c, b)) return is_wished(c, a);
 	const bool follows = case_is_follower(c, a);
 	const int order = progress_rank(c, a, b);
-	/* With `write_copies: 1` a restarted primary may have acknowledged more. */
+	/* Prefer a follower. But with `write_copies: 1` the data decides first, because a restarted
+	 * primary may have acknowledged writes that no follower has. */
 	if (follows != case_is_follower(c, b) && (c->settings.confirm_ms != 0 || order == 0))
 		return follows;
 	return order != 0 ? order > 0 : new_term_prefers(a, b);
@@ -104,7 +110,7 @@ bool failover_is_possible(const struct server_case *c)
 	return best_successor(c) != NULL;
 }
 
-/* --- the outlook --------------------------------------------------------------------------- */
+/* --- would a promotion lose writes? -------------------------------------------------------- */
 
 enum outlook {
 	OUTLOOK_SAFE,
@@ -133,7 +139,8 @@ static enum outlook judge_follower(const struct server_case *c,
 								       : OUTLOOK_UNKNOWN;
 }
 
-/* Until the followers are cut, the views of their data may differ only because of their age. */
+/* Called when no instance has proof although no follower has lost data. Until all followers are
+ * cut, their data may seem to differ only because they were polled at different times. */
 static enum outlook judge_fitness(const struct server_case *c, char *why)
 {
 	char reason[REPORT_WHY_SIZE];
@@ -165,7 +172,7 @@ static enum outlook judge(const struct server_case *c, char *why)
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		const struct copy *copy = case_copy(c, follower->address);
-		/* The reason names an instance that is unreachable, if there is one. */
+		/* Prefer a reason that names an unreachable instance. */
 		if (!matters(c, follower) ||
 		    (outlook == OUTLOOK_LOSSY && copy && copy->is_answering))
 			continue;
@@ -234,7 +241,8 @@ static void call_operator(struct server_case *c, const char *text)
 	snprintf(c->why + n, sizeof(c->why) - n, "; %s", text);
 }
 
-/* Writes are not given up while an instance runs that may have them, and only refuses us. */
+/* Tell the operator how to continue. Do not suggest losing writes while a running instance may have
+ * them and merely refuses the coordinator's commands. */
 static void offer_loss(struct server_case *c)
 {
 	const struct advice_names names = { .pool = c->settings.pool,
@@ -286,7 +294,9 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 	return c->has_wish && step_refuse(out, "%s", c->why);
 }
 
-/* A follower that has not restarted has every confirmed write, also those that nobody counted. */
+/* True if a follower with proof should take over instead of the restarted primary. The follower has
+ * not restarted, so it has every confirmed write, even those that did not raise the progress
+ * counter. */
 static bool has_safer_successor(const struct server_case *c)
 {
 	const struct copy *best = best_successor(c);

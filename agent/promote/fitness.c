@@ -37,8 +37,9 @@ static bool check_version(const struct copy_traits *primary, const struct copy_t
 	return false;
 }
 
-/* A replica that refuses its primary's SELECT runs the following writes in the wrong database, and
- * confirms them. It exits if a snapshot has such a database. */
+/* A replica with too few databases refuses its primary's SELECT. It then runs the following writes
+ * in the wrong database, and still confirms them. If a snapshot has a database that it does not
+ * have, it exits. */
 static bool check_databases(const struct server_case *c, const struct copy_traits *primary,
 			    const struct copy_traits *own, char *why)
 {
@@ -70,8 +71,7 @@ static bool has_module(const struct replica_view *v, const char *name)
 	return false;
 }
 
-/* A replica skips the commands of a module that it does not have, and confirms them all the
- * same. */
+/* A replica skips the commands of a module that it does not have, but still confirms them. */
 static bool check_modules(const struct replica_view *primary, const struct replica_view *own,
 			  char *why)
 {
@@ -102,9 +102,10 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 
 static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
 {
-	/* Only evictions as a replica do harm: what a master evicts, its replicas delete too. If
-	 * the primary's policy allows evictions, the count may date from a time when this instance
-	 * was the primary. Then it matters only if the instance is set to evict as a replica. */
+	/* Only evictions on a replica do harm, because a master's evictions are replicated. If the
+	 * primary's policy allows evictions, evicted_count may date from a time when this instance
+	 * was the primary. In that case the count matters only if the instance is configured to
+	 * evict as a replica. */
 	return v->evicted_count > 0 && !v->role.is_master &&
 	       v->evicted_count != v->evicted_as_master &&
 	       (v->evicts_as_replica ||
@@ -147,7 +148,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
-	/* The same keys can take more memory at this instance. */
+	/* The same keys can take more memory on this instance than on the primary. */
 	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
 	if (traits->version != 0 && !c->settings.accepts_worse &&
@@ -181,8 +182,9 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 			     why);
 }
 
-/* A snapshot that the instance cannot read would only empty it. Within Redis 7, each minor version
- * has its own format; later ones mostly share theirs. */
+/* True if the instance can catch up: it needs no full sync, or can read the primary's snapshot. An
+ * unreadable snapshot would leave it empty. In Redis 7 each minor version has its own snapshot
+ * format. From 8 on, the minor versions mostly share one. */
 static bool may_catch_up(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);

@@ -1,8 +1,8 @@
-/* fitness.h - can this instance take over from the primary, and keep the keys as well as it did?
+/* fitness.h - whether an instance is "fit": it can take over from the primary, and keeps the keys
+ * as safely.
  *
- * An unfit instance confirms no write: leaving.h. The coordinator never promotes it by itself.
- *
- * Pass only instances that answer (copy.is_answering).
+ * An unfit instance must not confirm writes (leaving.h), and the coordinator never promotes it
+ * automatically. Pass only instances that answer (copy.is_answering).
  *
  * Threads, ownership: as server_case.h.
  * Errors:    the reason begins with a verb, such as "writes nothing to disk".
@@ -12,13 +12,15 @@
 
 #include "agent/promote/server_case.h"
 
-/* `primary` NULL: judge by the traits in the record. With false, `why` has the reason. */
+/* True if `copy` is fit; otherwise `why` has the reason. If `primary` is NULL, compare with the
+ * primary's version and settings in the record. */
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
 		   char why[REPORT_WHY_SIZE]);
-/* fitness_check() against the recorded primary if that answers, else against the record. */
+/* fitness_check() against the recorded primary, or against the record if the primary does not
+ * answer. */
 bool fitness_is_good(const struct server_case *c, const struct copy *copy);
-/* True if the instance is fit, or unfit only by its settings, or by a version with which it can
- * still take the primary's writes. The recorded primary answers. */
+/* True if the instance can replicate correctly, even if it is unfit. It may have worse settings, or
+ * an older version that can still apply the primary's writes. The recorded primary must answer. */
 bool fitness_can_follow(const struct server_case *c, const struct copy *copy);
 /* True if the instance says that it has skipped or evicted writes of its primary. */
 bool fitness_is_damaged(const struct server_case *c, const struct copy *copy);

@@ -4,8 +4,9 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-/* Keys without a label may be a backup, or another Redis' keys. They are better than none if all
- * instances answer. */
+/* Keys without a label may come from a backup, or from an unrelated Redis. Promote such an instance
+ * only if the operator has named it, or if all instances answer, so that no better one is
+ * hidden. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
 {
 	const struct replica_view *v = &copy->view;

@@ -9,11 +9,12 @@
 
 #include "agent/promote/server_case.h"
 
-/* The most up-to-date instance, of those that may be promoted. NULL: there is none. */
+/* The most up-to-date instance that may be promoted. NULL: there is none. */
 struct copy *forced_choice(const struct server_case *c);
-/* A listed instance that loads its data, so that nobody knows what it has. NULL: there is none. */
+/* A listed instance that is still loading, so that its data is unknown. NULL: there is none. */
 const struct copy *forced_loading_copy(const struct server_case *c);
-/* The request has `lose_writes`. `fault`: what is wrong with the primary. False: wait. */
+/* The next step for a request with `lose_writes`. `fault`: what is wrong with the primary. False:
+ * wait. */
 bool forced_next(struct server_case *c, const char *fault, struct step *out);
 
 #endif

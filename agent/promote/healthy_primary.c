@@ -1,3 +1,4 @@
+/* healthy_primary.c - the rules for a healthy primary. server_case.h defines the terms. */
 #include "agent/promote/healthy_primary.h"
 
 #include "agent/promote/counting.h"
@@ -6,7 +7,8 @@
 #include "agent/promote/lag.h"
 #include "agent/promote/leaving.h"
 
-enum { RELEASE_US = 5000000 }; /* proxies with the old ring still read the number of copies */
+/* wait this long before deleting the number of copies: proxies with the old ring still read it */
+enum { RELEASE_US = 5000000 };
 
 /* --- the primary --------------------------------------------------------------------------- */
 
@@ -72,7 +74,8 @@ static bool mark(struct server_case *c, struct copy *primary, struct step *out)
 	return step_order(out, STEP_MARK, primary);
 }
 
-/* A successor judges the replicas by these traits when the primary is dead. */
+/* Record the primary's version and settings. If the primary dies, even a new coordinator can then
+ * check which replicas are fit. */
 static bool record_traits(const struct server_case *c, const struct copy *primary, struct step *out)
 {
 	if (!healthy_primary_is_active(c) ||
@@ -86,9 +89,10 @@ static bool record_traits(const struct server_case *c, const struct copy *primar
 
 /* --- the other instances ------------------------------------------------------------------- */
 
-/* CONFIG REWRITE and ACL SAVE put the logins of replication into files. With these, a replica would
- * copy from a primary that has restarted empty. The coordinator saves only right after the user has
- * saved: at any other time it could undo an edit of the file. */
+/* Remove the replication logins from files that an operator has just saved with CONFIG REWRITE or
+ * ACL SAVE. With saved logins, a replica would sync from a primary that has restarted empty. The
+ * coordinator saves only right after the operator has: at any other time it could overwrite a
+ * manual edit of the file. */
 static bool resave(const struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -104,8 +108,8 @@ static bool resave(const struct server_case *c, struct step *out)
 	return false;
 }
 
-/* Proxies first get the time to read the last replies of the old primary. Those that have not
- * noticed the promotion by then must not continue reading there. */
+/* Disconnect the clients of the old primary, so that a proxy that has missed the promotion stops
+ * reading there. Wait until `dismiss_us`, so that proxies can read their last replies. */
 static bool dismiss(struct server_case *c, struct step *out)
 {
 	struct copy *retired = case_copy(c, c->retired.address);
@@ -153,7 +157,8 @@ bool healthy_primary_next(struct server_case *c, struct step *out)
 	if (is_over && release(c, primary, out)) return true;
 	if (guard(c, primary, out) || mark(c, primary, out) || resave(c, out) || dismiss(c, out))
 		return true;
-	/* The primary does not continue alone while clients can still read at the old one. */
+	/* Do not let the new primary continue alone while clients can still read from the old
+	 * primary. */
 	if ((c->dismiss_us == 0 && leaving_next(c, out)) || joining_next(c, out) ||
 	    record_traits(c, primary, out) || clear_alone(c, primary, out))
 		return true;

@@ -1,20 +1,20 @@
-/* healthy_primary.h - the rules while the primary is healthy: its label, its users, and how many
- * copies a write needs. They call leaving.h, joining.h and counting.h.
+/* healthy_primary.h - the rules while the primary is healthy. They maintain its label, its users,
+ * and how many copies a write needs. They call leaving.h, joining.h and counting.h.
  *
- * Together they keep this true: unless `alone` is set, each acknowledged write is on a recorded
+ * Together these rules guarantee: unless the record says `alone`, each acknowledged write is on a
  * follower that is not held.
  *
- * `alone` is set before the primary asks for one copy. It is cleared when the primary asks for two,
- * and a follower has all that was written until then.
+ * So `alone` is set before the primary's required number of copies drops to one. It is cleared only
+ * when two copies are required again, and a follower has all writes from before that change.
  *
- * Threads, ownership, errors: as server_case.h.
+ * Threads, ownership, errors, terms: as server_case.h.
  */
 #ifndef TWINRING_AGENT_PROMOTE_HEALTHY_PRIMARY_H
 #define TWINRING_AGENT_PROMOTE_HEALTHY_PRIMARY_H
 
 #include "agent/promote/server_case.h"
 
-/* The recorded primary answers, and is not busy. False: there is nothing to do now. */
+/* The recorded primary must answer and not be busy. False: there is nothing to do now. */
 bool healthy_primary_next(struct server_case *c, struct step *out);
 /* True if the recorded primary is a master with the label of the recorded term. */
 bool healthy_primary_is_active(const struct server_case *c);

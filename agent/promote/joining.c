@@ -1,3 +1,5 @@
+/* joining.c - adds followers, and guides them through a full sync. server_case.h defines the
+ * terms. */
 #include "agent/promote/joining.h"
 
 #include "agent/promote/admission.h"
@@ -7,7 +9,7 @@
 #include "agent/promote/progress.h"
 
 enum {
-	REJOIN_US = 5000000, /* a follower without a link is told again */
+	REJOIN_US = 5000000, /* repeat REPLICAOF after this time if a follower has not connected */
 	JOINING_US = 2000000,
 	FULL_SYNCS_MAX = 3, /* in a row, without getting in sync */
 	REST_MAX_MINUTES = 32,
@@ -26,7 +28,8 @@ void joining_watch(struct server_case *c)
 {
 	const struct replica_view *primary = &case_primary(c)->view;
 	const bool has_begun_one = primary->full_sync_count > c->notes.full_sync_count;
-	/* CONFIG RESETSTAT hides a CONFIG REWRITE. New passwords make the saved ones useless. */
+	/* After CONFIG RESETSTAT we cannot see whether CONFIG REWRITE has saved the replication
+	 * passwords. So renew them. */
 	const bool was_reset = primary->info_calls < c->notes.info_calls;
 	c->notes.full_sync_count = primary->full_sync_count;
 	c->notes.info_calls = primary->info_calls;
@@ -37,7 +40,8 @@ void joining_watch(struct server_case *c)
 		struct copy *copy = case_copy(c, follower->address);
 		if (!copy) continue;
 		struct copy_notes *n = &copy->notes;
-		/* The primary does not say whose full sync it was. It needs a new connection. */
+		/* INFO does not say which replica got the full sync. A full sync needs a new
+		 * connection, so blame each follower whose connection has changed. */
 		if (has_begun_one && n->joined_us != 0 &&
 		    (!client || client->id != n->connection_id))
 			count_full_sync(c, n);
@@ -73,7 +77,8 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 	return step_record(out, &next, "replica %s %s", copy->address, what);
 }
 
-/* An unfit instance that can still follow is better than none. */
+/* True if the unfit `copy` should follow anyway. If no replica is fit, one that can still replicate
+ * is better than none. */
 static bool is_last_resort(const struct server_case *c, const struct copy *copy)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -90,7 +95,7 @@ static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 	const struct copy *primary = case_primary(c);
 	char why[REPORT_WHY_SIZE];
 	if (copy->view.is_loading) return false;
-	/* Otherwise it would try to log in once a second. */
+	/* Cut an unfit replica, or it would try to log in to the primary once a second. */
 	if (!fitness_is_good(c, copy) && !is_last_resort(c, copy))
 		return points_at(copy, primary) && step_order(out, STEP_CUT, copy);
 	if (c->record.follower_count == PRIMARIES_FOLLOWERS_MAX ||
@@ -117,7 +122,7 @@ static bool has_other_in_sync(const struct server_case *c, const struct copy *co
 	return false;
 }
 
-/* The instance gets a snapshot. joining.h has the steps. */
+/* Take the next step to hold a follower that is in a full sync. joining.h lists the steps. */
 static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 {
 	struct copy_notes *n = &copy->notes;
@@ -131,8 +136,8 @@ static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 	       record_state(c, copy, FOLLOWER_HELD, "is held until it has its full sync", out);
 }
 
-/* An empty follower may have lost writes that only it had confirmed, so it stands in the way of a
- * promotion. That ends when it is paused, and another follower has all writes. */
+/* An empty follower blocks a promotion, because it may have lost writes that only it had confirmed.
+ * So pause it, wait until another follower has all writes, and then record it as joining. */
 static bool set_aside(struct server_case *c, struct copy *copy, struct step *out)
 {
 	if (c->record.alone || !case_follows_as(c, copy, FOLLOWER_ACTIVE) ||
@@ -238,8 +243,9 @@ bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait
 	return false;
 }
 
-/* A former primary that never followed again has its own label. As a master it would be the primary
- * for a proxy that has missed the promotion. */
+/* Make a removed instance a standalone master. A former primary that never synced again still has a
+ * label that names it as the primary. Change that label first, or a proxy that has missed the
+ * promotion would use this instance. */
 static bool detach(struct copy *copy, struct step *out)
 {
 	const struct replica_view *v = &copy->view;
@@ -255,7 +261,8 @@ bool joining_next(struct server_case *c, struct step *out)
 		if (copy->is_listed)
 			copy->notes.is_owed_detach =
 			    points_at(copy, case_primary(c)) || replica_view_is_cut(&copy->view);
-		/* While clients can read at the old primary, only it may confirm writes. */
+		/* While clients can still read from the old primary, no other instance may join and
+		 * confirm writes. Those clients would not see such writes. */
 		if (c->dismiss_us != 0 && !copy_is(copy, c->retired.process)) continue;
 		if (copy->is_listed && join(c, copy, out)) return true;
 		if (!copy->is_listed && copy->notes.is_owed_detach && !copy->view.is_loading &&

@@ -8,7 +8,7 @@ enum {
 	/* this many late tests in the window make a follower slow */
 	SLOW_AFTER_LATE = 3,
 	SLOW_WINDOW_BITS = 0xff, /* the window: the last eight tests */
-	QUICK_AFTER_BITS = 0x7,	 /* three tests in time end that */
+	QUICK_AFTER_BITS = 0x7,	 /* three timely tests in a row, and it is no longer slow */
 };
 
 static void measure(struct copy *copy, const struct replica_view *primary)
@@ -20,13 +20,14 @@ static void measure(struct copy *copy, const struct replica_view *primary)
 		n->nudged_us = n->progress.goal_us = 0;
 		return;
 	}
-	/* After a full sync the link is up for a while before the primary sends anything. */
+	/* After a full sync, the link is up for a while before the primary sends anything. So
+	 * measure only after STEP_NUDGE. */
 	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
 	replica_progress_note(&n->progress, v->role.offset, primary->role.offset,
 			      primary->asked_us);
 }
 
-/* A damaged follower has the primary's offset, but not its data. */
+/* A damaged follower has skipped or evicted writes: its offset is right, but its data is not. */
 static bool can_confirm(const struct server_case *c, const struct copy *copy)
 {
 	return case_follows_as(c, copy, FOLLOWER_ACTIVE) &&
@@ -112,14 +113,16 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		if (!is_tested(c, c->copies[i])) continue;
 		count++;
-		/* A follower right at the limit would come and go. */
+		/* Give a slow follower a stricter limit, or one that is right at the limit would
+		 * flap. */
 		if (c->copies[i]->notes.is_slow)
 			*limit_ms_out = c->settings.confirm_ms - c->settings.confirm_ms / 4;
 	}
 	return count;
 }
 
-/* NULL: no line of INFO is clearly about this instance, as when it announces another address. */
+/* The instance's line in the primary's INFO. NULL: no line clearly matches, for example because the
+ * instance announces another address. */
 static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
 					const struct replica_view *after)
 {

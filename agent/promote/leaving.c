@@ -1,3 +1,4 @@
+/* leaving.c - removes followers from the record. server_case.h defines the terms. */
 #include "agent/promote/leaving.h"
 
 #include "agent/promote/counting.h"
@@ -17,8 +18,9 @@ bool leaving_is_useless(const struct server_case *c, const struct follower_entry
 	if (!copy || !copy->is_listed) return true;
 	if (copy->is_answering)
 		return !copy_is(copy, follower->process) || !fitness_is_good(c, copy);
-	/* Redis answers nobody while it frees its old data. A new connection would restart the full
-	 * sync. The primary ends a connection that stays silent for its repl-timeout. */
+	/* A follower in a full sync may stay silent: Redis answers nobody while it frees its old
+	 * data. Disconnecting it would restart the sync. If it is really dead, the primary closes
+	 * its connection after repl-timeout. */
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
 	return case_has_failed(c, copy) && !(client && client->is_in_full_sync);
@@ -58,7 +60,8 @@ static const char *why_leaving(const struct copy *copy, const struct follower_en
 	return copy_is(copy, follower->process) ? "is unfit" : "has restarted";
 }
 
-/* True if the primary acknowledges no write by itself. A follower that lags then has them all. */
+/* True if the primary never acknowledges a write without a replica. Even a lagging follower then
+ * has all acknowledged writes. */
 static bool never_alone(const struct server_case *c)
 {
 	return c->settings.needs_two || replica_view_refuses_writes(&case_primary(c)->view);
@@ -90,7 +93,8 @@ static bool may_have_its_data(const struct server_case *c, const struct copy *co
 				       !primary_record_is_damaged(&c->record, copy->address));
 }
 
-/* A restarted primary whose data reaches the cutoff need not wait for this follower. */
+/* Record the follower as disconnected, with a cutoff position that its data cannot reach. If the
+ * primary restarts with data up to the cutoff, it need not wait for this follower. */
 static bool give_up(const struct server_case *c, uint32_t index, const char *fate, struct step *out)
 {
 	const struct follower_entry *follower = &c->record.followers[index];
@@ -132,7 +136,8 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
 			   why_leaving(copy, follower));
 }
 
-/* A restart or CONFIG RESETSTAT clears the counters that show the damage, but not the damage. */
+/* Keep the damage in the record. A restart or CONFIG RESETSTAT clears the counters that show
+ * skipped or evicted writes, but the data is still missing. */
 static bool record_damage(struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -152,7 +157,8 @@ static bool record_damage(struct server_case *c, struct step *out)
 bool leaving_next(struct server_case *c, struct step *out)
 {
 	if (record_damage(c, out)) return true;
-	/* First, so that writes need no replica when the last one is disconnected. */
+	/* Set `alone` first, so that writes no longer need a replica when the last one is
+	 * disconnected. */
 	if (!c->record.alone && !never_alone(c) && !expects_follower(c))
 		return leaving_set_alone(c, "no replica is in sync", out);
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {

@@ -1,3 +1,4 @@
+/* orders.c - turns a step into Redis commands. server_case.h defines the steps and terms. */
 #include "agent/promote/orders.h"
 
 #include <stdio.h>
@@ -12,7 +13,8 @@
 enum {
 	NUMBER_SIZE = 24,
 	USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX,
-	HOLD_MS = 7 * 24 * 3600 * 1000, /* longer than any full sync, and any time without us */
+	/* longer than any full sync, and than any outage of the coordinator */
+	HOLD_MS = 7 * 24 * 3600 * 1000,
 };
 
 static const char *number(uint64_t n, char out[NUMBER_SIZE])
@@ -32,7 +34,8 @@ static void config_set(struct batch *b, const char *name, const char *value)
 	batch_add(b, "CONFIG", "SET", name, value);
 }
 
-/* The label of a replica tells whose data it has, so it must stay readable without a link. */
+/* A replica's label tells whose data it has, so its keys must stay readable while it is
+ * disconnected from the primary. */
 static void write_adjust(struct batch *b)
 {
 	config_set(b, "replica-read-only", "yes");
@@ -88,8 +91,8 @@ static void write_guard(const struct server_case *c, const struct replica_view *
 			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id));
 }
 
-/* The time in microseconds grows faster than any counter. So a counter that is restarted after a
- * flush is higher than the one that was flushed. */
+/* The first value of a new counter: the time in microseconds. The time grows faster than any
+ * counter, so a counter that is recreated after a flush is higher than before. */
 static const char *counter_start(const struct server_case *c, uint64_t wall_us,
 				 char out[NUMBER_SIZE])
 {
@@ -124,7 +127,7 @@ static void write_mark(const struct server_case *c, const struct step *step,
 	label.heir_since = c->record.heir_since;
 	label_print(&label, &text);
 	scratch_put(&text, "", 1);
-	/* Without a replica the limit would refuse our own writes, too. */
+	/* If no replica is connected, min-replicas-to-write would also refuse the script below. */
 	config_set(b, "min-replicas-to-write", "0");
 	batch_add(b, "EVAL", lua_primary_mark, "3", REDIS_PROGRESS_KEY, REDIS_LABEL_KEY,
 		  REDIS_COPIES_KEY, counter_start(c, d->wall_us, start), v->label_text, text.p,
@@ -143,7 +146,7 @@ static void write_grant(const struct step *step, const char *password, struct ba
 	free(rule);
 }
 
-/* A replica that is paused takes the primary's writes into a buffer, and confirms none. */
+/* A paused replica buffers the primary's writes, and does not confirm them. */
 static void write_hold(struct batch *b)
 {
 	char ms[NUMBER_SIZE];
@@ -162,7 +165,8 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	const struct copy *primary = case_primary(c);
 	const struct replica_view *v = &step->copy->view;
 	char user[USER_SIZE];
-	/* As a master it gets a replication id that the primary does not know. */
+	/* Force a full sync: as a master, the instance gets a replication id that the primary does
+	 * not know. */
 	if (step->needs_full_sync) batch_add(b, "REPLICAOF", "NO", "ONE");
 	if (step->holds) write_hold(b);
 	config_set(b, "masteruser", user_of(v->role.process, user));
@@ -170,7 +174,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	if (d->uses_tls) config_set(b, "tls-replication", "yes");
 	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
 	/* Redis 7.0 hangs for a minute if it gets its first password in the middle of a handshake.
-	 * Only another address ends that handshake. */
+	 * Only REPLICAOF with another address aborts the handshake. */
 	if (v->role.is_replica && step->copy->notes.is_new)
 		batch_add(b, "REPLICAOF", primary->host, "0");
 	make_replica(v, b, primary->host, primary->port);
@@ -178,7 +182,8 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	for (uint32_t i = 0; i < v->user_count; i++)
 		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user));
 	sync_rights_give_back(d->user_rules, d->own_user, b);
-	/* Its clients may take it for the primary. */
+	/* Disconnect the clients of a former master, because they may still take it for the
+	 * primary. */
 	const bool is_dismissed_later =
 	    c->dismiss_us != 0 && copy_is(step->copy, c->retired.process);
 	if ((v->role.is_master || replica_view_is_cut(v)) && !is_dismissed_later) write_dismiss(b);
@@ -204,7 +209,8 @@ static void write_resave(const struct replica_view *v, struct slice users, struc
 	if (rewrites) {
 		if (v->role.is_replica) batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off");
 		else batch_add(b, "ACL", "DELUSER", REWRITTEN_USER);
-		/* The server may have no replica any more when it next reads the file. */
+		/* Do not save the limit: the server may have no replica when Redis next reads the
+		 * file. */
 		config_set(b, "min-replicas-to-write", "0");
 		batch_add(b, "CONFIG", "REWRITE");
 		config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
@@ -224,8 +230,9 @@ static void write_lead(struct batch *b)
 	config_set(b, "masterauth", "");
 }
 
-/* The coordinator's last order to a master. With `replicaof` in its file, it would restart as a
- * replica, and nobody would make it a master again. */
+/* The last commands for a master that the coordinator stops managing. If its file has `replicaof`,
+ * rewrite the file. Otherwise it would restart as a replica, and nobody would make it a master
+ * again. */
 static void write_farewell(const struct replica_view *v, const struct order_details *d,
 			   struct batch *b)
 {
@@ -235,7 +242,8 @@ static void write_farewell(const struct replica_view *v, const struct order_deta
 	batch_add(b, "CONFIG", "REWRITE");
 }
 
-/* It stays a replica meanwhile, so no proxy sees a master with the old label. */
+/* Make the instance's label name the current primary. The instance stays a replica meanwhile, so
+ * that no proxy sees a master with the old label. */
 static void write_disown(const struct server_case *c, const struct replica_view *v, struct batch *b)
 {
 	struct label label = v->label;
@@ -261,7 +269,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_ANSWER: break;
 	case STEP_CUT:
 		make_replica(&step->copy->view, out, "127.0.0.1", 0);
-		/* Writes that wait in the pause of a switchover get -READONLY now. */
+		/* End the pause of a switchover, so that the blocked writes get -READONLY now. */
 		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
 		break;
 	case STEP_LEAD:
@@ -283,7 +291,8 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_DISMISS: write_dismiss(out); break;
 	case STEP_GRANT: write_grant(step, details->password, out); break;
 	case STEP_REVOKE:
-		/* DELUSER closes it only later: the next view would show an unknown replica. */
+		/* Kill the connection first. DELUSER alone closes it only later, so the next poll
+		 * would show an unknown replica. */
 		batch_add(out, "CLIENT", "KILL", "USER", user_of(step->process, text));
 		batch_add(out, "ACL", "DELUSER", user_of(step->process, text));
 		break;

@@ -11,11 +11,11 @@
 #include "agent/promote/server_case.h"
 
 struct order_details {
-	const char *password;	 /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
-	const char *own_user;	 /* the pool's user */
+	const char *password; /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
+	const char *own_user;
 	struct slice users;	 /* the instance's last reply to ACL USERS */
-	struct slice user_rules; /* the same for ACL LIST */
-	uint64_t wall_us;	 /* a new progress counter starts here */
+	struct slice user_rules; /* the instance's last reply to ACL LIST */
+	uint64_t wall_us;	 /* Unix time: the first value of a new progress counter */
 	bool uses_tls;
 };
 

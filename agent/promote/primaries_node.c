@@ -12,7 +12,7 @@ enum { CONFIRM_POLL_US = 10000, RETRY_US = 300000, PROBLEM_RETRY_US = 2000000 };
 enum primaries_node_state {
 	PRIMARIES_NODE_CLOSED,
 	PRIMARIES_NODE_UNREAD,
-	PRIMARIES_NODE_CONFIRMING, /* read; waits for the leadership */
+	PRIMARIES_NODE_CONFIRMING, /* read; waits until the leadership is confirmed */
 	PRIMARIES_NODE_TAKING,
 	PRIMARIES_NODE_TAKEN,
 };
@@ -29,7 +29,7 @@ struct primaries_node {
 	uint64_t read_us;    /* by clock_boot_us() */
 	bool has_changes, needs_check;
 	bool is_calling;  /* one call of the store is in flight at a time */
-	bool is_obsolete; /* its answer is for a state that has ended */
+	bool is_obsolete; /* that call began before the last reset(): ignore its result */
 	char problem[REPORT_WHY_SIZE];
 	struct io_timer timer;
 };
@@ -54,7 +54,7 @@ static void lose(struct primaries_node *l, const char *why)
 	l->events.on_lost(l->events.ctx);
 }
 
-/* False: the answer is of no use any more. */
+/* False: the result of the call is obsolete. */
 static bool end_call(struct primaries_node *l)
 {
 	const bool is_obsolete = l->is_obsolete;

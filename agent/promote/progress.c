@@ -20,7 +20,8 @@ static bool same_history(const struct replica_view *a, const struct replica_view
 	return strcmp(a->role.history, b->role.history) == 0;
 }
 
-/* A master that was promoted, or has restarted from a snapshot, names the history before. */
+/* True if the replication offsets show that `a` has all writes of `b`. A master that was promoted,
+ * or has restarted from a snapshot, has its previous replication id in `history_before`. */
 static bool has_offset_of(const struct replica_view *a, const struct replica_view *b)
 {
 	if (same_history(a, b)) return a->role.offset >= b->role.offset;
@@ -34,7 +35,8 @@ static bool has_offset_of(const struct replica_view *a, const struct replica_vie
 bool progress_can_resume(const struct server_case *c, const struct copy *copy,
 			 const struct copy *primary)
 {
-	/* The view of a replica with a link may be the later one. */
+	/* With the same replication id, ignore the offsets: a connected replica may seem ahead only
+	 * because it was polled later. */
 	return progress_is_known(c, copy) && (same_history(&primary->view, &copy->view) ||
 					      has_offset_of(&primary->view, &copy->view));
 }
@@ -63,7 +65,8 @@ static bool contains(const struct server_case *c, const struct copy *a, const st
 	const bool has_counters = x->progress != 0 && y->progress != 0;
 	if (has_counters && x->progress != y->progress) return x->progress > y->progress;
 	if (has_offset_of(x, y)) return true;
-	/* A writer that does not count may have begun too late for the coordinator to notice. */
+	/* Equal counters are not quite proof: a writer that does not raise the counter may have
+	 * begun just before the failure. So compare the key counts too. */
 	return trusts_equal_counters && has_counters && lasting_keys(x) >= lasting_keys(y);
 }
 

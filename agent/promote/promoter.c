@@ -28,11 +28,12 @@ struct promoter_entry {
 	bool is_recording; /* `step` waits to be written to the tree */
 	struct step step;
 	bool is_protected;
-	char told_why[REPORT_WHY_SIZE]; /* the reason in the log; "": none since it was protected */
-	char why[REPORT_WHY_SIZE];	/* the latest reason */
-	uint64_t why_us;		/* since when `why` is the same */
+	/* the last reason logged; "": none since the server was protected */
+	char told_why[REPORT_WHY_SIZE];
+	char why[REPORT_WHY_SIZE]; /* the latest reason */
+	uint64_t why_us;	   /* when `why` last changed */
 	uint64_t lasts_us;
-	enum admission admission; /* as last told by on_change */
+	enum admission admission; /* its value at the last on_change */
 	bool is_judged;
 };
 
@@ -44,7 +45,7 @@ struct promoter {
 	struct primaries_node *primaries_node;
 	struct report_node *report;
 	struct promoter_entry *entries;
-	bool lacks_drivers; /* since promoter_begin() */
+	bool lacks_drivers; /* promoter_plan() has postponed a driver since promoter_begin() */
 	int64_t node_id;    /* modification id of the primaries node, when it was last checked */
 };
 
@@ -69,7 +70,7 @@ static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *st
 	(void)stat, (void)path;
 	struct promoter *p = ctx;
 	if (rc == STORE_OK) return;
-	/* A request that is still open is passed to the driver again. */
+	/* The answer was not written. Pass each unanswered request to its driver again. */
 	for (struct promoter_entry *e = p->entries; e; e = e->next) e->answered_id = 0;
 	p->events.on_change(p->events.ctx);
 }
@@ -130,7 +131,8 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 	const enum admission verdict = admission_of_spec(c, why);
 	*is_judged_out = verdict == ADMISSION_GOOD;
 	if (verdict != ADMISSION_GOOD || c->settings.mode != CASE_CANDIDATE) return verdict;
-	/* Proxies find a primary only by its label, so that comes before the spec. */
+	/* Proxies find a primary only by its label, so the label must be written before the spec is
+	 * applied. */
 	if (!c->has_record)
 		return admission_first_record(c, &first, why) == ADMISSION_ABSENT
 			   ? ADMISSION_GOOD
@@ -143,8 +145,8 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 	return ADMISSION_REFUSED;
 }
 
-/* A lost protection is logged at once. Its first reason often passes, so the one that lasts is
- * logged, too. */
+/* Log at once when a server loses its protection. The first reason is often temporary, so also log
+ * a later reason that lasts. */
 static void announce_unprotected(struct promoter_entry *e, const struct server_case *c,
 				 const struct replica_set_report *r)
 {
@@ -155,7 +157,7 @@ static void announce_unprotected(struct promoter_entry *e, const struct server_c
 	if (e->is_protected ? c->is_vetoed && !has_lasted
 			    : !has_lasted || strcmp(e->told_why, r->why) == 0)
 		return;
-	/* Replication that is being set up has never been protected. */
+	/* Do not warn while replication is being set up: the server has never been protected. */
 	if (!e->is_protected && !e->told_why[0] && !r->needs_operator) return;
 	if (!e->is_protected && e->lasts_us < REASON_LASTS_MAX_US) e->lasts_us *= 2;
 	e->is_protected = false;

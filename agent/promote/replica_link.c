@@ -17,9 +17,8 @@
 enum {
 	ANSWER_MAX = 256 << 20, /* CLIENT LIST has a line for each client */
 	RECONNECT_MS = 100,
-	/* A late answer is a failed probe, but a new connection would cost a slow instance much
-	 * more.
-	 */
+	/* A late answer counts as a failed probe, but the connection stays open this long.
+	 * Reconnecting would put even more load on a slow instance. */
 	CLOSE_AFTER_MS = 5000,
 	CONFIRM_POLL_US = 10000,
 	STALLED_POLL_US = 100000,
@@ -44,7 +43,8 @@ struct replica_link {
 	struct replica_link_events events;
 	enum replica_link_state state;
 	struct io_timer
-	    /* by the state: repeat the handshake, confirm, or end the wait after an error */
+	    /* depending on the state: retries the handshake, checks the leadership, or ends the
+	     * wait after an error */
 	    timer;
 	uint64_t named_us;    /* by clock_boot_us() */
 	struct io_timer late; /* runs while an answer is due */
@@ -53,18 +53,18 @@ struct replica_link {
 	uint32_t trial_row;
 
 	char *user;
-	char denied[COPY_WHY_SIZE]; /* `forbidden`, and what the open questions of rights have found
-				     */
+	/* `forbidden`, plus the commands that the current ACL DRYRUN checks have found */
+	char denied[COPY_WHY_SIZE];
 	uint32_t rights_row, rights_count;
-	uint64_t rights_due_us; /* UINT64_MAX: the instance does not tell its rights */
+	uint64_t rights_due_us; /* UINT64_MAX: ACL DRYRUN does not work on this instance */
 
-	/* Probes. A second one is in flight only behind an order. */
+	/* Probes in flight. There are two only if an order was sent during a probe. */
 	uint64_t asked_us[2];
 	uint32_t probe_count, probe_row;
 	struct replica_view coming;
 	struct scratch users, user_rules;
 	uint64_t user_rules_due_us;
-	char error[COPY_WHY_SIZE]; /* the first one of this handshake or probe */
+	char error[COPY_WHY_SIZE]; /* the first error of this handshake or probe */
 
 	enum step_kind order; /* STEP_NONE: none is in flight */
 	char order_error[COPY_WHY_SIZE];
@@ -113,7 +113,7 @@ static void on_late(int fd, short what, void *owner)
 	fail(l, why);
 }
 
-/* Questions that are still in flight get the whole time again. */
+/* Restart the timeout for the commands that are still in flight. */
 static void note_answer(struct replica_link *l)
 {
 	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
@@ -170,7 +170,8 @@ static void end_probe(struct replica_link *l)
 	note_answer(l);
 	l->probe_count--;
 	l->probe_row = 0;
-	/* An instance whose keys could not be read a moment before INFO was still loading then. */
+	/* If the keys were unreadable, the instance was still loading, even if INFO, a moment
+	 * later, says that it has finished. */
 	if (!v->knows_keys && v->role.is_master) v->is_loading = true;
 	if (!l->error[0] && !v->role.process[0])
 		snprintf(l->error, sizeof(l->error), "INFO has no run_id");
@@ -349,8 +350,8 @@ static void confirm(struct replica_link *l)
 	batch_fini(&b);
 }
 
-/* Each command changes nothing: it only reads, or has a wrong argument. The reply tells whether the
- * server knows and allows it. */
+/* Commands that test whether the instance knows and allows each command that we need. They change
+ * nothing: each only reads, or has an invalid argument. */
 static const struct {
 	const char *name, *words[4];
 } trial_rows[] = {
@@ -463,8 +464,8 @@ struct replica_link *replica_link_new(struct io_loop *loop, const struct server_
 	own.answer_max = ANSWER_MAX;
 	own.retry_ms = RECONNECT_MS;
 	if (own.timeout_ms < CLOSE_AFTER_MS) own.timeout_ms = CLOSE_AFTER_MS;
-	/* A busy Redis accepts nobody, so its host may have a full backlog and drop a new
-	 * connection. */
+	/* A busy Redis accepts no connections, so its listen backlog may fill up, and its host then
+	 * drops new ones. */
 	own.busy_ms = own.timeout_ms + BUSY_PRIMARY_MS;
 	l->timeout_ms = peer->timeout_ms;
 	l->user = xstrdup(peer->login.user ? peer->login.user : "default");

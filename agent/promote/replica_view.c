@@ -7,7 +7,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_replies.h"
 
-/* The part of *rest before the first `mark`, which is cut off with it. */
+/* Return the part of *rest before the first `mark`. Advance *rest past the mark. */
 static struct slice take_until(struct slice *rest, char mark)
 {
 	const char *end = rest->n > 0 ? memchr(rest->p, mark, rest->n) : NULL;
@@ -87,7 +87,7 @@ static void read_table_line(struct replica_view *v, struct slice name, struct sl
 			*(bool *)((char *)v + info_flags[i].offset) = true;
 }
 
-/* Valkey also names the Redis that it is compatible with. */
+/* Valkey also reports a redis_version, for compatibility. Prefer its own version. */
 static void read_version(struct replica_view *v, struct slice value, bool is_valkey)
 {
 	const uint32_t version = version_of(value);
@@ -207,8 +207,8 @@ void replica_view_read_config(struct replica_view *v, struct slice reply)
 		if (is(name, "repl-diskless-load"))
 			v->flushes_before_load = contains(value, "flush");
 		if (is(name, "save") && value.n > 0) v->has_save_points = v->traits.persists = true;
-		/* INFO does not tell: Redis switches its AOF off while it loads the snapshot of a
-		 * full sync. */
+		/* Use the setting rather than INFO, because Redis switches its AOF off while it
+		 * loads the snapshot of a full sync. */
 		if (is(name, "appendonly") && is(value, "yes")) v->traits.persists = true;
 		if (is(name, "stop-writes-on-bgsave-error"))
 			v->stops_on_failed_snapshot = is(value, "yes");
@@ -259,7 +259,7 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply)
 		client->id = listed.id;
 		process_of_user(client_list_field(listed.line, "user"), client->process);
 		keep(ip_of(client_list_field(listed.line, "addr")), client->ip, sizeof(client->ip));
-		/* Its first acknowledgement makes REPLCONF its last command. */
+		/* Its last command is SYNC or PSYNC until it first acknowledges, with REPLCONF. */
 		client->is_in_full_sync = contains(client_list_field(listed.line, "cmd"), "sync");
 	}
 }
@@ -329,7 +329,7 @@ bool replica_view_has_new_acl_save(const struct replica_view *v)
 	return is_new_save(v, &v->acl_saves, 1);
 }
 
-/* Only release 0.3.0 reads the role. */
+/* The role in the name is only for coordinators of release 0.3.0. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE])
 {

@@ -1,5 +1,4 @@
-/* replica_view.h - what the coordinator has seen of one instance of a server, read from its
- * replies.
+/* replica_view.h - a "view": the state of one Redis instance, parsed from its replies to one poll.
  *
  * Threads:   any; the functions are pure.
  * Ownership: a plain value without pointers.
@@ -23,7 +22,8 @@ enum {
 /* A connection over which a replica follows this instance. */
 struct replica_client {
 	uint64_t id;
-	char process[COPY_PROCESS_SIZE]; /* by its user; "": that is no user of ours */
+	/* its run_id, from its user name; "": not a user of ours */
+	char process[COPY_PROCESS_SIZE];
 	char ip[VIEW_NAME_SIZE];
 	bool is_in_full_sync; /* it has acknowledged nothing yet */
 };
@@ -41,12 +41,12 @@ struct save_count {
 };
 
 struct replica_view {
-	uint64_t asked_us; /* all below was true at some time after this */
+	uint64_t asked_us; /* when the poll was sent; all fields below are newer */
 
 	/* INFO */
 	struct redis_role role;
 	char history_before[COPY_PROCESS_SIZE]; /* master_replid2 ... */
-	/* ... and the first offset of that history that it does not have */
+	/* ... and the first offset under that id that this instance does not have */
 	uint64_t offset_before;
 	char master_host[COPY_ADDRESS_SIZE];
 	uint64_t master_port, tcp_port;
@@ -56,7 +56,7 @@ struct replica_view {
 	uint64_t evicted_count;
 	uint64_t info_calls;	  /* falls at CONFIG RESETSTAT */
 	uint64_t skipped_count;	  /* commands of its primary that have failed here */
-	uint64_t full_sync_count; /* that it has begun for its replicas */
+	uint64_t full_sync_count; /* full syncs that it has begun for its replicas */
 	uint32_t acking_count;	  /* replicas that are online and have acknowledged recently */
 	struct replica_ack acks[VIEW_LIST_MAX];
 	uint32_t ack_count;
@@ -82,14 +82,16 @@ struct replica_view {
 	uint64_t min_replicas, max_lag_s;
 	bool flushes_before_load; /* a full sync that is aborted would leave it empty */
 	bool has_save_points, stops_on_failed_snapshot, evicts_as_replica;
-	bool is_set_wrongly; /* as a replica it takes writes, or hides its keys without a link */
+	/* as a replica it accepts writes, or refuses reads while disconnected */
+	bool is_set_wrongly;
 
 	/* ACL USERS, CLIENT LIST TYPE replica */
 	char users[VIEW_LIST_MAX][COPY_PROCESS_SIZE]; /* the run_ids that have a user here */
 	uint32_t user_count;
 	bool has_rewritten_user;
-	uint64_t evicted_as_master;	 /* by EVICTED_USER_PREFIX */
-	char saved_user[VIEW_NAME_SIZE]; /* the last one with SAVED_USER_PREFIX */
+	/* evictions while it was a master, from the name of the user with EVICTED_USER_PREFIX */
+	uint64_t evicted_as_master;
+	char saved_user[VIEW_NAME_SIZE]; /* the last user with SAVED_USER_PREFIX */
 	struct replica_client replicas[VIEW_LIST_MAX];
 	uint32_t replica_count;
 };
@@ -103,16 +105,18 @@ void replica_view_read_config(struct replica_view *v, struct slice reply);
 void replica_view_read_users(struct replica_view *v, struct slice reply);
 void replica_view_read_replicas(struct replica_view *v, struct slice reply);
 
-/* It is a replica of port 0: it takes no writes, and gets none from a primary. */
+/* True if the instance is cut: as a replica of port 0, it gets no writes from clients or from a
+ * primary. */
 bool replica_view_is_cut(const struct replica_view *v);
 bool replica_view_has_user(const struct replica_view *v, const char *process);
 /* The connection of the replica `process`, the oldest if it has two. NULL: it has none. */
 const struct replica_client *replica_view_replica(const struct replica_view *v,
 						  const char *process);
-/* The keys without the label, the number of copies and the progress counter. */
+/* The number of keys, not counting Twinring's own three: label, number of copies and progress
+ * counter. */
 uint64_t replica_view_data_keys(const struct replica_view *v);
 bool replica_view_has_data(const struct replica_view *v);
-/* Because of its disk it answers each write with -MISCONF. */
+/* True if the instance answers writes with -MISCONF, because it cannot write to its disk. */
 bool replica_view_refuses_writes(const struct replica_view *v);
 /* True if somebody has sent this process CONFIG REWRITE, or ACL SAVE, since the coordinator last
  * did. */
@@ -121,7 +125,8 @@ bool replica_view_has_new_acl_save(const struct replica_view *v);
 /* True if ACL LOAD has deleted the user with SAVED_USER_PREFIX, whose name counts the saves. Until
  * the coordinator has made that user again, replica_view_has_new_rewrite() is false. */
 bool replica_view_has_lost_saved_user(const struct replica_view *v);
-/* The user with SAVED_USER_PREFIX that belongs to this process after this many saves. */
+/* The name of the marker user that records how many saves of this process the coordinator has
+ * handled. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE]);
 

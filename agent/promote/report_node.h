@@ -13,8 +13,8 @@
 struct report_node;
 
 struct report_node *report_node_new(struct io_loop *loop, struct store *store, const char *pool);
-/* Nothing is written until this server has a report: what a predecessor wrote is better than a
- * partial report. */
+/* Write nothing until this server has a report. The previous coordinator's complete report is
+ * better than a partial one. */
 void report_node_expect(struct report_node *n, const char *server);
 /* `report` NULL: leave the server out. */
 void report_node_set(struct report_node *n, const char *server,

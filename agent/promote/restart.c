@@ -30,23 +30,23 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	const struct copy *primary = case_primary(c);
 	const struct replica_view *v = &copy->view;
 	if (!copy->is_answering || v->is_loading || v->has_bad_label) return false;
-	/* A tree from a backup may not list a later primary. Then the label names another process.
-	 */
+	/* A tree from a backup may not list a later primary. If there was one, the label names a
+	 * process other than the recorded one. */
 	if (c->record.is_doubted && strcmp(v->label.process, c->record.primary.process) != 0)
 		return false;
 	/* Another Redis, with other keys, may have got the address. */
 	if (copy == primary)
 		return v->has_label ? progress_is_known(c, copy) : !replica_view_has_data(v);
-	/* Its files may still exist, and only they have what it acknowledged alone. */
+	/* The primary is back without its data. Its files may still exist, and only they have the
+	 * writes that it acknowledged alone. So promote no replica. */
 	if ((c->record.alone || c->record.is_doubted) && !progress_is_known(c, primary))
 		return false;
 	return c->settings.is_automatic && copy->is_listed && progress_is_known(c, copy) &&
 	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
 }
 
-/* Both have the same data. An instance that has not restarted may also have writes that nobody
- * counted.
- */
+/* `a` and `b` seem to have the same data. Prefer a follower: it has not restarted, so it may also
+ * have writes that did not raise the progress counter. */
 static bool wins_tie(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	if (case_is_follower(c, a) != case_is_follower(c, b)) return case_is_follower(c, a);
@@ -67,7 +67,8 @@ const struct copy *restart_leader(const struct server_case *c)
 	return best;
 }
 
-/* A replica that has stalled may still have writes of the old process to apply. */
+/* Cut the replicas before comparing their data. A stalled replica may still have unapplied writes
+ * from the primary's old process. */
 static bool cut_replicas(const struct server_case *c, struct step *out)
 {
 	bool all = true;

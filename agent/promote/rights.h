@@ -11,10 +11,11 @@
 
 #include "agent/promote/orders.h"
 
-/* Adds one question for each command. */
+/* Append one ACL DRYRUN for each needed command. */
 void rights_ask(const char *user, struct batch *out);
-/* Reads the reply to question `row`. If the instance forbids or does not know that command, adds
- * its name to the list `denied`. False: ACL DRYRUN itself has failed, so nothing is known. */
+/* Reads the reply to ACL DRYRUN number `row`. If the instance forbids or does not know that
+ * command, adds its name to the list `denied`. False: ACL DRYRUN itself has failed, so nothing is
+ * known. */
 bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE]);
 
 #endif

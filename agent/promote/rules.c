@@ -1,3 +1,4 @@
+/* rules.c - chooses the next step for one server. server_case.h defines the terms. */
 #include "agent/promote/rules.h"
 
 #include <stdio.h>
@@ -17,7 +18,8 @@ enum {
 	TAKING_OFFICE_US = 2000000, /* a new primary may refuse its orders for this long */
 };
 
-/* This state is about processes, not about addresses. */
+/* The notes describe processes, not addresses. So clear them when the run_id of the primary or of
+ * an instance changes. */
 static void refresh_notes(struct server_case *c)
 {
 	const bool is_new = strcmp(c->notes.process, c->record.primary.process) != 0;
@@ -60,7 +62,8 @@ static bool set_up(struct server_case *c, struct step *out)
 	return step_record(out, &first, "%s is the first primary", first.primary.address);
 }
 
-/* A label beats the tree, which may come from a backup. */
+/* If the labels show a later primary or term than the record, update the record. The tree may have
+ * been restored from a backup. */
 static bool follow_labels(const struct server_case *c, struct step *out)
 {
 	const uint64_t term = case_highest_term(c);
@@ -88,8 +91,8 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 			   (unsigned long long)term);
 }
 
-/* While the new primary is unreachable, a proxy that starts would take the old one for it, and read
- * stale values. The cut deletes nothing. */
+/* Cut a former primary that is still a master. Otherwise, while the new primary is unreachable, a
+ * proxy that starts would use the former one and read stale values. Cutting deletes no data. */
 static bool cut_deposed(const struct server_case *c, struct step *out)
 {
 	if (c->record.is_doubted || c->settings.mode != CASE_IN_FORCE) return false;
@@ -104,7 +107,8 @@ static bool cut_deposed(const struct server_case *c, struct step *out)
 	return false;
 }
 
-/* Users can change these settings at any time, and a promotion must read the replica's label. */
+/* Restore the Redis settings that keep the label readable, which a promotion needs. Operators can
+ * change these settings at any time. */
 static bool adjust_copies(const struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count && c->settings.mode == CASE_IN_FORCE; i++) {
@@ -117,7 +121,8 @@ static bool adjust_copies(const struct server_case *c, struct step *out)
 	return false;
 }
 
-/* A primary that was replaced does not know it. Only the labels of all other instances can tell. */
+/* True if the unverified record is confirmed. A primary that was replaced does not know it, so all
+ * other instances must answer, and none may have a label of a later term. */
 static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 {
 	return case_all_answer(c) && primary->is_listed &&
@@ -130,8 +135,9 @@ static bool refuses_office(const struct server_case *c, const struct copy *prima
 	       c->now_us >= c->notes.recorded_us + TAKING_OFFICE_US && failover_is_possible(c);
 }
 
-/* A primary that refuses writes takes no replica back, so no planned promotion can begin. A
- * follower may be missing its last writes, and still have all that were confirmed. */
+/* True if the primary cannot write to its disk, and only a failover can replace it. Such a primary
+ * lets no replica reconnect, so a planned promotion cannot begin. A follower may be missing the
+ * primary's last writes, and still have all confirmed ones. */
 static bool is_stranded(const struct server_case *c, const struct copy *primary)
 {
 	if (!replica_view_refuses_writes(&primary->view) || c->settings.mode != CASE_IN_FORCE ||
@@ -144,15 +150,17 @@ static bool is_stranded(const struct server_case *c, const struct copy *primary)
 	return failover_is_possible(c);
 }
 
-/* Only the coordinator still reaches it. If it has continued alone, it may have the only copy of
- * some writes, and an operator must decide. */
+/* True if only the coordinator still reaches the primary, and a failover should begin. If the
+ * primary has continued alone, it may have the only copy of some writes, so an operator must
+ * decide. */
 static bool is_cut_off(const struct server_case *c)
 {
 	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
 	    c->notes.switchover.phase != SWITCHOVER_NONE || lag_any_in_sync(c, case_stale_us(c)) ||
 	    c->now_us < c->notes.recorded_us + TAKING_OFFICE_US + case_stale_us(c))
 		return false;
-	/* After a slow command the votes are old, and the replicas are running that command. */
+	/* The primary has just been silent, perhaps in a slow command. The nannies' votes may date
+	 * from that time, and the replicas may lag only because they now run that command. */
 	if (c->notes.silent_us != 0 && c->now_us < c->notes.silent_us + 3 * case_stale_us(c))
 		return false;
 	return failover_is_possible(c) || (c->has_wish && c->wish.lose_writes);
@@ -179,9 +187,9 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	const enum case_mode mode = c->settings.mode;
 	c->notes.well_us = c->notes.needs_replica_since_us = 0;
 	c->notes.switchover = (struct planned_switchover){ 0 };
-	/* Set-up would only make the same record again. */
+	/* Keep the record: if it were deleted, set_up() would create the same one again. */
 	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;
-	/* Nothing depends on the record of a server without replicas. */
+	/* In these modes no proxy relies on the record, so delete it instead of promoting. */
 	if (mode == CASE_HANDED_OVER || mode == CASE_CANDIDATE ||
 	    (mode == CASE_PLAIN && primary && primary->is_listed))
 		return (mode != CASE_PLAIN || primary->is_answering) &&
@@ -212,7 +220,8 @@ static bool grant_wish(const struct server_case *c, struct step *out)
 	return step_order(out, STEP_ANSWER, NULL);
 }
 
-/* A request ends when the primary that it was to replace is no longer active. */
+/* Answer an operator's `promote` once the primary is the requested instance, or has been
+ * replaced. */
 static bool answer_wish(const struct server_case *c, struct step *out)
 {
 	if (!c->has_wish || !healthy_primary_is_active(c)) return false;
@@ -238,7 +247,8 @@ static bool on_well(struct server_case *c, struct copy *primary, struct step *ou
 	joining_watch(c);
 	counting_watch(c);
 	if (c->notes.switchover.phase != SWITCHOVER_NONE) return switchover_next(c, out);
-	/* The label may get this term now, so the next attempt needs another one. */
+	/* The label may now get the raised term, so the next promotion must raise the term
+	 * again. */
 	c->notes.raised_term = 0;
 	if (healthy_primary_next(c, out) || answer_wish(c, out)) return true;
 	const enum case_mode mode = c->settings.mode;
@@ -254,7 +264,8 @@ bool rules_next(struct server_case *c, struct step *out)
 	if (!c->has_record) return set_up(c, out);
 	if (c->record.term > c->past_term) c->past_term = c->record.term;
 	refresh_notes(c);
-	/* Any instance may have a label of a later term. */
+	/* Wait until every instance has been polled: any of them may have a label of a later
+	 * term. */
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
 	if (follow_labels(c, out) || cut_deposed(c, out) || adjust_copies(c, out)) return true;

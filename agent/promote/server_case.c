@@ -44,15 +44,16 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 	return false;
 }
 
-/* A promotion would undo the command. An operator who asks for one need not wait. */
+/* True if the primary should get more time, because a promotion would undo the command that it is
+ * running. This does not apply if an operator asks for the promotion. */
 static bool may_run_slow_command(const struct server_case *c, const struct copy *copy)
 {
 	const bool is_busy = copy->is_stalled || copy_refusal(copy) == FAULT_BUSY;
 	return is_busy && c->settings.waits_for_busy && !c->has_wish && copy == case_primary(c);
 }
 
-/* Has somebody else lost `copy`, too? For a primary: the nannies vote against it. For a replica:
- * the primary has none that confirms writes. */
+/* True if others cannot reach `copy` either. For the primary: the nannies vote against it. For a
+ * replica: no replica acknowledges the primary's writes. */
 static bool others_miss(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);
@@ -64,7 +65,8 @@ bool case_has_failed(const struct server_case *c, const struct copy *copy)
 {
 	const struct case_settings *s = &c->settings;
 	if (c->has_record && copy->is_refusing) return true;
-	/* A closed connection is a failed probe at once, but the next attempt gets its time. */
+	/* A closed connection fails a probe at once. Even so, allow one timeout for
+	 * reconnecting. */
 	uint64_t ms = (uint64_t)(s->fall - 1) * s->interval_ms;
 	if (ms < s->timeout_ms) ms = s->timeout_ms;
 	/* A new coordinator need not repeat what others have seen. */
@@ -129,7 +131,8 @@ uint64_t case_highest_term(const struct server_case *c)
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
 		const struct label *label = &copy->view.label;
-		/* A replica that is only proposed must not depose the primary. */
+		/* Ignore an instance that is only in a pending spec: its label must not depose the
+		 * primary. */
 		if (c->has_record && !copy->is_listed && copy != case_primary(c)) continue;
 		if (copy->is_answering && case_owns_label(c, label) && label->term > term)
 			term = label->term;

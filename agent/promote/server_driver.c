@@ -18,7 +18,7 @@ struct member {
 	struct copy copy; /* must be first */
 	struct replica_link *link;
 	char password[2 * PASSWORD_BYTES + 1];
-	char about[COPY_ADDRESS_SIZE]; /* the follower that its open order is about */
+	char about[COPY_ADDRESS_SIZE]; /* the follower that the order in flight is about */
 	uint64_t needed_us;	       /* when it was last in a ring, a spec or the record */
 };
 
@@ -78,7 +78,7 @@ static void connect_member(struct server_driver *s, struct member *m)
 	m->link = replica_link_new(s->loop, &peer, s->leadership, &m->copy, &events);
 }
 
-/* The instance with this endpoint, which is added if need be. NULL: there is no room. */
+/* Find or add the instance with this endpoint. NULL: the list is full. */
 static struct copy *need_copy(struct server_driver *s, const struct endpoint *endpoint)
 {
 	struct scratch text = { 0 };
@@ -131,7 +131,7 @@ static void keep_needed_copies(struct server_driver *s)
 		struct copy *copy = c->copies[i];
 		struct member *m = member_of(copy);
 		if (copy->is_listed || copy->is_wanted) m->needed_us = now_us;
-		/* A Redis takes no REPLICAOF while it loads. */
+		/* A Redis refuses REPLICAOF while it loads, so keep it until it can be detached. */
 		if (copy->notes.is_owed_detach && copy->is_answering && copy->view.is_loading)
 			m->needed_us = now_us;
 		const bool is_owed =
@@ -234,7 +234,7 @@ static void give_order(struct server_driver *s, const struct step *step)
 	batch_fini(&commands);
 }
 
-/* The last call of the rules says whether to ask before the interval is over. */
+/* Schedule the next poll. The rules may have asked for one before the interval is over. */
 static void plan_questions(struct server_driver *s)
 {
 	const struct server_case *c = &s->c;
@@ -253,7 +253,7 @@ static void on_judge(int fd, short what, void *owner)
 	if (s->is_waiting) return;
 	keep_needed_copies(s);
 	s->c.now_us = clock_now_us();
-	/* Each order makes one more instance busy, so this ends. */
+	/* Each order makes one more instance busy, so this loop ends. */
 	while (!s->is_waiting && rules_next(&s->c, &step)) {
 		s->is_waiting = step.copy == NULL;
 		if (s->is_waiting) s->events.on_write(s->events.ctx, s, &step);
@@ -273,7 +273,8 @@ static void on_tested(void *ctx, uint64_t goal, const struct replica_view *early
 	judge_soon(s);
 }
 
-/* Once in each interval, also while the instances are asked more often. */
+/* Raise the progress counter and test the followers. Do so once in each interval, even while the
+ * instances are polled more often. */
 static void use_side_link(struct server_driver *s)
 {
 	struct server_case *c = &s->c;

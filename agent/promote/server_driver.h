@@ -4,7 +4,7 @@
  * other, nor for a pass of the coordinator.
  *
  * Threads:   the loop's. Callbacks come from timers, and must not free the driver.
- * Ownership: a plan is copied, but for the leadership and `former`, which must outlive it.
+ * Ownership: a plan is copied. The leadership and settings.former must outlive the driver.
  * Errors:    an order that fails is tried again; the case has the reason.
  */
 #ifndef TWINRING_AGENT_PROMOTE_SERVER_DRIVER_H
@@ -26,23 +26,23 @@ struct server_driver_events {
 	/* Write this STEP_RECORD, STEP_FORGET or STEP_ANSWER to the tree. The driver does nothing
 	 * more until server_driver_resume(). */
 	void (*on_write)(void *ctx, struct server_driver *s, const struct step *step);
-	/* The rules have run, so the report may be another one. */
+	/* The rules have run, so the server's report may have changed. */
 	void (*on_judged)(void *ctx, struct server_driver *s);
 	void *ctx;
 };
 
-/* `record`: the server's in the tree; NULL: it has none. Call server_driver_plan() next. */
+/* `record`: the server's record in the tree, or NULL. Call server_driver_plan() next. */
 struct server_driver *server_driver_new(struct io_loop *loop, const struct leadership *leadership,
 					const struct primary_record *record,
 					const struct server_driver_events *events);
 /* Cheap when nothing has changed. */
 void server_driver_plan(struct server_driver *s, const struct server_driver_plan *plan);
-/* `wish`: NULL unless one is open. */
+/* Pass in the operator's unanswered request, or NULL, and the nannies' opinion of the primary. */
 void server_driver_hear(struct server_driver *s, const struct promotion_wish *wish,
 			enum nannies_view nannies);
-/* A first record gets a higher term than this. */
+/* If the server gets a new first record, its term will be higher than `term`. */
 void server_driver_note_past_term(struct server_driver *s, uint64_t term);
-/* The write has ended, and this is the record now; NULL: there is none. */
+/* Call it when the write to the tree has finished. `record` is the server's record now, or NULL. */
 void server_driver_resume(struct server_driver *s, const struct primary_record *record);
 const struct server_case *server_driver_case(struct server_driver *s);
 /* Sets *s to NULL; does nothing for NULL. */

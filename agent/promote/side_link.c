@@ -29,7 +29,7 @@ static void on_goal(void *ctx, const struct server_answer *a)
 	struct redis_role role = { 0 };
 	on_reply(t, a);
 	if (!t->has_failed) redis_role_read(&role, resp_text(a->bytes));
-	t->goal = role.offset + 1; /* the message follows */
+	t->goal = role.offset + 1; /* the PUBLISH that follows raises the offset */
 }
 
 static void on_early_acks(void *ctx, const struct server_answer *a)

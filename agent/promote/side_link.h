@@ -1,11 +1,11 @@
 /* side_link.h - a second connection to a primary, for commands that may block.
  *
  * WAIT blocks its connection, and so does a write while somebody has paused the primary. On the
- * connection of replica_link.h that would look like a failure. This one carries no orders.
+ * connection of replica_link.h that would look like a failure. The side link carries no orders.
  *
  * Threads:   the loop's. The callback must not free the link.
- * Ownership: the peer is copied. The view is good for the callback.
- * Errors:    commands that break off or are refused have no result.
+ * Ownership: the peer is copied. The view is valid during the callback.
+ * Errors:    commands that are aborted or are refused have no result.
  */
 #ifndef TWINRING_AGENT_PROMOTE_SIDE_LINK_H
 #define TWINRING_AGENT_PROMOTE_SIDE_LINK_H
@@ -13,8 +13,8 @@
 #include "agent/promote/orders.h"
 #include "common/client/server_conn.h"
 
-/* `goal`: the offset that replicas had to confirm. `early` and `after`: INFO replication after
- * LAG_WARNING_MS at most, and after the whole wait. */
+/* `goal`: the offset that replicas had to confirm. `early`: INFO replication after at most
+ * LAG_WARNING_MS. `after`: INFO replication after the whole wait. */
 typedef void (*side_link_test_fn)(void *ctx, uint64_t goal, const struct replica_view *early,
 				  const struct replica_view *after);
 
@@ -25,9 +25,9 @@ struct side_link *side_link_new(struct io_loop *loop, const struct server_peer *
 				side_link_test_fn done, void *ctx);
 /* False: the connection is down, or still waits for a reply. */
 bool side_link_is_idle(const struct side_link *t);
-/* Send commands whose replies do not matter. The link is up. */
+/* Send commands whose replies do not matter. The link must be up. */
 void side_link_send(struct side_link *t, const struct batch *commands);
-/* Ask, as a proxy would, which replicas confirm a write in time. The link is up. */
+/* Test which replicas confirm a write in time, with WAIT as a proxy does. The link must be up. */
 void side_link_test(struct side_link *t, uint32_t replicas, uint32_t limit_ms);
 /* Sets *t to NULL; does nothing for NULL. */
 void side_link_free(struct side_link **t);

@@ -1,3 +1,4 @@
+/* switchover.c - a planned promotion. server_case.h defines the terms. */
 #include "agent/promote/switchover.h"
 
 #include <stdio.h>
@@ -15,14 +16,15 @@ enum {
 	 * up. */
 	FINISH_US = 3000000,
 	PATIENCE_US = 10000000,	 /* a request waits this long for its target to be in sync */
-	RETRY_US = 60000000,	 /* after a switchover that nobody asked for has failed */
+	RETRY_US = 60000000,	 /* wait this long after an automatic switchover has failed */
 	SICK_RETRY_US = 2000000, /* the same, if the primary refuses writes */
 	DISMISS_US = 300000,	 /* for proxies to read the last replies of the old primary */
 	DRAIN_POLL_MS = 5,
 	TARGET_POLL_MS = 50,
 };
 
-/* A primary that refuses writes also refuses new replicas, so only the data can tell. */
+/* True if the primary refuses writes, and `copy` has all its data. Such a primary also refuses to
+ * sync replicas, so compare the data instead of measuring the lag. */
 static bool has_all_of_sick_primary(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);
@@ -40,7 +42,8 @@ static bool can_take_over(const struct server_case *c, const struct copy *copy, 
 	       (copy->view.role.is_linked && lag_is_in_sync(c, copy, age_us));
 }
 
-/* `address` "": any. NULL: none is in sync. A target that has just failed is the last choice. */
+/* The best follower that is in sync, or NULL. `address` limits the choice, unless it is "". The
+ * target of the last failed switchover is the last choice. */
 static struct copy *choose_target(const struct server_case *c, const char *address, uint64_t age_us)
 {
 	struct copy *best = NULL, *failed = NULL;
@@ -130,7 +133,8 @@ bool switchover_begin(struct server_case *c, struct step *out)
 	return can_take_over(c, target, IN_SYNC_US) && start(c, target, out);
 }
 
-/* healthy_primary.c makes a primary that was cut a master again. */
+/* Abort the switchover. If the primary is already cut, healthy_primary.c makes it a master
+ * again. */
 static bool undo(struct server_case *c, struct copy *primary, const char *why, struct step *out)
 {
 	struct planned_switchover *h = &c->notes.switchover;
@@ -179,7 +183,8 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 			return step_order(out, STEP_CUT, copy);
 	}
 	if (target->is_busy || !replica_view_is_cut(&target->view)) return false;
-	/* During the pause only pings have added to the offset. */
+	/* If the primary was cut before its pause ended, only pings have raised its offset since
+	 * the target caught up. */
 	const bool has_every_write =
 	    h->is_exact &&
 	    (h->is_cut_in_time || target->view.role.offset >= primary->view.role.offset);

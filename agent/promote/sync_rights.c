@@ -5,8 +5,9 @@
 #include "agent/promote/replica_view.h"
 #include "common/base/memory.h"
 
-/* The coordinator never takes REPLCONF, which is in the same categories. So a user that has lost it
- * since has been restricted by an operator, and gets nothing back. */
+/* REPLCONF is in the same ACL categories as SYNC and PSYNC, but the coordinator never takes it
+ * away. So if a user has lost REPLCONF, an operator has restricted that user, and it gets nothing
+ * back. */
 enum { SYNC = 1, PSYNC = 2, REPLCONF = 4, ALL_THREE = 7 };
 
 static const struct {
@@ -79,7 +80,7 @@ void sync_rights_take(struct slice user_rules, const char *own_user, struct batc
 	}
 }
 
-/* False also if the user no longer exists. */
+/* True if the user still exists, and has not lost REPLCONF since it had the rights `had`. */
 static bool is_unrestricted(struct slice user_rules, const char *name, unsigned had)
 {
 	struct resp_cursor list = users_of(user_rules);

@@ -1,13 +1,14 @@
 /* sync_rights.h - take SYNC and PSYNC from the users of a primary, and give them back.
  *
- * WAIT counts any replica, so only the coordinator's users may replicate from a primary. What a
- * user had is recorded at that Redis, in the name of a user that is switched off. So another
- * coordinator can give it back, and a file that saves the loss also saves that record. The pool's
- * own user always gets both rights back: it takes the backups unless there is another one.
+ * WAIT counts any replica, so only the coordinator's users may replicate from a primary. The rights
+ * that a user had are recorded on that Redis, in the name of a disabled marker user. So another
+ * coordinator can give them back, and an ACL file that saves the reduced rights also saves the
+ * marker. The pool's own user always gets both rights back, because backups use it unless they have
+ * a user of their own.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller owns the batch.
- * Errors:    if `user_rules` is no reply to ACL LIST, only the pool's user changes.
+ * Errors:    if `user_rules` is not a reply to ACL LIST, only the pool's user changes.
  */
 #ifndef TWINRING_AGENT_PROMOTE_SYNC_RIGHTS_H
 #define TWINRING_AGENT_PROMOTE_SYNC_RIGHTS_H
