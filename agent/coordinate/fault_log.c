@@ -61,7 +61,8 @@ static void tell_fault(struct managed_pool *mp, const struct diagnosis_context *
 	json_decref(sentence);
 }
 
-/* Returns the faults as in `known` of struct fault_log, and deletes them from `before`. */
+/* Announce the faults that have lasted long enough. Returns all present faults in the format of
+ * fault_log.known, and deletes them from `before`. */
 static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_context *scene,
 			const json_t *faults, json_t *before)
 {
@@ -109,7 +110,8 @@ static void tell_ended(struct managed_pool *mp, const struct diagnosis_context *
 	}
 }
 
-/* A collapse has the entry "hits" in `now`. It has no "is_told", so tell_ended() leaves it out. */
+/* Announce when the hit rate collapses, and when it recovers. During a collapse `now` has the entry
+ * "hits". That entry has no "is_told", so tell_ended() ignores it. */
 static void tell_hits(struct managed_pool *mp, const json_t *reports, const json_t *before,
 		      json_t *now)
 {
@@ -134,8 +136,8 @@ static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *k
 	size_t i = 0;
 	if (reports == NULL && before == NULL) return;
 	if (!mp->has_state || mp->body == NULL) {
-		/* The state is read again after each write: an event must not be announced twice.
-		 */
+		/* The state is read again after each write. Keep the known faults meanwhile, so
+		 * that none is announced twice. */
 		if (before != NULL && mp->has_spec) json_object_set(known_out, mp->name, before);
 		return;
 	}

@@ -1,8 +1,8 @@
 /* fault_log.h - sends the faults that `status` shows to the log and the webhooks, with the same
  * text.
  *
- * Hosts report faults in agents/ID. One that has lasted a few seconds is announced, and so is its
- * end. An ejection, or the loss of a primary, has an entry of its own.
+ * Hosts report faults in agents/ID. A fault that has lasted a few seconds is announced, and so is
+ * its end. An ejection, or the loss of a primary, has an entry of its own.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct; fault_log_forget() frees what it holds.

@@ -21,7 +21,7 @@ struct nanny_candidate {
 	bool is_nanny;	       /* it was chosen before */
 };
 
-/* Is it among `chosen`, or, with `by_rack`, in the rack of one of them? */
+/* True if `c` is among `chosen`. With `by_rack`: true if it shares a rack with one of them. */
 static bool is_like_one(const struct nanny_candidate *c, const struct nanny_candidate *chosen,
 			uint32_t count, bool by_rack)
 {
@@ -31,8 +31,8 @@ static bool is_like_one(const struct nanny_candidate *c, const struct nanny_cand
 	return false;
 }
 
-/* Returns their ids in the order of `all`. It spreads the nannies over racks, and otherwise keeps
- * the present ones. */
+/* Returns the ids of the chosen nannies, in the order of `all`. The choice first spreads them over
+ * racks, and second keeps the present ones. */
 static json_t *nannies_choose(const struct nanny_candidate *all, uint32_t count)
 {
 	static const struct {
@@ -86,7 +86,7 @@ static void roles_add(struct fleet_roles *f, struct mirror *mirror, const char *
 	json_decref(doc);
 }
 
-/* Returns who should be chosen now: a new list. */
+/* Returns a new list of the agents that should be nannies now. */
 static json_t *read_and_choose(struct mirror *mirror, const json_t *chosen)
 {
 	const struct mirror_node *agents = mirror_list(mirror, "agents");

@@ -1,12 +1,13 @@
-/* nanny_choice.h - chooses nannies while no live agent says `nanny: true`.
+/* nanny_choice.h - chooses the nannies, the agents that probe servers, while no live agent is
+ * configured with `nanny: true`.
  *
  * The choice is stored in lock/nannies, where health/nanny_duty.h reads it. It outlives the
- * coordinator. It begins only when no registered agent is older than this rule.
+ * coordinator. The first choice is made only when no registered agent is too old to follow it.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct; nanny_choice_forget() frees what it holds. The struct
  *            must outlive the store.
- * Errors:    a write that fails is decided anew.
+ * Errors:    after a failed write, the choice is made again.
  */
 #ifndef TWINRING_AGENT_COORDINATE_NANNY_CHOICE_H
 #define TWINRING_AGENT_COORDINATE_NANNY_CHOICE_H

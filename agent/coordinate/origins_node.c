@@ -22,8 +22,8 @@ static void on_pod_news(void *ctx)
 	coordination_pass_in(o->c, 0);
 }
 
-/* `before`: the pods in the node. They may be from an earlier coordinator, and DNS may no longer
- * know them. `room`: how many more pods the node may get. */
+/* `before`: the pod names now in the tree. Use them where DNS gives no name, because DNS may have
+ * forgotten a pod. `room`: how many more pods the node may get. */
 static void add_pods(struct origins_node *o, const struct pool_spec *ring, const json_t *before,
 		     size_t room, json_t *pods)
 {

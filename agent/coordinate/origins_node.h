@@ -1,11 +1,10 @@
-/* origins_node.h - keeps the node with the origins of all pools up to date: origin.h.
- *
- * A tree in which no pool has ever had an origin does not get the node.
+/* origins_node.h - keeps the tree's node of pool origins up to date. An origin says where a pool
+ * comes from, such as DNS or a Helm release: see origin.h.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct; origins_node_forget() frees what it holds. The struct
  *            must outlive the store.
- * Errors:    a write that fails is decided anew.
+ * Errors:    after a failed write, the content is computed again.
  */
 #ifndef TWINRING_AGENT_COORDINATE_ORIGINS_NODE_H
 #define TWINRING_AGENT_COORDINATE_ORIGINS_NODE_H

@@ -9,7 +9,8 @@ static void on_written(void *ctx, enum store_rc rc, const struct store_stat *sta
 	(void)ctx, (void)rc, (void)stat, (void)path; /* the watch reports the result */
 }
 
-/* A former coordinator deletes its node, because its successor may be too old to answer. */
+/* A former coordinator deletes its node. The next coordinator may be of a release that does not
+ * answer pings, and would then seem dead. */
 static void on_read(void *ctx, enum store_rc rc, struct slice data, const struct store_stat *stat)
 {
 	const struct ping *p = ctx;

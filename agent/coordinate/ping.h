@@ -1,8 +1,8 @@
-/* ping.h - the coordinator shows `twinringctl status` that it runs.
+/* ping.h - lets `twinringctl status` check that the coordinator is alive.
  *
- * A session does not show that: a ZooKeeper that starts restores the sessions that it had, with
- * their nodes. So the coordinator keeps the ephemeral node PING_PATH empty. view/coordinator_ping.h
- * writes to it, and waits until it is empty again.
+ * The coordinator's session is no proof, because a restarted ZooKeeper restores its old sessions
+ * with their nodes. So the coordinator keeps the ephemeral node PING_PATH empty.
+ * view/coordinator_ping.h writes to it, and waits until it is empty again.
  *
  * Threads:   the loop's.
  * Ownership: borrows the store, which must be freed first.
@@ -20,7 +20,7 @@ struct ping {
 
 /* The agent is the coordinator now, or no longer. */
 void ping_elect(struct ping *p, bool is_elected);
-/* The store says that `path` has changed. */
+/* Call it when the tree reports a change of `path`. */
 void ping_changed(struct ping *p, const char *path);
 
 #endif

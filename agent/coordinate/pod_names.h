@@ -1,12 +1,12 @@
 /* pod_names.h - which pod has each address, according to the last DNS answer. No call waits for
  * DNS.
  *
- * DNS forgets a pod that terminates or is not ready, and just then operators need its name. So a
- * name stays until DNS gives another one, or nobody asks for the address any more.
+ * DNS forgets a pod that terminates or is not ready, which is just when operators need its name. So
+ * a name stays until DNS gives another one, or nobody asks for the address any more.
  *
  * Threads:   the loop's. The lookups run on threads of their own.
  * Ownership: pod_names_free() does not wait for a lookup that hangs.
- * Errors:    an address has no name.
+ * Errors:    after a failed lookup, an address keeps its last name, or has none.
  */
 #ifndef TWINRING_AGENT_COORDINATE_POD_NAMES_H
 #define TWINRING_AGENT_COORDINATE_POD_NAMES_H

@@ -48,7 +48,8 @@ static enum pass_next read_options(struct pool_pass *p)
 	return PASS_GO_ON;
 }
 
-/* Before any step that can wait for agents: a promotion must not. */
+/* This runs before any step that can wait for agents, because a promotion must not wait for
+ * them. */
 static enum pass_next keep_replicas(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
@@ -104,14 +105,15 @@ static void ask_barrier(struct pool_pass *p)
 	barrier_ask(p->mp, &p->barrier);
 }
 
-/* Also under a spec that is refused: the one before is in force, and its servers may fail. */
+/* This also runs while the spec is refused: the previous spec is still in force, and its servers
+ * may fail. */
 static void judge_servers(struct pool_pass *p)
 {
 	walker_stop_for_held_keys(p->mp);
 	if (options_in_force(p->mp)) ejector_judge(p->mp, p->state, &p->barrier);
 }
 
-/* True: the step is being written. */
+/* True if a write of the edits has begun. */
 static bool edit_replicas(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
@@ -148,7 +150,7 @@ static void note_labels(struct pool_pass *p)
 	struct scratch text = { 0 };
 	pool_state_copy(&next, &mp->state);
 	next.labelled = labelled;
-	/* A state that is full of ejections has no room for the flag. */
+	/* A state with very many ejections may be too large to take the flag. */
 	if (pool_state_print(&next, &text) == ERR_NONE)
 		managed_pool_commit(mp, managed_pool_chain(mp), &next, p->state->stat.version);
 	scratch_fini(&text);
@@ -165,7 +167,8 @@ static void delete_unused_bodies(struct pool_pass *p)
 	managed_pool_delete_unused(p->mp, p->state);
 }
 
-/* The most urgent one first. The end of a write starts another pass, which gets further. */
+/* The most urgent action comes first. A pass stops at the first action that writes. When that write
+ * ends, another pass begins and gets further. */
 static const struct {
 	void (*run)(struct pool_pass *p);
 	bool needs_state; /* skipped while the pool has no state yet */
@@ -232,7 +235,8 @@ static void take_turn(struct managed_pool *mp)
 	struct pool_pass p = { .mp = mp };
 	p.spec = mirror_data(mp->c->mirror, spec_path);
 	p.state = mirror_data(mp->c->mirror, state_path);
-	mirror_data(mp->c->mirror, "cluster"); /* the coordinator has read it for all pools */
+	/* the coordinator has read this node for all pools; note that this pass depends on it */
+	mirror_data(mp->c->mirror, "cluster");
 	mp->is_at_rest = false;
 	spec_loss_note(mp, p.spec, p.state);
 	if (run_steps(&p) == PASS_REPORT) {

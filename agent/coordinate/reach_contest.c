@@ -14,22 +14,23 @@
 enum {
 	ROUND_EVERY_US = 1500000,
 	YIELD_AGAIN_US = 5000000, /* a flapping network must not keep moving the leadership */
-	ANSWERS_READ_MAX = 32,	  /* of a large fleet; they differ by racks, not by hosts */
+	/* a sample is enough in a large fleet: answers differ by rack, not by host */
+	ANSWERS_READ_MAX = 32,
 };
 
 struct reach_contest {
 	struct reach_home home;
 	struct mirror *mirror;
 	struct reach_round *round; /* NULL: none is under way */
-	bool is_coordinator;	   /* this round, and the nodes that we have, are a coordinator's */
-	bool has_answer;	   /* we have written one */
+	bool is_coordinator;	   /* our round and our nodes were made as the coordinator */
+	bool has_answer;	   /* we have written an answer */
 	uint32_t rival_count;	   /* the best answer when the round began */
 	uint64_t began_us, yielded_us;
 };
 
 /* --- the nodes ----------------------------------------------------------------------------- */
 
-/* Takes `doc`. NULL: delete our node in `dir`. */
+/* Write our node in `dir`, and take ownership of `doc`. If `doc` is NULL, delete the node. */
 static void publish(const struct reach_contest *c, const char *dir, json_t *doc)
 {
 	char path[STORE_PATH_MAX];
@@ -96,7 +97,8 @@ static void judge_as_coordinator(struct reach_contest *c, const struct reach_res
 	const bool has_missed = json_object_size(r->missed) > 0;
 	const uint64_t now_us = clock_now_us();
 	publish(c, QUESTIONS, has_missed ? json_pack("{s:O}", "servers", r->missed) : NULL);
-	/* The answer must be older than our round: a server may just have come back for all. */
+	/* The better answer must have existed before our own probes began. Otherwise a server may
+	 * just have come back for everybody. */
 	if (!has_missed || c->rival_count <= r->reached_count ||
 	    read_best_answer(c) <= r->reached_count ||
 	    (c->yielded_us != 0 && now_us - c->yielded_us < YIELD_AGAIN_US))

@@ -1,13 +1,13 @@
 /* reach_contest.h - a coordinator resigns if another agent reaches more servers.
  *
- * A coordinator that reaches no instance of a server cannot promote there, nor flush or sweep the
- * server of a cache. It names such servers in lock/unreached/A. The other agents that may be
- * elected then probe these servers. An agent that reaches one counts all the servers that it
- * reaches, and writes the number to lock/reach/A. The coordinator counts too, and goes to the end
- * of the queue if its number is lower.
+ * A coordinator that reaches no instance of a server cannot promote, flush or sweep there. It lists
+ * such servers in lock/unreached/A, where A is its agent id: this is the "question". The other
+ * electable agents then probe these servers. An agent that reaches one of them counts all servers
+ * that it reaches, and writes the number to lock/reach/A: its "answer". The coordinator counts too.
+ * If its number is lower, it resigns and goes to the end of the election queue.
  *
- * So leadership moves on until an agent with the highest number has it. It stays where it is while
- * the servers are dead, or all agents are cut off alike. Nothing is probed or written while the
+ * So leadership moves on until an agent with the highest number has it. It does not move while the
+ * servers are dead, or while all agents are equally cut off. Nothing is probed or written while the
  * coordinator reaches an instance of each server.
  *
  * Threads:   the agent's loop.
@@ -35,7 +35,7 @@ struct reach_contest;
 struct reach_contest *reach_contest_new(const struct reach_home *home);
 /* Call it once a second. */
 void reach_contest_run(struct reach_contest *c);
-/* The store says that `path` changed; NULL: that all may have. */
+/* Call it when the tree reports a change of `path`. NULL: any node may have changed. */
 void reach_contest_changed(struct reach_contest *c, const char *path);
 /* Sets *contest to NULL; does nothing for NULL. */
 void reach_contest_free(struct reach_contest **contest);

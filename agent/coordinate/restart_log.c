@@ -12,7 +12,7 @@
 
 enum {
 	LOOK_MS = 500,
-	ELECTION_MS = 30000, /* the former coordinator has announced the restarts before that */
+	ELECTION_MS = 30000, /* the former coordinator has announced any restart that is older */
 };
 
 static json_t *read_nannies(struct mirror *mirror)
@@ -33,8 +33,8 @@ static json_t *read_nannies(struct mirror *mirror)
 	return all;
 }
 
-/* The promoter announces restarts of servers with replicas. The walker announces those that pause a
- * transition. */
+/* The promoter announces restarts of servers with replicas. The walker, which runs transitions,
+ * announces the restarts that pause one. */
 static bool is_told_elsewhere(const struct managed_pool *mp, const char *server)
 {
 	if (mp->body == NULL) return false;
@@ -44,7 +44,7 @@ static bool is_told_elsewhere(const struct managed_pool *mp, const char *server)
 	       (options_is_store(mp) || pool_is_replicated(mp->body->pools));
 }
 
-/* `since_ms`: Unix time; earlier restarts are only noted. */
+/* Announce new restarts. Those before `since_ms` (Unix time) are remembered, but not announced. */
 static void tell_new(struct restart_log *l, const struct coordination *c, json_int_t since_ms)
 {
 	const json_t *restart = NULL;

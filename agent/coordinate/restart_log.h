@@ -1,5 +1,5 @@
-/* restart_log.h - reports each restart to the log and the webhooks once, however many nannies saw
- * it.
+/* restart_log.h - reports each restart of a server to the log and the webhooks once, however many
+ * nannies saw it.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct; restart_log_forget() frees what it holds.

@@ -9,7 +9,8 @@
 #include "common/model/document/yaml.h"
 #include "common/model/routes/topology_routes.h"
 
-/* Against the pools that the specs want: `twinringctl import` writes pools and routes together. */
+/* Check against the pools' specs, not their rings in force, because `twinringctl import` writes
+ * pools and routes together. */
 static void check_routes(const struct coordination *c, const struct node *routes, struct report *r)
 {
 	struct topology t = { 0 };
@@ -40,7 +41,7 @@ static bool has_unread_pool(const struct coordination *c)
 	return false;
 }
 
-/* `is_read`: only single routes are wrong. Agents follow the others. */
+/* `is_read`: the node could be parsed, and only some routes are invalid. */
 static void tell_refusal(struct coordination *c, const struct err_at *at, bool is_read)
 {
 	char *change = xasprintf("%s: %s; %s", at->where, at->why,

@@ -23,7 +23,7 @@ enum {
 struct sweep {
 	struct sweeper *sweeper;
 	struct mover *mover; /* NULL: none runs */
-	uint64_t retry_us;   /* no other begins before, by clock_now_us() */
+	uint64_t retry_us;   /* the next mover starts no earlier, by clock_now_us() */
 	uint64_t errors;     /* of the mover, a second ago */
 	bool is_swept;
 	char why[300]; /* why it is stalled; "": it is not */
@@ -95,8 +95,9 @@ static struct topology *copy_ring(const struct managed_pool *mp, bool is_next)
 	return tree_ring_copy(&mp->state, ring, is_next ? mp->next_body->pools : ring, is_next);
 }
 
-/* After returns only the keys of those servers need to go, which spares most keys of others who use
- * the same servers. NULL: all that a server does not own. */
+/* The servers whose keys the sweep deletes. NULL: all keys that the swept server does not own. If
+ * only returning servers have caused the stale copies, delete only their keys. That spares most
+ * keys of other applications on the same servers. */
 static const json_t *owners_to_sweep(const struct managed_pool *mp)
 {
 	const struct pool_state *s = &mp->state;
@@ -107,7 +108,8 @@ static const json_t *owners_to_sweep(const struct managed_pool *mp)
 										       : NULL;
 }
 
-/* A server whose keys are held still owns them: the copies at other servers are old. */
+/* An ejected server whose keys no other server has taken over ("held" keys) still owns them. So
+ * copies of those keys on other servers are stale. */
 static void sweep_begin(struct sweep *s, const struct pool_member *m)
 {
 	static const struct mover_events events = { sweep_may_go_on, sweep_on_progress, NULL,
@@ -152,7 +154,7 @@ static void sweep_run(struct sweep *s, const struct pool_member *m)
 
 /* --- all servers --------------------------------------------------------------------------- */
 
-/* What the owners of keys depend on. */
+/* Print all that decides which server owns a key. */
 static void put_about(const struct managed_pool *mp, uint32_t count, struct scratch *out)
 {
 	const struct pool_state *s = &mp->state;
@@ -164,7 +166,7 @@ static void put_about(const struct managed_pool *mp, uint32_t count, struct scra
 			       s->ejected[i].server);
 }
 
-/* Begin again if keys have other owners now, perhaps. */
+/* Create the sweeper, or start it over if the owners of keys may have changed. */
 static struct sweeper *sweeper_follow(struct sweeper **slot, struct managed_pool *mp,
 				      uint32_t count)
 {
@@ -182,7 +184,8 @@ static struct sweeper *sweeper_follow(struct sweeper **slot, struct managed_pool
 	return w;
 }
 
-/* A changed pace counts at once. While keys are held, clients gain most from full speed. */
+/* Apply a changed pace at once. While an ejected server's keys wait for the sweep before other
+ * servers take them over, ignore the latency limit: clients gain more from a fast sweep. */
 static void sweeper_set_limits(struct sweeper *w)
 {
 	const struct moving_spec *moving = options_moving(w->mp);
@@ -197,8 +200,8 @@ static void sweeper_set_limits(struct sweeper *w)
 		if (w->sweeps[i].mover) mover_throttle(w->sweeps[i].mover, &w->limits);
 }
 
-/* A storage pool never gives keys to another server outside of a transition, so it has no list. An
- * ejected server is flushed before it returns, or else swept afterwards. */
+/* A storage pool is never unswept, because its keys change servers only in a transition. An ejected
+ * server needs no sweep if it is flushed before it returns. */
 static bool is_unswept(const struct sweep *s, const struct pool_member *m)
 {
 	const struct managed_pool *mp = s->sweeper->mp;
@@ -225,13 +228,13 @@ static void sweeper_publish(struct sweeper *w, const struct members *all,
 		if (!w->sweeps[i].is_swept || !pool_state_is_unswept(&mp->state, m->server) ||
 		    pool_state_is_unswept(&next, m->server))
 			continue;
-		/* After a return that is not worth a log entry. */
+		/* A sweep after a server's return is routine, so do not log it. */
 		if (!next.unswept_by_returns)
 			managed_pool_decide(mp, "swept", m->name, "its stale copies are deleted");
 		changed = true;
 	}
 	if (!next.unswept[0]) next.unswept_by_returns = false;
-	if (!next.transition) next.step++; /* in a transition it would stop the jobs */
+	if (!next.transition) next.step++; /* in a transition, a new step would stop the jobs */
 	if (changed) managed_pool_commit(mp, managed_pool_chain(mp), &next, state->stat.version);
 	pool_state_fini(&next);
 }
@@ -242,7 +245,8 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 		sweeper_free(slot);
 		return;
 	}
-	if (!ejector_regained(mp)) return; /* a pass follows when the verdict is read */
+	/* another pass follows once the last verdict has been read */
+	if (!ejector_regained(mp)) return;
 	struct members all = managed_pool_members(mp);
 	struct sweeper *w = sweeper_follow(slot, mp, all.count);
 	sweeper_set_limits(w);
@@ -250,7 +254,8 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	for (uint32_t i = 0; i < w->count; i++) {
 		const struct pool_member *m = &all.items[i];
 		struct sweep *s = &w->sweeps[i];
-		/* The ejector takes a server off the list that it has flushed for held keys. */
+		/* Stop sweeping a server that the ejector has flushed so that it can take over held
+		 * keys. The ejector takes it off the list. */
 		if (!is_unswept(s, m) || !pool_state_serves(&mp->state, m->name) ||
 		    (pool_state_holds_keys(&mp->state) && flushing_is_done(mp, m->name))) {
 			mover_free(&s->mover);

@@ -28,8 +28,9 @@ static void evidence_read_nannies(struct coordination *c, struct evidence *ev)
 	ev->in.nannies = ev->nannies;
 }
 
-/* Does the gutter answer for all keys of a silent server, and on all hosts? Moving keys get none,
- * and a transition would wait for the server. While a host is not read yet, assume that it does. */
+/* Can gutter servers stand in for all keys of a silent server, on all hosts? Not during a
+ * transition: moving keys get no gutter, and the transition would wait for the server. A host whose
+ * node is not read yet is assumed to have a gutter. */
 static bool gutter_covers_pool(struct managed_pool *mp, struct evidence *ev)
 {
 	const struct pool_spec *ring = &mp->body->pools[0];
@@ -49,8 +50,8 @@ static bool gutter_covers_pool(struct managed_pool *mp, struct evidence *ev)
 	return ev->has_gutter;
 }
 
-/* Does some host report failed requests during this server's silence? The gutter takes only Redis'
- * commands for strings. */
+/* Does some host report failed requests during this server's silence? That can happen with Redis,
+ * because the gutter handles only string commands. */
 static bool fails_requests(struct managed_pool *mp, const char *server)
 {
 	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
@@ -60,7 +61,7 @@ static bool fails_requests(struct managed_pool *mp, const char *server)
 	for (uint32_t i = 0; i < agents->count; i++) {
 		pool_path(path, mp->name, "gutter/%.150s/%s", node, agents->names[i]);
 		const struct mirror_node *n = mirror_data(mp->c->mirror, path);
-		/* Each host has a node, so this does not parse them. */
+		/* Search the text instead of parsing it, because every host has such a node. */
 		if (n->state == MIRROR_OK &&
 		    memmem(n->data.p, n->data.n, "\"requests_fail\":true", 20))
 			return true;
@@ -68,8 +69,10 @@ static bool fails_requests(struct managed_pool *mp, const char *server)
 	return false;
 }
 
-/* The vote of a nanny. False: it is about another machine, which had this server's name before, or
- * only repeats an ejection that is over, or the gutter makes up for the server. */
+/* Read a nanny's vote. False if the vote does not count:
+ * - It is about another machine, which had this server's name before.
+ * - It only repeats an ejection that is over.
+ * - The silence is brief, and the gutter stands in for the server. */
 static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, const char *votes,
 			       const char *nanny, const struct verdict_server *s,
 			       struct verdict_vote *out)

@@ -1,7 +1,9 @@
-/* evidence.h - reads the votes and suspicions on a pool's servers from the tree, for a verdict.
+/* evidence.h - reads the votes and suspicions against a pool's servers from the tree, as input for
+ * verdict_decide().
  *
- * A vote for a brief silence (nanny.h) does not count while the gutter answers for all clients,
- * and for all of their requests.
+ * Nannies, the agents that probe servers, vote. A suspicion means that a host's proxies have marked
+ * the server down. A vote because of a brief silence (nanny.h) does not count while gutter servers,
+ * the stand-ins for a silent server, can answer all requests of all clients.
  *
  * Threads:   the agent's loop.
  * Ownership: it borrows from the members and the mirror, so it lasts for one pass.
@@ -24,7 +26,7 @@ struct evidence {
 	bool knows_gutter, has_gutter; /* see gutter_covers_pool() */
 };
 
-/* The caller adds what it knows itself: settings, pins, and who is ready to return. */
+/* The caller fills in the rest of ev->in: settings, pins, and which servers are ready to return. */
 void evidence_read(struct evidence *ev, struct managed_pool *mp, const struct members *all);
 void evidence_fini(struct evidence *ev);
 

@@ -19,11 +19,12 @@ enum { FLUSH_TIMEOUT_MS = 3000, FLUSH_RETRY_MS = 2000, SET_UP_MS = 2000 };
 /* --- may a server be flushed? -------------------------------------------------------------- */
 
 /* A cache's server that was out of the ring has missed deletes, so it is flushed before it serves
- * again. The keys of a storage pool exist only once: so a server is flushed only when its pool is
- * known to be a cache, and when no other pool that uses the same server may be a storage pool. On
- * Redis the script of rejoin_flush() also checks for the label of a storage pool. */
+ * again. But a storage pool has the only copy of its keys. So a server is flushed only when its
+ * pool is known to be a cache, and when no other pool that uses the same server may be a storage
+ * pool. On Redis the script of rejoin_flush() also checks for the label of a storage pool. */
 
-/* A pool whose state is broken, or is being read again, may use any server. */
+/* A pool whose state is invalid, or is being read again; NULL: there is none. Such a pool may use
+ * any server. */
 static const char *find_unknown_pool(const struct coordination *c)
 {
 	for (const struct managed_pool *n = c->pools; n; n = n->next)
@@ -31,7 +32,7 @@ static const char *find_unknown_pool(const struct coordination *c)
 	return NULL;
 }
 
-/* why[0] == 0: it may. */
+/* Say in `why` why the server must not be flushed; "" if it may be. */
 static void check_may_empty(const struct managed_pool *of, const struct server_spec *s,
 			    char why[VERDICT_WHY_MAX])
 {
@@ -46,7 +47,8 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 	else if (MUTATED(FLUSHSTORE)) return;
 	else if (options->mode != MODE_CACHE)
 		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a storage pool", of->name);
-	else if (of->body->pools[0].protocol != PROTOCOL_REDIS) return; /* never a storage pool's */
+	/* memcached is never a storage pool */
+	else if (of->body->pools[0].protocol != PROTOCOL_REDIS) return;
 	else if (!shared_servers_know_neighbours(of))
 		snprintf(why, VERDICT_WHY_MAX, "not all pools have been read yet");
 	else if ((other = find_unknown_pool(of->c)) != NULL)
@@ -69,16 +71,17 @@ bool flushing_is_allowed(const struct managed_pool *mp, const struct server_spec
 /* A server that is being flushed, or has been. */
 struct flushing {
 	struct flushing *next;
-	struct managed_pool *owner; /* in whose list this is: its pool, or one that `pool` takes
-				     * over for */
+	/* the pool whose list has this entry: `pool`, or a pool whose keys `pool` takes over */
+	struct managed_pool *owner;
 	char *pool, *server;
 	struct probe *probe; /* NULL: nothing is under way, see `clean` */
 	bool clean;
-	bool is_unflushed;	   /* see struct probe_result */
-	struct mover *set_up;	   /* NULL: not begun, or over */
-	uint64_t set_up_until_us;  /* 0: not begun */
-	uint64_t retry_us;	   /* not before, by clock_now_us() */
-	char why[VERDICT_WHY_MAX]; /* the last attempt failed, or was not allowed; "": neither */
+	bool is_unflushed;	  /* see struct probe_result */
+	struct mover *set_up;	  /* NULL: not begun, or over */
+	uint64_t set_up_until_us; /* 0: not begun */
+	uint64_t retry_us;	  /* not before, by clock_now_us() */
+	/* why the last attempt failed or was not allowed; "": it did not fail */
+	char why[VERDICT_WHY_MAX];
 };
 
 static void flushing_failed(struct flushing *e, const char *what, const char *why)

@@ -35,7 +35,8 @@ static void delete_node(struct managed_pool *mp, const char *path, int32_t versi
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-/* By its address, because a name may have got another server. NULL: it has left the pool. */
+/* Find a server by its address, because its name may now belong to another machine. NULL: it has
+ * left the pool. */
 static const struct pool_member *member_at(const struct members *all, const char *address)
 {
 	const struct pool_member *found = NULL;
@@ -49,7 +50,7 @@ static const struct pool_member *member_at(const struct members *all, const char
 	return found;
 }
 
-/* For an agent without a session. */
+/* True if this agent, which has no session, has been gone for the whole grace period. */
 static bool has_ended(struct notes_reading *r, const char *agent)
 {
 	const uint64_t now = clock_now_us();
@@ -61,8 +62,9 @@ static bool has_ended(struct notes_reading *r, const char *agent)
 	return silent_ms >= SILENT_MS;
 }
 
-/* One host may lose pending deletes for all servers. The database would be overloaded if all were
- * flushed at once, so they take turns: a third of them, but at least two. */
+/* True if this server may be flushed now. One host may lose pending deletes for all servers, and
+ * flushing all at once would overload the database behind the cache. So the servers take turns: a
+ * third of them at a time, but at least two. */
 static bool has_turn(struct notes_reading *r, const char *server)
 {
 	json_t *turns = r->notes->turns_us, *began = NULL;
@@ -97,7 +99,8 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 		       const struct mirror_node *n)
 {
 	const bool is_live = mirror_lists(r->live, agent);
-	/* During an outage each host has a node, and each change of a count begins a pass. */
+	/* Avoid parsing: during an outage each host has a node, and each change of a node causes a
+	 * pass. */
 	if (is_live && memmem(n->data.p, n->data.n, "\"lost\":false", 12)) return;
 	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
 	const struct pool_member *m = member_at(r->all, out_string(doc, "address"));
@@ -107,7 +110,7 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 	/* A server that is out will be flushed anyway, so there is no need to wait for the agent.
 	 */
 	const bool serves = m && pool_state_serves(&r->mp->state, m->name);
-	/* A change of the ring would carry the stale values to other servers meanwhile. */
+	/* Do not wait during a ring change, which would copy the stale values to other servers. */
 	const struct pool_state *s = &r->mp->state;
 	const bool may_wait = serves && (!s->transition || pool_state_is_returning(s));
 	if (!is_lost && (is_live || (may_wait && !has_ended(r, agent)))) return;
@@ -203,7 +206,8 @@ void lost_deletes_flush_in_place(struct lost_deletes *l, struct managed_pool *mp
 	const char *path = NULL;
 	const json_t *version = NULL;
 	if (!l->emptied) l->emptied = json_object();
-	/* Only a flush that begins after a loss makes up for it. */
+	/* Only a flush that begins after a loss removes its stale values. So flush again if a node
+	 * is new or has changed. */
 	if (!has_all(json_object_get(json_object_get(l->emptied, m->name), "nodes"), nodes)) {
 		flushing_forget(mp, mp->name, m->name);
 		json_object_set_new(l->emptied, m->name, json_pack("{s:O}", "nodes", nodes));

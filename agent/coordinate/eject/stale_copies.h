@@ -1,8 +1,9 @@
 /* stale_copies.h - no key of an ejected server may go to a server that has a stale copy of it.
  *
- * Such copies are left by a sweep that was given up, and by a return without a transition. The
- * second kind is common, but concerns only the keys of the servers that have returned. So any other
- * server can still be ejected at once. tests/model/ejection.pml has the rules.
+ * Such copies are left when a sweep, which deletes them, was given up. They are also left when an
+ * ejected server returns without a transition. That second case is common, but affects only the
+ * keys of the servers that have returned. So any other server can still be ejected at once.
+ * tests/model/ejection.pml has the rules.
  *
  * Threads:   the agent's loop. The pool's rings have been read.
  * Ownership: all is borrowed. `regained` is verdict_regained().
@@ -13,12 +14,13 @@
 
 #include "agent/coordinate/pool/managed_pool.h"
 
-/* Record that this server returns in `next`, and that the servers which took over its keys keep
- * their copies. */
+/* Record in the state `next` that this server returns, and that the servers which stood in for it
+ * still have copies of its keys. */
 void stale_copies_note_return(struct managed_pool *mp, const struct members *all, json_t *regained,
 			      const char *server, struct pool_state *next);
-/* May other servers take over the keys of this server, whose keys are held? With `empty`, servers
- * that have stale copies are flushed for that, and are no longer unswept in `next`. */
+/* May other servers take over the keys of this ejected server? Until then its keys are "held": no
+ * other server gets them. With `empty`, the servers that have stale copies are flushed first, and
+ * are removed from the unswept list in `next`. */
 bool stale_copies_are_gone(struct managed_pool *mp, const struct members *all,
 			   const json_t *regained, const char *server, bool empty,
 			   struct pool_state *next);

@@ -1,7 +1,7 @@
 /* address_set.h - where a ring keeps its data, in a form that is quick to compare with others.
  *
- * A set has a hash for each instance of each server, made of address and protocol. So "no" is
- * certain. After a "yes" the caller compares the servers, and their databases.
+ * A set has a hash for each instance of each server, made of address and protocol. So a result of
+ * false is certain. After true, the caller must still compare the servers and their databases.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: a zeroed set is empty; address_set_fini() frees one.

@@ -10,13 +10,13 @@
 
 struct replicas {
 	struct promoter *promoter;
-	json_t *former;	 /* lineages; the drivers borrow it */
+	json_t *former;	 /* the fleet's earlier ids (lineages); the drivers borrow it */
 	bool is_asked;	 /* replicas_admit() was called since the last replicas_update() */
 	bool has_wanted; /* the drivers know the servers of the waiting spec */
 	bool may_set_up;
 };
 
-/* All that says which servers there are. Each may be NULL. */
+/* The specs and rings that name the pool's servers. Each may be NULL. */
 struct compared_rings {
 	const struct spec *in_force, *wanted;
 	const struct pool_spec *ring, *next;
@@ -32,7 +32,8 @@ static bool has_replicas(const struct pool_spec *pool)
 	return pool && pool_is_coordinated(pool) && pool_is_replicated(pool);
 }
 
-/* A seed of a Redis Cluster is no server of ours, even if the pool had one of that name before. */
+/* The servers of a Redis Cluster pool are only seeds. Never manage one, even if the pool had a
+ * server of that name before. */
 static const struct server_spec *server_in(const struct pool_spec *pool, const char *name)
 {
 	return pool && !pool_is_cluster(pool) ? pool_spec_server(pool, name) : NULL;
@@ -82,7 +83,8 @@ static bool choose_mode(const struct compared_rings *from, const char *name, boo
 	const struct server_spec *next = server_in(from->next, name);
 	const struct pool_spec *wanted_pool = from->wanted ? from->wanted->pool : NULL;
 	const struct server_spec *wanted = server_in(wanted_pool, name);
-	/* Of two machines with one name, only the new one gets or loses replicas. */
+	/* If a transition gives a name to another machine, only the new machine gets or loses
+	 * replicas. */
 	const struct server_spec *used = next ? next : now;
 	const struct pool_spec *used_ring = next ? from->next : from->ring;
 	if (needs_driver(wanted_pool, wanted)) plan->wanted = wanted;
@@ -112,8 +114,8 @@ static bool has_address(const struct server_spec *server, const char *address)
 	return has;
 }
 
-/* The record may be about other machines under the same name: those of a spec that was withdrawn,
- * or of a transition that was aborted. This server must not become their replica. */
+/* True if the record is about other machines under the same name, from a withdrawn spec or an
+ * aborted transition. This server must not become their replica. */
 static bool is_stale(const struct server_driver_plan *plan, const struct primary_record *record)
 {
 	if (!record || plan->settings.mode == CASE_IN_FORCE) return false;
@@ -137,7 +139,8 @@ static void plan_server(struct managed_pool *mp, const struct compared_rings *fr
 	const struct spec *options = is_candidate ? from->wanted : from->in_force;
 	fill_settings(mp, options, name, &plan);
 	snprintf(plan.settings.ring, sizeof(plan.settings.ring), "%s", ring_id);
-	/* Other kinds of probe cannot tell that a Redis hangs. */
+	/* Count the nannies' votes only with the Redis probe. Other probes cannot tell that a Redis
+	 * hangs. */
 	const bool has_votes = record && !is_candidate && plan.pool == from->ring &&
 			       options->health.probe == PROBE_REDIS;
 	promoter_plan(promoter, &plan,
@@ -190,7 +193,8 @@ void replicas_update(struct managed_pool *mp, const struct spec *in_force,
 		     const struct spec *wanted)
 {
 	struct replicas *r = mp->replicas;
-	/* A spec that fails another check is not asked about, and its servers are left alone. */
+	/* If replicas_admit() was not called, the spec has failed an earlier check. Leave its
+	 * servers alone. */
 	if (!r->is_asked) wanted = NULL;
 	r->is_asked = false;
 	r->may_set_up = false;
@@ -204,7 +208,8 @@ enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec 
 	char why[REPORT_WHY_SIZE];
 	if (!has_replicas(wanted->pool)) return REPLICAS_READY;
 	r->is_asked = true;
-	/* Without the options in force no driver runs, and only this spec can make them known. */
+	/* Admit the spec unchecked. No driver runs while the options in force are unknown, and only
+	 * applying this spec makes them known. */
 	if (mp->has_state && !in_force) return REPLICAS_READY;
 	if (!r->has_wanted) plan_servers(mp, in_force, wanted);
 	if (!r->has_wanted) return REPLICAS_NOT_YET;

@@ -1,8 +1,8 @@
 /* replicas.h - tells a pool's promoter (agent/promote) which servers have replicas.
  *
- * The promoter works on its own timers. A pass only gives it the servers of the rings in force and
- * of a spec that waits, and what the nannies say. So a promotion waits for no barrier, no
- * transition and no write of the state.
+ * The promoter works on its own timers. The coordinator's pass only tells it which servers the
+ * rings in force and a pending spec have, and how the nannies vote. So a promotion never waits for
+ * other agents, for a transition, or for a write of the pool's state.
  *
  * Threads:   the agent's loop.
  * Ownership: the coordinator owns the struct, and frees it after the store.
@@ -20,14 +20,14 @@ struct replicas *replicas_new(struct managed_pool *mp);
 void replicas_forget(struct managed_pool *mp);
 void replicas_free(struct replicas **r);
 
-/* In each pass. `in_force`: the options in force; NULL: not known. `wanted`: a spec that waits;
- * NULL: none. */
+/* Call it in each pass. `in_force`: the options in force, or NULL if they are not known. `wanted`:
+ * a pending spec, or NULL. */
 void replicas_update(struct managed_pool *mp, const struct spec *in_force,
 		     const struct spec *wanted);
 
 enum replicas_verdict { REPLICAS_READY, REPLICAS_NOT_YET, REPLICAS_REFUSED };
 
-/* Ask the instances that `wanted` adds, and label the first primaries. Call it in each pass until
+/* Check the instances that `wanted` adds, and label the first primaries. Call it in each pass until
  * the spec is applied. With REPLICAS_REFUSED, *where_out says why. */
 enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec *in_force,
 				     const struct spec *wanted, struct err_at *where_out);

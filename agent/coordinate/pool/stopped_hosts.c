@@ -34,6 +34,7 @@ bool stopped_host_is_excused(struct managed_pool *mp, const char *agent)
 	json_t *host = read_node(mp, path);
 	const bool is_stopped = json_is_true(json_object_get(host, "stopped"));
 	json_decref(host);
-	/* After the tree has lost a state, only this host may know the latest one. */
+	/* Do not excuse the host after the tree has lost a state, because only this host may know
+	 * the latest one. */
 	return is_stopped && !mp->put_back && is_cache(mp);
 }

@@ -1,10 +1,12 @@
 /* veto.h - may the coordinator replace a primary that it cannot reach?
  *
- * The coordinator itself may be the one that is cut off. So a majority of the nannies that finds
- * the primary good prevents a promotion. Bad votes cause one only if the replicas have lost the
- * primary too. There is no veto for a new primary that has failed before nannies could find it.
- * Nannies that abstain from ejections count here. Otherwise the nanny of a dead host, whose session
- * still lasts, could have the only vote.
+ * The coordinator itself may be the one that is cut off from the network. So there is no promotion
+ * while most nannies, the agents that probe servers, find the primary healthy. Their votes against
+ * a primary cause a promotion only if the replicas have lost that primary too. There is no veto for
+ * a new primary that has failed before the nannies could find it.
+ *
+ * Nannies that abstain from ejections do count here. Otherwise the only vote could be that of a
+ * dead host's nanny, whose session has not expired yet.
  *
  * Threads:   the agent's loop.
  * Ownership: arguments are borrowed.

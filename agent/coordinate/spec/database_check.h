@@ -13,7 +13,7 @@
 struct database_check;
 
 /* True if the primary has just said that only database 0 has keys. Otherwise the spec is refused,
- * or the answer has not arrived yet. Call it in each pass. It makes *slot if that is NULL. */
+ * or the answer has not arrived yet. Call it in each pass. It creates *slot if that is NULL. */
 bool database_check_allows(struct database_check **slot, struct managed_pool *mp);
 /* Sets *slot to NULL; does nothing for NULL. */
 void database_check_free(struct database_check **slot);

@@ -17,13 +17,13 @@ enum { WARNING_MAX = 600 };
 struct dns_spec {
 	struct dns_watch *watch;
 	struct server_set servers;  /* what the spec is to have; empty: not known yet */
-	struct server_set followed; /* the latest answer, if it names just those; else empty */
+	struct server_set followed; /* the latest DNS answer, if it matches `servers`; else empty */
 	struct dropped_server *dropped;
 	struct held_name *held;
 	char warning[WARNING_MAX];
 };
 
-/* A steady answer that the pool has already needs no pass. */
+/* Skip the pass if DNS only repeats an answer that the pool already follows. */
 static void on_news(void *ctx)
 {
 	struct managed_pool *mp = ctx;
@@ -56,8 +56,9 @@ static void set_servers(struct dns_spec *d, struct server_set servers)
 	d->servers = server_set_copy(servers);
 }
 
-/* The spec stays in the tree after the change that it confirms. It must not allow a second drop to
- * the same number, long after the pool has grown again. */
+/* True if the spec's `confirm_shrink_to` has been used up. The spec stays in the tree after the
+ * change that it confirms. It must not allow a second drop to the same number, long after the pool
+ * has grown again. */
 static bool confirmation_is_used(const struct managed_pool *mp, const struct mirror_node *node)
 {
 	const struct spec *in_force = options_in_force(mp);
@@ -68,7 +69,8 @@ static bool confirmation_is_used(const struct managed_pool *mp, const struct mir
 		in_force->confirm_shrink_to == in_force->pool->server_count);
 }
 
-/* The answer is held back here, and not refused with the spec, so that other edits still apply. */
+/* True if the DNS answer drops too many servers. Check that here, instead of refusing the whole
+ * spec, so that other edits of the spec still apply. */
 static bool shrinks_too_much(struct managed_pool *mp, struct server_set found)
 {
 	char why[WARNING_MAX];
@@ -89,8 +91,9 @@ static bool shrinks_too_much(struct managed_pool *mp, struct server_set found)
 	return true;
 }
 
-/* A change that went back because DNS reverted it is remembered as aborted, until the spec with the
- * old servers is applied. The next answer has to wait for that. */
+/* True while a change is being undone because DNS has gone back to the old servers. The change
+ * counts as aborted until the spec with the old servers is applied. A new DNS answer must wait for
+ * that. */
 static bool is_turning_back(const struct managed_pool *mp)
 {
 	if (!mp->has_state || !options_spec_waits(mp)) return false;
@@ -98,7 +101,7 @@ static bool is_turning_back(const struct managed_pool *mp)
 	return mp->state.undone[0] != '\0' && options_refusal(mp)->why[0] == '\0';
 }
 
-/* `found`: the servers of the new answer, as the ring is to spell them. */
+/* `found`: the servers of the new answer, after dns_spelling_apply(). */
 static void judge_servers(struct managed_pool *mp, const struct dns_news *news,
 			  struct server_set found)
 {

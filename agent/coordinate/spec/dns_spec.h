@@ -1,8 +1,9 @@
 /* dns_spec.h - complete a spec that has `dns` with the servers that DNS names.
  *
  * The spec in the tree stays as the operator wrote it. The coordinator treats a new answer of DNS
- * like an edit of `servers`, so an ordinary ring change follows. Until an answer has settled, the
- * spec has the servers of the options in force: a new coordinator continues from there.
+ * like an edit of `servers`, so an ordinary ring change follows. Until the DNS answer has been
+ * stable for a while, the spec gets the servers that are in force. So a new coordinator starts with
+ * the pool's present servers.
  *
  * Threads:   the agent's loop.
  * Ownership: the managed pool owns its `struct dns_spec` until dns_spec_forget().
@@ -22,7 +23,7 @@ bool dns_spec_is_gone(const struct managed_pool *mp, const char *server);
 /* True if DNS has dropped a server that the transition was to add, and that server does not answer.
  * Both rings must have been read. */
 bool dns_spec_target_is_gone(const struct managed_pool *mp);
-/* Append a text if the pool does not follow DNS now. */
+/* Append a warning if the pool does not follow DNS at present. */
 void dns_spec_add_warnings(const struct managed_pool *mp, json_t *texts);
 /* Stop asking DNS. */
 void dns_spec_forget(struct managed_pool *mp);

@@ -1,9 +1,10 @@
 /* dns_spelling.h - with or without the final dot: how a ring spells the targets of SRV records.
  *
- * DNS names a target in full, so it gets a final dot, which keeps the search list of resolv.conf
- * out. There are two exceptions. A server that the pool has without the dot stays so, because
- * another spelling would count as another machine. And no new server gets the dot while a
- * registered program is too old for it: such a program fails the TLS handshake with that name.
+ * An SRV target is a fully qualified name. So it gets a final dot, which stops the resolver from
+ * trying the search list of resolv.conf. There are two exceptions. A server that the pool has
+ * without the dot stays so, because another spelling would count as another machine. And no new
+ * server gets the dot while a registered program is too old for it: such a program fails the TLS
+ * handshake with that name.
  *
  * Threads:   the agent's loop.
  * Ownership: everything is borrowed for the call.

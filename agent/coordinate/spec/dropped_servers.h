@@ -2,12 +2,12 @@
  *
  * Kubernetes terminates a pod before DNS drops it. A ring change would wait for such a server, and
  * votes eject only a few servers at a time. So the coordinator probes each dropped server for as
- * long as a ring has it. One that answers hands its keys over; one that does not counts as pinned
- * out.
+ * long as a ring has it. A server that answers hands its keys over. A silent one is treated as if
+ * an operator had pinned it out of the ring.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller owns the list; NULL is the empty one.
- * Errors:    a name without an address counts as a failure, as an ended pod has none.
+ * Errors:    a name without an address counts as a failure, because a terminated pod has none.
  */
 #ifndef TWINRING_AGENT_COORDINATE_SPEC_DROPPED_SERVERS_H
 #define TWINRING_AGENT_COORDINATE_SPEC_DROPPED_SERVERS_H

@@ -10,7 +10,7 @@
 
 enum { TIMEOUT_MS = 2000, ANSWER_MAX = 65536 };
 
-/* A ring change closes the connections of all other clients. */
+/* A ring change closes client connections, but spares those with this prefix. */
 #define CLIENT_NAME COORDINATOR_CLIENT_PREFIX "-names"
 
 struct held_name {
@@ -20,7 +20,7 @@ struct held_name {
 	UT_hash_handle hh;
 };
 
-/* A connection with an old login could not come back. */
+/* The key includes the login, because a connection with an outdated login could not reconnect. */
 static char *key_of(const struct endpoint *at, const struct server_login *login)
 {
 	const char *const texts[] = { login->user, login->password, login->password_file,

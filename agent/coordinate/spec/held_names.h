@@ -15,7 +15,7 @@
 
 struct held_name;
 
-/* Hold the names of the servers of the pool's rings, and no others. */
+/* Keep a connection to each server of the pool's rings, and close all others. */
 void held_names_update(struct held_name **list, const struct managed_pool *mp);
 void held_names_free(struct held_name **list);
 

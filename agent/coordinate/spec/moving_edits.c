@@ -19,8 +19,9 @@ static const struct pool_spec *ring_in_force(const struct managed_pool *mp, int 
 
 /* --- which edits there are ----------------------------------------------------------------- */
 
-/* The coordinator keeps one record for each name. While a name has two machines, the record is
- * about the new one. A lost server has no record. */
+/* True if an edit of this server must wait for the end of the transition. The coordinator keeps one
+ * promotion record for each server name. While two machines share a name, the record is about the
+ * new one. A lost server has no record. */
 static bool must_wait(const struct managed_pool *mp, int which, const struct server_spec *s)
 {
 	const struct server_spec *next = pool_spec_server(ring_in_force(mp, NEXT), s->ring_name);
@@ -56,10 +57,11 @@ bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
 	    !managed_pool_read_rings(mp))
 		return false;
 	const struct pool_spec *ring = ring_in_force(mp, RING), *next = ring_in_force(mp, NEXT);
-	/* Also if the spec counts as applied: it may have been edited, and then changed back. */
+	/* Compare even if the spec counts as applied: it may have been edited, and then changed
+	 * back. */
 	const bool changes_cache =
 	    !local_cache_spec_equal(&next->local_cache, &wanted->pool->local_cache);
-	/* Replicas that need other options of the spec wait with them. */
+	/* Edits of replicas wait if they depend on other options of the spec, which must wait. */
 	const bool keeps_replicas = !options_spec_waits(mp) ||
 				    pool_promoted_by(wanted->pool) != pool_promoted_by(next) ||
 				    (pool_is_coordinated(next) && in_force->mode != MODE_STORAGE);
@@ -153,7 +155,8 @@ bool moving_edits_are_due(const struct managed_pool *mp, const struct moving_edi
 			  bool is_acked)
 {
 	const enum phase lead = transition_lead(mp->state.transition->rules.phases);
-	/* Also in HOLD, whose mark may wait for a replica. */
+	/* Other edits are due at once, even in HOLD, because writing the mark may be waiting for a
+	 * replica. */
 	if (!e->gives_first && !e->takes_last) return true;
 	return is_acked && lead != PHASE_DRAIN && lead != PHASE_DRAIN_R;
 }
@@ -182,8 +185,8 @@ void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
 	next.step++;
 	next.replicas = pool_replication_setting(&e->rings[RING]) != NULL ||
 			pool_replication_setting(&e->rings[NEXT]) != NULL;
-	/* Beside each mark the mover notes which process a target is: by its term if the target has
-	 * replicas, else by its run id. */
+	/* The mark must be written again. With it the mover records each target's identity: the
+	 * term if the target has replicas, else the run id. */
 	if (e->gives_first || e->takes_last) transition_renew_mark(t->rules.phases, t->back);
 	const int shown = strcmp(t->next, mp->state.transition->next) != 0 ? NEXT : RING;
 	snprintf(why, sizeof(why), "%s during the change: ring %.12s to %.12s, epoch %llu",

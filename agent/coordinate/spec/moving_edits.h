@@ -6,11 +6,12 @@
  * A hot key or stale values cannot wait for hours either, so `local_cache` is applied in the same
  * way.
  *
- * A server's first and last replica change what the mover and the proxies do at that server. Such a
- * step needs all agents, and leads through HOLD to a new mark.
+ * Adding a server's first replica, or removing its last, changes how the mover and the proxies
+ * write to that server. So such a step waits until all agents follow. It then takes the transition
+ * back through the phase HOLD, to write a new mark on the servers.
  *
  * Threads:   the agent's loop.
- * Ownership: the edits borrow from the pool's rings and specs, and are good for one pass.
+ * Ownership: the edits borrow from the pool's rings and specs, and are valid for one pass.
  * Errors:    moving_edits_check() gives the reason why the edits are refused.
  */
 #ifndef TWINRING_AGENT_COORDINATE_SPEC_MOVING_EDITS_H
@@ -23,7 +24,7 @@ struct moving_edits {
 	/* The options in force, with only the edited servers. `spec.pool` points to `edited`. */
 	struct spec spec;
 	struct pool_spec edited;
-	bool gives_first, takes_last; /* replica of some server */
+	bool gives_first, takes_last; /* some server gets its first replica, or loses its last */
 	bool keeps_replicas;	      /* only `local_cache` is taken from the spec */
 };
 

@@ -1,7 +1,7 @@
 /* old_programs.h - which registered agents and proxies are too old for a spec.
  *
- * Each agent says in agents/ID the highest format of ring bodies that it and its proxies know. A
- * program that says nothing does not know the settings for replicas.
+ * Each agent reports in agents/ID the highest ring format that it and its proxies can read. A
+ * program that reports no format does not know the settings for replicas.
  *
  * Threads:   the agent's loop.
  * Ownership: everything is borrowed for the call.
@@ -21,8 +21,8 @@ enum old_programs old_programs_find(struct mirror *m, const struct pool_spec *wa
 				    const struct pool_spec *in_force, struct err_at *why_out);
 /* Is there a program that cannot use a server's name with a final dot? */
 enum old_programs old_programs_without_final_dot(struct mirror *m);
-/* Is there a proxy that knows no checkpoints (redis_checkpoint.h)? Nor does it read packed entries
- * (redis_tags.h). */
+/* Is there a proxy that is too old for checkpoints (redis_checkpoint.h)? Such a proxy cannot read
+ * packed entries (redis_tags.h) either. */
 enum old_programs old_programs_without_checkpoints(struct mirror *m);
 
 #endif

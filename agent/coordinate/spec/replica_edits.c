@@ -15,12 +15,13 @@ static bool uses_sentinel(const struct pool_spec *p)
 	return pool_promoted_by(p) == PROMOTED_BY_SENTINEL;
 }
 
-/* `was` and `is` have one name. Are they one server, with the same keys? */
+/* `was` and `is` have the same name. True if they are the same server, with the same keys. */
 static bool is_same_server(const struct pool_spec *current, const struct server_spec *was,
 			   const struct spec *wanted, const struct server_spec *is)
 {
 	if (uses_sentinel(current) || servers_share_data(current, was, is)) return true;
-	/* A managed service may give all instances new addresses: the operator has to say so. */
+	/* A managed service may give all instances new addresses. The operator must confirm that
+	 * with `has_data`. */
 	return was->replicas.count > 0 && !pool_is_coordinated(current) &&
 	       !pool_is_coordinated(wanted->pool) && spec_has_data(wanted, is);
 }
@@ -97,11 +98,12 @@ __attribute__((format(printf, 2, 3))) static void refuse(struct check *c, const 
 static bool find_primary(const struct check *c, const struct server_spec *s,
 			 struct replica_spec *out)
 {
-	/* The tree is ahead of the servers. */
+	/* Prefer the record, because a promotion is recorded before the servers show it. */
 	const struct primary_record *record = primaries_find(&c->records, s->ring_name);
 	if (record) return replica_spec_parse(record->primary.address, out) == NULL;
 	const struct primary_place *place = primary_watch_find(c->mp->primary_watch, s);
-	/* Until the coordinator has set up replication, the keys are where they were. */
+	/* If no primary was found in a pool that the coordinator manages, replication is not set up
+	 * yet. The keys are then still at `host`. */
 	if (!place && !pool_is_coordinated(c->current)) return false;
 	*out =
 	    (struct replica_spec){ endpoint_copy(place ? &place->endpoint : &s->endpoint), NULL };
@@ -147,7 +149,8 @@ static void check_primary_stays(struct check *c, const struct server_spec *was,
 	replica_spec_fini(&primary);
 }
 
-/* The mover would take two instances of one server for two servers. */
+/* Refuse to give an instance of this server to another server. The mover would treat the two as
+ * separate servers, although they have the same data. */
 static void check_no_other_owner(struct check *c, const struct server_spec *was)
 {
 	const struct pool_spec *wanted = c->wanted->pool;
@@ -186,7 +189,7 @@ static void check_server(struct check *c, const struct server_spec *was)
 	}
 }
 
-/* False: they have not arrived yet. */
+/* False: the records have not been read yet. */
 static bool read_records(struct check *c)
 {
 	char path[STORE_PATH_MAX];

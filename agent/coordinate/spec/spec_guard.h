@@ -1,7 +1,8 @@
 /* spec_guard.h - would a new spec make clients look for stored keys in another pool, or under
  * another name?
  *
- * A spec can do that by its `databases`, and by its `hash_tag`, which routes above the pool use.
+ * A spec can do that by its `databases`, and by its `hash_tag`, which the routes that lead to the
+ * pool also use.
  *
  * Threads:   the agent's loop.
  * Ownership: arguments are borrowed.
@@ -26,7 +27,8 @@ struct spec_guard_question {
 enum spec_guard_answer spec_guard_ask(const struct spec_guard_question *q,
 				      struct scratch *loss_out);
 
-/* routes_allow_pool() for the routes of the tree. False without a reason: they are not read yet. */
+/* routes_allow_pool() for the routes of the tree. False with an empty *why_out: the routes are not
+ * read yet. */
 bool spec_guard_routes_allow(const struct managed_pool *mp, const struct pool_spec *wanted,
 			     struct err_at *why_out);
 

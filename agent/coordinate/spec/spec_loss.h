@@ -1,7 +1,7 @@
 /* spec_loss.h - put into the decision log that a pool's spec was deleted by hand.
  *
- * `twinringctl pool remove` also deletes the spec, and then writes a tombstone. So a spec counts as
- * lost only if no tombstone follows within a second.
+ * `twinringctl pool remove` also deletes the spec, and then writes a tombstone (removed/POOL). So a
+ * spec counts as lost only if no tombstone follows within a second.
  *
  * Threads:   the loop's.
  * Ownership: it keeps its notes in the pool's `spec_loss`.

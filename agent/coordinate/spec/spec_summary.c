@@ -91,7 +91,8 @@ static json_t *pool_options_json(const struct pool_spec *p)
 	return doc;
 }
 
-/* Without the pool's own options, and without the options that apply to one change. */
+/* The spec as JSON, without the pool's own options and without those that confirm a single
+ * change. */
 static json_t *spec_options_json(const struct spec *s)
 {
 	json_t *doc = spec_to_json(s), *own = pool_spec_to_json(s->pool), *value;

@@ -12,11 +12,11 @@
 
 #include "common/model/pool/spec.h"
 
-/* The pool goes from `from` to `to`, and the other options of its spec from `was` to `is`. If one
- * of a pair is NULL, that pair is left out. */
+/* Describe how the pool changes from `from` to `to`, and its spec's other options from `was` to
+ * `is`. A pair with a NULL is skipped. */
 char *spec_summary(const struct pool_spec *from, const struct pool_spec *to, const struct spec *was,
 		   const struct spec *is);
-/* The same for two values of the node `routes`. */
+/* Describe a change of the node `routes`. */
 char *routes_summary(json_t *was, json_t *is);
 
 #endif

@@ -22,7 +22,7 @@ struct asked_box {
 	struct server_conn *conn;
 	bool is_wanted;	 /* it is in one of the rings */
 	bool is_primary; /* of a server with replicas */
-	bool has_told;	 /* since the last change of the pool */
+	bool has_told;	 /* it has answered since the last change of the pool */
 	char *sentence;	 /* NULL: it has no such keys */
 };
 
@@ -141,7 +141,7 @@ static void want_server(struct conflicts *c, const struct pool_spec *pool,
 	b->is_wanted = true;
 	b->is_primary = server_is_replicated(pool, s);
 	b->has_told = false;
-	server_conn_free(&b->conn); /* the password may be another */
+	server_conn_free(&b->conn); /* the password may have changed */
 	b->conn = server_conn_new(c->loop, &peer, &events, b);
 }
 

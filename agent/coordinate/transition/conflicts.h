@@ -1,8 +1,8 @@
 /* conflicts.h - finds the keys of a storage pool that have two values, for the pool's status.
  *
- * When a key is both at its source and, without a record of its move, at its target, the import
- * keeps both values (common/proto/redis/redis_import.h). Servers are asked for such keys while keys
- * move, once afterwards, and from then on for as long as they have some. An operator ends that by
+ * A key may exist on its target although it has not been moved there. The import then keeps both
+ * values (common/proto/redis/redis_import.h). Servers are asked for such keys while keys move, once
+ * afterwards, and from then on for as long as they have some. An operator resolves a conflict by
  * deleting the second value.
  *
  * Threads:   the loop's; nothing blocks. on_change comes from the loop, never from within a call.
@@ -21,10 +21,10 @@
 struct conflicts;
 
 struct conflicts *conflicts_new(struct io_loop *l, void (*on_change)(void *ctx), void *ctx);
-/* In each pass over a storage pool. `next`: NULL when no keys move. */
+/* Call it in each pass over a storage pool. `next`: NULL when no keys move. */
 void conflicts_follow(struct conflicts *c, uint64_t epoch, const struct pool_spec *ring,
 		      const struct pool_spec *next, const struct primary_watch *primaries);
-/* Append a sentence for each server that has such keys to the array. `c` may be NULL. */
+/* Append to `warnings` one sentence for each server that has conflicts. `c` may be NULL. */
 void conflicts_describe(const struct conflicts *c, json_t *warnings);
 /* Sets *c to NULL; NULL is a no-op. */
 void conflicts_free(struct conflicts **c);

@@ -25,7 +25,7 @@ __attribute__((format(printf, 2, 3))) static void note(const struct note_text *n
 	va_end(args);
 }
 
-/* Only a server that has run the whole trial is known to have or miss a feature. */
+/* True if the server has run all test commands. Only then is it known which features it has. */
 static bool was_tried(const struct surveyed *f)
 {
 	return f->answers && !redis_lacks(&f->lacks, NEED_ALWAYS);

@@ -1,5 +1,5 @@
-/* survey_notes.h - what operators should know about the Redis servers of a transition, although it
- * does not block the transition: which features are unavailable, and how the servers differ.
+/* survey_notes.h - warnings about the Redis servers of a transition that do not block it: missing
+ * features, and differences between the servers.
  *
  * Pure.
  */
@@ -16,9 +16,10 @@ enum { SURVEY_NOTES_MAX = 1600 };
  * with a newline between them. */
 void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 		  char out[SURVEY_NOTES_MAX]);
-/* Such lines as a list of texts; a new reference. */
+/* The lines from survey_notes() as a JSON array; a new reference. */
 json_t *survey_notes_list(const char *lines);
-/* The same as one text with "; " between the notes, or null if there is none; a new reference. */
+/* The lines from survey_notes() joined with "; ", or JSON null if there are none; a new
+ * reference. */
 json_t *survey_notes_text(const char *lines);
 
 #endif

@@ -31,7 +31,7 @@ static void add_lose(const struct way_out_facts *f, const char *word, json_t *ou
 static void add_for_lost_target(const struct way_out_facts *f, const struct server_spec *s,
 				bool replaced, json_t *out)
 {
-	if (f->transition->rules.storage && can_abort(f)) return; /* that loses less */
+	if (f->transition->rules.storage && can_abort(f)) return; /* an abort loses less */
 	char *address = xasprintf("%s:%u", s->endpoint.host, s->endpoint.port);
 	const struct advice_names names = { .pool = f->ring->name,
 					    .server = s->ring_name,
@@ -50,7 +50,7 @@ static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
 				 *source = pool_spec_server(t->back ? f->next : f->ring, f->silent);
 	const struct server_spec *s = target ? target : source;
 	if (!s) return;
-	/* A name that gets another address stands for two servers. */
+	/* If the transition gives a name another address, that name stands for two machines. */
 	const bool replaced = target && source && !server_spec_same(target, source);
 	if (transition_is_lost_box(&t->rules, f->ring, s)) {
 		if (target) add_for_lost_target(f, target, replaced, out);
@@ -126,7 +126,8 @@ json_t *way_out_list(const struct way_out_facts *f)
 	case TRANSITION_WAIT_MAX: return out;
 	case WAIT_CHECK: /* its other errors already say what to fix */
 		if (!f->has_index) break;
-		index_loss_advise(pool, f->has_index, out); /* it begins with the abort */
+		/* its advice already includes the abort */
+		index_loss_advise(pool, f->has_index, out);
 		return out;
 	case WAIT_TAGS:
 	case WAIT_DRAIN: break;

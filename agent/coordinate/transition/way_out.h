@@ -17,7 +17,8 @@ struct way_out_facts {
 	enum transition_wait wait;
 	const struct state_transition *transition;
 	const struct pool_spec *ring, *next;
-	const struct pool_spec *wanted; /* by the spec in the tree; NULL: it cannot be parsed */
+	/* the pool as the spec in the tree wants it; NULL: the spec cannot be parsed */
+	const struct pool_spec *wanted;
 	const struct moving_spec *moving;
 	const char *unprotected; /* a target for whose replica the mover waits; NULL: none */
 	const char *agent;	 /* an agent that has not acknowledged the step; NULL: none */

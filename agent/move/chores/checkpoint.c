@@ -1,3 +1,4 @@
+/* checkpoint.c - frees memory during a move. chore.h defines the terms. */
 #include "agent/move/chores/checkpoint.h"
 
 #include <math.h>
@@ -16,9 +17,10 @@ enum {
 	LOOK_US = 250000,
 	LOOK_WITHOUT_LIMIT_US = 5000000,
 	RETRY_US = 5000000,
-	REQUEST_KEYS = 200, /* a request counts against the memory of the full server, too */
-	NAMES_MAX_BYTES = 64 << 20, /* of one checkpoint; the next one takes the other records */
-	RECORD_BYTES = REDIS_RECORD_BYTES + 20, /* with a usual name */
+	REQUEST_KEYS = 200, /* few, because a request itself takes memory on the full server */
+	/* key names in one checkpoint; the other records wait for the next one */
+	NAMES_MAX_BYTES = 64 << 20,
+	RECORD_BYTES = REDIS_RECORD_BYTES + 20, /* including a key name of typical length */
 };
 
 /* The steps of a checkpoint, in order. */
@@ -44,14 +46,18 @@ struct checkpoint_server {
 	struct mover_job *m;
 	struct mover_node *node;
 	struct redis_memory memory;
-	int64_t record_count, lasting_count; /* its records; those last listed, and not freed */
-	int64_t given_count, given_before;   /* REDIS_ROOM_PREFIX; at the last checkpoint */
+	/* all its records; those that the last checkpoint listed but did not free */
+	int64_t record_count, lasting_count;
+	/* its counter REDIS_ROOM_PREFIX: now, and at the last checkpoint */
+	int64_t given_count, given_before;
 	uint64_t looked_us;
-	double added_bytes, key_bytes; /* guesses: of the keys since that check; of the last key */
+	/* estimates: memory added since `looked_us`; size of the last key */
+	double added_bytes, key_bytes;
 	bool is_looking;
 	bool has_work, is_asked; /* in this step: requests are to be sent; one is in flight */
 	char cursor[REDIS_CURSOR_MAX];
-	struct name_queue to_drop, to_free; /* as a source; as a target */
+	/* key names: kept copies to delete (source), records to free (target) */
+	struct name_queue to_drop, to_free;
 };
 
 struct mover_checkpoint {
@@ -59,12 +65,12 @@ struct mover_checkpoint {
 	struct mover_saving *saving;
 	struct mover_copying *copying;
 	enum checkpoint_step step;
-	bool only_notes; /* it frees nothing: the sources save, and note that */
+	bool only_notes; /* a short checkpoint: the sources only save, and note that they have */
 	bool has_failed; /* a server may have restarted, or has not done its step */
 	size_t name_bytes;
-	uint64_t records_id; /* that the targets get */
+	uint64_t records_id; /* the new id of the targets' records */
 	uint64_t retry_us;
-	uint32_t count;			    /* that the job has begun */
+	uint32_t count;			    /* checkpoints that the job has begun */
 	struct checkpoint_server servers[]; /* by mover_node.index */
 };
 
@@ -73,7 +79,8 @@ static bool is_source(const struct checkpoint_server *n)
 	return n->node->conn && mover_node_is_listed(n->node) && mover_node_may_have_keys(n->node);
 }
 
-/* A key that a source evicts later is still on its disk, and its dump may be in flight. */
+/* True if the source may note that it has saved. A source that evicts may not: a key that it evicts
+ * later is still on its disk, and a dump of that key may be in flight. */
 static bool may_note(const struct checkpoint_server *n)
 {
 	const struct redis_memory *memory = &n->memory;
@@ -111,7 +118,8 @@ bool mover_checkpoint_admits(struct mover_checkpoint *c, const struct mover_node
 	if (mover_checkpoint_runs(c)) return false;
 	if (!m->limits.may_checkpoint) return true;
 	if (!has_room(src) || !has_room(dst)) return false;
-	/* A key takes about as much as its record, besides its value. */
+	/* Estimate a key's memory as its value plus twice its record: once for the record, once for
+	 * the key's own overhead. */
 	dst->key_bytes = m->tally.byte_guess + 2.0 * (double)(REDIS_RECORD_BYTES + name_bytes);
 	dst->added_bytes += dst->key_bytes;
 	src->added_bytes += REDIS_KEPT_BYTES;
@@ -123,7 +131,8 @@ static void look_on_info(void *ctx, const struct server_answer *a)
 	struct checkpoint_server *n = ctx;
 	if (a->why) return;
 	redis_memory_read(&n->memory, a->bytes);
-	/* Keys that wait for long, such as large ones, must not hold the others up. */
+	/* Count the keys that are still on their way, but only up to half the allowance. Slow keys,
+	 * such as large ones, must not block the others. */
 	n->added_bytes = fmin(n->key_bytes * n->node->incoming, allowed_bytes(n) / 2);
 }
 
@@ -157,8 +166,9 @@ static void look(struct checkpoint_server *n, uint64_t now_us)
 	mover_ask_about(n->node, "GET", REDIS_ROOM_PREFIX, false, look_on_given, n);
 }
 
-/* An abort lists each moved key by its tag at the old server, and there is no checkpoint meanwhile.
- * So a kept copy counts with its entry, which is smaller than a record. */
+/* The memory to count for one kept copy. If the transition is aborted, each moved key gets an entry
+ * in the tag list (tag_list.h) on its old server, and no checkpoint can run meanwhile. So reserve
+ * memory for that entry too. It is smaller than a record. */
 static int64_t copy_bytes(const struct mover_job *m)
 {
 	const bool has_tags = redis_tags_cut(&m->pools->pools[0], &m->pools->pools[1]) != NULL;
@@ -173,8 +183,8 @@ static bool needs_checkpoint(const struct checkpoint_server *n)
 	const int64_t bytes = records * RECORD_BYTES + (copies > 0 ? copies * copy_bytes(n->m) : 0);
 	const uint64_t used = n->memory.used_bytes;
 	if (limit == 0 || bytes <= (int64_t)redis_checkpoint_due_bytes(limit)) return false;
-	/* Clients add records during a checkpoint, and a large one takes long. So it begins while
-	 * the server still has as much free memory as it is going to free. */
+	/* Clients add records during a checkpoint, and a large one takes long. So begin while the
+	 * server still has as much free memory as it is going to free. */
 	return used + (uint64_t)bytes > limit || used > limit / 100 * CHECKPOINT_FULL_PERCENT;
 }
 
@@ -382,8 +392,9 @@ static bool step_turn(struct mover_checkpoint *c, uint64_t now_us)
 	return !has_work;
 }
 
-/* Clients that write many new keys could add records faster than checkpoints free them. Once their
- * sources have noted a save, such keys get no record. So the first checkpoint only does that. */
+/* Clients that write many new keys could add records faster than checkpoints free them. But a new
+ * key needs no record once its source has saved and noted that. So the first checkpoint only makes
+ * the sources save. */
 static void begin_if_due(struct mover_checkpoint *c, uint64_t now_us)
 {
 	const struct mover_node *full = NULL;

@@ -1,5 +1,15 @@
-/* chore.h - what all chores have in common. A chore is a task of a job other than moving keys.
- * ../README.md says how to add a chore.
+/* chore.h - what all chores have in common. ../README.md says how to add one.
+ *
+ * Terms of this folder:
+ * - job: one run of the mover, which moves or deletes keys for a ring change. `m` is the job.
+ * - chore: a task of a job other than moving keys.
+ * - turn: one periodic call from the job.
+ * - node: one server of the job. A key moves from a "source" to a "target".
+ * - dump: a value that was read from the source, and is on its way to the target.
+ * - record: a target's entry for a key that has moved, so that no late dump replaces a newer value.
+ * - kept copy: a moved key that a storage pool's source keeps under another name, until the target
+ *   has it safely.
+ * - lost server: a server that the transition has given up, and does not wait for.
  *
  * Threads:   the loop's.
  * Ownership: a chore borrows the job. Free it after mover_nodes_close().
@@ -19,8 +29,9 @@ enum chore_result {
 	CHORE_FAILED, /* it has ended the job, whose outcome has the failure */
 };
 
-/* Makes a chore's state. Its struct has `m` and ends with `servers[]`, one for each node. Each of
- * these has `chore`, `m` and `node`. All other members are zero. */
+/* Allocates a chore's state. `type` must have a member `m`, and end with the array `servers[]`,
+ * which gets one element for each node. Each element must have `chore`, `m` and `node`. All other
+ * members are zeroed. */
 #define CHORE_NEW(type, job)                                                                       \
 	({                                                                                         \
 		type *new = xcalloc(1, sizeof(*new) + (job)->node_count * sizeof(*new->servers));  \

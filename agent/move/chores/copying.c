@@ -23,7 +23,8 @@ bool mover_copying_begin(struct mover_copying *c)
 	bool any = false;
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct copying_server *n = &c->servers[i];
-		/* A cache continues without a lost server; only a mover writes to unlisted ones. */
+		/* A cache does not wait for a lost server. A server that is not scanned has writes
+		 * only if the job moves keys. */
 		const bool takes_part = n->node->conn && (!n->node->lost || c->m->storage) &&
 					(n->node->is_scanned || c->m->kind == MOVER_MOVE);
 		n->is_due = takes_part && n->node->rule != REPLICA_RULE_NEVER;

@@ -1,6 +1,6 @@
 /* copying.h - waits until a replica of each server has all its writes.
  *
- * Otherwise a promotion could bring back keys that the job, or a proxy, had taken from a source.
+ * Otherwise a promotion could bring back keys that the job or a proxy has deleted from a source.
  *
  * Threads, ownership: as chore.h.
  * Errors:    a wait is repeated until it succeeds.
@@ -12,7 +12,7 @@
 
 struct mover_copying;
 
-/* For free(). */
+/* The caller frees the result with free(). */
 struct mover_copying *mover_copying_new(struct mover_job *m);
 /* False: no server has replicas, so there is nothing to wait for. */
 bool mover_copying_begin(struct mover_copying *c);

@@ -9,7 +9,7 @@
 enum {
 	SECOND_US = 1000000,
 	CLOCK_START_S = 60,	      /* memcached's own clock shows this at an uptime of 0 */
-	SAME_FLUSH_US = 2 * SECOND_US /* each server counts in whole seconds                */
+	SAME_FLUSH_US = 2 * SECOND_US /* tolerance, because servers count in whole seconds */
 };
 
 /* What a memcached has said about its flush_all. */
@@ -17,9 +17,9 @@ struct flush_facts {
 	enum { FLUSH_UNKNOWN, FLUSH_ASKED, FLUSH_KNOWN, FLUSH_GIVEN, FLUSH_REFUSED } step;
 	uint64_t oldest_s; /* when its last flush is or was due, by its own clock; 0: it had none */
 	uint64_t uptime_s, date_s;
-	uint64_t known_us;    /* when it said that */
+	uint64_t known_us;    /* when it answered */
 	uint64_t due_us;      /* 0: no flush is to come */
-	uint64_t told_left_s; /* see must_wait() */
+	uint64_t told_left_s; /* the seconds left, as must_wait() last reported them */
 };
 
 struct flush_server {
@@ -68,7 +68,7 @@ static void ask(struct flush_server *n)
 	server_conn_ask(n->node->conn, SERVER_LINES, SLICE("stats\r\n"), on_stats, &n->flush);
 }
 
-/* Asks if necessary. */
+/* True if the server's flush time is known. Otherwise ask for it. */
 static bool is_known(struct flush_server *n)
 {
 	if (n->flush.step == FLUSH_UNKNOWN && server_conn_up(n->node->conn)) ask(n);
@@ -81,8 +81,8 @@ static bool is_left_out(const struct flush_server *n)
 	return n->node->was_down && (n->m->kind == MOVER_MOVE || !server_conn_up(n->node->conn));
 }
 
-/* Sets c->due_us. A server that is down does not count: it has no other flush than the rest,
- * and the job does not need it. */
+/* Set c->due_us to the time of the pool's flush. False: some servers have not answered yet. Skip a
+ * server that is down: the other servers have the same flush. */
 static bool find_flush(struct mover_flush *c)
 {
 	bool all_known = true;
@@ -95,7 +95,7 @@ static bool find_flush(struct mover_flush *c)
 	return all_known;
 }
 
-/* --- giving -------------------------------------------------------------------------------- */
+/* --- passing the flush on ------------------------------------------------------------------ */
 
 /* Rounded up; 0: the flush is over. */
 static uint64_t seconds_left(const struct mover_flush *c)
@@ -130,8 +130,9 @@ static void on_given(void *ctx, const struct server_answer *a)
 	}
 }
 
-/* memcached flushes a second before the delay is over, and also drops what it gets in that second.
- * So a key that is in flight at that moment does not survive. */
+/* Send the pool's flush to this server. memcached flushes one second before the delay is over, and
+ * also drops what is written during that second. So a key that is in flight at that moment does not
+ * survive. */
 static void give(struct flush_server *n)
 {
 	char request[48];
@@ -149,16 +150,16 @@ static bool has_flush(const struct flush_server *n)
 	       (own_us + SAME_FLUSH_US >= due_us && own_us <= due_us + SAME_FLUSH_US);
 }
 
-/* True: keys may move there. */
+/* True if keys may move to this server. */
 static bool target_turn(struct flush_server *n)
 {
 	if (!is_known(n)) return n->m->kind == MOVER_MOVE && is_left_out(n);
 	if (has_flush(n)) return true;
-	/* While keys move, only a server that has had no flush since its start can be missing the
-	 * pool's.
-	 */
+	/* While keys move, a server can be missing the pool's flush only after a restart. It then
+	 * reports no flush at all. */
 	if (n->m->kind == MOVER_MOVE && n->flush.oldest_s != 0) return true;
-	/* No job deletes the flushed items of keys that a server keeps. */
+	/* A delayed flush would bring back this server's flushed items. If the server is already in
+	 * the ring, no job would delete them. So wait instead. */
 	const bool was_flushed = n->flush.oldest_s != 0 && n->flush.due_us == 0;
 	if (n->flush.step == FLUSH_REFUSED) must_wait(n, "refuses it");
 	else if (was_flushed && n->node->in[n->m->back]) must_wait(n, "was flushed since");
@@ -187,8 +188,8 @@ static void on_cancelled(void *ctx, const struct server_answer *a)
 	}
 }
 
-/* True: no flush is to come at `n`. It is not in the ring yet, so the job deletes its keys anyway.
- */
+/* Cancel a pending flush of `n` with an immediate one. True once no flush is pending. No data is
+ * lost: `n` is not in the ring yet, so the job deletes its keys anyway. */
 static bool cancel_turn(struct flush_server *n)
 {
 	if (!is_known(n)) return false;

@@ -17,7 +17,7 @@ struct node_events {
 	enum { EVENTS_UNKNOWN, EVENTS_ASKED, EVENTS_KNOWN, EVENTS_GIVEN } step;
 	char flags[MOVER_EVENT_FLAGS_SIZE];
 	char name[160];		  /* for the log */
-	bool has_told;		  /* `flags` is its answer: it allows CONFIG GET */
+	bool has_told;		  /* CONFIG GET has worked, so `flags` is valid */
 	struct mover_notes notes; /* which of its flags the mover has set */
 };
 
@@ -51,10 +51,10 @@ static struct server_role role_of(const struct events_server *n)
 struct wanted_flags {
 	const char *pool;
 	const char *flags;
-	bool takes_back; /* other flags go if the mover has set them */
+	bool takes_back; /* remove other flags that the mover has set earlier */
 };
 
-/* Each flag is a letter or '$', and stands in `flags` once. */
+/* Add the flags in `more` that `flags` does not have yet. Each flag is a letter or '$'. */
 static void add_flags(char flags[MOVER_EVENT_FLAGS_SIZE], struct slice more)
 {
 	size_t n = strlen(flags);
@@ -77,7 +77,7 @@ static void on_flags(void *ctx, const struct server_answer *a)
 	add_flags(e->flags, resp_text(resp_next(&rest)));
 }
 
-/* Asks if necessary. */
+/* True if the flags are known. Otherwise ask for them. */
 static bool is_known(struct node_events *e, struct server_conn *conn)
 {
 	if (e->step == EVENTS_UNKNOWN && server_conn_up(conn)) {
@@ -107,7 +107,7 @@ static void flag_note(const struct wanted_flags *wanted, char flag, char out[MOV
 		 flag);
 }
 
-/* Asks which flags the mover has set at the process, of those that the pool does not have. */
+/* Find out which of the process's unwanted flags the mover has set. True once that is known. */
 static bool are_notes_known(struct node_events *e, struct server_conn *conn,
 			    const struct wanted_flags *wanted)
 {
@@ -156,7 +156,7 @@ static void copy_on_down(void *ctx, const char *why)
 	c->is_over = true;
 }
 
-/* The primary is among the instances: which one it is may change at any time. */
+/* Connect to all instances, including the primary, because the roles may change at any time. */
 static void connect_copies(struct events_server *n)
 {
 	static const struct server_conn_events conn_events = { NULL, copy_on_down };
@@ -220,7 +220,8 @@ enum chore_result mover_redis_events_turn(struct mover_redis_events *c)
 	char flags[MOVER_EVENT_FLAGS_SIZE] = "";
 	bool is_done = true, is_told = false;
 	if (!c->m->pools->pools[!c->m->back].allow_config) return CHORE_DONE;
-	/* A server that has restarted has lost the setting, so all servers count. */
+	/* Take the union of all servers' flags, because a server that has restarted has lost the
+	 * setting. */
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct events_server *n = &c->servers[i];
 		if (role_of(n).role != ROLE_GIVES) continue;

@@ -1,9 +1,11 @@
-/* events.h - a new Redis server sends the keyspace notifications that the others send.
+/* events.h - copies the pool's notify-keyspace-events setting to a new Redis server.
  *
- * Session stores turn them on with CONFIG SET when they start, and never again. So this is done
- * only for a pool with `allow_config`. The new server keeps its own flags. It loses those that the
- * mover has set in an earlier change if the pool no longer has them, and nobody else uses the
- * server. Redis does not replicate settings, so each listed replica gets the flags, too.
+ * Session stores turn these notifications on with CONFIG SET when they start, and never again. A
+ * client can do that only in a pool with `allow_config`, so other pools are skipped.
+ *
+ * The new server keeps the flags that it has. The exception is a flag that the mover set in an
+ * earlier change: that flag is removed if the pool no longer has it, and nobody else uses the
+ * server. Redis does not replicate settings, so each listed replica gets the flags too.
  *
  * Threads, ownership: as chore.h.
  * Errors:    a refusal and a replica that does not answer are logged, and the job continues.
@@ -18,7 +20,7 @@ struct mover_redis_events;
 struct mover_redis_events *mover_redis_events_new(struct mover_job *m,
 						  const struct mover_roles *roles);
 void mover_redis_events_free(struct mover_redis_events *c);
-/* When the servers have their roles. */
+/* Call it in each turn after mover_roles_turn() is done. */
 enum chore_result mover_redis_events_turn(struct mover_redis_events *c);
 
 #endif

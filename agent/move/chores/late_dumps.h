@@ -1,7 +1,9 @@
-/* late_dumps.h - after the last key of a Redis cache, its targets refuse the dumps in flight.
+/* late_dumps.h - after the last key of a Redis cache has moved, makes the targets refuse values
+ * that are still in flight.
  *
- * A source may have evicted a key whose dump is still in flight, and a delete in DRAIN leaves no
- * record. Without their id, the records refuse that dump.
+ * A source may have evicted a key while a proxy still carries its dump. In the phase DRAIN, a
+ * delete of that key leaves no record on the target, so the late dump would bring the key back.
+ * This chore deletes the id of the target's records. The target then refuses such a dump.
  *
  * Threads, ownership: as chore.h.
  * Errors:    a request that fails is repeated.
@@ -13,9 +15,9 @@
 
 struct mover_late_dumps;
 
-/* For free(). */
+/* The caller frees the result with free(). */
 struct mover_late_dumps *mover_late_dumps_new(struct mover_job *m);
-/* It is done at once in all other jobs. */
+/* Returns CHORE_DONE at once unless the job moves the keys of a Redis cache. */
 enum chore_result mover_late_dumps_turn(struct mover_late_dumps *c);
 
 #endif

@@ -24,7 +24,8 @@ struct mover_roles {
 	struct roles_server servers[]; /* by mover_node.index */
 };
 
-/* A mark is "EPOCH.STEP", and the epoch stays for the whole transition. */
+/* The note names the epoch, which stays the same for the whole transition. The job's mark is
+ * "EPOCH.STEP". */
 static void note_text(const struct mover_job *m, char out[MOVER_NOTE_SIZE])
 {
 	snprintf(out, MOVER_NOTE_SIZE, "--twinring: set up for pool %.256s in epoch %.*s",
@@ -61,7 +62,7 @@ static void on_keyspace(void *ctx, const struct server_answer *a)
 	else if (resp_is_error(a->bytes) && n->use == USE_ALONE) n->use = USE_UNKNOWN;
 }
 
-/* Asks if necessary. */
+/* True if it is known whether others use the server. Otherwise ask. */
 static bool is_use_known(struct roles_server *n)
 {
 	if (!n->knows_use && !n->is_asked && server_conn_up(n->node->conn)) {
@@ -88,7 +89,8 @@ static bool are_notes_known(struct mover_roles *c)
 	return all_known;
 }
 
-/* An ejected server of a cache comes back. It may have restarted meanwhile. */
+/* True for an ejected cache server that is returning to the ring. It may have restarted
+ * meanwhile. */
 static bool is_returning(const struct roles_server *n)
 {
 	return n->node->conn != NULL && !n->m->back && n->node->names[0] != NULL &&
@@ -102,8 +104,8 @@ static enum set_up_role role_in_prepare(const struct roles_server *n)
 	return mover_node_is_new(n->node) ? ROLE_GETS_EXACTLY : ROLE_NONE;
 }
 
-/* `old_notes`, `new_notes`: how many servers of the first ring, and how many others, have a note.
- */
+/* `old_notes`: how many servers of the old ring have a note. `new_notes`: how many other servers
+ * have one. */
 static enum set_up_role role_in_move(const struct roles_server *n, uint32_t old_notes,
 				     uint32_t new_notes)
 {
@@ -173,7 +175,7 @@ void mover_roles_leave_out(struct mover_roles *c, const struct mover_node *node)
 	c->servers[node->index].role = ROLE_NONE;
 }
 
-/* After a broken connection another process may answer, which has got nothing. */
+/* Skip a server whose connection has broken: it may have restarted, and lost what it received. */
 void mover_roles_write_notes(struct mover_roles *c)
 {
 	char text[MOVER_NOTE_SIZE];

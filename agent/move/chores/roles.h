@@ -2,9 +2,10 @@
  * which provide them.
  *
  * Before the first key moves, the old servers provide them and the new ones receive them. Each
- * process then has a note (script_notes.h) for this transition. Each job that moves keys looks for
- * the notes, once. A server without one was restarted or promoted: it receives them again, from the
- * servers that have a note. That also holds for an old server, and on the way back.
+ * Redis process then gets a note (script_notes.h) for this transition. Each job that moves keys
+ * checks the notes once. A server without its note was restarted, or replaced by a replica. So it
+ * receives the settings again, from the servers that have a note. That also applies to an old
+ * server, and when the transition is being reversed.
  *
  * If no server has a note, nobody knows which one was restarted. The new servers then receive what
  * they are missing, and nothing is removed.
@@ -21,7 +22,7 @@ enum set_up_role {
 	ROLE_NONE,
 	ROLE_GIVES,	   /* it provides the pool's settings and libraries */
 	ROLE_GETS_MISSING, /* it receives those that it is missing */
-	ROLE_GETS_EXACTLY, /* ... and must not have any that the pool does not have */
+	ROLE_GETS_EXACTLY, /* as ROLE_GETS_MISSING, and it must have no others */
 };
 
 struct server_role {
@@ -37,11 +38,11 @@ struct mover_roles;
 
 struct mover_roles *mover_roles_new(struct mover_job *m, server_use_fn use_of, void *ctx);
 void mover_roles_free(struct mover_roles *c);
-/* Done: each server has its role. Call it also while the servers are being set up. */
+/* CHORE_DONE: each server has its role. Keep calling it while the servers are being set up. */
 enum chore_result mover_roles_turn(struct mover_roles *c);
 struct server_role mover_role_of(const struct mover_roles *c, const struct mover_node *node);
 bool mover_roles_any_gets(const struct mover_roles *c);
-/* The server has refused something, and the job continues without its set-up. */
+/* Continue without setting up this server, because it has refused a command. */
 void mover_roles_leave_out(struct mover_roles *c, const struct mover_node *node);
 /* Call it when the servers have received everything. */
 void mover_roles_write_notes(struct mover_roles *c);

@@ -6,7 +6,8 @@
 
 enum {
 	LOOK_US = 1000000,
-	/* A server may need a moment to free our records, or its old table of keys. */
+	/* Stop only after this many checks in a row: a server may need a moment to free our
+	 * records, or its old hash table. */
 	FULL_LOOKS_MAX = 4,
 };
 
@@ -16,7 +17,7 @@ struct room_server {
 	struct mover_node *node;
 	struct redis_memory memory;
 	uint64_t looked_us;
-	double added_bytes;  /* a guess: of the keys since that check */
+	double added_bytes;  /* an estimate of the memory added since `looked_us` */
 	uint32_t full_looks; /* in a row */
 	bool is_looking;
 };
@@ -47,7 +48,8 @@ bool mover_room_admits(struct mover_room *c, const struct mover_node *target, si
 	if (m->protocol != PROTOCOL_REDIS || m->storage) return true;
 	if (c->is_lacking) return false;
 	if (!dst->node->conn || !server_conn_up(dst->node->conn)) return true;
-	/* Half of the free memory, as the sizes of the keys are only a guess. */
+	/* Use only half of the free memory before checking again, because the key sizes are
+	 * estimates. */
 	const double most = (double)redis_memory_fill_limit(&dst->memory);
 	const double room = most - (double)dst->memory.used_bytes;
 	const bool must_look = most > 0 && dst->added_bytes > room / 2;

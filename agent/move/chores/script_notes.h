@@ -1,9 +1,8 @@
 /* script_notes.h - short texts that a Redis process remembers for the mover.
  *
- * A note is a script that has only a comment. SCRIPT LOAD writes it, and SCRIPT EXISTS finds it.
- * So it is no key: DBSIZE does not count it, and neither FLUSHALL nor eviction deletes it. A
- * restart and SCRIPT FLUSH delete all notes, and replicas get none. Only a note that is found
- * proves anything.
+ * A note is a script that has only a comment. SCRIPT LOAD writes it, and SCRIPT EXISTS finds it. So
+ * it is no key: DBSIZE does not count it, and neither FLUSHALL nor eviction deletes it. A restart
+ * and SCRIPT FLUSH delete all notes, and replicas get none. So a missing note proves nothing.
  *
  * Threads:   the loop's.
  * Ownership: a zeroed struct mover_notes asks for nothing; mover_notes_fini() frees it.
@@ -24,7 +23,7 @@ struct mover_notes {
 	struct scratch found;	/* '1' or '0' for each digest */
 };
 
-/* `text` begins with "--", and has no line end. Only while the connection is up. */
+/* `text` must begin with "--", and have no newline. The connection must be up. */
 void mover_note_write(struct server_conn *conn, const char *text);
 /* Adds a note to those that mover_notes_turn() asks for. */
 void mover_notes_want(struct mover_notes *notes, const char *text);

@@ -1,32 +1,33 @@
-/* key_replicas.h - keys wait for the replicas of their servers.
+/* key_replicas.h - makes moving keys wait for the replicas of their servers.
  *
- * A source gives a key up only when a replica of the target has it; one wait serves all keys that
- * arrived meanwhile. A key is released only when a replica of the source has given it up. A target
- * without a replica in sync gets no keys: see servers/protection.h.
+ * A source deletes a key only when a replica of the target has it. One wait covers all keys that
+ * have arrived since the last one. The target "releases" the key, so that proxies stop asking the
+ * source, only when a replica of the source has deleted it too. A target without a replica in sync
+ * gets no keys: see servers/protection.h.
  *
  * Threads:   the loop's.
  * Ownership: keys stay with their source's list of busy keys.
- * Errors:    keys whose wait at the target fails are moved again by the next pass; at the source,
- * they are not released.
+ * Errors:    if a wait fails at the target, the next pass moves its keys again. If it fails at the
+ *            source, the keys are not released.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_KEY_REPLICAS_H
 #define TWINRING_AGENT_MOVE_KEYS_KEY_REPLICAS_H
 
 #include "agent/move/keys/pipeline_state.h"
 
-/* `n` is the key's target or source. Call `copied` when a replica has what `n` has done with the
- * key: at once if `n` has no replicas. */
+/* Call `copied` when a replica of `n` has applied what `n` has done with the key, or at once if `n`
+ * has no replicas. `n` is the key's target or source. */
 void mover_replicas_await(struct mover_key *k, struct key_server *n,
 			  void (*copied)(struct mover_key *k));
-/* In each turn, also of a paused job, and by mover_job.send_timer: start the wait for the keys that
- * have arrived at `n`. */
+/* Start the wait for the keys that have arrived at `n`. It is called in each turn, even of a paused
+ * job, and by mover_job.send_timer. */
 void mover_replicas_turn(struct key_server *n);
 
-/* True if the target's answer says that it takes no writes without a replica. Later keys then wait
- * for one. */
+/* True if the target has refused a write because it has no replica. Later keys then wait until it
+ * has one. */
 bool mover_replicas_see_refusal(struct key_server *n, struct slice answer);
-/* Before a key begins to move. True: its target is not protected, and `resume` is called once it
- * is. */
+/* Call it before a key begins to move. True: the target has no replica in sync, and `resume` is
+ * called once it has one. */
 bool mover_replicas_park(struct mover_key *k, void (*resume)(struct mover_key *k));
 
 #endif

@@ -1,6 +1,7 @@
+/* left.c - estimates how many keys a job has left at one server. pipeline.h defines the terms. */
 #include "agent/move/keys/left.h"
 
-/* Which part of this server's keys moves, by a sample of the rings: 0..1. */
+/* The fraction (0..1) of this server's keys that moves, estimated by sampling the rings. */
 static double moving_part(const struct key_server *n)
 {
 	uint32_t owned = 0, moving = 0;
@@ -14,7 +15,7 @@ static double moving_part(const struct key_server *n)
 	return owned > 0 ? (double)moving / owned : 0;
 }
 
-/* The keys of this pass that wait or have failed, and those that later passes will find. */
+/* The keys of this pass that are queued or have failed, plus those that later passes will find. */
 static double left_by_pass(const struct key_server *n)
 {
 	const struct mover_spool *s = &n->spool;
@@ -39,7 +40,8 @@ void mover_node_estimate(struct key_server *n)
 	}
 	if (!listed && (n->scan != SCAN_ASKED || n->pass.listed == 0)) return;
 	const uint64_t left = (uint64_t)left_by_pass(n);
-	/* memcached keeps what was moved, so a pass that is repeated lists those keys again. */
+	/* A memcached source keeps the keys that have moved, so a repeated pass lists them again.
+	 * Do not let that raise the estimate. */
 	if (!n->left_counted || (listed && left < n->left)) n->left = left;
 	n->left_known = true;
 	n->left_counted |= listed;

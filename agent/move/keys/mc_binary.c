@@ -42,7 +42,8 @@ bool mc_key_needs_binary(struct slice key)
 }
 
 /* The first byte of a connection decides its protocol, so these keys need a connection of their
- * own. It is made for the first such key. A login would be text, and is left out. */
+ * own. It is opened for the first such key. It sends no login, because a login uses the text
+ * protocol. */
 static bool node_is_connected(struct key_server *n)
 {
 	static const struct server_conn_events no_events = { 0 };
@@ -75,8 +76,8 @@ static void key_ask(struct mover_key *k, struct key_server *n, struct mc_binary_
 	scratch_fini(&request);
 }
 
-/* A server may not speak binary at all (-B ascii, -Y). The job must end all the same: no client of
- * a proxy can read this key, so it costs neither a miss nor a stale value there. */
+/* A server may refuse the binary protocol (-B ascii, -Y), so give the key up after a few tries.
+ * That causes neither a miss nor a stale value, because no client of a proxy can read this key. */
 static void key_retry(struct mover_key *k, struct key_server *n, const char *why)
 {
 	if (k->tries < TRIES_MAX) {
@@ -90,7 +91,8 @@ static void key_retry(struct mover_key *k, struct key_server *n, const char *why
 	mover_key_done(k);
 }
 
-/* True: `n` has done what was asked. Otherwise `k` is gone. */
+/* True if the request has succeeded. Otherwise `k` is finished or queued again, and must not be
+ * used. */
 static bool key_succeeded(struct mover_key *k, struct key_server *n, const struct server_answer *a,
 			  struct header *header_out)
 {

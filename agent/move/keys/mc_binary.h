@@ -1,7 +1,8 @@
 /* mc_binary.h - move or delete a memcached key that only the binary protocol can name.
  *
- * Such a key has a space, a line end or a NUL, and is too long for base64 in a meta command. A
- * client has written it directly to its server. Proxies refuse these keys, so no lease is needed.
+ * Such a key has a space, a line end or a NUL, and is too long for base64 in a meta command. Only a
+ * client that bypasses the proxies can have written it. Proxies refuse these keys, so the move
+ * needs no lease against concurrent writes.
  *
  * Threads, ownership, errors: as mover.h.
  */

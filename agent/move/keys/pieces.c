@@ -63,8 +63,9 @@ static void on_read(void *ctx, const struct server_answer *a)
 		k->pieces.bytes += piece.bytes.n;
 		write_piece(k, &piece, read_ms);
 	} else if (result == PIECE_OVER) {
-		/* A proxy has moved it, or it has expired: on the way back the target must learn
-		 * that, or its kept copy would take the key's place. */
+		/* The key is gone: a proxy has moved it, or it has expired. Start it again. In a
+		 * reversed transition the target must learn that the key is gone, or its kept copy
+		 * would replace the key. */
 		mover_key_again(k);
 	} else {
 		fail(k, result, k->src, a->bytes);

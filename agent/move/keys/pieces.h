@@ -1,7 +1,8 @@
-/* pieces.h - the mover copies a Redis key by value (common/proto/redis/redis_pieces.h).
+/* pieces.h - copies a Redis key piece by piece instead of with DUMP
+ * (common/proto/redis/redis_pieces.h).
  *
- * Only a few large keys of a server are copied at a time, so that its clients wait for a few
- * pieces at most. A pause and the limit on bytes count from the next piece on.
+ * Only a few large keys of a server are copied at a time, so that the server's clients wait for a
+ * few pieces at most. A pause of the job and the limit on bytes take effect from the next piece.
  *
  * Threads:   the loop's.
  * Ownership: the key stays among its server's busy keys.
@@ -15,7 +16,7 @@
 /* `why`: IMPORT_BIG or IMPORT_UNREADABLE. `copied` gets the key when the target has it. */
 void mover_pieces_begin(struct mover_key *k, enum redis_import_result why,
 			void (*copied)(struct mover_key *k));
-/* Continue with the keys of this source that wait, as far as the limits allow. */
+/* Continue copying this source's waiting keys, as far as the limits allow. */
 void mover_pieces_turn(struct key_server *n);
 
 #endif

@@ -9,7 +9,8 @@
 #include "common/proto/redis/redis_batch.h"
 
 enum {
-	/* Each edit of a pool begins an epoch, and nothing is deleted while a host is behind. */
+	/* How many epochs to go back. Each edit of a pool begins an epoch, and nothing is deleted
+	 * while a host lags behind, so many can pile up. */
 	EPOCHS_MAX = 4096,
 	PAUSE_MAX_US = 100000, /* one stalled answer must not cause a long pause */
 };

@@ -1,10 +1,10 @@
 /* leftovers.h - deletes what finished transitions have left at one Redis server.
  *
- * Their keys have the epoch in their names, so no scan is needed to find them. The server is
- * scanned only if one of them says that kept copies are left. The work takes the share of the
- * server's time that a mover takes beside clients (pace.h).
+ * The keys that a transition creates have its epoch in their names, so no scan is needed to find
+ * them. The server is scanned only if one of these keys says that kept copies of moved keys are
+ * left. The work is throttled like a mover on a server with clients (pace.h).
  *
- * Begin only when no server of the pool has a mark any more: see redis_import.h.
+ * Begin only when no server of the pool has a transition's mark any more: see redis_import.h.
  *
  * Threads:   the loop's; nothing blocks.
  * Ownership: the caller embeds the struct and owns the connection.
@@ -24,7 +24,7 @@ struct leftovers {
 	struct server_conn *conn;
 	struct io_timer pause;
 	uint64_t epoch, cursor; /* of the next step */
-	uint64_t end_epoch;	/* this one and earlier ones are not looked for */
+	uint64_t end_epoch;	/* the search ends before this epoch */
 	uint64_t asked_us;
 	leftovers_fn on_step;
 	void *ctx;

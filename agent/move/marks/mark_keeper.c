@@ -25,7 +25,7 @@ struct mark_keeper {
 	struct kept_server servers[];
 };
 
-/* The next question shows whether it has worked. */
+/* The next check shows whether the write has worked. */
 static void on_written(void *ctx, const struct server_answer *a)
 {
 	(void)ctx, (void)a;
@@ -36,7 +36,7 @@ static void on_mark(void *ctx, const struct server_answer *a)
 	struct kept_server *s = ctx;
 	const struct mark_keeper *k = s->keeper;
 	if (a->why || !resp_is_nil(a->bytes) || !k->may_write(k->ctx)) return;
-	/* The last argument says that a cache has no label. */
+	/* The last argument tells the script to expect no label, because a cache has none. */
 	server_conn_ask_words(s->conn, on_written, s,
 			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_mark_write), SLICE("2"),
 					 SLICE(REDIS_EPOCH_KEY), SLICE(REDIS_LABEL_KEY),

@@ -1,7 +1,8 @@
-/* mark_keeper.h - writes the mark again when a server of a Redis cache has evicted it.
+/* mark_keeper.h - rewrites the mark when a server of a Redis cache has evicted it.
  *
- * Proxies move no key without the mark (epoch_mark.h), so their requests wait for it. The keeper
- * asks each server for it ten times a second, whether or not a job runs.
+ * The mark is a key that names the transition's current step (epoch_mark.h). Proxies move no key
+ * without it, so their requests wait for it. The keeper checks each server for the mark ten times a
+ * second, whether or not a job runs.
  *
  * Threads:   the loop's; nothing blocks.
  * Ownership: the plan is copied.
@@ -25,7 +26,8 @@ struct mark_keeper_plan {
 
 struct mark_keeper;
 
-/* In each pass: create *keeper, or recreate it if the step or a primary has changed. */
+/* Call it in each pass of the coordinator. It creates *keeper, or recreates it if the step or a
+ * primary has changed. */
 void mark_keeper_follow(struct mark_keeper **keeper, struct io_loop *l,
 			const struct mark_keeper_plan *plan);
 /* Sets *keeper to NULL; does nothing for NULL. */

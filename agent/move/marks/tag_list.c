@@ -1,3 +1,4 @@
+/* tag_list.c - builds the list of moving keys by hash tag. tag_list.h defines the terms. */
 #include "agent/move/marks/tag_list.h"
 
 #include <assert.h>
@@ -19,13 +20,15 @@ enum {
 	ANSWER_MAX = 256 << 20,
 	RETRY_MS = 200,
 	MARK_BYTES = 48,
-	SEAL_AGAIN_US = 1000000, /* a cache may evict the list                              */
+	SEAL_AGAIN_US = 1000000, /* renew the seal this often, because a cache may evict the list */
 	SCAN_COUNT = 1000,
-	PACKED_AT_ONCE = 100,	/* entries from one scan: a target packs them in about 2 ms */
-	SCAN_PAUSE_US = 4000,	/* between two, unless scripts wait: a SCAN takes about 1 ms */
-	ENTRIES_MAX = 1000,	/* in one request                                            */
-	ERRORS_MAX = 3,		/* after so many no transition waits for the list            */
-	REPORTED_MAX = 1000000, /* more than were scanned: most of them are deleted by now   */
+	PACKED_AT_ONCE = 100, /* entries from one scan: a target packs them in about 2 ms */
+	/* pause between scans, unless scripts are waiting: a SCAN takes about 1 ms */
+	SCAN_PAUSE_US = 4000,
+	ENTRIES_MAX = 1000, /* in one request                                            */
+	ERRORS_MAX = 3,	    /* after this many errors, transitions stop waiting for the list */
+	/* start over if reports exceed the scanned keys by this many: most are deleted by now */
+	REPORTED_MAX = 1000000,
 };
 
 enum list_state {
@@ -38,11 +41,13 @@ enum list_state {
 	LIST_RESTS,
 };
 
-/* What is scanned at a server, in this order. The first two are for the way back. Later records
- * come as reports: see lua/parts/report_absence.lua. */
+/* What is scanned at a server, in this order. The first two are only for a reversed transition.
+ * Records that are written after the scan arrive as reports: see lua/parts/report_absence.lua. */
 enum list_scan {
-	SCAN_KEPT,  /* at a target: its copies, which take the place of lost keys */
-	SCAN_GIVEN, /* at a source: the keys that it was given; it may have deleted some */
+	SCAN_KEPT, /* at a target: its kept copies, which replace keys that were lost */
+	/* at a source: its records of imported keys, because it may have deleted some of those
+	 * keys */
+	SCAN_GIVEN,
 	SCAN_KEYS,
 	SCAN_OVER,
 };
@@ -52,10 +57,10 @@ struct list_node {
 	const struct server_spec *spec;
 	struct server_conn *conn;
 	struct replica_wait replica_wait;
-	bool in[2];		   /* see `side` */
+	bool in[2];		   /* by enum ring_side */
 	bool skipped;		   /* lost, or ejected from a cache: it is not asked */
 	bool is_source, is_target; /* of some keys */
-	bool synced;		   /* it has reported our own write */
+	bool synced;		   /* it has reported the write of sync_begin() */
 	enum list_scan scan;
 	uint32_t scan_count; /* the COUNT of its next scan */
 	char cursor[REDIS_CURSOR_MAX];
@@ -83,10 +88,10 @@ struct tag_list {
 	char mark[MARK_BYTES], name[40];
 
 	/* Sets of slices, one bit for each. */
-	uint32_t coming;  /* they are still to enter DUAL                       */
-	uint32_t frozen;  /* they have: no key of them appears at a source      */
-	uint32_t covered; /* frozen when the scan or the sync under way began   */
-	uint32_t listed;  /* the targets have all their keys in the list        */
+	uint32_t coming;  /* not in DUAL yet */
+	uint32_t frozen;  /* in DUAL or later: no new key of them appears at a source */
+	uint32_t covered; /* those that were frozen when the current scan or sync began */
+	uint32_t listed;  /* all their keys are in the targets' lists */
 
 	enum list_state state;
 	uint64_t at_us; /* when the next thing is due in this state */
@@ -193,7 +198,8 @@ static void run_give_up(struct list_node *n)
 	wake(t);
 }
 
-/* A seal under a mark that the server does not have is written again a second later. */
+/* Ignore -EPOCH: the server does not have this mark yet, and the seal is written again a second
+ * later. */
 static void on_written(void *ctx, const struct server_answer *a)
 {
 	int64_t how;
@@ -292,7 +298,7 @@ static void on_tracking(void *ctx, const struct server_answer *a)
 	t->tracks = false;
 }
 
-/* Without HELLO 3 the server would take CLIENT TRACKING, and report nothing. */
+/* Without HELLO 3 the server would accept CLIENT TRACKING, but report nothing. */
 static void on_hello(void *ctx, const struct server_answer *a)
 {
 	if (!a->why && !resp_is_error(a->bytes))
@@ -307,14 +313,15 @@ static void stop_tracking(struct tag_list *t)
 		if (t->nodes[i].is_source) ask_line(&t->nodes[i], "CLIENT TRACKING OFF", on_any);
 }
 
-/* A server sends its reports at the end of the iteration of its event loop, so before it reads this
- * PING. */
+/* A server sends its reports at the end of each iteration of its event loop. So they arrive before
+ * the reply to this PING. */
 static void on_sync_written(void *ctx, const struct server_answer *a)
 {
 	if (answered(ctx, a)) ask_line(ctx, "PING", on_any);
 }
 
-/* Write a key of our own at each source: when it is reported, all earlier writes are. */
+/* Write a key of our own at each source. Once that write is reported, all earlier writes have been
+ * reported too. */
 static void sync_begin(struct tag_list *t)
 {
 	struct scratch key = { 0 };
@@ -363,7 +370,8 @@ static void on_scan(void *ctx, const struct server_answer *a)
 		added += add_key(n, resp_text(resp_next_value(&found.names.bytes)));
 		if (n->scan == SCAN_GIVEN) resp_next_value(&found.names.bytes); /* its value */
 	}
-	/* The next scans wait until these are written, so that none pile up at a target. */
+	/* The next scan waits until these entries are written, so that entries do not pile up at a
+	 * target. */
 	for (uint32_t i = 0; i < n->list->node_count; i++) send_entries(&n->list->nodes[i], true);
 	n->list->scanned += added;
 	const uint32_t fitting = n->scan_count * PACKED_AT_ONCE / (added + 1) + 1;
@@ -411,7 +419,7 @@ static void node_on_up(void *ctx)
 	wake(((struct list_node *)ctx)->list);
 }
 
-/* It may have been restarted, and reports may be lost. */
+/* The server may have restarted, and reports may be lost. */
 static void node_on_down(void *ctx, const char *why)
 {
 	struct list_node *n = ctx;
@@ -466,7 +474,8 @@ static void put_random(char *out, size_t size, const char *prefix)
 	snprintf(out, size, "%s%08x%08x", prefix, arc4random(), arc4random());
 }
 
-/* Before any slice is frozen nobody uses the list: what is there is from an earlier run. */
+/* While no slice is frozen, nobody uses the list. So the entries of an earlier run can be
+ * deleted. */
 static void run_begin(struct tag_list *t)
 {
 	const struct redis_import im = import_of(t);
@@ -509,8 +518,8 @@ static void on_copied(void *ctx, const char *why)
 	if (why) run_fail(n, slice_of(why));
 }
 
-/* Wait until a replica of the source has confirmed. The wait fails if a replica has taken the
- * source's place: then the source has not reported the last keys. */
+/* Wait until a replica of the source has confirmed. The wait fails if a replica has been promoted
+ * meanwhile. In that case the old primary's reports are missing the latest keys. */
 static void await_copy(struct list_node *n)
 {
 	const enum replica_rule rule = replica_rule_of(n->list->pool[FROM], n->spec);
@@ -519,8 +528,9 @@ static void await_copy(struct list_node *n)
 	replica_wait_start(&n->replica_wait, n->conn, rule, on_copied, n);
 }
 
-/* The scan or the sync is over. Reports for other slices may continue without end, so we wait for a
- * PING behind the entries that were sent: if one of them has failed, nothing is sealed. */
+/* The scan or the sync is over. Before sealing, make sure that all entries sent so far were
+ * written. Reports for other slices may never stop, so send a PING after the entries and wait only
+ * for that. */
 static void flush_begin(struct tag_list *t)
 {
 	set_state(t, LIST_FLUSHES);
@@ -668,9 +678,10 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 	return t;
 }
 
-/* Which keys move where depends on the epoch, and on the servers that are lost or, in a cache,
- * ejected. A new primary may be missing entries, and reports to new connections only. An old proxy
- * needs a list without packed entries. */
+/* Print all that the list depends on; if the text changes, the list is rebuilt. Which keys move
+ * where depends on the epoch, and on the servers that are lost or, in a cache, ejected. A new
+ * primary may be missing entries, and reports only to new connections. An old proxy needs a list
+ * without packed entries. */
 static void put_about(struct scratch *out, const struct tag_list_plan *plan)
 {
 	const struct transition_rules *rules = &plan->state->transition->rules;
@@ -733,7 +744,7 @@ void tag_list_follow(struct tag_list **list, struct io_loop *l, const struct tag
 	}
 	scratch_fini(&t->about);
 	t->about = about;
-	/* Before the first mark only its epoch is needed, for the name of the list. */
+	/* Until the first mark exists, use the epoch alone. The name of the list needs no more. */
 	if (mark && mark[0]) snprintf(mark_now, sizeof(mark_now), "%s", mark);
 	else snprintf(mark_now, sizeof(mark_now), "%llu", (unsigned long long)plan->state->epoch);
 	if (coming == t->coming && frozen == t->frozen && strcmp(mark_now, t->mark) == 0) return;

@@ -9,7 +9,7 @@
 enum {
 	PING_US = 50000,    /* between two PINGs to a server */
 	HALTED_US = 500000, /* no answer to a PING for this long: not slow, but stalled */
-	COUNT_US = 200000,  /* between two questions for the statistics */
+	COUNT_US = 200000,  /* between two requests for statistics */
 	ACK_BYTES = 70,	    /* the most that a replica sends for each WAIT */
 };
 
@@ -37,7 +37,7 @@ bool mover_node_has_time(struct mover_node *n, uint64_t now_us)
 {
 	struct mover_latency *l = &n->latency;
 	if (!mover_node_is_shared(n, now_us)) return true;
-	/* The time on the network is not the server's. */
+	/* Subtract the time on the network, because it does not load the server. */
 	const struct server_load load = load_of(n);
 	l->network_us += (load.busy_count - l->busy_count) * l->fastest_ping_us;
 	l->busy_count = load.busy_count;
@@ -53,7 +53,8 @@ double mover_node_pace(const struct mover_node *n)
 
 uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys)
 {
-	/* A request that had to wait for a turn does not put off the next one. */
+	/* If the last request was late only because it waited for a turn, do not delay the next one
+	 * for that. */
 	const uint64_t now_us = clock_now_us();
 	if (last_us + MOVER_TURN_US < now_us) last_us = now_us - MOVER_TURN_US;
 	return last_us + (uint64_t)(keys * 1e6 / mover_node_pace(n));
@@ -61,8 +62,8 @@ uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys
 
 /* --- PINGs --------------------------------------------------------------------------------- */
 
-/* A server that has stalled gets no new requests anyway. If that time counted, the job would
- * continue too slowly after the server is back. */
+/* Ignore a PING that a stall has delayed. A stalled server gets no new requests anyway, and
+ * counting the stall would keep the job slow after the server has recovered. */
 static void note_ping(struct mover_node *n, uint64_t now_us)
 {
 	const uint64_t took_us = now_us - n->latency.pinged_us;
@@ -145,7 +146,7 @@ static void count(struct mover_node *n, uint64_t now_us)
 {
 	struct mover_latency *l = &n->latency;
 	const bool redis = n->m->protocol == PROTOCOL_REDIS;
-	/* A server that refuses the question is asked seldom. */
+	/* Poll rarely if the server refuses to give its statistics. */
 	const bool refuses = l->count_at_us > 0 && l->clients.sample_count == 0;
 	l->count_at_us = now_us + (refuses ? 50 * COUNT_US : COUNT_US);
 	l->is_counting = true;

@@ -4,13 +4,14 @@ enum {
 	SECOND_US = 1000000,
 	CLIENTS_SLACK_BYTES = 1500, /* a few probes at the same moment */
 	CLIENTS_WINDOW_US = 2000000,
-	CREDIT_MAX_US = 12000 * SHARE_PERCENT / 100, /* of a little more than one turn of the job */
-	DEBT_MAX_US = 20000, /* a server that had stalled is not spared for long */
+	/* the share of a little more than one turn of the job */
+	CREDIT_MAX_US = 12000 * SHARE_PERCENT / 100,
+	DEBT_MAX_US = 20000, /* limits the pause after a server has stalled */
 };
 
 /* --- keys per second ----------------------------------------------------------------------- */
 
-/* With each decision, about four times a second. */
+/* Factors for the rate. One is applied with each decision, about four times a second. */
 static const double grow = 1.2, shrink = 0.5;
 /* Tokens may be saved up for this long: more than a turn of the loop takes. */
 static const double burst_s = 0.05;
@@ -52,8 +53,9 @@ void rate_take(struct mover_rate *r)
 
 /* --- does the server have clients? --------------------------------------------------------- */
 
-/* The job's bytes in flight blur a sample, but they do not add up. So a few clients show as well,
- * only later: the first sample is kept for a while. */
+/* The job's own bytes in flight make a sample inexact, but that error does not grow with time. So
+ * keep comparing with the first sample for a while: light client traffic adds up until it exceeds
+ * the error. */
 void clients_sample(struct client_traffic *w, uint64_t now_us, const struct client_sample *s)
 {
 	const uint64_t age_us = now_us - w->first_us;
@@ -78,7 +80,7 @@ bool clients_present(const struct client_traffic *w, uint64_t now_us)
 
 bool cpu_sample_is_idle(struct server_cpu *c, uint64_t now_us, uint64_t used_us)
 {
-	/* A count that has fallen is that of a restarted server. */
+	/* If the CPU time has fallen, the server has restarted. */
 	const bool is_idle = c->at_us > 0 && used_us >= c->used_us &&
 			     used_us - c->used_us <= (now_us - c->at_us) / 2;
 	*c = (struct server_cpu){ .at_us = now_us, .used_us = used_us };
@@ -108,12 +110,12 @@ uint64_t share_wait_us(const struct time_share *s)
 
 /* --- keys of one batch --------------------------------------------------------------------- */
 
-/* Other work of the server or of this host delays some batches, but speeds none up. So the fastest
- * of the last three counts. */
+/* Other work on the server or on this host can delay a batch, but never speeds one up. So use the
+ * fastest of the last three batches. */
 void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most)
 {
 	const uint32_t now = batch_size_get(s, most);
-	/* A batch that is not full spends much of its time on the script itself. */
+	/* Ignore a small, fast batch: the script's fixed cost makes up much of its time. */
 	if (keys < now && took_us <= BATCH_US) return;
 	const uint32_t fits = (uint32_t)((uint64_t)keys * BATCH_US / (took_us + 1));
 	uint32_t best = fits;

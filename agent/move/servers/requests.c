@@ -3,8 +3,9 @@
 #include "agent/move/servers/latency.h"
 
 enum {
-	DISTANT_US = 1000,		/* the fastest PING of a distant server takes this long */
-	REQUEST_MAX_US = 10 * BATCH_US, /* a longer wait for one request is the clients' time */
+	DISTANT_US = 1000, /* a server is distant if even its fastest PING takes this long */
+	/* charge at most this for one request: clients have caused any longer wait */
+	REQUEST_MAX_US = 10 * BATCH_US,
 };
 
 static bool is_one_at_a_time(const struct mover_node *n, uint64_t now_us)
@@ -36,8 +37,8 @@ uint32_t mover_request_keys(const struct mover_batch_pace *b, uint64_t now_us)
 	return is_one_at_a_time(b->node, now_us) ? batch_size_get(&b->size, most) : most;
 }
 
-/* A PING shows the time on the network, and behind the requests of clients. One of two PINGs may
- * have waited for a batch. */
+/* Subtract the time of a PING, which measures the network and the wait behind clients. Take the
+ * faster of the last two PINGs, because one may have waited for a batch. */
 void mover_request_done(struct mover_batch_pace *b, uint32_t keys, uint64_t now_us)
 {
 	if (!is_one_at_a_time(b->node, now_us)) return;
@@ -55,7 +56,8 @@ bool mover_may_send(struct mover_node *n, uint64_t now_us)
 	if (mover_node_has_time(n, now_us)) return true;
 	if (n->latency.share.credit_us < -REQUEST_MAX_US)
 		n->latency.share.credit_us = -REQUEST_MAX_US;
-	/* Waiting for the next turn would save up time, which the job would spend in a burst. */
+	/* Use a timer. Until the next turn the job would save up credit, and then spend it in a
+	 * burst. */
 	struct io_timer *timer = &n->m->share_timer;
 	const uint64_t wait_us = share_wait_us(&n->latency.share);
 	if (!io_timer_armed(timer) || now_us + wait_us < timer->due_us)

@@ -15,7 +15,7 @@
 /* `c` is a connection of `n` that is up. Takes the bytes of `eval`, and leaves it empty. */
 void mover_script_ask(struct mover_node *n, struct server_conn *c, struct scratch *eval,
 		      server_answer_fn fn, void *ctx);
-/* After the node's connections are freed. */
+/* Call it after the node's connections are freed. */
 void mover_scripts_free(struct mover_node *n);
 
 #endif
