@@ -10,7 +10,7 @@
 #ifndef TWINRING_AGENT_CTL_AGENT_DEFAULTS_H
 #define TWINRING_AGENT_CTL_AGENT_DEFAULTS_H
 
-/* NULL: the file does not say. */
+/* A member is NULL if the file does not set it. */
 struct agent_defaults {
 	char *source, *digest_file, *run_dir;
 	char *problem;

@@ -10,11 +10,12 @@
 
 #include "agent/ctl/ctl.h"
 
-/* CTL_REFUSED: the pool is a Redis Cluster. Its spec counts if that was read, else its ring. */
+/* CTL_REFUSED: the pool is a Redis Cluster. This is judged by its spec if that was read, else by
+ * its ring. */
 enum ctl_exit cluster_guard(const struct ctl_command *command, const struct pool_view *now);
 
-/* Warn if a Redis Cluster keeps none of its seeds: the new ones may be of another Cluster. `from`
- * may be NULL. */
+/* Warn if a Redis Cluster keeps none of its seeds: the new seeds may belong to another Cluster.
+ * `from` may be NULL. */
 void cluster_guard_seeds(const struct pool_spec *from, const struct pool_spec *to);
 
 #endif

@@ -9,7 +9,7 @@
 enum { WORDS_MAX = 80 }; /* bytes; no command is nearly so long */
 
 struct synonym {
-	const char *ours, *theirs; /* each of theirs stands between two commas */
+	const char *ours, *theirs; /* `theirs`: a list with a comma before and after each item */
 };
 
 static const struct synonym verbs[] = {
@@ -61,8 +61,8 @@ bool command_is_group(const struct ctl_command *const commands[], const char *wo
 	return false;
 }
 
-/* The visible command that is most like `word`, or NULL. With a `group` only second words are
- * compared: else `pool create` would be like `pool set`, because most of it is equal. */
+/* The visible command that is most like `word`, or NULL. With a `group`, compare only the second
+ * words. Otherwise `pool create` would match `pool set` just because both begin with "pool". */
 static const char *nearest(const struct ctl_command *const commands[], const char *group,
 			   const char *word)
 {
@@ -87,7 +87,8 @@ static const char *named(const struct ctl_command *const commands[], const char 
 	return near != NULL && strcmp(near, name) == 0 ? near : NULL;
 }
 
-/* False: `word` is no group, no plural of one, and no misspelling of one. */
+/* Find the group of commands that `word` names, allowing a plural or one typo. False: there is
+ * none. */
 static bool find_group(const struct ctl_command *const commands[], const char *word,
 		       char group_out[WORDS_MAX])
 {
@@ -110,7 +111,7 @@ static const char *meaning(const struct ctl_command *const commands[], const cha
 	snprintf(both, sizeof(both), "%s %.*s", group, WORDS_MAX - 1, verb);
 	const char *found =
 	    named(commands, translate(tasks, sizeof(tasks) / sizeof(tasks[0]), both));
-	if (found == NULL) found = named(commands, verb); /* `pool status` */
+	if (found == NULL) found = named(commands, verb); /* such as `pool status` for `status` */
 	return found != NULL ? found : nearest(commands, group, verb);
 }
 

@@ -1,6 +1,6 @@
 /* command_hint.h - suggests a command when the user has typed an unknown one.
  *
- * It knows the verbs of other tools (`pool create`), their order (`create pool`), and typing
+ * It knows the verbs of other tools (`pool create`), their word order (`create pool`), and typing
  * mistakes.
  *
  * Threads:   one.

@@ -14,7 +14,8 @@ static bool is_usable(const struct keyboard *k)
 	return k->fd >= 0 && (foreground < 0 || foreground == getpgrp());
 }
 
-/* Keys arrive one by one, and are not shown. The shell undoes this at Ctrl-Z. */
+/* Switch the terminal to unbuffered input without echo. This is repeated for each wait, because the
+ * shell resets the mode at Ctrl-Z. */
 static bool take_keys(struct keyboard *k)
 {
 	if (!is_usable(k)) return false;

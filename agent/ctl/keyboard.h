@@ -1,4 +1,5 @@
-/* keyboard.h - reads keys: `q` to end a command that draws the screen, and a yes or a no.
+/* keyboard.h - reads the keyboard: `q` to end a full-screen command, and the answer to a yes/no
+ * question.
  *
  * Threads:   one.
  * Ownership: keyboard_open() changes the terminal's mode, and keyboard_close() restores it.

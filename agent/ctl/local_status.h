@@ -1,4 +1,5 @@
-/* local_status.h - `status` and `servers` without a source: it asks the proxies of this host.
+/* local_status.h - `status` and `servers` when no tree is configured: they ask the proxies of this
+ * host.
  *
  * Threads:   one; calls block.
  * Ownership: the caller releases *out in any case.
@@ -14,8 +15,8 @@ bool local_status_has_proxies(const struct ctl *c);
 
 enum local_rates { LOCAL_NO_RATES, LOCAL_WITH_RATES /* it takes a second */ };
 
-/* *out: see local_report(). `socket` NULL: all of the run directory. `pool` NULL: all pools. A
- * proxy that does not answer is an error, since its clients may get no answer either. */
+/* *out: see local_report(). `socket` NULL: all sockets in the run directory. `pool` NULL: all
+ * pools. A proxy that does not answer is an error, since its clients may get no answer either. */
 enum ctl_exit local_status_read(struct ctl *c, const char *socket, const char *pool,
 				enum local_rates rates, json_t **out);
 

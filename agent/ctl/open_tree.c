@@ -7,7 +7,7 @@
 #include "common/model/pool/advice.h"
 #include "common/model/pool/secret_mask.h"
 
-/* Takes `path`. */
+/* Takes ownership of `path`. */
 static void paths_add(struct client_names *paths, char *path)
 {
 	paths->names = xreallocarray(paths->names, paths->count + 1, sizeof(*paths->names));

@@ -1,8 +1,8 @@
 /* open_tree.h - find out whether a tree in ZooKeeper is open to everybody, and holds a password.
  *
- * Threads:   one; calls block. The store is open.
+ * Threads:   one; calls block. The connection to the tree must be open.
  * Ownership: returned documents are new references.
- * Errors:    a node that cannot be read counts as closed, and as one without a password.
+ * Errors:    a node that cannot be read counts as closed, and as having no password.
  */
 #ifndef TWINRING_AGENT_CTL_OPEN_TREE_H
 #define TWINRING_AGENT_CTL_OPEN_TREE_H

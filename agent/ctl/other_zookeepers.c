@@ -8,8 +8,8 @@
 
 enum { LOOK_MS = 2000 }; /* a dead server must not hold up the first `init` for long */
 
-/* STORE_NO_NODE: there is no tree. An agent makes empty nodes wherever it connects, but only an
- * operator makes `cluster`, by `init`, or a pool, by hand. */
+/* STORE_NO_NODE: there is no tree. Look for `cluster` or a pool, because only an operator creates
+ * those. An agent creates other nodes on any ZooKeeper that it reaches. */
 static enum store_rc look_for_tree(struct store_client *client)
 {
 	struct client_node node = client_get(client, "cluster", CLIENT_ONCE);

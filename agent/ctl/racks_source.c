@@ -21,7 +21,7 @@ enum { CHECK_US = 100000 };
 struct rack_pools {
 	const struct pool_spec *items[RACKS_MAX + 1];
 	uint32_t count;
-	bool has_quorum; /* writes need one */
+	bool has_quorum; /* writes need a quorum */
 	bool is_split;	 /* a route gives different keys to these pools */
 };
 
@@ -42,7 +42,8 @@ static bool is_rack(const struct pool_spec *p)
 	return p->rack != NULL || p->distribution == RING_DYNOMITE;
 }
 
-/* Returns the number of places at which the route leads to such a pool. */
+/* Add the racks below route `s`; with `takes_all`, all pools. Returns how often the route leads to
+ * such a pool. */
 static uint32_t set_add_below(struct rack_pools *set, const struct topology *t,
 			      const struct route_spec *s, bool takes_all)
 {
@@ -70,8 +71,8 @@ static void set_of_route(struct rack_pools *out, const struct topology *t, const
 	route_spec_free(&s);
 }
 
-/* The racks of the route that has the most, of those that have `member`, if that is not NULL.
- * False: another such route has other racks, so the operator must choose. */
+/* Find the route with the most racks. Unless `member` is NULL, consider only routes that include
+ * that pool. False: another such route has other racks, so the operator must choose. */
 static bool set_of_any_route(struct rack_pools *out, const struct topology *t,
 			     const struct pool_spec *member)
 {
@@ -111,8 +112,8 @@ static enum ctl_exit set_find(struct rack_pools *out, const struct topology *t, 
 		ctl_say("several routes have racks: name one of them");
 		return CTL_USAGE;
 	}
-	/* Pools that no route ties together are replicas of each other only if each says which rack
-	 * it is, or nothing else is there. */
+	/* No route ties the pools together. Treat a pool as a rack only if it has the option
+	 * `rack`, or if it has Dynomite's distribution and there are no routes at all. */
 	const bool is_untied = out->count == 0 && !out->is_split;
 	for (uint32_t i = 0; is_untied && i < t->pool_count; i++)
 		if (t->pools[i].rack != NULL ||
@@ -141,7 +142,8 @@ static enum ctl_exit racks_make(struct racks_source *s, const struct topology *t
 
 /* --- a file -------------------------------------------------------------------------------- */
 
-/* In the file's pools its own node is the server itself, and all others are their proxies. */
+/* Set the two addresses of a node: its proxy and its server. The file's pools have the server's
+ * address for the file's own node, and the proxy's address for all others. */
 static void node_set_ways(struct rack_node *n, const struct dynomite_file *f, bool is_own,
 			  uint16_t store_port)
 {

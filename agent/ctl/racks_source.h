@@ -21,15 +21,17 @@ struct racks_source {
 	uint64_t checked_us;
 };
 
-/* `operand`: a file, or the name of a route or a pool in the tree, or NULL for the only racks of
- * the tree. `route`: of the file, or NULL. `store_port`: reach the servers of a dyn_o_mite.yml at
- * this port, and not through their proxies; or 0. */
+/* `operand`: a file, or the name of a route or a pool in the tree. If it is NULL, the tree must
+ * have only one set of racks. `route`: a route in the file, or NULL. `store_port`: unless 0,
+ * connect to the servers of a dyn_o_mite.yml directly at this port, instead of through their
+ * proxies. */
 enum ctl_exit racks_source_open(struct ctl *c, const char *operand, const char *route,
 				uint16_t store_port, struct racks_source *out);
 void racks_source_fini(struct racks_source *s);
 
-/* False: a rack in the tree has another ring by now, or is getting one, or a server is ejected.
- * Keys would be looked for on the wrong nodes. Fails the links, and prints nothing. */
+/* False if a rack in the tree has changed its ring, is changing it, or has an ejected server. The
+ * repair would then look for keys on the wrong nodes. The reason goes to racks.links, and nothing
+ * is printed. */
 bool racks_source_is_current(struct ctl *c, struct racks_source *s);
 
 #endif

@@ -30,7 +30,8 @@ static const json_t *data_of(const json_t *report, const char *address)
 	return NULL;
 }
 
-/* How many batches of writes `a` has more than `b`. 0 also if the counters cannot tell. */
+/* How many more batches of writes `a` has than `b`. 0 if their progress counters are not
+ * comparable. */
 static long long batches_ahead(const json_t *a, const json_t *b)
 {
 	if (number_in(a, "term") != number_in(b, "term") || number_in(a, "progress") == 0 ||
@@ -94,7 +95,7 @@ void replica_losses_print(const char *pool, const char *server, const json_t *re
 	const char *choice = to[0] != '\0' ? to : out_string(report, "newest");
 	size_t i;
 	if (*out_string(report, "primary") != '\0') {
-		/* A primary that hangs is reported as one for up to 15 s. */
+		/* The report still names a primary for up to 15 s after it hangs. */
 		scratch_printf(
 		    out, "%s: %s has a primary%s\n", pool, server,
 		    is_set(report, "protected")

@@ -1,5 +1,5 @@
-/* database_check.h - asks a pool's primary which databases have keys, before the pool gives up
- * `distribution: single`.
+/* database_check.h - asks a pool's primary which databases have keys, before the pool drops
+ * `distribution: single`. Keys outside database 0 would become unreachable.
  *
  * Threads:   the agent's loop.
  * Ownership: the check borrows its pool. It has a connection only while a question is in flight.

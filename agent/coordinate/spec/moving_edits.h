@@ -1,10 +1,10 @@
 /* moving_edits.h - edits of replicas and `local_cache` that come into force during a transition.
  *
- * A transition may wait for a replica, so these edits cannot wait for its end. They are taken from
- * the spec, and written into the bodies of both rings by one step. The rest of the spec waits.
+ * A transition may wait for a replica, so these edits cannot wait for its end. One step copies them
+ * from the spec into both the old and the new ring. The rest of the spec waits.
  *
- * A hot key or stale values cannot wait for hours either, so `local_cache` is applied in the same
- * way.
+ * `local_cache` is applied in the same way, because the fix for a hot key or for stale values
+ * cannot wait for hours either.
  *
  * Adding a server's first replica, or removing its last, changes how the mover and the proxies
  * write to that server. So such a step waits until all agents follow. It then takes the transition

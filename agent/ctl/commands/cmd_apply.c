@@ -12,7 +12,8 @@ struct applied_file {
 	struct scratch text;
 };
 
-/* A pin ends with its server. With `dns`, the file does not say which servers there are. */
+/* Copy the pins of the present spec into `text`. Drop the pin of a server that the file no longer
+ * lists. With `dns` keep all pins, because the file lists no servers. */
 static enum ctl_exit keep_pins(const struct pool_view *now, const struct spec *wanted,
 			       struct scratch *text)
 {
@@ -37,7 +38,7 @@ static enum ctl_exit keep_pins(const struct pool_view *now, const struct spec *w
 	return e;
 }
 
-/* A file that cannot be read stays as it is, and spec_change() says why. */
+/* If the file cannot be parsed, pass it on unchanged. spec_change() then reports the error. */
 static enum ctl_exit applied_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
 {
 	const struct applied_file *file = ctx;

@@ -10,7 +10,7 @@
 
 enum { SAMPLE_DEFAULT = 2000, SAMPLE_MAX = 1000000, SHOWN_MAX = 10000 };
 
-/* `import` takes all options from this place on, too. */
+/* `import` also takes the options from this index on. */
 enum { FIRST_IMPORT_OPTION = 3 };
 
 static const struct ctl_option doctor_options[] = {
@@ -29,7 +29,8 @@ static bool read_number(const struct args *a, const char *option, uint32_t most,
 	return text == NULL || args_number(option, text, 1, most, number_out);
 }
 
-/* The given options from doctor_options[first] on, for a shell, as a C string. */
+/* Print the options that the user gave, from doctor_options[first] on. The result is a C string,
+ * quoted for a shell. */
 static void put_options(const struct args *a, size_t first, struct scratch *out)
 {
 	for (size_t i = first; doctor_options[i].name != NULL; i++) {

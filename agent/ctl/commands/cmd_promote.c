@@ -23,7 +23,8 @@ enum {
 	BRIEF_US = 2000000, /* without --wait: long enough to hear of a refusal */
 	GIVE_UP_US = 60000000,
 	LINE_US = 5000000,
-	REPORT_US = 3000000, /* for the coordinator's report to follow a promotion */
+	/* how long to wait for the coordinator's report to show the promotion */
+	REPORT_US = 3000000,
 };
 
 struct promotion {
@@ -37,7 +38,7 @@ struct promotion {
 
 /* --- before anything is written ------------------------------------------------------------ */
 
-/* A server that joins or leaves is in one ring only. */
+/* Search both rings, because a server that joins or leaves is in only one. */
 static const struct server_spec *find_server(const struct pool_view *v, const char *name)
 {
 	const struct server_spec *s = pool_spec_server(view_pool(v), name);
@@ -72,7 +73,8 @@ static bool report_names_primary(const struct promotion *p)
 	return names;
 }
 
-/* The request names the primary's process, so it cannot hit an instance that is promoted
+/* For --if-primary: do nothing if another instance is the primary. There is no race, because the
+ * request names the primary's run_id. So it cannot affect an instance that is promoted
  * meanwhile. */
 static enum ctl_exit spare_other_primary(struct promotion *p, const struct server_spec *s,
 					 const char *primary)
@@ -185,7 +187,8 @@ static const char *obstacle(const struct promotion *p)
 	return exists ? "the coordinator has not finished it yet" : "no agent coordinates";
 }
 
-/* Puts the answer into p->wish, whose outcome stays open after `limit_us` and after Ctrl-C. */
+/* Wait for the coordinator's answer, and put it into p->wish. The outcome is still PROMOTION_OPEN
+ * if `limit_us` has passed, or after Ctrl-C. */
 static enum ctl_exit await_answer(struct promotion *p, uint64_t limit_us)
 {
 	const uint64_t began_us = clock_now_us();
@@ -212,7 +215,8 @@ static enum ctl_exit await_answer(struct promotion *p, uint64_t limit_us)
 	return CTL_OK;
 }
 
-/* So that `servers` shows the new primary right after this command. */
+/* Wait for the coordinator's report, so that `servers` shows the new primary right after this
+ * command. */
 static void await_report(const struct promotion *p)
 {
 	const uint64_t end_us = clock_now_us() + REPORT_US;

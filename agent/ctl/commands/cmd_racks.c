@@ -1,4 +1,5 @@
-/* cmd_racks.c - twinringctl copies: compare and repair the data in the racks. */
+/* cmd_racks.c - twinringctl copies: compare and repair the data in the racks. ../repair/racks.h
+ * defines the terms. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +23,7 @@ enum {
 	SETTLE_COMPARE_MS = 1000,
 	SETTLE_UNBOUNDED_MS = 5000, /* for a pool without a timeout */
 	PROGRESS_US = 1000000,
-	IDLE_PASSES_MAX = 3, /* in a row that leave keys different and repair none */
+	IDLE_PASSES_MAX = 3, /* give up after this many passes in a row that repair nothing */
 };
 
 struct racks_job {
@@ -35,8 +36,8 @@ struct racks_job {
 	uint32_t pass;
 	uint64_t repaired; /* in the passes before */
 	uint64_t began_us, told_us;
-	json_t *filled; /* names of nodes */
-	json_t *losses; /* what tell_losses() has said; or NULL */
+	json_t *filled; /* the names of the nodes that are being filled */
+	json_t *losses; /* the losses that tell_losses() has printed, or NULL */
 };
 
 /* --- progress and results ------------------------------------------------------------------ */
@@ -126,7 +127,8 @@ static void print_racks(const struct racks_job *j)
 	table_print(&table, "no racks");
 }
 
-/* With --json the lines go to stderr, since the document comes only after the writes. */
+/* Print what the repair would overwrite or delete. With --json the lines go to stderr, because the
+ * JSON document is printed only after the repair. */
 static void tell_losses(struct racks_job *j)
 {
 	FILE *to = j->ctl->json ? stderr : stdout;
@@ -209,7 +211,8 @@ static bool rack_named(const struct racks_job *j, const char *name, uint32_t *in
 	return false;
 }
 
-/* --from becomes the first rack. With --to, only the racks of that list stay beside it. */
+/* Make the rack of --from the first one. With --to, remove all other racks that are not in that
+ * list. */
 static bool choose_racks(struct racks_job *j, const char *from, const char *to)
 {
 	bool stays[RACKS_MAX] = { true }, is_good = true;
@@ -231,7 +234,7 @@ static bool choose_racks(struct racks_job *j, const char *from, const char *to)
 	return is_good;
 }
 
-/* No write is in flight for longer than a proxy waits for it. */
+/* The longest time for which a write can be in flight: the longest timeout of the racks' pools. */
 static uint32_t longest_timeout_ms(const struct racks *r)
 {
 	uint32_t longest = SETTLE_MIN_MS;
@@ -333,7 +336,8 @@ static enum ctl_exit compare_run(struct ctl *c, const struct args *a)
 
 /* --- repair -------------------------------------------------------------------------------- */
 
-/* A repair deletes the keys that its source does not have. */
+/* Refuse a source rack that is nearly empty or not filled yet, because a repair deletes the keys
+ * that its source does not have. */
 static bool source_is_fit(const struct racks_job *j)
 {
 	const struct rack *source = j->racks->items;
@@ -367,7 +371,8 @@ static bool pause_ms(uint32_t ms)
 	return !follow_is_stopped();
 }
 
-/* Until a pass finds no key that differs, or passes repair none any more. */
+/* Repeat the pass until no repairable key differs, or until several passes in a row repair
+ * nothing. */
 static bool repair_passes(struct racks_job *j)
 {
 	for (unsigned idle = 0; idle < IDLE_PASSES_MAX;) {
@@ -410,7 +415,8 @@ static enum ctl_exit count_losses(struct racks_job *j, bool lose_keys)
 	return CTL_REFUSED;
 }
 
-/* The advice repeats the words that say where the racks are. */
+/* Advise a repair with --from. The suggested command repeats the arguments that say where the racks
+ * are. */
 static void advise_source(const struct racks_job *j)
 {
 	static const char *const kept[] = { "route", "store-port" };
@@ -482,7 +488,8 @@ static bool choose_rule(struct racks_job *j, bool has_source)
 {
 	j->plan.rule = has_source ? REPAIR_SPARE_MAJORITY : REPAIR_BY_KEY;
 	j->plan.scope = args_option(j->args, "reported") != NULL ? SWEEP_REPORTED : SWEEP_ALL;
-	/* A sample would look at other keys. Without it, no node counts as flushed. */
+	/* With --reported, take no sample, because it would read keys that were not reported. No
+	 * node then counts as flushed. */
 	return j->plan.scope == SWEEP_REPORTED ||
 	       sample_racks(j->racks, j->plan.ops,
 			    has_source ? SAMPLE_WITH_FIRST : SAMPLE_ALL_PAIRS);

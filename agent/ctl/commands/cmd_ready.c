@@ -16,7 +16,7 @@ enum { LOOK_MS = 200, LINE_US = 5000000, ANSWER_SIZE = 1000 };
 
 #define SAY(text, ...) snprintf(text, ANSWER_SIZE, __VA_ARGS__)
 
-/* CTL_OK: yes. CTL_FAILED: no. Both come with `text`. */
+/* CTL_OK: yes. CTL_FAILED: no. In both cases `text` gets an explanation. */
 typedef enum ctl_exit (*question_fn)(struct ctl *c, const struct args *a, char *text);
 
 /* What the tree says of one server. */
@@ -60,7 +60,8 @@ static bool serves(const struct known_server *s, const struct redis_query *look,
 		strcmp(s->record.primary.process, look->role.process) == 0);
 }
 
-/* The report may be from before a restart of the instance, so the instance is asked too. */
+/* The coordinator's report may be from before a restart of the instance, so also check the
+ * instance's own reply, `look`. */
 static bool is_in_step(const struct known_server *s, const struct redis_query *look,
 		       const json_t *copy)
 {
@@ -98,7 +99,8 @@ static enum readiness judge_copy(const struct known_server *s, const struct redi
 	return readiness;
 }
 
-/* A server that joins or leaves is in one ring only. NULL: the pool has no such ring. */
+/* Index 0: the ring in force; 1: the next ring of a transition. NULL: there is no such ring. A
+ * server that joins or leaves is in only one of them. */
 static const struct pool_spec *ring_at(const struct pool_view *v, int index)
 {
 	if (index == 0) return view_pool(v);
@@ -134,8 +136,8 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
 }
 
-/* Proxies continue using a primary while the tree is unreachable. The tree has the login, so none
- * is sent. */
+/* While the tree is unreachable, proxies keep using the primary, so judge it by its label alone. No
+ * password is sent, because the password is in the tree. */
 static enum ctl_exit ask_without_tree(const char *pool, struct redis_query *look, char *text)
 {
 	static const struct pool_spec no_pool = { 0 };
@@ -167,7 +169,7 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 
 /* --- servers ------------------------------------------------------------------------------- */
 
-/* Each instance that the report counts on must still be what the report says. */
+/* Check the coordinator's report against each instance that it lists as primary or as in sync. */
 static bool is_protected(const struct known_server *s, char *text)
 {
 	struct redis_query looks[REPLICAS_MAX + 1] = { 0 };

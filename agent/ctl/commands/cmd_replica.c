@@ -20,7 +20,8 @@ struct replica_change {
 	const char *server;
 	struct replica_spec copy;
 	const char *address; /* of `copy`, as reports spell it */
-	/* Change *s, whose replicas are in an array with room for one more. Prints why not. */
+	/* Apply the change to *s, whose array of replicas has room for one more. On a refusal,
+	 * print the reason. */
 	enum ctl_exit (*plan)(const struct replica_change *change, const struct pool_view *now,
 			      struct server_spec *s);
 };
@@ -55,7 +56,7 @@ static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct
 	return e;
 }
 
-/* `s`: what the command has to say about the change. */
+/* `s`: the parts of the change that depend on the command, such as its message. */
 static enum ctl_exit replica_run(const struct args *a, struct replica_change *change,
 				 struct spec_change s)
 {
@@ -97,7 +98,7 @@ static enum ctl_exit add_plan(const struct replica_change *change, const struct 
 		return CTL_REFUSED;
 	}
 	s->replicas.items[s->replicas.count++] = change->copy;
-	/* For memcached the check of the spec gives the reason. */
+	/* memcached has no replicas. The check of the spec refuses that later, with the reason. */
 	return pool->protocol == PROTOCOL_REDIS ? replica_guard_new(now, s, s->replicas.count)
 						: CTL_OK;
 }
@@ -162,8 +163,8 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 			    : ADVISE(REMOVE_SERVER, .pool = now->name, .server = change->server));
 		return CTL_REFUSED;
 	}
-	/* In a coordinated pool replica_guard_spec() asks the tree, which is ahead of the report.
-	 */
+	/* If the coordinator manages the replicas, replica_guard_spec() does this check instead. It
+	 * reads the tree's record, which is newer than the report. */
 	if (!is_coordinated && is_primary(change, now->name)) {
 		ctl_say("%s: %s is the primary of %s: first let another instance take over",
 			now->name, change->address, change->server);

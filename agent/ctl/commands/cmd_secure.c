@@ -1,4 +1,5 @@
-/* cmd_secure.c - twinringctl secure: give every node of a tree in ZooKeeper to the digest alone. */
+/* cmd_secure.c - twinringctl secure: restrict every node of a tree in ZooKeeper to the fleet's
+ * digest login. Such a node is "closed". */
 #include <stdlib.h>
 
 #include "agent/ctl/args.h"
@@ -11,15 +12,17 @@ enum { PASSES_MAX = 10 };
 
 /* --- the agents ---------------------------------------------------------------------------- */
 
-/* An agent of any release makes live/ID for its own digest, or for everybody if it has none.
- * Returns STORE_REFUSED, and says why, if the closed tree would lock this agent out. */
+/* The ACL of live/ID shows which digest an agent has: every release creates that node for its own
+ * digest, or for everybody if it has none. Returns STORE_REFUSED, and says why, if the closed tree
+ * would lock this agent out. */
 static enum store_rc check_agent(struct ctl *c, const char *agent)
 {
 	char *path = xasprintf("live/%s", agent);
 	struct client_node node;
 	client_access_many(c->client, &path, 1, &node);
 	const enum store_access access = node.stat.access;
-	/* Old releases of ZooKeeper show the rights to everybody, so only a read is proof. */
+	/* Old releases of ZooKeeper show a node's ACL to everybody, so only a successful read
+	 * proves that we have the same digest. */
 	if (node.rc == STORE_OK) node = client_get(c->client, path, CLIENT_ONCE);
 	enum store_rc rc = node.rc;
 	if (rc == STORE_NO_NODE) {
@@ -80,7 +83,8 @@ struct closing {
 	json_t *left;	       /* {PATH: why it is not closed}, of this pass */
 };
 
-/* Only STORE_AWAY ends a pass. A node that has gone meanwhile needs nothing. */
+/* Record a node that could not be closed. Only STORE_AWAY ends a pass. A node that was deleted
+ * meanwhile is no error. */
 static enum store_rc closing_note(struct closing *s, const char *path, enum store_rc rc)
 {
 	const char *why = rc == STORE_REFUSED ? "this digest has no permission for it"
@@ -121,7 +125,8 @@ static bool is_name_of_tree(const char *name)
 	return false;
 }
 
-/* False for what another program has at the top of ZooKeeper, and for `cluster`, which is first. */
+/* Should this top-level node be closed? Not if it may belong to another program. Nor `cluster`,
+ * which closing_pass() has closed first. */
 static bool closing_takes_top(struct closing *s, const char *name)
 {
 	if (strcmp(name, "cluster") == 0) return false;
@@ -133,7 +138,8 @@ static bool closing_takes_top(struct closing *s, const char *name)
 	return false;
 }
 
-/* A node is closed before its children are listed, so that nobody adds an open child behind us. */
+/* A node is closed before its children are listed, so that nobody can add an open child after the
+ * listing. */
 static enum store_rc close_below(struct closing *s, const char *path)
 {
 	struct client_names children, paths = { 0 };
@@ -189,7 +195,7 @@ static enum ctl_exit closing_tell(const struct closing *s, uint32_t closed)
 	return left == 0 ? CTL_OK : CTL_FAILED;
 }
 
-/* Until a pass finds nothing to close. */
+/* Repeat the pass until it finds nothing to close. */
 static enum ctl_exit close_tree(struct closing *s)
 {
 	uint32_t closed = 0;

@@ -1,4 +1,4 @@
-/* cmd_slow.c - twinringctl slow: what has been slow in the last minute, and what may be why. */
+/* cmd_slow.c - twinringctl slow: what has been slow in the last minute, and likely causes. */
 #include <string.h>
 
 #include "agent/ctl/args.h"
@@ -29,7 +29,7 @@ static enum ctl_exit read_local(struct ctl *c, const char *socket, const char *p
 		      "findings", findings_of(usage), "usage", usage);
 	if (count == 0) return CTL_AWAY;
 	if (pool == NULL || json_object_size(json_object_get(usage, "pools")) > 0) return CTL_OK;
-	json_t *status = NULL; /* the pool is unused, or there is none of this name */
+	json_t *status = NULL; /* no traffic was found: check whether the pool exists */
 	const enum ctl_exit e = local_status_read(c, socket, pool, LOCAL_NO_RATES, &status);
 	json_decref(status);
 	return e;

@@ -47,7 +47,8 @@ static struct topology *find_primaries(const struct topology *t, uint32_t timeou
 	return found;
 }
 
-/* The file names only the proxies of Dynomite's other nodes. Their stores are on the same hosts. */
+/* Point the sample at the Redis or memcached behind a Dynomite node. For the other nodes, the file
+ * names only their proxies. Each server runs on the same host as its proxy. */
 static void aim_at_store(const struct checkup *c, const struct server_spec *server,
 			 uint16_t store_port, struct server_sample *s)
 {

@@ -1,4 +1,4 @@
-/* checkup.h - the pools of a file, each with the samples of its servers.
+/* checkup.h - the pools of a proxy's configuration file, each with the samples of its servers.
  *
  * Threads:   one; checkup_take() blocks.
  * Ownership: the configuration is borrowed. checkup_fini() frees all else.
@@ -12,9 +12,11 @@
 #include "common/model/config.h"
 
 struct checkup_options {
-	uint32_t sample_keys; /* of each server */
+	uint32_t sample_keys; /* how many keys to list at each server */
 	uint32_t timeout_ms;
-	uint16_t store_port; /* of Dynomite's other nodes; 0: as at the file's own node */
+	/* the Redis or memcached port of Dynomite's other nodes; 0: the same as on the file's own
+	 * node */
+	uint16_t store_port;
 };
 
 struct checked_pool {
@@ -24,12 +26,14 @@ struct checked_pool {
 	struct route_ways ways;
 	/* Both are indexed like the servers. Pools that share a server share its sample. */
 	const struct server_sample **samples;
-	uint32_t *places; /* the first server of the pool that is the same store */
+	/* for each server, its "place": the first server of the pool with the same process and
+	 * database */
+	uint32_t *places;
 };
 
 struct checkup {
 	const struct config *config;
-	struct topology *primaries; /* has the addresses that were asked */
+	struct topology *primaries; /* the pools with each server's primary as its address */
 	struct route_roots routes;
 	struct checked_pool *pools;
 	uint32_t pool_count;

@@ -1,7 +1,7 @@
 /* differences.h - the settings of a pool that act differently in Twinring than in the old proxy.
  *
- * The readers of mcrouter's and Dynomite's files warn of settings that have no effect. This file
- * has what no reader warns of.
+ * The parsers of mcrouter's and Dynomite's files already warn of settings that have no effect. This
+ * module lists the differences that no parser warns of.
  *
  * Threads:   one.
  * Ownership: the result is a new reference.

@@ -94,7 +94,7 @@ static json_t *key_json(const struct pool_spec *pool, const struct found_key *k)
 	return key;
 }
 
-/* Unexplained keys come first. The steps take keys from all servers. */
+/* Unexplained keys come first. Take every n-th key, so that the examples come from all servers. */
 static json_t *examples_json(const struct checked_pool *pool, const struct placement *p,
 			     uint32_t most)
 {
@@ -134,7 +134,9 @@ static json_t *pool_json(const struct checkup *c, const struct checked_pool *poo
 	return out;
 }
 
-/* Standard input cannot be named again. mcrouter's and libketama's files have no listeners. */
+/* The command to suggest next. There is none if the file came from standard input, because the
+ * command would have to name it. mcrouter's and libketama's files have no listeners, so they must
+ * be imported first. */
 static json_t *next_step(const struct config *config, const struct findings_request *r,
 			 enum pool_verdict worst)
 {

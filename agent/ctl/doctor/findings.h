@@ -14,8 +14,8 @@
 struct findings_request {
 	const char *path;
 	const char *options;	    /* of this command, as for advice_names.options */
-	const char *import_options; /* those of them that `import` takes */
-	uint32_t shown_keys;	    /* of each pool */
+	const char *import_options; /* those options that `import` also takes */
+	uint32_t shown_keys;	    /* how many example keys to show for each pool */
 	const struct config_issues *warnings;
 };
 

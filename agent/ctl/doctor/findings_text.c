@@ -34,7 +34,7 @@ static size_t look_of(const json_t *judged)
 	return i;
 }
 
-/* Only all is 100 %, and only none is 0 %. */
+/* Never round to 100 % or to 0 %: those values mean exactly all, and exactly none. */
 static double percent(json_int_t part, json_int_t all)
 {
 	const double exact = all > 0 ? 100.0 * (double)part / (double)all : 0;

@@ -7,11 +7,12 @@
 
 enum { SELECTED_MAX = 4000 };
 
-/* A ring fits if it finds this part of the keys that chance would miss. A test of significance
- * would be too eager: with FNV or a hash tag, keys of similar names share their server. */
+/* A ring fits if it finds this fraction of the keys that an unrelated ring would miss. A
+ * statistical test would accept too many rings, because keys are not independent: with FNV or a
+ * hash tag, keys with similar names share their server. */
 static const double fit_part = 0.25;
 
-/* A server of another pool that is the same store. */
+/* Another pool that uses the same server and database. */
 struct sharer {
 	const struct checked_pool *pool;
 	uint32_t place;
@@ -30,7 +31,7 @@ uint32_t found_keys_place(const struct found_keys *keys, const struct ring *ring
 	return place_by(keys->pool, ring, key);
 }
 
-/* Returns their number. `out` has room for one of each pool. */
+/* Returns the number of sharers. `out` must have room for one for each pool. */
 static uint32_t find_sharers(const struct checkup *c, const struct checked_pool *pool,
 			     const struct server_sample *sample, struct sharer *out)
 {
@@ -116,15 +117,17 @@ bool found_keys_show_one_server(const struct found_keys *keys)
 	return sampled_count < 2;
 }
 
-/* Which part of the keys the ring gives to each place, 0 to 1. The real keys count, because some
- * rings send nearly all keys of one pattern to one server. The keys of one server alone say nothing
- * about that. The caller frees the result. */
+/* The fraction of the keys that the ring gives to each server, 0 to 1. Use the sampled keys,
+ * because some rings send nearly all keys of one pattern to one server. If only one server was
+ * sampled, its keys are not representative, so use the ring's nominal shares. The caller frees the
+ * result. */
 static double *parts_by(const struct found_keys *keys, const struct ring *ring)
 {
 	const uint32_t server_count = keys->pool->spec->server_count;
 	double *parts = xcalloc(server_count, sizeof(*parts));
 	if (server_count == 1) {
-		parts[0] = 0.5; /* only the routes decide, and they have two ways at least */
+		/* only the routes decide, and they choose among at least two pools */
+		parts[0] = 0.5;
 	} else if (found_keys_show_one_server(keys)) {
 		double *percent = ring_shares(ring, server_count);
 		for (uint32_t i = 0; i < server_count; i++)
@@ -148,6 +151,6 @@ bool found_keys_fit(const struct found_keys *keys, const struct ring *ring)
 		found += k->is_routed && found_keys_place(keys, ring, k->name) == k->place;
 	}
 	free(parts);
-	/* The half key is for errors of rounding. */
+	/* The 0.5 allows for rounding errors. */
 	return found - by_chance > fit_part * ((double)keys->count - by_chance) + 0.5;
 }

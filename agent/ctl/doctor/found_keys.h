@@ -11,13 +11,14 @@
 
 enum key_class {
 	KEY_IN_PLACE,
-	KEY_OF_OTHER_POOL, /* another pool of the file looks for it at this server */
+	KEY_OF_OTHER_POOL, /* another pool of the file expects it on this server */
 	KEY_LEFTOVER,	   /* see leftovers.h */
 	KEY_UNEXPLAINED,
 	KEY_CLASS_MAX
 };
 
-/* `place` and `owner` are values of checked_pool.places. */
+/* `place`: the server that has the key. `owner`: the server where the ring puts it. Both are values
+ * of checked_pool.places. */
 struct found_key {
 	struct slice name;
 	uint32_t place, owner;
@@ -32,7 +33,8 @@ struct found_keys {
 	size_t count;
 };
 
-/* No key is a KEY_LEFTOVER yet. The pool must have a ring. */
+/* Classify the sampled keys. The class KEY_LEFTOVER is set only later, by leftovers_mark(). The
+ * pool must have a ring. */
 void found_keys_init(struct found_keys *keys, const struct checkup *c,
 		     const struct checked_pool *pool);
 void found_keys_fini(struct found_keys *keys);
@@ -47,7 +49,8 @@ struct found_keys found_keys_select(const struct found_keys *keys,
 
 /* True if fewer than two servers of the pool were sampled. */
 bool found_keys_show_one_server(const struct found_keys *keys);
-/* True if `ring` finds clearly more of the keys than a ring that has nothing to do with them. */
+/* True if `ring` puts clearly more keys on their actual servers than an unrelated ring would by
+ * chance. */
 bool found_keys_fit(const struct found_keys *keys, const struct ring *ring);
 
 #endif

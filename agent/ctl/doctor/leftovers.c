@@ -1,3 +1,6 @@
+/* leftovers.c - explains misplaced keys by an "absence": a time when one or two servers were out
+ * of the ring. A key is "open" while no absence explains it. Its "owner" is the server where the
+ * full ring puts it. */
 #include "agent/ctl/doctor/leftovers.h"
 
 #include <math.h>
@@ -6,7 +9,8 @@
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
 
-/* The rings of one pool have at most so many points together. Building them takes about 1 s. */
+/* POINTS_MAX limits the points in all rings that are tried for one pool. Building that many takes
+ * about 1 s. */
 enum { POINTS_MAX = 10000000, ABSENCES_LEAST = 8, PAIRED_SERVERS_MAX = 12 };
 
 enum { COPIES_LEAST = 20, UNION_KEYS_LEAST = 200 };
@@ -15,14 +19,17 @@ static const double nearly_all = 0.9, deviations_least = 4;
 
 /* One or two servers that were out of the ring together. */
 struct absence {
-	uint32_t first, second; /* equal: one server */
-	bool is_bypassed;	/* as Twinring's agents eject; else as twemproxy does */
-	size_t lost_keys;	/* unexplained keys that these servers own */
+	uint32_t first, second; /* equal if only one server was out */
+	/* true: only its keys moved, as when Twinring ejects; false: the whole ring was rebuilt, as
+	 * in twemproxy */
+	bool is_bypassed;
+	size_t lost_keys; /* open keys that these servers own */
 	struct ring *ring;
 	bool is_chosen;
 };
 
-/* What the ring of an absence says about the unexplained keys that it moves. */
+/* How well an absence explains the open keys. `moved`: the keys that its ring takes from their
+ * owners. `hits`: those that it puts on the server where they were found. */
 struct absence_score {
 	double moved, hits, hits_by_chance;
 };
@@ -46,7 +53,8 @@ static struct ring *ring_without(const struct pool_spec *pool, const struct abse
 	return ring;
 }
 
-/* Single servers come first, and of those the ones that miss the most keys. */
+/* Absences of one server sort before those of two. Within each group, the servers that own the most
+ * open keys come first. */
 static int absence_compare(const void *left, const void *right)
 {
 	const struct absence *a = left, *b = right;
@@ -81,8 +89,9 @@ static struct absence *list_absences(const struct found_keys *open, size_t *coun
 	return all;
 }
 
-/* A key that has nothing to do with the ring is on any server but its owner. `sampled`: the keys of
- * each server. */
+/* Score the ring of one absence. For hits_by_chance, assume that the keys are unrelated to this
+ * ring: each is then on a random server other than its owner. `sampled`: the number of sampled keys
+ * of each server. */
 static struct absence_score weigh(const struct found_keys *open, const struct ring *ring,
 				  const double *sampled, double sampled_sum)
 {
@@ -111,8 +120,9 @@ static int key_compare(const void *left, const void *right)
 	return memcmp(a->name.p, b->name.p, a->name.n);
 }
 
-/* The part of the open keys that their owners have too. If that is nearly all, the ring is right,
- * however many stale copies there are. An owner's sample can show only its part of those keys. */
+/* The fraction of the open keys that also exist on their owners. If that is nearly all, the pool's
+ * ring is right, and the open keys are only stale copies. A sample has only a fraction of its
+ * server's keys, so the count is scaled up by that fraction. */
 static double copied_part(const struct found_keys *keys, const struct found_keys *open)
 {
 	struct found_key *placed = xcalloc(keys->count + 1, sizeof(*placed));
@@ -148,8 +158,8 @@ struct absence_search {
 	bool has_copies; /* see copied_part() */
 };
 
-/* The absence that explains the most keys that are still open, or NULL. A pair is taken only if no
- * single server is left. Drops the rings that explain no key. */
+/* The absence that explains the most open keys, or NULL. Absences of two servers are considered
+ * only if no absence of one server qualifies. Frees the rings that explain no key. */
 static struct absence *find_best(struct absence_search *s)
 {
 	struct absence *best = NULL;
@@ -169,10 +179,11 @@ static struct absence *find_best(struct absence_search *s)
 	return best;
 }
 
-/* Chooses absences, the best first. False: they may explain the keys by chance.
+/* Chooses absences, the best first. Returns false if the result is unreliable, because the absences
+ * might explain the keys by mere chance.
  *
- * With few servers many keys of any ring look like leftovers, and with two servers all do. So if
- * the pool's ring does not fit, the absences must explain nearly all keys. */
+ * With few servers, many keys of any ring look like leftovers. With two servers, all do. So if the
+ * pool's ring does not fit, the absences must explain nearly all keys. */
 static bool choose(struct absence_search *s)
 {
 	const bool may_unite =

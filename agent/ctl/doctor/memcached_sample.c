@@ -1,5 +1,5 @@
-/* agent/move/keys/mc_list.c explains the two kinds of list, and why no list is asked for while
- * another client gets one. */
+/* agent/move/keys/mc_list.c explains the two kinds of metadump, and why none is requested while
+ * another client is receiving one. */
 #include "agent/ctl/doctor/memcached_sample.h"
 
 #include "common/proto/memcached/codec_mc.h"
@@ -107,7 +107,7 @@ static void on_settings(void *ctx, const struct server_answer *a)
 	if (number != NULL && !mc_version_has_meta(slice_of(number + 1)))
 		sample_rule_out(v->sample, "meta commands, and moving keys in a ring change",
 				"they need memcached 1.6.10");
-	/* The first versions with metadump crash if the client leaves in the middle of a list. */
+	/* The first versions with metadump crash if the client disconnects during the dump. */
 	if (sample_is_older(v->sample, 1, 5)) v->memcached.no_list = "it is older than 1.5";
 	v->memcached.has_settings = true;
 	begin_list(v);

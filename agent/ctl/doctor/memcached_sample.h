@@ -1,4 +1,4 @@
-/* memcached_sample.h - asks a memcached for its settings and the first keys of its list.
+/* memcached_sample.h - asks a memcached for its settings and for the first keys that it lists.
  *
  * It sends only `stats` and `lru_crawler metadump`. Neither reads a value or touches the LRU.
  *
@@ -11,7 +11,7 @@
 
 #include "agent/ctl/doctor/visit.h"
 
-/* Ask the first question. The last answer changes v->state. */
+/* Send the first request. v->state changes when the last reply has arrived. */
 void memcached_sample_ask(struct sample_visit *v);
 
 #endif

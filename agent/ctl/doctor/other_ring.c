@@ -5,8 +5,9 @@
 
 #include "common/base/memory.h"
 
-/* Several hundred rings are tried, and none may win by luck. A ring that loses no key must gain 21
- * keys. */
+/* Several hundred rings are tried, so require this many standard deviations, or one might win by
+ * luck. For example, a ring that misses none of the keys that the file's ring finds must find 21
+ * more. */
 static const double deviations_least = 4.5;
 
 enum naming { NAMES_OF_FILE, NAMES_LEFT_OUT, NAMES_WITH_PORT, NAMING_MAX };
@@ -52,11 +53,11 @@ struct ring_search {
 	struct ring_server *servers[NAMING_MAX]; /* NULL: the same names as in the file */
 	char **addresses;
 	struct candidate best;
-	size_t best_count; /* of keys that `best` finds; 0: there is none yet */
+	size_t best_count; /* the keys that `best` finds; 0: there is no `best` yet */
 	size_t file_count;
 };
 
-/* Another pool's ring would explain that pool's keys. */
+/* Ignore the keys of other pools, or the search would find one of those pools' rings. */
 static bool is_evidence(const struct found_key *k)
 {
 	return k->is_routed && !k->is_shared && k->class != KEY_OF_OTHER_POOL;
@@ -173,14 +174,15 @@ json_t *other_ring_find(const struct found_keys *keys)
 {
 	const struct pool_spec *pool = keys->pool->spec;
 	const struct candidate file = { pool->distribution, pool->hash, pool->cut, NAMES_OF_FILE };
-	/* Some rings send all keys to one server. Dynomite's tokens leave no room for such a ring.
-	 */
+	/* If only one server was sampled, a ring that sends all keys to that server would always
+	 * win. So do not search. With Dynomite that cannot happen, because the tokens fix each
+	 * server's range. */
 	if (found_keys_show_one_server(keys) && file.kind != RING_DYNOMITE) return NULL;
 	struct ring_search s = { .keys = found_keys_select(keys, is_evidence) };
 	for (size_t i = 0; i < s.keys.count; i++)
 		s.file_count += s.keys.items[i].class == KEY_IN_PLACE;
 	list_servers(&s);
-	/* Only so many keys can make another ring clearly better. */
+	/* With fewer misplaced keys, no ring could be clearly better. */
 	if ((double)(s.keys.count - s.file_count) > deviations_least * deviations_least) {
 		try_tags(&s, file);
 		for (struct candidate c = file; c.naming < NAMING_MAX; c.naming++) try_kinds(&s, c);

@@ -1,4 +1,5 @@
-/* other_ring.h - searches for settings that find more of a pool's keys than the file's.
+/* other_ring.h - searches for ring settings that match the placement of a pool's keys better than
+ * the file's settings do.
  *
  * It tries every distribution with every hash, the usual hash tags, and other names of the servers.
  *

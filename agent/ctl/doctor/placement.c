@@ -42,7 +42,8 @@ static bool explain_keys(struct placement *p)
 	return fits;
 }
 
-/* A server that has returned from an ejection gets keys again. */
+/* True if ejections can explain the leftovers. A server that was only ejected would have got keys
+ * again after its return, so an empty server rules that out. */
 static bool may_show_ejections(const struct placement *p)
 {
 	const struct checked_pool *pool = p->keys.pool;
@@ -51,8 +52,8 @@ static bool may_show_ejections(const struct placement *p)
 	return pool->spec->auto_eject_hosts;
 }
 
-/* Without ejections, only another list of servers leaves keys behind. If their owners have no newer
- * copies, the running proxy may still use that list. */
+/* Without ejections, leftovers can only come from a different list of servers. If the keys' owners
+ * have no newer copies, the running proxy may still use that list. */
 static bool shows_other_servers(const struct checkup *c, const struct placement *p)
 {
 	return c->config->syntax == CONFIG_NUTCRACKER && !may_show_ejections(p) &&

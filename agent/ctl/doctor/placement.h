@@ -28,10 +28,10 @@ struct placement {
 	enum pool_verdict verdict;
 	struct found_keys keys;
 	size_t counts[KEY_CLASS_MAX];
-	bool *was_out;		   /* for each server: leftovers.h */
-	bool leftovers_are_copies; /* leftovers.h */
-	json_t *other_ring;	   /* other_ring.h, or NULL */
-	uint32_t failed_count;	   /* of servers */
+	bool *was_out;		   /* for each server; see leftovers.h */
+	bool leftovers_are_copies; /* the result of leftovers_mark() */
+	json_t *other_ring;	   /* the result of other_ring_find(), or NULL */
+	uint32_t failed_count;	   /* servers that could not be sampled */
 };
 
 void placement_judge(const struct checkup *c, const struct checked_pool *pool,

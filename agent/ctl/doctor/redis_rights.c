@@ -4,8 +4,8 @@
 
 #include "common/model/pool/own_names.h"
 
-/* What is lost without the commands of a need, as deploy/doc/reference/servers.md says. NULL: the
- * need is not asked about. */
+/* The feature that is lost if the user may not run the commands of each `enum redis_need`, as in
+ * deploy/doc/reference/servers.md. NULL: not checked. */
 static const char *const features[NEED_MAX] = {
 	[NEED_ALWAYS] = "ring changes",
 	[NEED_STRINGS] = "moving large strings",
@@ -23,7 +23,8 @@ static const char *const features[NEED_MAX] = {
 	[NEED_USAGE] = "keeping the idle times of moved keys",
 };
 
-/* The trial of a ring change needs no row for EVAL, because it is a script itself. */
+/* redis_needed_command() has no row for EVAL, because the coordinator tests those rows from within
+ * a script. */
 static const struct needed_command eval = { "EVAL", " return 0", NEED_ALWAYS, ALONE };
 
 static const struct needed_command *row_at(size_t index)
@@ -54,7 +55,8 @@ static void ask_dry_run(struct sample_visit *v, const char *command, const char 
 	server_conn_ask_strings(v->conn, fn, v, words);
 }
 
-/* A refusal is a bulk string. A command that is renamed, or newer than the server, is an error. */
+/* ACL DRYRUN reports a refusal as a bulk string. For a command that is renamed, or newer than the
+ * server, it returns an error. */
 static void on_row(void *ctx, const struct server_answer *a)
 {
 	struct sample_visit *v = ctx;
@@ -108,7 +110,8 @@ static void on_replicaof(void *ctx, const struct server_answer *a)
 	v->redis.after_rights(v);
 }
 
-/* One question comes first, because each refusal adds to the server's ACL LOG. */
+/* A single ACL DRYRUN tests first whether that command is allowed at all, because each refusal adds
+ * an entry to the server's ACL LOG. */
 static void on_first(void *ctx, const struct server_answer *a)
 {
 	struct sample_visit *v = ctx;

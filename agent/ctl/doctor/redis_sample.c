@@ -6,7 +6,7 @@
 #include "agent/server/redis_memory.h"
 #include "common/proto/redis/redis_replies.h"
 
-/* One page holds the server up for about 0.1 ms, and only one is in flight. */
+/* One page of SCAN blocks the server for about 0.1 ms, and only one is in flight. */
 #define PAGE_KEYS "250"
 /* Pages are short if the table is sparse, or if many keys have expired. */
 enum { PAGE_KEYS_LEAST = 25, PAGES_EXTRA = 20 };
@@ -66,7 +66,7 @@ static void on_size(void *ctx, const struct server_answer *a)
 	else redis_rights_ask(v, begin_scan);
 }
 
-/* Every user may send HELLO. */
+/* HELLO gives the version if INFO is refused, because every user may send it. */
 static void on_hello(void *ctx, const struct server_answer *a)
 {
 	struct sample_visit *v = ctx;

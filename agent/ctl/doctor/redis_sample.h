@@ -11,7 +11,7 @@
 
 #include "agent/ctl/doctor/visit.h"
 
-/* Ask the first questions. The last answer changes v->state. */
+/* Send the first requests. v->state changes when the last reply has arrived. */
 void redis_sample_ask(struct sample_visit *v);
 
 #endif

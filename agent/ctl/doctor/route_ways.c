@@ -74,7 +74,7 @@ static void add_way(struct way_search *w, uint32_t first, uint32_t end)
 	ways->choices[ways->count++] = (struct route_choice){ 0 };
 }
 
-/* The choices path[first] to path[end - 1] have seen the key under its present name. */
+/* path[first] to path[end - 1] are the choices since the key was last renamed. */
 static void walk_down(struct way_search *w, const struct route_spec *s, uint32_t first,
 		      uint32_t end)
 {
@@ -88,7 +88,8 @@ static void walk_down(struct way_search *w, const struct route_spec *s, uint32_t
 	}
 }
 
-/* Clients can also come by a listener of the pool, or by a failover. */
+/* True if keys can also reach the pool without a route: through the pool's own listener, or by
+ * failover from another pool. */
 static bool has_other_way(const struct config *config, const struct pool_spec *pool)
 {
 	const struct topology *t = config->topology;

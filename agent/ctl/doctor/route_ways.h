@@ -1,8 +1,9 @@
 /* route_ways.h - can the routes of a file lead a stored key to a pool?
  *
- * A way is a list of the choices by prefix and by hash between a listener and the pool. Every other
- * route counts as leading to all its children. So does a choice above a route that renames keys,
- * because the name that it saw is not known.
+ * A "way" is a path from a listener to the pool, stored as the choices that prefix and hash routes
+ * make along it. Every other route counts as leading to all its children. So does a prefix or hash
+ * route above a route that renames keys, because the stored key does not show the name that decided
+ * the choice.
  *
  * Threads:   one.
  * Ownership: the ways borrow from the roots, and the roots from the configuration.
@@ -31,7 +32,7 @@ struct route_choice {
 };
 
 struct route_ways {
-	struct route_choice *choices; /* all ways, one behind the other */
+	struct route_choice *choices; /* all ways, one after the other */
 	uint32_t count;		      /* 0: every key can reach the pool */
 };
 

@@ -7,7 +7,8 @@
 #include "common/base/memory.h"
 #include "common/model/pool/own_names.h"
 
-/* A key of Redis may be very long. A server that has mostly our own keys must end the list, too. */
+/* Two more limits on a sample: Redis keys can be very long, and the listing must also end if a
+ * server has mostly Twinring's own keys. */
 enum { NAMES_MAX_BYTES = 64 << 20, OWN_PER_WANTED_MAX = 10 };
 
 bool sample_is_full(const struct server_sample *s)
@@ -24,7 +25,7 @@ void sample_add_key(struct server_sample *s, struct slice key)
 		return;
 	}
 	if (s->ends == NULL) s->ends = xcalloc(s->wanted_count, sizeof(*s->ends));
-	scratch_reserve(&s->names, 1); /* the empty key needs an address, too */
+	scratch_reserve(&s->names, 1); /* so that an empty key has a valid pointer */
 	scratch_puts(&s->names, key);
 	s->ends[s->key_count++] = (uint32_t)s->names.n;
 }

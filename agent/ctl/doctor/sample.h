@@ -1,4 +1,4 @@
-/* sample.h - what one server has told about itself, and some of its keys.
+/* sample.h - what one server has reported about itself, and some of its keys.
  *
  * Threads:   one.
  * Ownership: a sample borrows the texts of `peer`, and owns all else until sample_fini().
@@ -13,24 +13,25 @@ enum { SAMPLE_WHY_MAX = 240 };
 
 struct server_sample {
 	struct server_peer peer;
-	uint32_t wanted_count; /* of keys; 0: do not list any */
+	uint32_t wanted_count; /* how many keys to list; 0: none */
 	bool is_cluster_seed;
 
 	bool answers;
 	char why[SAMPLE_WHY_MAX];    /* empty: the server was sampled */
 	char version[64];	     /* "Redis 7.0.15"; empty: not known */
 	char identity[NET_NAME_MAX]; /* equal for two names of one server; empty: not known */
-	json_t *limits;		     /* list of {feature, why}: what the server rules out */
-	bool knows_rights;	     /* Redis has answered ACL DRYRUN */
+	json_t *limits; /* list of {feature, why}: Twinring's features that this server prevents */
+	bool knows_rights; /* Redis has answered ACL DRYRUN */
 	bool knows_total, knows_memory;
 	uint64_t total_keys, memory_bytes; /* of the pool's database */
 	uint64_t keys_in_db0;
-	bool has_no_password; /* although the pool has one; asked only for a database above 0 */
+	/* the server has none, although the pool has; checked only for a database above 0 */
+	bool has_no_password;
 
-	struct scratch names; /* the keys, one behind the other */
+	struct scratch names; /* the keys, one after the other */
 	uint32_t *ends;	      /* [key_count]: where each key ends in `names` */
 	uint32_t key_count;
-	uint32_t own_count; /* Twinring's own keys, which are not among those */
+	uint32_t own_count; /* Twinring's own keys; they are not in `names` */
 };
 
 /* Keep a key that the server has listed, unless the sample is full. */
@@ -38,7 +39,8 @@ void sample_add_key(struct server_sample *s, struct slice key);
 bool sample_is_full(const struct server_sample *s);
 struct slice sample_key(const struct server_sample *s, uint32_t index);
 
-/* The first reason stays. Both functions make the text printable: it may quote the server. */
+/* sample_fail() keeps only the first reason. Both functions make the text printable, because it may
+ * quote the server. */
 void sample_fail(struct server_sample *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void sample_rule_out(struct server_sample *s, const char *feature, const char *format, ...)

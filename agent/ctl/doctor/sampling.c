@@ -42,8 +42,8 @@ static void visit_on_down(void *ctx, const char *why)
 	v->state = VISIT_IS_OVER;
 }
 
-/* The login of memcached is a `set`, which a server without -Y would execute. So only a server that
- * asks for a login gets one. */
+/* memcached's login is a `set` command, and a server without -Y would store it as a key. So only a
+ * server that asks for a login gets one. */
 static void visit_connect(struct sampling *run, struct sample_visit *v)
 {
 	static const struct server_conn_events events = { visit_on_up, visit_on_down };

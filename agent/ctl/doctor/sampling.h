@@ -9,8 +9,8 @@
 
 #include "agent/ctl/doctor/sample.h"
 
-/* Passes over the samples that have failed already. No server gets a second attempt, so a silent
- * one costs `timeout_ms` once. A server with a busy crawler is waited for just as long. */
+/* Skips the samples that have already failed. No server gets a second attempt, so a silent one
+ * costs `timeout_ms` once. The wait for a memcached whose crawler is busy has the same limit. */
 void sampling_run(struct server_sample *samples, uint32_t count, uint32_t timeout_ms);
 
 #endif

@@ -12,7 +12,7 @@
 /* {keys, memory}. Each is {server, ratio}: the server that has the most for its weight, and that
  * amount divided by its fair share. */
 json_t *spread_of(const struct checked_pool *pool);
-/* {percent, keys, bytes} that would change their server if one of average weight is added. */
+/* {percent, keys, bytes}: what would move if a server of average weight were added. */
 json_t *spread_growth(const struct checked_pool *pool);
 
 #endif

@@ -13,8 +13,8 @@
 
 enum visit_state {
 	VISIT_ASKS,
-	VISIT_WAITS,	   /* for a pause; then the questions begin again */
-	VISIT_NEEDS_LOGIN, /* on a new connection */
+	VISIT_WAITS,	   /* until the next tick; then the requests begin again */
+	VISIT_NEEDS_LOGIN, /* reconnect, and log in */
 	VISIT_IS_OVER,
 };
 

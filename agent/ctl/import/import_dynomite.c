@@ -15,8 +15,8 @@
 
 enum { SETTLE_MS = 200, PROGRESS_US = 2000000 };
 
-/* The coordinator takes any confirm_loss for a pool that has no epoch yet. This number is never
- * an epoch, so it confirms no later change. */
+/* confirm_loss normally names the pool's epoch, but a new pool accepts any value. No pool reaches
+ * this epoch, so it confirms no later change. */
 #define FIRST_START_ONLY                                                              \
 	"# For the first start only: the replicas give up the keys that they have.\n" \
 	"confirm_loss: 4294967295\n"
@@ -60,7 +60,7 @@ static bool has_same_tokens(const struct dynomite_rack *a, const struct dynomite
 	return a->count == b->count;
 }
 
-/* SITE/RACK if two sites have a rack of this name. The caller frees it. */
+/* The rack's name, as SITE/RACK if two sites have a rack of this name. The caller frees it. */
 static char *rack_name(const struct store_layout *l, const struct dynomite_node *n)
 {
 	for (uint32_t i = 0; i < l->file->node_count; i++) {
@@ -222,7 +222,7 @@ struct checking {
 	uint64_t told_us;
 };
 
-/* One key that differs is enough. */
+/* Stop at the first key that differs. */
 static bool check_goes_on(void *ctx)
 {
 	struct checking *c = ctx;

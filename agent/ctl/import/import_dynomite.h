@@ -1,7 +1,7 @@
 /* import_dynomite.h - make a storage pool with replicas from a dyn_o_mite.yml.
  *
  * Nodes with the same token become one server. The file's own rack has the primaries, so no key
- * moves. The other racks become replicas, and Redis then replaces their keys.
+ * moves. The other racks become replicas, so a full sync overwrites their keys.
  *
  * Threads:   one; calls block.
  * Ownership: the caller frees the name and the text of the import.
@@ -22,7 +22,7 @@
 
 enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_file *f,
 				   struct import *out);
-/* CTL_REFUSED: a replica would lose something, or its Redis cannot be asked. */
+/* CTL_REFUSED: the racks differ, so a replica would lose data; or a Redis cannot be reached. */
 enum ctl_exit dynomite_import_check_equal(const struct import *in);
 
 #endif

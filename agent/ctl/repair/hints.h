@@ -1,7 +1,10 @@
 /* hints.h - read and delete what healing keeps in the servers: marks, flags, hints and reports.
  *
- * common/proto/redis/redis_heal.h says what they mean. memcached has none of them, nor does a setup
- * with more racks than healing supports.
+ * Healing is the proxies' automatic repair of missed writes. A hint says that a rack has missed a
+ * write to a key. A report is a hint that healing could not resolve. A flag says that a server
+ * could not store more hints, so it stands for all keys of that server. A mark says that a server
+ * has restarted or is being filled. common/proto/redis/redis_heal.h has the details. memcached has
+ * none of them, nor does a setup with more racks than healing supports.
  *
  * Threads:   one; calls block, except hints_ask().
  * Ownership: the caller frees the hints of a key with hints_free().
@@ -28,19 +31,20 @@ static inline bool racks_have_hints(const struct racks *r)
 
 /* Sets `facts` of every node. Call it before a pass. */
 bool hints_read_servers(struct racks *r);
-/* The racks that a flag names for this key. */
+/* The racks that may have missed a write to this key, according to flags. One bit for each rack. */
 uint32_t hints_flagged(const struct racks *r, struct slice key);
 
-/* A list of the hints and reports at the key's owners. It has its values after links_wait().
- * `holder` is asked in place of the owner in its rack; it may be NULL. */
+/* Request the hints and reports for this key from its owner in each rack. The returned list has its
+ * values after links_wait(). `holder`, unless NULL, is asked instead of the owner in its own
+ * rack. */
 struct key_hint *hints_ask(struct racks *r, struct slice key, struct rack_node *holder);
 void hints_free(struct key_hint *hints);
 
 /* Delete the hints with the next hints_flush(), unless they have changed since they were read. */
 void hints_clear(const struct racks *r, struct slice key, const struct key_hint *hints);
 bool hints_flush(struct racks *r);
-/* After a whole pass: delete the unchanged flags of the nodes in whose range no key has differed.
- * Then read the servers again. */
+/* Call it after a complete pass. It deletes a node's flags if no key of that node's range has
+ * differed, and the flags have not changed. It then reads the servers again. */
 bool hints_clear_flags(struct racks *r);
 
 #endif

@@ -10,8 +10,9 @@
 #include "agent/ctl/repair/repair_ops.h"
 
 enum repair_rule {
-	REPAIR_FROM_FIRST,     /* the first rack is right, whatever the others have */
-	REPAIR_SPARE_MAJORITY, /* the same, unless a majority or a hint contradicts it */
+	REPAIR_FROM_FIRST, /* the first rack is right, whatever the others have */
+	/* the first rack is right, unless a majority or a hint contradicts it */
+	REPAIR_SPARE_MAJORITY,
 	REPAIR_BY_KEY,
 };
 
@@ -21,7 +22,8 @@ struct key_verdict {
 	bool is_changing;		 /* the key is changing, so a majority means nothing */
 	/* The outcome: */
 	uint32_t source;
-	const char *why_not; /* static; NULL: `source` is right */
+	/* static; why no source was chosen. NULL: `source` is the rack with the right value */
+	const char *why_not;
 };
 
 #endif

@@ -5,7 +5,7 @@
  *
  * Threads:   one; link_open() and links_wait() block.
  * Ownership: a link belongs to its set, and is freed with it.
- * Errors:    the first failure of any link is kept in `why`. No callback comes after it.
+ * Errors:    the first failure of any link is kept in `why`. No callback is called after that.
  */
 #ifndef TWINRING_AGENT_CTL_REPAIR_LINK_H
 #define TWINRING_AGENT_CTL_REPAIR_LINK_H
@@ -32,8 +32,8 @@ struct store_link {
 	struct server_conn *conn;
 	char *name;	 /* for messages */
 	bool is_open;	 /* from now on a disconnect fails the whole set */
-	bool is_proxy;	 /* a proxy with `store_access` is in front of the server */
-	bool is_filling; /* that proxy answered no reads when the link was opened */
+	bool is_proxy;	 /* the link goes through a proxy with `store_access` */
+	bool is_filling; /* that proxy was refusing reads when the link was opened */
 	char why[LINK_WHY_MAX];
 };
 

@@ -40,8 +40,8 @@ static bool memcached_count(struct rack_node *node, uint64_t *keys_out)
 	return is_good;
 }
 
-/* The crawler holds locks while it waits for a slow reader. So the whole list goes into a file
- * first: one byte with the length of each key, then the key. */
+/* memcached's crawler holds locks while it waits for a slow reader. So the whole list goes into a
+ * file first. Each entry is one byte with the key's length, and then the key. */
 struct dumping {
 	struct store_link *link;
 	FILE *file;
@@ -216,8 +216,8 @@ static void on_stored(void *ctx, const struct server_answer *a)
 
 static long long exptime_of(const struct stored_item *item)
 {
-	/* A value that has expired deletes the key. memcached 1.6.10 to 1.6.12 refuse every `md`
-	 * with a cas. */
+	/* Delete a key by storing an expired value, because memcached 1.6.10 to 1.6.12 refuse every
+	 * `md` with a cas. */
 	if (!item->exists || (item->expires && item->left_s == 0)) return -1;
 	if (!item->expires) return 0;
 	return mc_exptime_of(item->left_s, clock_wall_us() / 1000000);

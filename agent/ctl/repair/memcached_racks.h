@@ -1,7 +1,7 @@
 /* memcached_racks.h - compare and copy the items of memcached servers.
  *
  * It needs `lru_crawler metadump` and the meta commands of memcached 1.6. A copy is an add, or a
- * set with the cas that the last check has seen.
+ * set with the cas that the last check has read.
  *
  * Threads, ownership and errors: as repair_ops.h says.
  */

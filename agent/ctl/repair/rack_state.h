@@ -15,7 +15,7 @@ struct rack_state {
 	uint64_t bytes;	     /* of the contents */
 	uint64_t cas;	     /* memcached */
 	int64_t deadline_ms; /* by clock_now_us(); 0: it does not expire */
-	/* Redis: the mean deadline of the fields of a hash that expire; 0: none does. */
+	/* Redis: the mean deadline of a hash's fields that have a TTL; 0: no field has one. */
 	int64_t fields_deadline_ms;
 	bool exists;
 	bool needs_dump; /* Redis: it cannot be copied in pages */
@@ -32,11 +32,12 @@ enum rack_difference {
 
 /* The clock of deadlines. */
 int64_t rack_now_ms(void);
-/* The deadline of what has `left_ms` to live. It is at most 146 million years away, so that
- * deadlines can be added and subtracted. */
+/* The deadline for a TTL of `left_ms`. It is capped at 146 million years, so that adding and
+ * subtracting deadlines cannot overflow. */
 int64_t rack_deadline_ms(int64_t left_ms);
 
-/* Deadlines may be `tolerance_ms` apart. So a key that is about to expire equals a missing one. */
+/* Deadlines may differ by `tolerance_ms`. So a key that expires within that time counts as equal to
+ * a missing key. */
 enum rack_difference rack_difference(const struct rack_state *first,
 				     const struct rack_state *second, uint32_t tolerance_ms);
 /* "missing", "extra", "value", "ttl". */

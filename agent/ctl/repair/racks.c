@@ -19,7 +19,7 @@ static const char *rack_of(const struct pool_spec *p)
 	return p->rack != NULL ? p->rack : p->name;
 }
 
-/* Why the pool is no rack like `first`, or NULL. */
+/* Why the pool cannot be compared with the rack `first`, or NULL. */
 static const char *pool_misfit(const struct pool_spec *p, const struct pool_spec *first)
 {
 	if (pool_is_cluster(p))

@@ -1,5 +1,13 @@
 /* racks.h - racks that each hold a full copy of the keys: their rings and their nodes.
  *
+ * Terms of this folder:
+ * - rack: a pool that has one copy of every key. A "site" is a group of racks.
+ * - node: one server of a rack. A key's "owner" is the node where the rack's ring puts it.
+ * - pass: one scan of all keys of all racks (sweep.h).
+ * - source: the rack whose value a repair copies to the others.
+ * - filling: a node that began empty, and does not have all its keys yet.
+ * - hint, report, flag: what the proxies' healing has recorded about missed writes (hints.h).
+ *
  * Threads:   one; racks_connect() blocks.
  * Ownership: pools are borrowed, and must outlast the racks.
  * Errors:    in racks->links.why.
@@ -11,32 +19,34 @@
 
 enum { RACKS_MAX = 256 };
 
-/* What a Redis server has reported before a pass: hints.h. */
+/* What a Redis server has said about itself before a pass. See hints.h. */
 struct server_facts {
 	char run_id[48];
 	struct scratch fields; /* its answer to HGETALL of REDIS_HEAL_KEY */
 	uint32_t flagged;      /* the racks that its flags name */
-	uint32_t proven;       /* those of them whose flag is from its present run */
+	uint32_t proven;       /* those racks whose flag was set since the server's last restart */
 	bool is_filling, has_restarted, has_evicted;
-	bool evicts_any; /* else only keys with a TTL */
+	bool evicts_any; /* it may evict any key; otherwise only keys with a TTL */
 	bool differs;	 /* the pass has found a key of its range that differs */
 };
 
 struct rack_node {
 	const struct pool_spec *rack_pool;
 	char *name; /* "rack a, 10.0.0.1:8101", for messages */
-	/* The node's proxy, or the server itself. Borrows from the pool, unless it is replaced. */
+	/* How to reach the node: its proxy, or the server itself. It borrows from the pool, unless
+	 * the caller has replaced it. */
 	struct server_peer door;
 	struct endpoint store; /* the server behind that proxy; host NULL: not known. Owned */
-	bool prefers_store;    /* else `store` is only for when the proxy does not run */
+	bool prefers_store; /* connect to `store` directly; otherwise only if the proxy is down */
 	struct store_link *link;
 	bool refuses_dumps;    /* Redis: it is older than a source */
 	bool refuses_scripts;  /* Redis */
 	bool lacks_field_ttls; /* Redis: it does not know HPTTL */
-	/* keys that it should have, and how many of those are missing: sample.h */
+	/* how many keys of a sample it should have, and how many of those it is missing
+	 * (sample.h) */
 	uint64_t sampled, lacking;
 	struct server_facts facts;
-	struct scratch clears; /* words that wait for hints_flush() */
+	struct scratch clears; /* script arguments that hints_flush() will send */
 	uint64_t clear_words;
 };
 
@@ -44,7 +54,7 @@ struct rack {
 	char *name; /* with "SITE/" before it if racks are in several sites */
 	const struct pool_spec *pool;
 	struct ring *ring;
-	struct rack_node *nodes; /* as the servers of the pool */
+	struct rack_node *nodes; /* in the order of the pool's servers */
 };
 
 struct racks {
@@ -59,8 +69,9 @@ struct racks {
 bool racks_init(struct racks *r, const struct pool_spec *const *pools, uint32_t count);
 void racks_fini(struct racks *r);
 
-/* The rack called RACK, SITE/RACK, or like its pool. If several sites have a rack of that name,
- * `site` decides; it may be NULL. r->count: there is none, or there are several. */
+/* The index of the rack with this name: RACK, SITE/RACK, or the name of its pool. If several sites
+ * have such a rack, `site` decides; it may be NULL. Returns r->count if no rack or several racks
+ * match. */
 uint32_t racks_find(const struct racks *r, const char *name, const char *site);
 /* Makes this rack the first one. */
 void racks_put_first(struct racks *r, uint32_t rack);
@@ -69,7 +80,8 @@ void racks_remove(struct racks *r, uint32_t rack);
 
 /* Opens a link to every node. */
 bool racks_connect(struct racks *r);
-/* Sends the node's proxy words of common/proto/store_access.h. False: it has no such proxy. */
+/* Send `words` (common/proto/store_access.h) to the node's proxy. False: the node has no proxy that
+ * accepts them. */
 bool rack_node_tell(struct racks *r, const struct rack_node *n, const char *words,
 		    bool *was_filling_out);
 

@@ -139,11 +139,11 @@ struct key_write {
 	struct rack_node *target;
 	struct redis_reading reading;
 	struct rack_state seen;
-	char staged[STAGED_CHARS]; /* empty: it goes as a dump */
+	char staged[STAGED_CHARS]; /* the temporary key; empty: the value is copied as a dump */
 	struct scratch dump;
 	int64_t left_ms; /* as PTTL says it */
 	bool is_left_out, is_put;
-	unsigned commands; /* of its own in the transaction */
+	unsigned commands; /* the number of its commands in the transaction */
 };
 
 static void parts_watch(struct key_write *parts, size_t count)
@@ -231,7 +231,8 @@ static void part_queue_dump(struct key_write *p)
 	p->commands = 1;
 }
 
-/* The words of a key for heal_put.lua. WATCH guards the key, so the script need not. */
+/* Append this key's arguments for heal_put.lua. They set no condition, because WATCH already guards
+ * the key. */
 static void part_put_dump(struct key_write *p, struct scratch *words)
 {
 	char ttl[NUMBER_CHARS];
@@ -279,7 +280,7 @@ static bool parts_take_results(struct key_write *parts, size_t count, struct sli
 	return true;
 }
 
-/* The script of healing writes all dumps. It is the transaction's last command. */
+/* Run the transaction. Its last command is the script heal_put.lua, which writes all dumps. */
 static bool parts_commit(struct key_write *parts, size_t count)
 {
 	struct store_link *link = parts->target->link;
@@ -289,7 +290,8 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (p->is_left_out) continue;
-		/* A key that came or went between DUMP and PTTL is left for the next check. */
+		/* Skip a key that was created or deleted between DUMP and PTTL. The next check
+		 * handles it. */
 		if (p->staged[0] != '\0') part_queue_staged(p);
 		else if ((p->dump.n == 0) != (p->left_ms == -2)) continue;
 		else if (p->target->refuses_scripts) part_queue_dump(p);
@@ -332,7 +334,8 @@ static bool transaction_try(struct rack_node *target, struct repair_order *order
 	return has_run;
 }
 
-/* How many of the orders fit into one transaction. A key that changes often goes alone. */
+/* How many of the orders fit into one transaction. A key that changes often gets a transaction of
+ * its own. */
 static size_t transaction_length(const struct repair_order *orders, size_t most)
 {
 	size_t n = 1;
@@ -350,7 +353,8 @@ static void on_trial_script(void *ctx, const struct server_answer *a)
 	    link_got(n->link, a) && resp_is_error(a->bytes) && !redis_must_ask_again(a->bytes);
 }
 
-/* A write to one key stops a whole transaction. So the next one is half as long. */
+/* A client's write to one watched key aborts the whole transaction. So after an abort, the next
+ * transaction has half as many keys. */
 static bool redis_copy(struct rack_node *target, struct repair_order *orders, size_t count,
 		       uint32_t tolerance_ms)
 {

@@ -1,8 +1,8 @@
 /* redis_racks.h - compare and copy the keys of Redis servers.
  *
  * A copy is a transaction at the target, under WATCH. It restores the source's dump. A large value,
- * or one whose dump the target cannot read, is first built in pages under a name of ours; the
- * transaction then renames it. Keys that begin with "twinring:" are left alone.
+ * or one whose dump the target cannot read, is first built page by page under a temporary key. The
+ * transaction then renames that key. Keys that begin with "twinring:" are left alone.
  *
  * Threads, ownership and errors: as repair_ops.h says.
  */

@@ -12,7 +12,7 @@
 
 enum {
 	STRING_PAGE_BYTES = 128 << 10,
-	PAGE_BYTES = 256 << 10, /* a page of elements aims at this */
+	PAGE_BYTES = 256 << 10, /* the intended size of a page of elements */
 	PAGE_FIRST = 64,
 	PAGE_MAX = 1024,
 	NUMBER_CHARS = 48,
@@ -21,7 +21,7 @@ enum {
 	DUMP_FOOTER_BYTES = 10, /* the version of the format, and a checksum */
 };
 
-/* What was built by a repair that was aborted expires by itself. */
+/* The TTL of a temporary key, so that an aborted repair leaves nothing behind. */
 #define STAGED_TTL_MS "3600000"
 
 struct redis_type {
@@ -31,7 +31,7 @@ struct redis_type {
 	void (*take)(struct redis_reading *r, struct slice answer);
 	const char *read_verb;
 	const char *build_verb; /* NULL: only a dump can copy it */
-	unsigned words;		/* of one element */
+	unsigned words;		/* strings in one element */
 };
 
 static struct slice next_text(struct slice *values)
@@ -86,7 +86,8 @@ static bool are_bulk_strings(struct slice values, uint64_t count)
 	return values.n == 0;
 }
 
-/* `values` must be `count` bulk strings: the builder would take anything more for a command. */
+/* `values` must be exactly `count` bulk strings. The target would run any extra data as a
+ * command. */
 static void build(struct redis_reading *r, struct slice values, uint64_t count)
 {
 	struct scratch request = { 0 };
@@ -134,7 +135,8 @@ static void string_ask(struct redis_reading *r)
 	ask_range(r, STRING_PAGE_BYTES);
 }
 
-/* PFCOUNT is a read, which only one rack gets, yet it rewrites the header. */
+/* Leave a HyperLogLog's cached count out of the digest. PFCOUNT rewrites it, and as a read PFCOUNT
+ * reaches only one rack. */
 static void string_take(struct redis_reading *r, struct slice answer)
 {
 	struct slice text = resp_text(answer);
@@ -164,7 +166,7 @@ static void list_take(struct redis_reading *r, struct slice answer)
 	build(r, all.bytes, all.left);
 }
 
-/* Versions of Redis print one score in different ways. */
+/* Digest the number, not its text, because Redis versions print the same score differently. */
 static void digest_add_score(struct redis_reading *r, struct slice text)
 {
 	char digits[2 * NUMBER_CHARS];
@@ -220,7 +222,7 @@ static void on_field_ttls(void *ctx, const struct server_answer *a)
 		r->deadline_sum_ms += (double)rack_deadline_ms(left_ms);
 		r->state_out->fields_deadline_ms =
 		    (int64_t)(r->deadline_sum_ms / (double)++r->timed_fields);
-		r->state_out->digest++; /* the number of such fields counts, too */
+		r->state_out->digest++; /* the number of fields with a TTL is part of the digest */
 		r->state_out->needs_dump = true;
 	}
 }
@@ -266,7 +268,7 @@ static void scan_take(struct redis_reading *r, struct slice answer)
 
 /* --- streams ------------------------------------------------------------------------------- */
 
-/* Of XINFO's names and values, those that are the same in every rack, in every version. */
+/* Digest only those fields of XINFO that are the same in every rack and every Redis version. */
 static void digest_add_facts(struct redis_reading *r, struct slice pairs)
 {
 	static const char *const facts[] = { "last-generated-id", "name", "pending",
@@ -291,7 +293,7 @@ static void on_stream_groups(void *ctx, const struct server_answer *a)
 		digest_add_facts(ctx, resp_next_value(&rest));
 }
 
-/* A page begins with the last entry of the page before: Redis 5 has no open ranges. */
+/* A page begins with the last entry of the page before: Redis 5 has no exclusive ranges. */
 static void stream_ask(struct redis_reading *r)
 {
 	char count[NUMBER_CHARS];

@@ -2,7 +2,7 @@
  *
  * Threads:   one; every function waits for its answers.
  * Ownership: everything is borrowed for the call.
- * Errors:    false: the links have failed. What went wrong with a single key is in its own struct.
+ * Errors:    false: the links have failed. The error of a single key is in its struct repair_order.
  */
 #ifndef TWINRING_AGENT_CTL_REPAIR_REPAIR_OPS_H
 #define TWINRING_AGENT_CTL_REPAIR_REPAIR_OPS_H
@@ -15,9 +15,10 @@
 /* A walk over the keys of one node. Begin with the node and zeros; end with listing_fini(). */
 struct listing {
 	struct rack_node *node;
-	const char *reported; /* Redis: only the keys of its reports on this pool; NULL: all */
-	uint64_t cursor;      /* Redis */
-	FILE *keys;	      /* memcached: the whole list */
+	/* Redis: list only the keys that the node reports for this pool; NULL: all keys */
+	const char *reported;
+	uint64_t cursor; /* Redis */
+	FILE *keys;	 /* memcached: the whole list */
 	bool is_over;
 };
 
@@ -42,8 +43,9 @@ struct repair_order {
 	struct slice key;
 	struct rack_node *source;
 	const struct rack_state *at_source, *at_target; /* by the last check */
-	bool is_hasty; /* the key changes often: the target may have changed since that check */
-	/* The outcome. With neither, a client has written the key meanwhile. */
+	/* the key changes often, so copy it even if the target has changed since that check */
+	bool is_hasty;
+	/* The outcome. If neither member is set, a client has written the key meanwhile. */
 	bool is_done;
 	const char *why_not; /* static: this key can never be copied */
 };

@@ -1,6 +1,6 @@
 /* sample.h - find the nodes that are missing most of their keys, by a sample.
  *
- * The number of keys of a node does not tell: hash tags and some hashes fill nodes unevenly.
+ * A node's key count is no evidence, because hash tags and some hashes fill nodes unevenly.
  *
  * Threads:   one; calls block.
  * Ownership: nothing is kept but the counts in each struct rack_node.
@@ -11,11 +11,12 @@
 
 #include "agent/ctl/repair/repair_ops.h"
 
-enum { SAMPLE_ENOUGH = 20 }; /* keys, to tell a flushed node from one that has deleted some */
+/* sampled keys needed to tell a flushed node from one that has deleted some */
+enum { SAMPLE_ENOUGH = 20 };
 
 enum sample_pairs {
-	/* The nodes of the first rack are asked for keys of the other racks, and those for keys of
-	 * the first. */
+	/* Look up the other racks' keys in the first rack, and the first rack's keys in the
+	 * others. */
 	SAMPLE_WITH_FIRST,
 	SAMPLE_ALL_PAIRS,
 };
@@ -28,8 +29,8 @@ static inline bool node_needs_filling(const struct rack_node *n)
 	return 2 * n->lacking > n->sampled;
 }
 
-/* True if the node has no healing mark, but an operator or a large enough sample says that it is
- * filling. */
+/* True if an operator or a large enough sample says that the node is being filled. This does not
+ * look at healing's marks. */
 static inline bool node_seems_filling(const struct rack_node *n)
 {
 	return n->link->is_filling || n->rack_pool->filling ||

@@ -1,3 +1,4 @@
+/* sweep.c - compares and repairs the keys of racks. racks.h and sweep.h define the terms. */
 #include "agent/ctl/repair/sweep.h"
 
 #include <stdlib.h>
@@ -15,11 +16,12 @@ enum {
 	BATCH_KEYS = 256,
 	WAITING_BYTES_MAX = 64 << 20,
 	SOON_US = 40000,     /* between two checks of a key that may be changing */
-	DIFFERENT_LOOKS = 6, /* in a row, before a key that changes counts as different */
-	EQUAL_LOOKS = 3,     /* in a row, before it counts as equal */
-	LOOKS_MAX = 200,     /* then the pass gives up a key that keeps changing */
+	DIFFERENT_LOOKS = 6, /* checks in a row before a changing key counts as different */
+	EQUAL_LOOKS = 3,     /* checks in a row before a changing key counts as equal */
+	LOOKS_MAX = 200,     /* after this many checks, give up a key that keeps changing */
 	LOOKS_AFTER_STOP = 25,
-	EXISTS_PER_KEY = 10, /* this many keys that are only found elsewhere cost as much as one */
+	/* for the pace, this many keys that need only an EXISTS count as one compared key */
+	EXISTS_PER_KEY = 10,
 	SEEN_SLOTS_MAX = 1 << 24,
 	EXAMPLE_CHARS = 200,
 };
@@ -34,10 +36,10 @@ struct swept_key {
 	bool is_changing; /* since differs_since_us */
 	bool is_counted;  /* in tally.differ */
 	bool was_written, is_hasty;
-	const char *why_not;	   /* it cannot be copied */
+	const char *why_not;	   /* why it cannot be copied, or NULL */
 	struct key_hint *hints;	   /* to delete when it is equal; or NULL */
-	struct rack_state *before; /* by the check before, for each rack */
-	struct rack_state now[];   /* for each rack; behind them `before`, and the name */
+	struct rack_state *before; /* the result of the previous check, for each rack */
+	struct rack_state now[]; /* for each rack; `before` and the name follow in the same block */
 };
 
 STAILQ_HEAD(key_queue, swept_key);
@@ -62,8 +64,10 @@ struct rack_sweep {
 	size_t bytes;		      /* of all tracked keys */
 	struct swept_key **batch;
 	size_t batch_count, batch_capacity;
-	struct seen_keys counted;  /* a server may list a key twice */
-	struct seen_keys reported; /* several servers report a key, and the racks list it later */
+	/* against double counting, because a server may list a key twice */
+	struct seen_keys counted;
+	/* against double checks: several servers may report a key, and the racks list it again */
+	struct seen_keys reported;
 	bool is_stopped;
 };
 
@@ -147,7 +151,7 @@ static bool seen_put(struct seen_keys *set, uint64_t digest)
 	return true;
 }
 
-/* False: the key was there already. A full set takes every key for new. */
+/* False: the key was already in the set. Once the set is full, every key counts as new. */
 static bool seen_add(struct seen_keys *set, struct slice name)
 {
 	if (2 * set->count >= set->capacity) {
@@ -221,7 +225,8 @@ static void key_count_losses(const struct rack_sweep *s, const struct swept_key 
 	}
 }
 
-/* False: it was counted before, from another line of a list. */
+/* Count the key as different. False: it was already counted, because a server has listed it
+ * twice. */
 static bool key_count(struct rack_sweep *s, struct swept_key *k)
 {
 	if (k->is_counted) return true;
@@ -236,7 +241,8 @@ static bool key_count(struct rack_sweep *s, struct swept_key *k)
 	return true;
 }
 
-/* One equal check of a key that changes may be luck: a write in flight may hide a difference. */
+/* A changing key must be equal in several checks, because a write in flight can hide a difference
+ * in one. */
 static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	k->differs_since_us = 0;
@@ -259,7 +265,8 @@ static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_
 	k->different_looks++;
 	k->is_changing |= has_changed && k->differs_since_us != 0;
 	if (k->differs_since_us == 0) k->differs_since_us = now;
-	/* Our own copy may be the cause, and then clients must not see it for long. */
+	/* Do not wait if we have written the key: our own copy may have caused the difference, and
+	 * clients must not see that for long. */
 	if (k->was_written && k->different_looks >= 2) return true;
 	if (k->different_looks < (k->is_changing ? DIFFERENT_LOOKS : 2)) key_look_soon(s, k);
 	else if (now - k->differs_since_us < settle_us) key_wait(s, k, &s->later, now + settle_us);
@@ -267,7 +274,7 @@ static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_
 	return false;
 }
 
-/* True: the key needs a verdict. Else it waits, or is gone. */
+/* True: the key needs a verdict. Otherwise it is queued for another check, or freed. */
 static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 {
 	const bool has_changed = key_has_changed(s, k);
@@ -276,7 +283,8 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 		return false;
 	}
 	if (k->looks >= LOOKS_MAX || k->why_not != NULL) {
-		/* A key that was seen equal now and then is only changing. */
+		/* A key that was never counted was equal in some checks. It is only changing, so do
+		 * not list it. */
 		if (k->is_counted)
 			key_give_example(s, k, k->why_not ? k->why_not : "it keeps changing");
 		key_free(s, k);
@@ -354,7 +362,7 @@ static void batch_copy(struct rack_sweep *s)
 				batch_copy_to(s, rack, &s->racks->items[rack].nodes[i]);
 }
 
-/* Keeps the keys that are to be copied. */
+/* Choose the source of each key. Only the keys that are to be copied stay in the batch. */
 static void batch_decide(struct rack_sweep *s)
 {
 	struct key_verdict *verdicts = xcalloc(s->batch_count, sizeof(*verdicts));
@@ -385,7 +393,8 @@ static void batch_decide(struct rack_sweep *s)
 	free(verdicts);
 }
 
-/* Afterwards each key of the batch waits or is gone; after a failure the batch still has keys. */
+/* Check and repair one batch. Afterwards each key is queued or freed, and the batch is empty,
+ * unless a link has failed. */
 static void batch_work(struct rack_sweep *s)
 {
 	size_t kept = 0;
@@ -431,7 +440,7 @@ static void on_listed(void *ctx, struct slice key)
 	if (!seen_has(&s->reported, key)) batch_add(s, key_new(s, key));
 }
 
-/* After a ring has changed, a report may lie in a server that does not own its key. */
+/* After a ring has changed, a report may be on a server that does not own its key. */
 static void on_reported(void *ctx, struct slice key)
 {
 	struct rack_sweep *s = ctx;
@@ -466,7 +475,8 @@ static bool has_more_to_list(const struct rack_sweep *s)
 	return s->rack < s->racks->count && !s->is_stopped;
 }
 
-/* First come the reports of each node on each rack, and then the keys of each node. */
+/* Advance to the next listing. The order is: each node's reports about each rack, and then each
+ * node's keys. */
 static void list_next(struct rack_sweep *s)
 {
 	listing_fini(&s->listing);

@@ -5,15 +5,17 @@
  * `settle_ms` has found a difference. That is the longest time for which a write is in flight.
  *
  * A repair copies the key to the other racks from the source that verdict.h chooses:
- *   - If no copy has changed in that time, no write is in flight, and the source has no older value
- *     than a client was promised. The copy is conditional, so a write that comes later wins.
- *   - A key that keeps changing is copied "in haste", and that may overwrite a write that has not
- *     reached the source yet. The sweep keeps checking the key, and copies it again, until it is
- *     equal. The caller must wait `settle_ms` after such a pass and then make another one.
- * The racks are equal when a pass finds no key that differs.
+ *   - If the key has not changed in any rack during that time, no write is in flight. So the
+ *     source's value is no older than any acknowledged write. The copy is conditional, so a later
+ *     write wins.
+ *   - A key that keeps changing is copied anyway ("in haste"). That may overwrite a write that has
+ *     not reached the source yet. The sweep keeps checking the key, and copies it again, until it
+ *     is equal. The caller must wait `settle_ms` after such a pass and then make another one. The
+ *     racks are equal when a pass finds no key that differs.
  *
- * A repair's pass begins with the keys that healing has reported. It reads their hints before it
- * checks them, and deletes those hints if it finds the key equal without a write of its own.
+ * A repair's pass begins with the keys that the proxies' healing could not resolve, and has
+ * "reported" (hints.h). It reads their hints before it checks them, and deletes those hints if the
+ * key is equal although this pass has not written it.
  *
  * Threads:   one; sweep_run() blocks.
  * Ownership: the caller frees the tally with sweep_tally_fini().
@@ -29,17 +31,17 @@ enum { SWEEP_TOLERANCE_MS = 2000 }; /* memcached counts in whole seconds */
 
 enum sweep_scope {
 	SWEEP_STORED,	/* the keys that the servers have; no hint is read */
-	SWEEP_ALL,	/* those, and the reported keys */
+	SWEEP_ALL,	/* the stored keys, and the reported keys */
 	SWEEP_REPORTED, /* the reported keys, and the ranges of the servers that hold a flag */
 };
 
 struct rack_tally {
-	uint64_t differences[DIFFERENCE_MAX]; /* from the first rack */
-	uint64_t keys;			      /* that it has and owns */
+	uint64_t differences[DIFFERENCE_MAX]; /* compared with the first rack */
+	uint64_t keys;			      /* the keys that its nodes have and own */
 	uint64_t misplaced; /* keys on a node that does not own them: no client sees those */
 	/* Only in a pass that decides and does not repair: what a repair would do to this rack. */
 	uint64_t replaced, deleted, added;
-	json_t *lost; /* the names of the first keys that it would replace or delete */
+	json_t *lost; /* the first few keys that the repair would replace or delete */
 };
 
 struct sweep_tally {
@@ -47,13 +49,14 @@ struct sweep_tally {
 	uint64_t keys;	   /* looked at */
 	uint64_t waiting;  /* for their next check */
 	uint64_t differ;
-	uint64_t changing;  /* of those: they changed between the checks */
-	uint64_t repaired;  /* of those: they are equal now */
-	uint64_t undecided; /* of those: the plan's rule names no source */
+	uint64_t changing;  /* of `differ`: they changed between the checks */
+	uint64_t repaired;  /* of `differ`: they are equal now */
+	uint64_t undecided; /* of `differ`: the plan's rule names no source */
 	uint64_t hasty;	    /* copies that were made in haste */
 	struct rack_tally *racks;
 	uint32_t rack_count;
-	/* The first keys that differ, or with a repair that still do: {"key", "rack", "why"}. */
+	/* The first few keys that differ, as {"key", "rack", "why"}. A repair lists only those that
+	 * still differ. */
 	json_t *examples;
 };
 
@@ -68,9 +71,11 @@ struct sweep_plan {
 	uint32_t tolerance_ms; /* for deadlines */
 	uint32_t examples_max;
 	bool names_only_undecided;
-	/* Asked often. After false the pass only finishes the keys that it has written. */
+	/* Called often. After it returns false, the pass only finishes the keys that it has
+	 * written. */
 	bool (*goes_on)(void *ctx);
-	/* Asked before each group of writes, or NULL. With false it must fail the links. */
+	/* Called before each group of writes; may be NULL. If it returns false, it must also call
+	 * links_fail(). */
 	bool (*may_write)(void *ctx);
 	void *ctx;
 };

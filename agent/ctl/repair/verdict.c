@@ -1,3 +1,5 @@
+/* verdict.c - chooses the rack with the right value of a key. racks.h and hints.h define the
+ * terms. */
 #include "agent/ctl/repair/verdict.h"
 
 #include <stdlib.h>
@@ -8,7 +10,7 @@
 #include "common/base/memory.h"
 #include "common/proto/redis/redis_heal.h"
 
-/* Each set has a bit for each rack. */
+/* The evidence about one key. Each uint32_t is a set of racks, with one bit for each rack. */
 struct key_ballot {
 	const struct racks *racks;
 	const struct key_verdict *verdict;
@@ -19,8 +21,9 @@ struct key_ballot {
 	uint32_t missed;	     /* they have certainly missed an acknowledged write */
 	uint32_t old_lacking;	     /* a report without proof says that they have missed a write */
 	uint32_t in_doubt;	     /* they have marked their own value as unverified */
-	uint32_t claimants;	     /* they hold a hint that healing still works on */
-	uint32_t suspects;	/* no mark, but a sample or an operator says they are filling */
+	uint32_t claimants;	     /* they hold a hint that healing has not given up on */
+	/* a sample or an operator, but no mark, says that they are being filled */
+	uint32_t suspects;
 	uint32_t maybe_emptied; /* they are missing all keys of a sample, however small */
 	uint32_t voters;
 	bool is_reported;
@@ -39,7 +42,8 @@ static const struct rack_node *node_of(const struct key_ballot *b, uint32_t rack
 	return rack_owner(&b->racks->items[rack], b->verdict->key);
 }
 
-/* TTLs are equal within a tolerance, so a digest is the number of the first equal copy. */
+/* Add what one rack's server shows. TTLs are compared with a tolerance, so they cannot be hashed.
+ * The "digest" is therefore the number of the first rack with an equal value. */
 static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms)
 {
 	const struct rack_state *states = b->verdict->states;
@@ -63,8 +67,9 @@ static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms
 	if (n->sampled > 0 && n->lacking == n->sampled) b->maybe_emptied |= bit;
 }
 
-/* A report from an earlier run may be true, or may have come back with a snapshot. So it takes
- * no rack's vote, and a majority can overrule it. */
+/* A report from before its holder's last restart may be true, or may be an obsolete one that a
+ * snapshot has restored. So such a report does not take any rack's vote away, and a majority can
+ * overrule it. */
 static void add_hint(struct key_ballot *b, const struct key_hint *n)
 {
 	const unsigned kinds = kinds_of(n);
@@ -102,15 +107,17 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 	b->stores.filling |= b->suspects;
 	const uint32_t flagged = hints_flagged(b->racks, b->verdict->key);
 	b->is_reported = flagged != 0;
-	/* The holder of a flag from an earlier run may have lost writes since. */
+	/* A flag from before its holder's last restart is no proof, because the holder may have
+	 * lost writes since. */
 	b->old_lacking = flagged & ~b->stores.barred;
 	b->all = b->stores;
 	for (const struct key_hint *n = b->hints; n->node != NULL; n++) add_hint(b, n);
-	/* A flag stands for keys that nobody knows. A quorum has each write all the same. */
+	/* A flag does not say which keys were missed. If flags would leave no rack to vote, ignore
+	 * them: a quorum of racks still has each write. */
 	if (b->racks->writes_need_quorum &&
 	    (b->all.lacking | b->all.barred | b->all.filling) == b->all.seen)
 		b->all.barred = 0;
-	b->all.deleters = 0; /* they are those of one target, and a vote has none */
+	b->all.deleters = 0; /* `deleters` refers to one target rack, and a vote has no target */
 	RACKS_FOREACH (rack, b->all.seen)
 		if (has_vote(b, rack)) b->voters |= rack_bit(rack);
 }
@@ -155,15 +162,16 @@ static uint32_t site_majorities(const struct key_ballot *b)
 	return found;
 }
 
-/* The first of these racks, if all of them agree. */
+/* The first rack of `among` if all of them have the same value; else HEAL_NO_SOURCE. */
 static uint32_t common_source(const struct key_ballot *b, uint32_t among)
 {
 	const uint32_t first = among != 0 ? (uint32_t)__builtin_ctz(among) : HEAL_NO_SOURCE;
 	return among != 0 && (among & ~equal_to(b, first)) == 0 ? first : HEAL_NO_SOURCE;
 }
 
-/* Racks that have deleted most of their keys look like flushed ones. Their quorum counts if it has
- * the key, or if the source has missed writes itself. */
+/* True if racks that the sample has excluded form a quorum against `source`. They may only look
+ * flushed, because they have deleted most of their keys. Their quorum counts if it has the key, or
+ * if the source is also missing keys of the sample. */
 static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
 {
 	const uint32_t suspects = b->suspects & ~(b->all.lacking | b->all.barred | b->old_lacking);
@@ -188,7 +196,7 @@ static const char *vote(const struct key_ballot *b, uint32_t *source_out)
 	if (!b->racks->writes_need_quorum && !b->is_reported)
 		return "no hint says which value is right, and writes need no quorum";
 	if (b->verdict->is_changing) return "it keeps changing";
-	/* A quorum is that of one site. */
+	/* A write quorum is a majority within one site. */
 	if (b->racks->writes_need_quorum) {
 		*source_out =
 		    common_source(b, site_majorities(b) & ~(b->absent & b->maybe_emptied));
@@ -217,7 +225,7 @@ static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_ou
 			       "different one";
 	const char *why_not = vote(b, source_out);
 	if (why_not != NULL) return why_not;
-	/* They may all have run a pop whose client got an error. */
+	/* All of them may have run a pop for which the client got an error. */
 	if (!(equal_to(b, *source_out) & ~b->in_doubt))
 		return "the racks that agree are all unverified";
 	if (b->missed != 0 && !is_most_of(equal_to(b, *source_out) & ~unfit, e->seen))

@@ -12,7 +12,7 @@
 
 #include "agent/ctl/repair/key_verdict.h"
 
-/* Call hints_read_servers() before. */
+/* Decide the source of each key. Call hints_read_servers() first. */
 bool verdicts_reach(struct racks *r, enum repair_rule rule, uint32_t tolerance_ms,
 		    struct key_verdict *verdicts, size_t count);
 

@@ -9,7 +9,8 @@ struct wide_ballot {
 	bool has_vote[RACKS_MAX];
 };
 
-/* The voters, and those of them that have one rack's value. */
+/* How many racks vote, and how many of them have one given rack's value: in all, and in its
+ * site. */
 struct vote_count {
 	uint32_t voters, alike;
 	uint32_t site_voters, site_alike;
@@ -36,7 +37,7 @@ static struct vote_count count_votes(const struct wide_ballot *b, uint32_t rack)
 	return n;
 }
 
-/* A quorum is that of one site. */
+/* A write quorum is a majority within one site. */
 static bool wins_site(const struct wide_ballot *b, struct vote_count n)
 {
 	return b->racks->writes_need_quorum && 2 * n.site_alike > n.site_voters;

@@ -1,6 +1,6 @@
-/* wide_vote.h - the verdict on a key of more than HEAL_RACKS_MAX racks.
+/* wide_vote.h - chooses the right value of a key when there are more than HEAL_RACKS_MAX racks.
  *
- * Such racks do not heal, and so have no hints. Only a majority can decide.
+ * Healing does not support that many racks, so there are no hints. Only a majority can decide.
  *
  * Threads:   any.
  * Ownership: everything is borrowed for the call.
@@ -11,7 +11,7 @@
 
 #include "agent/ctl/repair/key_verdict.h"
 
-/* Sets the outcome in `v`. `rule` is not REPAIR_FROM_FIRST. */
+/* Sets the outcome in `v`. `rule` must not be REPAIR_FROM_FIRST. */
 void wide_vote(const struct racks *r, enum repair_rule rule, uint32_t tolerance_ms,
 	       struct key_verdict *v);
 

@@ -24,21 +24,20 @@ static enum ctl_exit set_unless_set(const char *pool, const char *key, json_t *v
 	return e;
 }
 
-/* The file that `pool add` has read may come again, and does not name the timeout that was added.
- */
+/* An operator may apply the original file again, and that file does not have the added timeout. */
 enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scratch *text)
 {
 	const struct pool_spec *p = now->spec != NULL ? now->spec->pool : NULL;
 	if (p == NULL || p->timeout_ms == 0) return CTL_OK;
-	/* Releases before 0.5.0 added the shorter one. */
+	/* Releases before 0.5.0 added pool_failover_timeout_ms(), which is shorter. */
 	if (p->timeout_ms != pool_stall_timeout_ms(p) &&
 	    p->timeout_ms != pool_failover_timeout_ms(p))
 		return CTL_OK;
 	return set_unless_set(now->name, "timeout_ms", json_integer(p->timeout_ms), text);
 }
 
-/* Some memcached clients give up the whole proxy after one error in place of a value. And a request
- * has to outlast a failover. */
+/* memcached pools get `on_error: miss`, because some clients mark the whole proxy as dead after one
+ * error reply to a get. Redis pools with replicas get a timeout that outlasts a failover. */
 static enum ctl_exit add_better_defaults(const struct pool_spec *p, const char *pool,
 					 struct scratch *text)
 {
@@ -55,7 +54,8 @@ enum ctl_exit added_options_write(struct ctl *c, const struct pool_view *now,
 	enum ctl_exit e = pool_is_replicated(p) ? added_options_keep_timeout(now, text) : CTL_OK;
 	if (e == CTL_OK) e = add_better_defaults(p, now->name, text);
 	if (e != CTL_OK) return e;
-	/* An older host keeps a pool from getting a gutter, but not from keeping it. */
+	/* A host with an older release prevents adding a gutter, but a pool that has one keeps
+	 * it. */
 	json_t *doc = edit_document(scratch_slice(text));
 	const bool keeps = gutter_default_is_set(now) && !gutter_default_is_declined(doc);
 	json_decref(doc);

@@ -12,11 +12,12 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/view.h"
 
-/* Write those that the text does not set. `p`: the text, as it was read. `now`: the pool in the
- * tree, which may have no spec yet. */
+/* Add the options that `text` does not set. `p`: the parsed text. `now`: the pool in the tree,
+ * which may have no spec yet. */
 enum ctl_exit added_options_write(struct ctl *c, const struct pool_view *now,
 				  const struct pool_spec *p, struct scratch *text);
-/* For a whole new text of the pool `now`: it keeps the timeout that was added. */
+/* Call it when `text` replaces the whole spec of the pool `now`. It carries over the timeout that
+ * added_options_write() once added. */
 enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scratch *text);
 
 #endif

@@ -14,9 +14,9 @@
 #include "common/model/pool/replication.h"
 
 enum {
-	LOOK_MS = 1000,	      /* at least so often, beside every change in the tree */
-	LINE_US = 5000000,    /* without a terminal a line each 5 s, and one for each phase */
-	FOLLOW_US = 10000000, /* for hosts to follow what is in force */
+	LOOK_MS = 1000,	   /* check at least this often, and at every change in the tree */
+	LINE_US = 5000000, /* without a terminal, print a line this often, and at each new phase */
+	FOLLOW_US = 10000000, /* how long to wait for hosts to apply a change that is in force */
 	LEADERLESS_US = 60000000,
 	COLUMNS = 80,
 };
@@ -27,12 +27,14 @@ struct waiting {
 	int64_t spec_version;
 	const char *server; /* only its replicas are waited for; NULL: the whole spec */
 	bool is_quiet;
-	char phase[32]; /* told last */
+	char phase[32]; /* the phase that was printed last */
 	uint64_t told_us;
-	uint64_t led_us;     /* an agent was last seen to coordinate */
-	uint64_t whole_us;   /* the state was last seen valid: the coordinator may repair it */
-	uint64_t applied_us; /* the change was first seen in force; 0: not yet */
-	bool line_is_open;   /* on a terminal: the progress, which is drawn again */
+	uint64_t led_us; /* when an agent was last seen to coordinate */
+	/* when the state was last seen valid; the coordinator may repair a broken one */
+	uint64_t whole_us;
+	uint64_t applied_us; /* when the change was first seen in force; 0: not yet */
+	/* on a terminal: the progress line has no newline yet, and will be redrawn */
+	bool line_is_open;
 };
 
 static int terminal_columns(void)
@@ -53,7 +55,8 @@ static bool is_moving(const json_t *pool)
 	return json_is_object(json_object_get(pool, "transition"));
 }
 
-/* The coordinator goes by the text: a spec that is written again keeps its old applied_version. */
+/* The coordinator compares the text of specs. So if the same spec is written again, applied_version
+ * does not change. */
 static bool is_applied(const struct waiting *w, const json_t *pool)
 {
 	return out_integer(pool, "applied_version") >= w->spec_version ||
@@ -149,14 +152,16 @@ static bool awaits_pins(const json_t *pool)
 	return json_array_size(json_object_get(pool, "pins_pending")) > 0;
 }
 
-/* In force, and followed by the hosts; one that is silent is not waited for. An ejected server that
- * has got a new address serves only after some probes. */
+/* True if the change is in force, and the hosts have applied it. Also wait for an ejected server
+ * with a new address, which serves only after some probes. These waits end after FOLLOW_US, so a
+ * silent host cannot block. */
 static bool is_done(struct waiting *w, const json_t *pool)
 {
 	const char *state = out_string(pool, "state");
 	if (is_moving(pool) || !is_applied(w, pool)) return false;
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
-	/* The coordinator writes the state first. Until it writes the status, "ok" is stale. */
+	/* The coordinator writes the state before the status. Until the status follows, its "ok" is
+	 * about the previous spec. */
 	const bool is_old = json_is_integer(json_object_get(pool, "reported_version")) &&
 			    (out_integer(pool, "reported_version") < w->spec_version ||
 			     json_is_false(json_object_get(pool, "is_step_reported")));
@@ -186,8 +191,8 @@ static bool has_wanted_copies(const struct waiting *w)
 	return has;
 }
 
-/* Only an operator can end the wait for a search index. A later spec, which is not applied during
- * the transition, may have that decision. */
+/* True if a search index blocks the transition, which only an operator can resolve. Keep waiting if
+ * our spec is not applied yet, because it may contain that decision. */
 static bool awaits_operator(const struct waiting *w, const json_t *pool)
 {
 	const json_t *job = json_object_get(json_object_get(pool, "transition"), "job");

@@ -30,7 +30,8 @@ static enum ctl_exit pool_set_filling(struct ctl *c, const char *pool, bool is_f
 	return spec_change(c, &change);
 }
 
-/* Returns when the node is in that state. False: it has no proxy, or stays as it is. */
+/* Tell the node's proxy to refuse or allow reads, and wait until it does. False: the node has no
+ * proxy, or the proxy does not change. */
 static bool node_set_filling(struct racks *r, const struct rack_node *n, bool is_filling)
 {
 	bool was_filling;
@@ -82,8 +83,8 @@ static bool has_node(const struct rack *rack, bool (*is_such)(const struct rack_
 	return false;
 }
 
-/* After a rolling restart each rack is missing different keys, and yet a quorum has each of
- * them. */
+/* True if a quorum needs this rack although it is missing keys. After a rolling restart each rack
+ * is missing different keys, but a quorum still has each key. */
 static bool is_needed_for_quorum(const struct racks *r, const struct rack *rack)
 {
 	uint32_t all = 0, needy = 0;

@@ -1,6 +1,7 @@
 /* gutter_default.h - writes `gutter_ms` into the specs of new caches, and keeps it there.
  *
- * The option's own default has to stay 0, because stored specs rely on it.
+ * `gutter_ms` lets other servers stand in for a silent one. The option's own default has to stay 0,
+ * because stored specs rely on it.
  *
  * Threads:   one; calls block.
  * Ownership: `text` is a spec, which is edited in place. All else is borrowed.
@@ -14,26 +15,29 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/view.h"
 
-/* True if the author of a pool has said what happens while a server is silent. `options`: the pool
- * as it was written; may be NULL. */
+/* True if the pool's options already say what happens while a server is silent, so that no default
+ * is added. `options`: the pool as the operator wrote it; may be NULL. */
 bool gutter_default_is_declined(const json_t *options);
-/* For a new pool. It prints a note if only older programs keep the pool from having a gutter. */
+/* Add `gutter_ms` to a new pool. If older programs in the fleet prevent that, print a note
+ * instead. */
 enum ctl_exit gutter_default_add(struct ctl *c, const char *pool, struct scratch *text);
-/* For a whole new text of the pool `now`: without `gutter_ms`, it gets the value of the old spec.
- */
+/* Call it when `text` replaces the whole spec of the pool `now`. If `text` has no `gutter_ms`, it
+ * gets the value of the old spec. */
 enum ctl_exit gutter_default_keep(struct ctl *c, const struct pool_view *now, struct scratch *text);
 
-/* For a new pool that has its gutter: a Redis cache without `timeout_ms` gets a longer one, and
- * `gutter_on_hangup`. It prints a note if only older programs prevent that. */
+/* Give a new Redis cache that has a gutter, but no `timeout_ms`, a longer timeout and
+ * `gutter_on_hangup`. If older programs in the fleet prevent that, print a note instead. */
 enum ctl_exit gutter_default_add_timeout(struct ctl *c, const char *pool, struct scratch *text);
-/* For a whole new text of the pool `now`: it keeps these two options, and never gains them. */
+/* Call it when `text` replaces the whole spec of the pool `now`. It carries over the two options of
+ * gutter_default_add_timeout(), if the pool has them. */
 enum ctl_exit gutter_default_keep_timeout(const struct pool_view *now, struct scratch *text);
 
-/* Commands that were written before the option must still work on a new cache. So the value that
- * `pool add` writes is removed by an edit that rules out a gutter. With any other value, such an
- * edit is refused. */
+/* True if `gutter_ms` has the value that `pool add` writes. An edit that is incompatible with a
+ * gutter removes this value, so that scripts from before the option still work on a new cache. With
+ * any other value, such an edit is refused. */
 bool gutter_default_is_set(const struct pool_view *now);
-/* For an edited text of the pool `now`: remove that value if the text is invalid with it. */
+/* Call it after an edit of the pool `now`. It removes the default `gutter_ms` if that makes `text`
+ * invalid. */
 enum ctl_exit gutter_default_yield(struct ctl *c, const struct pool_view *now,
 				   struct scratch *text);
 

@@ -13,7 +13,8 @@ struct rights_check {
 	bool is_denied;
 };
 
-/* Redis and Valkey say "to run" if it is the command that the user may not run. */
+/* The error says "to access" if a key is denied, and "to run" if the command is, in both Redis and
+ * Valkey. */
 static void on_answer(void *ctx, const struct server_answer *a)
 {
 	struct rights_check *check = ctx;
@@ -23,7 +24,7 @@ static void on_answer(void *ctx, const struct server_answer *a)
 			   memmem(a->bytes.p, a->bytes.n, of_keys.p, of_keys.n) != NULL;
 }
 
-/* The command needs the rights to read and to write, and writes nothing to a key that is absent. */
+/* SET XX GET needs the rights to read and to write, but does not create the key. */
 static void ask(void *ctx)
 {
 	struct rights_check *check = ctx;

@@ -16,7 +16,8 @@ static bool is_refused_or_deleted(const struct pool_view *v)
 		out_integer(v->status, "spec_version") == v->spec_node.stat.mzxid);
 }
 
-/* With `dns`, only the first part of the sum is that of the text. */
+/* Compare only the first part of the checksum: with `dns`, only that part is made from the spec's
+ * text. */
 static json_t *find_in_history(const struct pool_view *v, const json_t *history)
 {
 	json_t *entry = NULL;
@@ -29,7 +30,7 @@ static json_t *find_in_history(const struct pool_view *v, const json_t *history)
 	return NULL;
 }
 
-/* The other part is then that of the ring. */
+/* With `dns`, the rest of the checksum is made from the ring. */
 static bool came_from_dns(const struct pool_view *v, const struct spec *options)
 {
 	char ring[LABEL_RING_CHARS + 1];
@@ -39,7 +40,7 @@ static bool came_from_dns(const struct pool_view *v, const struct spec *options)
 		       LABEL_RING_CHARS - DNS_SUM_TEXT_CHARS) == 0;
 }
 
-/* NULL: the state names none, or they cannot be read. */
+/* The options in force. NULL: the state names none, or they cannot be read. */
 static struct spec *read_options(struct store_client *c, const struct pool_view *v)
 {
 	char path[STORE_PATH_MAX];

@@ -44,7 +44,7 @@ static char *without_brackets(char *text)
 /* Say how to write `value` as a list. False: it does not read as addresses. */
 static bool say_list(struct slice key, char *value)
 {
-	/* A login would put a password on the screen. */
+	/* Skip a value with a login, because the hint would print its password. */
 	json_t *items = strchr(value, '@') == NULL ? items_of(without_brackets(value)) : NULL;
 	if (items == NULL) return false;
 	struct scratch quoted = { 0 };
@@ -70,7 +70,8 @@ static bool is_list(const char *assignment)
 	return good;
 }
 
-/* The shell has cut the value at its spaces: the operands without '=' belong to it. */
+/* If the value was not quoted, the shell has split it at its spaces. So the following operands
+ * without '=' belong to it. */
 static enum ctl_exit check_operand(const struct args *a, unsigned at)
 {
 	const char *operand = a->operands[at], *equals = strchr(operand, '=');

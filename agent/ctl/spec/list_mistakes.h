@@ -10,8 +10,8 @@
 
 #include "agent/ctl/ctl.h"
 
-/* For commands whose operands are POOL KEY=VALUE... CTL_OK: there is no such mistake. Otherwise it
- * has printed the argument as it should be. */
+/* For commands whose operands are POOL KEY=VALUE... CTL_OK: there is no such mistake. Otherwise the
+ * corrected argument has been printed. */
 enum ctl_exit list_mistakes_check(const struct args *a);
 
 #endif

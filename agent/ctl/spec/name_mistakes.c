@@ -17,7 +17,7 @@ static bool is_address(const char *word)
 	return server_text_is_address(word, NULL);
 }
 
-/* True if `name` reads as an address, and not as that of `own`. */
+/* True if `name` looks like an address, but not like the address `own`. */
 static bool is_other_address(const char *name, const struct endpoint *own)
 {
 	struct endpoint read = { 0 };
@@ -40,7 +40,7 @@ static void put_word(const char *word, struct scratch *out)
 	advice_put_word(slice_of(word), out);
 }
 
-/* `words`: what stands for %o. The caller frees the text. */
+/* `words` replaces %o in the advice. The caller frees the text. */
 static char *advice_with(enum advice which, const char *pool, struct scratch *words)
 {
 	struct scratch text = { 0 };
@@ -60,7 +60,7 @@ static bool is_taken(const struct pool_view *now, const struct args *a, const ch
 	return now->spec != NULL && pool_spec_server(now->spec->pool, name) != NULL;
 }
 
-/* The operands after the pool, with "A:1,B:2" as two. */
+/* The operands after the pool. "A:1,B:2" is split into two. */
 static json_t *words_of(const struct args *a)
 {
 	json_t *words = json_array();
@@ -76,7 +76,8 @@ static json_t *words_of(const struct args *a)
 	return words;
 }
 
-/* Gives each address the name beside it, or else a new one. NULL: a word is left over. */
+/* Suggest a command that adds every address as a server. Each address gets the name next to it, or
+ * else a new name. NULL: some word fits no address. */
 static char *advice_to_add_all(const struct pool_view *now, const struct args *a)
 {
 	json_t *words = words_of(a);
@@ -114,7 +115,8 @@ static char *advice_to_add_all(const struct pool_view *now, const struct args *a
 
 /* --- asking -------------------------------------------------------------------------------- */
 
-/* After the warning. Where nothing is written, there is nothing to undo. */
+/* Call it after the warning. If nothing will be written, print only the corrected command, because
+ * there is nothing to undo. */
 static enum ctl_exit confirm(const struct ctl *c, const struct args *a,
 			     const struct name_mistake *mistake)
 {
@@ -151,7 +153,7 @@ static enum ctl_exit warn_of_names(const struct ctl *c, const struct args *a,
 			    "is added",
 			    name, address, name);
 	}
-	/* Once the keys are back, the next command finds the ring that it expects. */
+	/* With --wait, the undo finishes moving the keys back before the corrected command runs. */
 	scratch_printf(&names, " --yes%s", now->has_state ? " --wait" : "");
 	out->undo = advice_with(ADVICE_UNDO_EXPAND, now->name, &names);
 	if (args_option(a, "replicas") == NULL && args_option(a, "token") == NULL)

@@ -1,8 +1,9 @@
 /* name_mistakes.h - notices an address where a server's name belongs, and says what was likely
  * meant.
  *
- * `expand p A:1 B:2` adds one server that is named B:2. Rings that began in twemproxy do have such
- * names, so it is not refused: a script gets a warning, and a person is asked first.
+ * `expand p A:1 B:2` adds one server that is named B:2. That is not refused, because rings imported
+ * from twemproxy do have such names. A script gets a warning, and a person at a terminal is asked
+ * first.
  *
  * Threads:   one; calls block.
  * Ownership: the caller frees a struct name_mistake with name_mistake_fini(), also after an error.
@@ -18,7 +19,7 @@ struct name_mistake {
 	char *undo, *redo; /* `redo` may be NULL */
 };
 
-/* The option that answers the question. */
+/* The option that skips the confirmation. */
 #define NAME_MISTAKE_OPTION                                                  \
 	{                                                                    \
 		"yes", 'y', NULL, "yes, also if a name is another HOST:PORT" \

@@ -25,7 +25,8 @@ static bool replaces_dead(const struct pool_view *now, const struct pool_spec *f
 	return replaces;
 }
 
-/* If no server answers, a firewall may be in the way. Then only the coordinator knows the dead. */
+/* If no server answers, a firewall may block this host. In that case we cannot tell which servers
+ * are dead. */
 static bool reaches_any(const struct pool_spec *ring)
 {
 	int64_t *keys = xcalloc(ring->server_count + 1, sizeof(*keys));
@@ -36,7 +37,8 @@ static bool reaches_any(const struct pool_spec *ring)
 	return reaches;
 }
 
-/* The spec may have a change that waits already. That must not prevent a pin or a replacement. */
+/* True if `wanted` adds no risk to the spec that is already in the tree. That spec may have a risky
+ * change that is waiting, which must not block a pin or the replacement of a dead server. */
 static bool adds_no_risk(const struct pool_view *now, const struct pool_spec *wanted)
 {
 	char was[LABEL_RING_CHARS + 1], is[LABEL_RING_CHARS + 1];

@@ -10,8 +10,8 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/view.h"
 
-/* For a change that moves keys. Sets *confirm_out if the spec needs `confirm_loss`, or the
- * coordinator would wait. */
+/* Call it for a change that moves keys. Sets *confirm_out if the caller must add `confirm_loss` to
+ * the spec. Without that the coordinator would wait. */
 enum ctl_exit neighbour_guard(struct ctl *c, const struct pool_view *now,
 			      const struct pool_spec *wanted, bool lose_keys, bool *confirm_out);
 

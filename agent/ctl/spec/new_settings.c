@@ -126,7 +126,8 @@ static void warn_of_sizes(const struct spec *spec, const struct compared *one,
 	for (uint32_t i = 0; i < old_count; i++)
 		size_settings_compare(one->settings, old[i].settings, worse);
 	size_settings_put_worse(worse, &text);
-	/* The coordinator checks only the primary, and any instance may be that. */
+	/* Promise the wait only for a server without replicas. The coordinator checks only the
+	 * primary, and we do not know which instance that is. */
 	if (spec->mode == MODE_STORAGE && !spec->moving.accept_worse &&
 	    server_copy_count(one->server) == 1)
 		scratch_puts(&text, SLICE(". No key moves there before that is fixed, or "

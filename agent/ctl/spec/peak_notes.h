@@ -1,4 +1,5 @@
-/* peak_notes.h - tell an operator whether the keys of a change fit into their servers.
+/* peak_notes.h - tell an operator whether the servers have enough memory at the peak of a ring
+ * change.
  *
  * Threads, ownership, errors: one; nothing is kept; none.
  */

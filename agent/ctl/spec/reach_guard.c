@@ -12,8 +12,8 @@ enum { NOT_ASKED = -2, NO_ANSWER = -1 };
 /* The tree before and after the edit. All texts are borrowed. */
 struct worlds {
 	struct topology from, to;
-	bool *stores;  /* by pool of `from` */
-	int64_t *held; /* the same: how many keys it has */
+	bool *stores;  /* for each pool of `from`: it is a storage pool */
+	int64_t *held; /* for each pool of `from`: its number of keys */
 };
 
 static void worlds_add(struct worlds *w, const struct pool_spec *from, bool store,

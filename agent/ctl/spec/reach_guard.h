@@ -1,4 +1,5 @@
-/* reach_guard.h - print what an edit of routes or `databases` costs in stored keys.
+/* reach_guard.h - print how many stored keys an edit of routes or `databases` would make
+ * unreachable.
  *
  * Threads:   one; calls block, also while servers are asked how many keys they have.
  * Ownership: arguments are borrowed.
@@ -10,7 +11,7 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/cost.h"
 
-/* What is NULL stays as the tree has it. */
+/* A member that is NULL is not changed by the edit. */
 struct reach_edit {
 	json_t *routes;		       /* all routes after the edit */
 	const struct topology *coming; /* pools that are about to be created */
@@ -18,15 +19,16 @@ struct reach_edit {
 	const struct pool_spec *was;   /* that pool as it was before it was removed */
 };
 
-/* Print a line for each pool or route whose clients would not find stored keys any more. If there
- * is one, *cost becomes COST_UNREACHABLE with the largest of them; else it stays as it is. */
+/* Print a line for each pool or route whose clients would not find stored keys any more. *cost
+ * becomes COST_UNREACHABLE with the largest such loss. It is unchanged if there is none. */
 enum ctl_exit reach_price(struct ctl *c, const struct reach_edit *edit, struct cost *cost);
 
-/* The same for a new spec of the pool `now`. */
+/* As reach_price(), for a new spec of the pool `now`. */
 enum ctl_exit reach_price_of_spec(struct ctl *c, const struct pool_view *now,
 				  const struct spec *wanted, struct cost *cost);
 
-/* As reach_price(), and CTL_REFUSED if the edit costs stored keys, unless `lose_keys`. */
+/* As reach_price(), but returns CTL_REFUSED if stored keys become unreachable and `lose_keys` is
+ * false. */
 enum ctl_exit reach_guard(struct ctl *c, const struct reach_edit *edit, bool lose_keys);
 
 #endif

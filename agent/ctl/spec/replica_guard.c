@@ -104,8 +104,8 @@ bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct
 
 /* --- by the servers ------------------------------------------------------------------------ */
 
-/* It has the server's label, or shares the history of replication with one of the `old`
- * instances. */
+/* True if `look` is already an instance of the server: it has the server's label, or the
+ * replication id of one of the `old` instances. */
 static bool is_copy(const struct pool_view *now, const struct redis_query *look,
 		    const struct redis_query *old, uint32_t old_count)
 {
@@ -168,7 +168,8 @@ enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server
 	for (uint32_t i = 0; i < count; i++) {
 		looks[i].server = server;
 		looks[i].endpoint = server_copy_at(server, i).endpoint;
-		/* Only the coordinator makes a Redis a replica, and so erases its data. */
+		/* Check strictly only if the coordinator manages the replicas. Otherwise Twinring
+		 * does not make this Redis a replica, and so erases no data. */
 		looks[i].tries_commands = pool_is_coordinated(now->spec->pool);
 	}
 	redis_query_all(now->spec->pool, looks, count);

@@ -44,7 +44,8 @@ static enum join_progress progress_of(const json_t *server, const char *address,
 	return STUCK;
 }
 
-/* The new instance has the files of a failed primary, so it has nobody to follow. */
+/* True if the new instance is the one to promote, for example because it has the files of the
+ * failed primary. It has no primary to sync from. */
 static bool awaits_promotion(const json_t *server, const char *address)
 {
 	return address != NULL && json_is_true(json_object_get(server, "needs_operator")) &&

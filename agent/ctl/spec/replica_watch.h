@@ -12,11 +12,10 @@
 /* The server's member of replica_status(): a new reference, or NULL if it has no replicas. */
 enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *server, json_t **out);
 
-/* Wait until the server is protected and its instance `address` is in sync; NULL: all its
- * instances. The wait also succeeds if the server has no primary, and `address` is the instance to
- * promote. An instance that syncs is waited for without limit. CTL_FAILED: nothing has synced for
- * 20 s, or Ctrl-C.
- */
+/* Wait until the server is protected and its instance `address` is in sync. If `address` is NULL,
+ * wait for all its instances. The wait also succeeds if the server has no primary, and `address` is
+ * the instance to promote. There is no time limit while an instance is syncing. CTL_FAILED: nothing
+ * has been syncing for 20 s, or Ctrl-C was pressed. */
 enum ctl_exit replica_watch_in_sync(struct ctl *c, const char *pool, const char *server,
 				    const char *address);
 

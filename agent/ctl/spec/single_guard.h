@@ -10,16 +10,17 @@
 
 #include "agent/ctl/ctl.h"
 
-/* For the commands that change a ring. CTL_REFUSED, with the advice on stderr: the pool's spec has
- * the option. */
+/* For the commands that change a ring. CTL_REFUSED, with the advice on stderr: the pool has
+ * `distribution: single`. */
 enum ctl_exit single_guard_ring_change(const struct pool_view *now);
 
-/* False: `wanted` and another pool would share a server, and one of the two has the option. */
+/* False: `wanted` and another pool would share a server, and one of the two has `distribution:
+ * single`. */
 bool single_guard_neighbours(const struct pool_views *all, const struct pool_view *now,
 			     const struct pool_spec *wanted, struct err_at *why_out);
 
-/* False: `wanted` removes the option, and that would hide keys. If the primary does not answer from
- * here, only the coordinator decides. */
+/* False: `wanted` drops `distribution: single`, and keys outside database 0 would become
+ * unreachable. If the primary does not answer from here, only the coordinator decides. */
 bool single_guard_databases(const struct pool_view *now, const struct pool_spec *wanted,
 			    struct err_at *why_out);
 

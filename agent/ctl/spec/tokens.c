@@ -13,7 +13,7 @@ static int token_cmp(const void *a, const void *b)
 static uint32_t widest_middle(uint32_t *tokens, uint32_t count)
 {
 	qsort(tokens, count, sizeof(*tokens), token_cmp);
-	/* The range of the lowest token begins behind the highest one. */
+	/* The range of the lowest token wraps around: it begins after the highest token. */
 	uint32_t start = tokens[count - 1];
 	uint64_t widest = (1ULL << 32) - start + tokens[0];
 	for (uint32_t i = 1; i < count; i++) {

@@ -9,8 +9,8 @@
 
 #include "common/model/pool/topology.h"
 
-/* The middle of the widest range, after `before` other new servers have got their tokens in the
- * same way. The new server takes keys from one server only. */
+/* The token in the middle of the widest range, so that the new server takes keys from only one
+ * server. `before`: how many other new servers get their tokens in this way first. */
 uint32_t token_choose(const struct pool_spec *p, uint32_t before);
 
 #endif

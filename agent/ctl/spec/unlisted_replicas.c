@@ -49,7 +49,7 @@ static void warn_of_primary(const struct redis_query *primary, const struct redi
 	json_decref(unmatched);
 }
 
-/* `looks` has all instances of some servers, in their order. */
+/* `looks` has all instances of some servers, grouped by server. */
 static void look_and_warn(const struct pool_spec *pool, struct redis_query *looks, uint32_t count)
 {
 	if (count > 0) redis_query_all(pool, looks, count);

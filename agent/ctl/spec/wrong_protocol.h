@@ -2,14 +2,14 @@
  *
  * Threads:   one; calls block for up to a second.
  * Ownership: arguments are borrowed.
- * Errors:    none; a server that does not answer draws no warning.
+ * Errors:    none; a server that does not answer gets no warning.
  */
 #ifndef TWINRING_AGENT_CTL_SPEC_WRONG_PROTOCOL_H
 #define TWINRING_AGENT_CTL_SPEC_WRONG_PROTOCOL_H
 
 #include "common/model/pool/topology.h"
 
-/* Ask the first few servers of a new pool, and print the command that mends it. */
+/* Ask the first few servers of a new pool, and print the command that fixes a wrong protocol. */
 void wrong_protocol_warn_of_pool(const struct pool_spec *pool);
 
 /* Ask the first few servers for which only[i] is not 0. Set only[i] to 0 after a warning. */

@@ -5,7 +5,7 @@
  * list. The coordinator builds it while clients still write to the sources: each source is scanned
  * once, and "reports" the keys that are written (CLIENT TRACKING).
  *
- * Keys change owner in "slices" of the hash range. Once a slice is in the phase DUAL, no new key of
+ * Keys change owner in batches, called "slices". Once a slice is in the phase DUAL, no new key of
  * it appears at a source. The coordinator then waits for the last reports, and "seals" the slice:
  * it marks that part of the list as complete. So scripts do not have to wait for a scan. If a
  * server cannot report, the scan begins only in DUAL, and scripts do wait for it.
