@@ -1,18 +1,18 @@
 /* certificates.h - keeps the TLS context of each pool while the topology has the pool.
  *
- * The agent's connections come and go. Without this, each new one would read the files itself, and
- * fail while they are half written. A nanny would then vote against healthy servers.
+ * The agent's connections come and go. Without this, each new one would read the certificate files
+ * itself, and fail if they are half written. A nanny would then vote against healthy servers.
  *
  * Threads:   the agent's loop; blocks on the disk.
  * Ownership: struct certificates has one reference to each context.
- * Errors:    none; tls.h says what a file does that cannot be used.
+ * Errors:    none; tls.h says what happens if a file cannot be used.
  */
 #ifndef TWINRING_AGENT_CERTIFICATES_H
 #define TWINRING_AGENT_CERTIFICATES_H
 
 #include "common/model/pool/topology.h"
 
-/* Zeroed: it keeps none. */
+/* A zeroed struct is empty. */
 struct certificates {
 	struct tls_context **contexts;
 	uint32_t count;

@@ -12,7 +12,7 @@ struct walk {
 
 static void follow(struct walk w, const struct route_spec *s, struct slice key);
 
-/* Above Redis a route hashes the part of a key that its first pool hashes. */
+/* In front of Redis pools, a route hashes the same part of a key as its first pool does. */
 static struct slice hashed_part(struct walk w, const struct route_spec *s, struct slice key)
 {
 	const struct pool_spec *p = route_spec_first_pool(w.request->topology, s);
@@ -34,7 +34,8 @@ static uint32_t child_by_group(const struct route_spec *s, enum op_group group)
 	return route_child_by_word(s, words[group]);
 }
 
-/* The same host gets the same child as long as the number of children and the salt stay. */
+/* Choose a child by the host. A host keeps its child as long as the salt and the number of children
+ * stay the same. */
 static uint32_t child_by_lot(const struct route_spec *s, uint32_t lot)
 {
 	const char *salt = route_option_text(s, "salt");
@@ -49,7 +50,7 @@ static void follow_renamed(struct walk w, const struct route_spec *s, struct sli
 	scratch_fini(&name);
 }
 
-/* Reads continue to the other children after a miss; the rest goes to the first child. */
+/* Reads continue to the other children after a miss; other requests go only to the first child. */
 static void follow_in_turn(struct walk w, const struct route_spec *s, struct slice key)
 {
 	follow_child(w, s, 0, key);

@@ -11,13 +11,14 @@
 
 #include "common/model/pool/topology.h"
 
-/* A server of `other` that the transition would clean or sweep; NULL: there is none. */
+/* A server that the transition shares with the pool `other`, and would delete keys from. NULL:
+ * there is none. */
 const struct server_spec *neighbour_keys_at_risk(const struct pool_spec *from,
 						 const struct pool_spec *to,
 						 const struct pool_spec *other);
 
-/* True if `to` only replaces dead servers. Such a change never waits for a neighbour. `is_dead` has
- * an entry for each server of `from`. */
+/* True if `to` only replaces dead servers. Such a change is allowed even if another pool shares the
+ * servers. `is_dead` has an entry for each server of `from`. */
 bool neighbour_keys_replaces_dead(const struct pool_spec *from, const struct pool_spec *to,
 				  const bool *is_dead);
 

@@ -6,7 +6,8 @@
 #include "common/model/document/lookalike.h"
 #include "common/model/pool/replication.h"
 
-/* Digits and dots can only be an IPv4 address, and a colon is in IPv6 addresses alone. */
+/* A host of only digits and dots must be a valid IPv4 address. One with a colon must be a valid
+ * IPv6 address. */
 static bool host_is_possible(const char *host)
 {
 	struct in_addr v4;
@@ -35,7 +36,8 @@ static bool check_host(const struct server_spec *s, const char *host, struct err
 	if (!pasted && host_is_possible(host)) return true;
 	snprintf(at->where, sizeof(at->where), "server %.100s", s->ring_name);
 	if (strchr(host, '@') != NULL) {
-		/* The server's name may be made of its host. */
+		/* Leave out the server's name: it may be derived from the host, and so contain the
+		 * password. */
 		snprintf(at->where, sizeof(at->where), "servers");
 		snprintf(at->why, sizeof(at->why),
 			 "the host '...%.100s' contains credentials: a user and a password belong "
@@ -62,8 +64,9 @@ static uint32_t count_repeats(const struct pool_spec *p, const struct server_spe
 	return count;
 }
 
-/* A ring with two names for one server changes at once, and so does the ring after it. Clients
- * would then find the stale values that both changes leave behind. */
+/* Refuse a second name for one server. The changes to and from such a ring take effect at once,
+ * without a transition. Clients would then read the stale values that these changes leave
+ * behind. */
 static bool check_repeats(const struct pool_spec *old, const struct pool_spec *wanted,
 			  struct err_at *at)
 {

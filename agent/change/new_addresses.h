@@ -1,6 +1,6 @@
 /* new_addresses.h - finds mistyped and repeated addresses that an edit brings into a pool.
  *
- * A mistake that the pool has already does not count, so that it prevents no other change.
+ * A mistake that is already in the pool is ignored, so that it does not block other changes.
  *
  * Threads:   any; the function is pure.
  * Ownership: arguments are borrowed.
@@ -11,7 +11,7 @@
 
 #include "common/model/pool/topology.h"
 
-/* `old` is NULL for a new pool, which may repeat an address: twemproxy allows that. */
+/* `old` is NULL for a new pool. A new pool may repeat an address, because twemproxy allows that. */
 bool new_addresses_check(const struct pool_spec *old, const struct pool_spec *wanted,
 			 struct err_at *why_out);
 

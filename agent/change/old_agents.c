@@ -5,7 +5,7 @@
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
-enum { NAMES_BYTES = 90 }; /* later programs are only counted */
+enum { NAMES_BYTES = 90 }; /* programs beyond this length are only counted */
 
 /* `proxy`: NULL for the agent itself. */
 static void add_program(struct old_agents *f, const char *agent, const char *proxy)
@@ -40,8 +40,9 @@ static bool gains_hangup(const struct pool_spec *p, const struct pool_spec *in_f
 	return p->gutter_on_hangup && (in_force == NULL || !in_force->gutter_on_hangup);
 }
 
-/* A setting of format 6 or 7 that this change switches on, or NULL. Old programs serve such a pool
- * as if it had none. So one that comes later must not block the edits of every cache. */
+/* A setting of ring format 6 or 7 that this change switches on, or NULL. Old programs simply ignore
+ * these settings. So only switching one on is checked, or an old host that joins later would block
+ * all edits of such pools. */
 static const char *gained_setting(const struct pool_spec *p, const struct pool_spec *in_force)
 {
 	if (gains_hangup(p, in_force)) return "gutter_on_hangup";

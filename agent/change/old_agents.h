@@ -15,7 +15,7 @@
 struct old_agents {
 	struct scratch names; /* empty: none is too old */
 	uint32_t unnamed;
-	uint32_t format; /* the ring body format that programs must support */
+	uint32_t format; /* the ring format that programs must support */
 };
 
 /* `in_force`: the pool before the change, or NULL. */

@@ -9,24 +9,26 @@
 
 enum {
 	PLAIN_SAMPLES = 5000,
-	FAMILY_SAMPLES_MIN = 8, /* all other families of keys share as many as the plain one has */
+	/* the other families share PLAIN_SAMPLES, and each gets this many more */
+	FAMILY_SAMPLES_MIN = 8,
 };
 
 /* How the requests of a client enter, before or after the change. */
 struct way_in {
 	const struct topology *topology;
 	const struct route_spec *route; /* NULL: they fail */
-	const char *prefix;		/* of its database */
+	const char *prefix;		/* the key prefix of the client's database */
 };
 
 struct comparison {
 	struct way_in from, to;
 	const bool *stores;
 	json_t *operations; /* NAME: enum op_group; a read comes first */
-	json_t *words;	    /* as keys: the operations that the routes name */
-	json_t *stems;	    /* as keys: key prefixes that the routes look at */
-	json_t *replaced;   /* as keys: prefixes that a route strips */
-	json_t *infixes;    /* as keys: hash tags and stops that pools look at; '\n' is a number */
+	json_t *words;	    /* a set: the operations that the routes name */
+	json_t *stems;	    /* a set: key prefixes that the routes look at */
+	json_t *replaced;   /* a set: prefixes that a route strips */
+	/* a set: hash tags and hash stops of the pools; '\n' stands for a number */
+	json_t *infixes;
 	bool migrates;
 	uint32_t *had, *lost; /* samples of one family, by pool of `from` */
 };
@@ -52,8 +54,9 @@ static void places_of(const struct way_in *s, struct sample_request request, con
 	free(name);
 }
 
-/* A read finds the key if it still comes to that place, and no new place can answer "no such key"
- * for it. Of several places that all answered before, one is enough. */
+/* True if a read still finds a key that is stored at `old`. The read must still reach that place,
+ * and no new place may answer "no such key" first. If several places all answered reads before, it
+ * is enough to reach one of them. */
 static bool read_finds(const struct key_place *old, const struct key_places *before,
 		       const struct key_places *after)
 {
@@ -71,7 +74,7 @@ static bool read_finds(const struct key_place *old, const struct key_places *bef
 	return answered;
 }
 
-/* A write must still come to the places that are read. One that fails loses nothing. */
+/* A write must still reach the places that are read. A write that fails loses no data. */
 static bool write_arrives(const struct key_place *old, const struct key_places *read,
 			  const struct key_places *after)
 {
@@ -79,8 +82,8 @@ static bool write_arrives(const struct key_place *old, const struct key_places *
 	return read->count > 0 && !key_places_get(read, old) && after->count > 0;
 }
 
-/* The storage pool that the key would be left behind in, for any operation; NULL: none. *home_out:
- * a storage pool that has the key, or NULL. */
+/* The storage pool in which the key becomes unreachable for some operation, or NULL. *home_out: a
+ * storage pool that has the key, or NULL. */
 static const struct pool_spec *key_lost_at(const struct comparison *c, const char *key,
 					   uint32_t lot, uint64_t from_s, uint64_t to_s,
 					   const struct pool_spec **home_out)
@@ -115,7 +118,8 @@ static const struct pool_spec *key_lost_at(const struct comparison *c, const cha
 	return lost;
 }
 
-/* A MigrateRoute leaves keys behind later. That counts unless it was to happen anyway. */
+/* A MigrateRoute may make a key unreachable only at a later time. That counts too, unless the old
+ * routes would also have lost the key. */
 static bool key_is_lost(struct comparison *c, const char *key, uint32_t lot)
 {
 	const uint64_t now = clock_wall_us() / 1000000, end = UINT64_MAX;
@@ -161,8 +165,9 @@ static void note_route(struct comparison *c, const struct topology *t, const str
 	}
 }
 
-/* A route may prepend a prefix to the key. A prefix that is looked at below it is then matched by
- * keys that have only the rest. And after a prefix that a route strips, each stem may follow. */
+/* Add the stems that result from renaming. If a route prepends a prefix, a longer prefix below that
+ * route matches keys that begin with only its remainder. If a route strips a prefix, any stem may
+ * follow that prefix. */
 static void combine_stems(struct comparison *c)
 {
 	json_t *stems = json_copy(c->stems), *unused, *also_unused;
@@ -182,8 +187,8 @@ static void combine_stems(struct comparison *c)
 	json_decref(stems);
 }
 
-/* Each operation that a route names, and one other of each group. Only Redis can be a storage
- * pool. */
+/* Try each operation that a route names, and one other operation of each group. Use Redis commands,
+ * because only Redis can be a storage pool. */
 static void choose_operations(struct comparison *c)
 {
 	const struct codec *codec = &codec_resp;
@@ -302,7 +307,7 @@ static const struct database_spec *find_database(const struct pool_spec *p, uint
 	return NULL;
 }
 
-/* Where SELECT leads. The result may point to `room`. */
+/* The way in after SELECT of database `d`. The result may point to `room`. */
 static struct way_in select_database(struct way_in s, const struct database_spec *d,
 				     struct route_spec *room)
 {

@@ -1,8 +1,9 @@
 /* reach.h - do clients still find their stored keys after a change of routes or `databases`?
  *
- * Follows sample keys from every pool and every route, through each database, to the pool that gets
- * them and the name that they have there. The samples have the prefixes and hash tags that the
- * routes and pools look at. Which server of a pool has a key is up to the ring: see cost.h.
+ * This module follows sample keys from every pool, route and database to the pool that stores them,
+ * and to the name that they have there. A "family" of samples has one of the prefixes ("stems") and
+ * hash tags that the routes and pools look at. Which server of a pool has a key is up to the ring:
+ * see cost.h.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the topologies are borrowed. The caller frees the result with reach_fini().
@@ -19,8 +20,9 @@ struct reach_loss {
 	char *entry;	/* "route main", "pool p, database 2" */
 	char *example;	/* NULL: keys of any name; else only keys like this one */
 	double percent; /* of those keys */
-	bool is_part;	/* those keys are an unknown part of the storage pools' keys */
-	double *shares; /* by pool of `from`: the part of its samples that is lost, 0..1 */
+	bool is_part;	/* those keys are only an unknown fraction of the storage pools' keys */
+	/* for each pool of `from`: the fraction of its samples that is lost, 0..1 */
+	double *shares;
 };
 
 struct reach {

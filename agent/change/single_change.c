@@ -7,7 +7,7 @@
 #include "common/model/pool/single_check.h"
 #include "common/proto/redis/redis_replies.h"
 
-enum { NUMBERS_BYTES = 120 }; /* later databases are only counted */
+enum { NUMBERS_BYTES = 120 }; /* databases beyond this length are only counted */
 
 bool single_change_keeps_server(const struct pool_spec *from, const struct pool_spec *to,
 				struct err_at *why_out)

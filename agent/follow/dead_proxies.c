@@ -6,7 +6,8 @@
 #include "common/base/clock.h"
 
 enum {
-	/* A proxy that starts has its file a moment before its lock. A restart takes no longer. */
+	/* Wait this long before reporting a proxy. A starting proxy creates its file a moment
+	 * before it locks it, and a restart takes no longer than this. */
 	GRACE_US = 900000,
 	REPORTED_MAX = 32,
 };
@@ -17,7 +18,7 @@ struct search {
 	const char *run_dir;
 };
 
-/* Takes `lock`. */
+/* Takes ownership of `lock`. */
 static void add_missing(const struct search *s, const char *name, json_t *lock)
 {
 	const json_int_t now_us = (json_int_t)clock_now_us();

@@ -2,7 +2,8 @@
  *
  * A proxy that has crashed or was killed leaves its lock file behind. It is dead until a process
  * takes that lock again, or somebody deletes the file. A proxy that was stopped cleanly leaves no
- * file. It counts as dead only while the host has no other proxy, and until the agent exits.
+ * file. Such a proxy counts as dead only while the host has no other proxy. The agent forgets it
+ * when the agent itself exits.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct, and end with dead_proxies_fini().

@@ -1,5 +1,5 @@
-/* follower.h - the parts of an agent that bring the tree to this host's proxies. The lease and the
- * registration both read them.
+/* follower.h - the parts of an agent that bring the tree to this host's proxies. lease.h and
+ * registration.h both use them.
  *
  * Threads:   the loop's.
  * Ownership: agent.c makes and frees the parts.
@@ -19,8 +19,9 @@ struct follower {
 	struct tree_reader *reader;
 	struct push *push;
 	struct agent_identity *identity; /* the id that this agent uses in the tree */
-	struct keeper *keeper;		 /* writes nodes, only while that id is ours */
-	bool connected;			 /* to the tree */
+	/* writes this agent's nodes, but only while no other agent has that id */
+	struct keeper *keeper;
+	bool connected; /* to the tree */
 };
 
 #endif

@@ -37,7 +37,7 @@ enum goodbye_state goodbye_say(struct goodbye *g)
 			log_error("%s: %s", at.where, at.why);
 			return GOODBYE_FAILED;
 		}
-		/* A proxy may have started before the mark was there. */
+		/* Check again: a proxy may have started before the mark was written. */
 		if (push_finds_proxy(host->push)) {
 			if (!g->is_returning) left_mark_clear(host->config->run_dir);
 			return GOODBYE_WAITS_FOR_PROXIES;

@@ -1,8 +1,9 @@
 /* goodbye.h - deregister a host when its proxies have exited by themselves, as those of a pod do.
  *
- * The agent follows the tree for as long as one proxy runs. Only then does it deregister, and from
- * then on it serves no proxy. A proxy or an agent that starts later finds the mark of left_mark.h,
- * and waits for the tree. So no proxy serves while no change would wait for it.
+ * The agent follows the tree for as long as any proxy runs. Once the last proxy has exited, it
+ * deregisters the host, and serves no proxy from then on. Ring changes do not wait for a
+ * deregistered host. So a proxy or an agent that starts later finds the file of left_mark.h, and
+ * waits for the tree before it serves.
  *
  * Threads:   the loop's.
  * Ownership: borrows the follower and the registration.
@@ -29,7 +30,7 @@ enum goodbye_state {
 };
 
 void goodbye_init(struct goodbye *g, struct registration *registration);
-/* True while the saved copy of the tree must not count, because it is from before the host was
+/* True while the saved copy of the tree must not be used, because it is from before the host was
  * deregistered. */
 bool goodbye_outdates_copy(const struct goodbye *g);
 /* Remove the mark of an earlier deregistration once the host is registered again. Call it now and

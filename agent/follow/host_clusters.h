@@ -1,7 +1,9 @@
-/* host_clusters.h - what this host's proxies know of Redis Clusters, as agents/ID has it.
+/* host_clusters.h - collects what this host's proxies know of Redis Clusters, for the node
+ * agents/ID.
  *
  * Slots move between shards all the time during a rebalance, and every host sees that. So a change
- * of slots alone reaches the tree only every few seconds. Any other change reaches it at once.
+ * of slots alone is written to the tree only every few seconds. Any other change is written at
+ * once.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct, and end with host_clusters_fini().
@@ -16,10 +18,10 @@
 struct host_clusters {
 	json_t *heard;	  /* {PROXY: {"at_us", "pools"}} of the proxies that have a Cluster */
 	json_t *told;	  /* {POOL: REPORT}: cluster_report.h */
-	uint64_t told_us; /* when that last changed */
+	uint64_t told_us; /* when `told` last changed */
 };
 
-/* Takes the event "health" of a proxy. */
+/* Process a proxy's event "health". */
 void host_clusters_note(struct host_clusters *h, const char *proxy, const json_t *event,
 			uint64_t now_us);
 /* Give `registration` the member "clusters", if there are any. It forgets proxies that have gone

@@ -60,7 +60,7 @@ static json_t *add_up(struct host_faults *h, uint64_t now_us)
 	return NULL;
 }
 
-/* Join the member `key` of all proxies, a mapping by pool, in *all. */
+/* Merge the member `key` of all proxies' reports into *all. That member is a mapping by pool. */
 static void collect(const struct host_faults *h, const char *key, json_t **all)
 {
 	const char *proxy = NULL, *pool = NULL;
@@ -75,7 +75,7 @@ static void collect(const struct host_faults *h, const char *key, json_t **all)
 
 enum difference { DIFFERENCE_NONE, DIFFERENCE_SHARE, DIFFERENCE_FAULTS };
 
-/* A number of keys is reported at once only if it has doubled or halved. */
+/* A changed count of keys is reported at once only if it has doubled or halved. */
 static enum difference compare_rack(const json_t *was, const json_t *is)
 {
 	static const char *const keys[] = { "lacking_keys", "differing_keys" };

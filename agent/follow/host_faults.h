@@ -1,8 +1,8 @@
-/* host_faults.h - the faults that this host's proxies report, as agents/ID has them.
+/* host_faults.h - collects the faults that this host's proxies report, for the node agents/ID.
  *
- * The report changes when a fault begins or ends. A new share of failed requests alone changes it
- * only if the difference is large, and less and less often. So an incident costs the tree a few
- * writes for each host, however long it lasts.
+ * The report changes at once when a fault begins or ends. If only the percentage of failed requests
+ * changes, the report follows only a large difference, and at growing intervals. So an incident
+ * costs each host only a few writes to the tree, however long it lasts.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct, and end with host_faults_fini().
@@ -22,10 +22,10 @@ struct host_faults {
 	json_t *dns_warnings;	/* {POOL: TEXT}; may be NULL */
 	json_t *keys_by_chance; /* {POOL: true}; may be NULL */
 	uint64_t made_us;	/* when `report` last changed */
-	uint64_t pause_us;	/* a change of only the share waits this long after that */
+	uint64_t pause_us; /* a change of only the percentage waits this long after `made_us` */
 };
 
-/* Takes the event "health" of a proxy. */
+/* Process a proxy's event "health". */
 void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
 		      uint64_t now_us);
 /* Bring h->report and h->dns_warnings up to date. It forgets proxies that have gone silent. */

@@ -1,3 +1,4 @@
+/* host_gutter.c - reports pending deletes in the tree. host_gutter.h defines the terms. */
 #include "agent/follow/host_gutter.h"
 
 #include <stdlib.h>
@@ -11,10 +12,13 @@
 #include "common/net/ctlmsg.h"
 
 enum {
-	MOMENT_US = 1500000,	/* a proxy says within a second that it has sent a pending delete */
-	COUNT_US = 5000000,	/* between two writes that change only the count */
-	ASK_US = 1000000,	/* between two checks whether a node is still there */
-	SUCCESSOR_US = 3000000, /* after a process's exit, the next one has reported by then */
+	/* wait this long before creating a node: a proxy may report within a second that it has
+	 * sent the deletes */
+	MOMENT_US = 1500000,
+	COUNT_US = 5000000, /* between two writes that change only the count */
+	ASK_US = 1000000,   /* between two checks whether a node is still there */
+	/* the next proxy process has reported within this time after an exit */
+	SUCCESSOR_US = 3000000,
 };
 
 /* One node. */
@@ -26,17 +30,21 @@ struct server_deletes {
 	uint64_t since_us, written_us, asked_us;
 	json_t *written; /* the node's content; NULL: there is no node */
 	uint32_t losses; /* since the coordinator has last deleted the node */
-	uint32_t asked;	 /* `losses` when the pending read of the node began; 0: none is pending */
+	uint32_t asked;	 /* `losses` when the read in flight began; 0: no read is in flight */
 };
 
 struct host_gutter {
 	const struct follower *host;
 	struct topology *const *topology;
 	struct mirror *mirror;
-	bool has_read; /* the nodes of the previous agent; until then nothing is written */
-	/* {"NAME CLIENT_NAME": {"servers": {PATH: its object in the event}, "hands_over" and
-	 * its "since_us", "saves_notes": it may save them when it exits, "moves": {POOL:
-	 * targets_of()}, "ended_us", "adopted": only the agent before has heard it}} */
+	bool has_read; /* the previous agent's nodes have been read; nothing is written before */
+	/* An object for each proxy process, under the key "NAME CLIENT_NAME":
+	 * - "servers": {PATH: the server's object in the event}
+	 * - "hands_over", "since_us": it passes its deletes to a new process, and since when
+	 * - "saves_notes": it may save its deletes when it exits
+	 * - "moves": {POOL: targets_of()}
+	 * - "ended_us": when it exited
+	 * - "adopted": it has reported only to the previous agent */
 	json_t *processes;
 	struct server_deletes *servers;
 };
@@ -67,7 +75,7 @@ static struct server_deletes *server_get(struct host_gutter *h, const char *path
 					      .since_us = clock_now_us() };
 		h->servers = s;
 	}
-	if (s->losses > 0) return s; /* the loss is of the address that it had */
+	if (s->losses > 0) return s; /* keep the address that the loss is about */
 	free(s->address);
 	s->address = xstrdup(address);
 	return s;
@@ -96,14 +104,14 @@ static void take_pool(struct host_gutter *h, const char *pool, json_t *servers,
 		node_name(node, server);
 		pool_path(path, pool, "gutter/%.150s/%s", node, h->host->config->id);
 		struct server_deletes *s = server_get(h, path, pool, out_string(said, "address"));
-		/* The proxy repeats it until it sees an ejection, or has sent its other pending
-		 * deletes. */
+		/* Count a loss only once. The proxy repeats the report until it sees an ejection,
+		 * or has sent its other pending deletes. */
 		if (is_lost && !is_set(json_object_get(before, path), "notes_lost")) s->losses++;
 		json_object_set(out, path, said);
 	}
 }
 
-/* What decides where the keys of a pool in transition go. */
+/* All that decides where the keys of a pool in transition go: the epoch and the ejected servers. */
 static json_t *targets_of(const struct pool_spec *pool)
 {
 	const struct pool_spec *next = pool->transition->next;
@@ -113,7 +121,8 @@ static json_t *targets_of(const struct pool_spec *pool)
 	return out;
 }
 
-/* The transitions that the proxy knows: it has pending deletes at their target servers, too. */
+/* The transitions that the proxy knows of. For these, it also keeps deletes pending for the target
+ * servers. */
 static json_t *known_moves(const struct host_gutter *h, const json_t *event)
 {
 	const char *name = NULL;
@@ -131,8 +140,9 @@ static bool is_key_of(const char *key, const struct push_proxy *proxy)
 	return strncmp(key, proxy->name, n) == 0 && key[n] == ' ';
 }
 
-/* `taken`: the processes whose saved deletes the proxy now reports as its own. It looks for such
- * deletes each second, so those of its other predecessors were not saved. */
+/* `taken`: the exited processes whose saved deletes this proxy has taken over. The proxy looks for
+ * saved deletes every second. So if a predecessor is still not in that list after SUCCESSOR_US, it
+ * has saved none. */
 static void settle_predecessors(struct host_gutter *h, const struct push_proxy *proxy,
 				const json_t *taken)
 {
@@ -161,14 +171,15 @@ void host_gutter_take(struct host_gutter *h, const struct push_proxy *proxy, con
 	json_t *before = json_object_get(known, "servers");
 	json_object_foreach (json_object_get(event, "pools"), pool, servers)
 		take_pool(h, pool, servers, before, now);
-	/* An old process that has passed its pending deletes on still stands for them, for a
-	 * moment. */
+	/* An old process that has passed its pending deletes on still counts as having them, until
+	 * the new process has had time to report. */
 	const bool hands_over = is_set(event, "hands_over");
 	const json_int_t now_us = (json_int_t)clock_now_us();
 	const json_int_t since_us =
 	    is_set(known, "hands_over") ? out_integer(known, "since_us") : now_us;
 	if (hands_over && now_us - since_us < SUCCESSOR_US) json_object_update_missing(now, before);
-	/* Also without servers: the node of the previous agent may name this process. */
+	/* Record the process even if it reports no server, because the previous agent's node may
+	 * name it. */
 	json_object_set_new(h->processes, key,
 			    json_pack("{s:o, s:b, s:I, s:b, s:o}", "servers", now, "hands_over",
 				      hands_over, "since_us", since_us, "saves_notes",
@@ -181,7 +192,8 @@ void host_gutter_take(struct host_gutter *h, const struct push_proxy *proxy, con
 
 /* --- proxies that exit --------------------------------------------------------------------- */
 
-/* A proxy of that name which has not answered yet may be the process. */
+/* True if the process may still run. A proxy of that name that has not answered yet may be this
+ * process. */
 static bool may_run(const char *key, const struct push_proxy *proxies, uint32_t count)
 {
 	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++) {
@@ -206,7 +218,8 @@ static void lose_deletes(struct host_gutter *h, const char *key, json_t *servers
 	}
 }
 
-/* True if stale values could move to a server that a loss of the deletes would not flush. */
+/* True if keys now move to a server for which the process had no pending deletes. Stale values
+ * could reach that server, and a later loss of the deletes would not flush it. */
 static bool has_new_targets(const struct pool_spec *pool, const json_t *process)
 {
 	if (!pool || !pool->transition) return false;
@@ -353,7 +366,8 @@ static bool differs(const json_t *a, const json_t *b, const char *key)
 static bool is_due(const struct server_deletes *s, const json_t *doc, uint64_t now)
 {
 	const json_t *was = s->written;
-	/* Any other write could bring back a node that the coordinator has just deleted. */
+	/* After a loss, write only if another loss is added. Any other write could recreate a node
+	 * that the coordinator has just deleted. */
 	if (s->losses > 0) return differs(doc, was, "losses");
 	if (!was)
 		return (is_set(doc, "away") && out_integer(doc, "notes") > 0) ||
@@ -377,7 +391,7 @@ static void on_looked(void *ctx, enum store_rc rc, struct slice data, const stru
 	struct server_deletes *s = ctx;
 	if (rc == STORE_NO_NODE && s->asked == s->losses) {
 		s->losses = 0;
-		delete_node(s); /* or the keeper would write it again in the next session */
+		delete_node(s); /* otherwise the keeper would write it again in the next session */
 	}
 	s->asked = 0;
 }

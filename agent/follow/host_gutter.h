@@ -1,14 +1,19 @@
-/* host_gutter.h - writes pools/P/gutter/S/A: this host's proxies have sent a server's keys to the
- * gutter, have deletes for it, or have lost such deletes.
+/* host_gutter.h - reports this host's pending deletes in the tree.
+ *
+ * While a cache server is silent, proxies send its keys to other servers (the "gutter"), and keep
+ * deletes for it pending. In the JSON these deletes are called "notes". Agent A writes
+ * pools/P/gutter/S/A if its proxies use the gutter for server S, have deletes pending for S, or
+ * have lost such deletes.
  *
  * The node outlives the agent's session, so that the coordinator finds it when the host is gone. It
- * names the processes that have pending deletes. The next agent of the host reads it, and so learns
- * whether they have exited meanwhile. A node that says "lost" stays until the coordinator deletes
- * it.
+ * names the proxy processes that have pending deletes. The host's next agent reads it, and so
+ * learns whether those processes have exited meanwhile. A node that says "lost" stays until the
+ * coordinator deletes it.
  *
- * A proxy that is stopped saves its deletes. They are lost only if no other proxy has taken them
- * after SAVED_DELETES_WAIT_S, if the next proxy has not found them, or if keys of their pool begin
- * to move to other servers.
+ * A proxy that is stopped saves its pending deletes. They count as lost only in these cases:
+ * - No other proxy has taken them over within SAVED_DELETES_WAIT_S.
+ * - The next proxy has not found them.
+ * - Keys of their pool begin to move to other servers.
  *
  * Threads:   the loop's.
  * Ownership: borrows the follower. Free it after the store.
@@ -26,7 +31,7 @@ struct host_gutter;
 /* *topology is the one in force, or NULL. */
 struct host_gutter *host_gutter_new(struct io_loop *l, const struct follower *host,
 				    struct topology *const *topology);
-/* Takes the event "health" of a proxy. */
+/* Process a proxy's event "health". */
 void host_gutter_take(struct host_gutter *h, const struct push_proxy *proxy, const json_t *event);
 /* Call it when a proxy exits, for a new topology, and once a second. */
 void host_gutter_update(struct host_gutter *h);

@@ -1,4 +1,5 @@
-/* host_slowness.h - the slow servers that this host's proxies report, as agents/ID has them.
+/* host_slowness.h - collects the slow servers that this host's proxies report, for the node
+ * agents/ID.
  *
  * Threads:   the loop's.
  * Ownership: begin with a zeroed struct, and end with host_slowness_fini().
@@ -14,7 +15,7 @@ struct host_slowness {
 	json_t *heard; /* {PROXY: {"at_us", "pools"}} of the proxies that have a slow server */
 };
 
-/* Takes the event "health" of a proxy. */
+/* Process a proxy's event "health". */
 void host_slowness_note(struct host_slowness *h, const char *proxy, const json_t *event,
 			uint64_t now_us);
 /* Give `registration` the member "slow_servers", if there are any. It forgets proxies that have

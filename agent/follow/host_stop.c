@@ -18,7 +18,8 @@ enum {
 	ANNOUNCE_US = 2000000,
 };
 
-/* Only a reading that began after the registration counts: each later step waits for this host. */
+/* True once the tree has been read after the registration. Only such a read is safe, because every
+ * later ring change waits for this host. */
 static bool is_confirmed(struct host_stop *s)
 {
 	struct tree_reader *reader = s->registration->host->reader;

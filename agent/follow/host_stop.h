@@ -1,9 +1,10 @@
 /* host_stop.h - tell the tree that this host was stopped cleanly, and handle the next start.
  *
- * An agent that stops after its proxies writes "stopped" into agents/ID. No cache waits for the
- * host then, so its saved rings may be outdated. A file in state_dir tells that to the next agent.
- * That agent sends its proxies no topology until it has registered and then read the tree, or finds
- * the tree unreachable. The proxies wait for it: proxy/process/stop_mark.h.
+ * An agent that stops after its proxies writes "stopped" into agents/ID. Ring changes of caches no
+ * longer wait for such a host, so its saved rings may become outdated. A file in state_dir warns
+ * the next agent. That agent first registers and then reads the tree. Until then it sends its
+ * proxies no topology, unless the tree is unreachable. The proxies wait for that topology: see
+ * proxy/process/stop_mark.h.
  *
  * Threads:   the loop's.
  * Ownership: borrows the registration.
@@ -24,7 +25,8 @@ struct host_stop {
 
 /* Call it before the first topology is pushed. */
 void host_stop_init(struct host_stop *s, struct io_loop *loop, struct registration *registration);
-/* The agent is about to exit. Call it until it is true, which takes at most 2 s. */
+/* Call it when the agent is about to exit. Repeat it until it returns true, which takes at most 2
+ * s. */
 bool host_stop_announce(struct host_stop *s);
 /* Also for a zeroed struct. */
 void host_stop_fini(struct host_stop *s);

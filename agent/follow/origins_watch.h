@@ -1,4 +1,5 @@
-/* origins_watch.h - follows the node with the origins of all pools: origin.h.
+/* origins_watch.h - watches the tree's node of pool origins. An origin says where a pool comes
+ * from, such as DNS or a Helm release: see origin.h.
  *
  * Threads:   the loop's.
  * Ownership: borrows the store. Free the store first.
@@ -17,7 +18,7 @@ struct origins_watch *origins_watch_new(struct io_loop *l, struct store *s,
 					void (*on_change)(void *ctx), void *ctx);
 /* {POOL: ORIGIN}, borrowed. NULL: the node has not been read yet, or `w` is NULL. */
 json_t *origins_watch_get(const struct origins_watch *w);
-/* The store says that `path` changed; NULL: that all nodes may have. */
+/* Call it when the tree reports a change of `path`. NULL: any node may have changed. */
 void origins_watch_changed(struct origins_watch *w, const char *path);
 /* Sets *w to NULL; NULL is a no-op. */
 void origins_watch_free(struct origins_watch **w);

@@ -1,5 +1,5 @@
-/* registration.h - writes what this host's proxies run into the tree: the node agents/ID, and an
- * acknowledgement in each pool's barrier/.
+/* registration.h - reports in the tree which topology this host's proxies use. It writes the node
+ * agents/ID, and an acknowledgement in each pool's barrier/.
  *
  * Threads:   the loop's.
  * Ownership: borrows the follower.
@@ -21,7 +21,7 @@ struct registration {
 	json_t *acked;	 /* {pool: our last acknowledgement of one of its steps} */
 	bool left;	 /* registration_leave() has deregistered this agent, or is about to */
 	bool is_stopped; /* set by host_stop.c */
-	uint64_t dropped_version; /* of the topology, when removed pools were last dropped */
+	uint64_t dropped_version; /* the topology's version when removed pools were last dropped */
 	struct host_slowness slowness;
 	struct host_clusters clusters;
 	json_t *restarts; /* restarts.h; the owner makes the list, and its nanny fills it */
@@ -33,7 +33,8 @@ struct registration {
 void registration_update(struct registration *r);
 /* Does agents/ID hold what was reported last? */
 bool registration_is_written(const struct registration *r);
-/* Stops the proxies of this host, and then deletes the registration. Call it until it is true. */
+/* Stops the proxies of this host, and then deletes the registration. Call it until it returns
+ * true. */
 bool registration_leave(struct registration *r);
 void registration_fini(struct registration *r);
 

@@ -113,7 +113,8 @@ static void make_answer(void *owner)
 /* --- on the loop's thread ------------------------------------------------------------------ */
 
 /* If the agent logs in at ZooKeeper (with a digest), strangers cannot read our node, even if the
- * tree began open. In a directory, nodes are files that only their owner and group can read. */
+ * rest of the tree is open to everybody. In a directory, nodes are files that only their owner and
+ * group can read. */
 static bool node_is_private(const struct agent_config *config)
 {
 	return config->source.kind == AGENT_SOURCE_FILE || config->digest.text != NULL;

@@ -1,8 +1,9 @@
-/* nanny_duty.h - tells an agent with `nanny: auto` whether the coordinator has chosen it.
+/* nanny_duty.h - tells an agent with `nanny: auto` whether the coordinator has chosen it as a
+ * nanny, an agent that probes servers.
  *
  * Threads:   the loop's.
  * Ownership: borrows the store and `id`.
- * Errors:    while the node cannot be read, the last answer stands.
+ * Errors:    while the node cannot be read, the last result stays valid.
  */
 #ifndef TWINRING_AGENT_HEALTH_NANNY_DUTY_H
 #define TWINRING_AGENT_HEALTH_NANNY_DUTY_H
@@ -21,9 +22,9 @@ struct nanny_duty;
 
 struct nanny_duty *nanny_duty_new(struct io_loop *l, struct store *s, const char *id,
 				  void (*on_change)(void *ctx, bool is_chosen), void *ctx);
-/* The store says that `path` changed; NULL: that all may have. */
+/* Call it when the tree reports a change of `path`. NULL: any node may have changed. */
 void nanny_duty_changed(struct nanny_duty *d, const char *path);
-/* After store_free(). Sets *d to NULL; does nothing for NULL. */
+/* Call it after store_free(). Sets *d to NULL; does nothing for NULL. */
 void nanny_duty_free(struct nanny_duty **d);
 
 #endif

@@ -1,5 +1,5 @@
-/* suspects.h - writes pools/P/suspects/S/A when a proxy of this host has had a server marked down,
- * on all of its workers, for two seconds.
+/* suspects.h - reports the servers that this host's proxies have marked down. Agent A writes
+ * pools/P/suspects/S/A when all workers of one proxy have had server S marked down for two seconds.
  *
  * Threads:   the loop's.
  * Ownership: borrows the keeper and the id.
@@ -21,7 +21,7 @@ struct suspects {
 	struct suspicion *first;
 };
 
-/* Takes the event "health" of a proxy. */
+/* Process a proxy's event "health". */
 void suspects_note(struct suspects *all, const char *proxy, const json_t *event);
 /* Call it once a second: it writes the nodes, and forgets proxies that have gone silent. */
 void suspects_check(struct suspects *all);

@@ -1,4 +1,5 @@
-/* voter.h - connects a nanny to the tree: tells it which servers to probe, and writes its votes.
+/* voter.h - connects a nanny, which probes servers, to the tree. It tells the nanny which servers
+ * to probe, and writes its votes.
  *
  * Threads:   the loop's.
  * Ownership: the owner frees `nanny` with nanny_free(). All other parts are borrowed.
@@ -23,9 +24,9 @@ struct voter {
 	struct nanny *nanny;	   /* NULL until voter_start() */
 	char doubt[200];	   /* why the nanny abstains; empty: it does not */
 	bool is_fresh;		   /* it has not written lock/nanny/ID yet */
-	bool knows_pools;	   /* it has read the health settings of all */
-	struct topology *followed; /* as the nanny has it ... */
-	json_t *health_ids;	   /* ... and {POOL: modification id of its health settings} */
+	bool knows_pools;	   /* it has read the health settings of all pools */
+	struct topology *followed; /* the topology that the nanny has */
+	json_t *health_ids; /* {POOL: modification id of the health settings that the nanny has} */
 };
 
 void voter_start(struct voter *voter, struct io_loop *loop);
@@ -35,7 +36,7 @@ void voter_stop(struct voter *voter);
 void voter_register(struct voter *voter);
 /* Probes the servers of `t` from now on. Call it again when the mirror changes. NULL is a no-op. */
 void voter_follow(struct voter *voter, const struct topology *t);
-/* After the nanny has been freed. */
+/* Call it after the nanny has been freed. */
 void voter_fini(struct voter *voter);
 
 #endif

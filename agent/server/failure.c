@@ -42,8 +42,8 @@ const char *failure_text(const struct failure *f)
 	return f != NULL ? f->text : "";
 }
 
-/* Redis 6 puts the error of a script's command into the middle of its own. The scripts' errors
- * EPOCH are those of later_mark.lua and wrong_mark.lua. */
+/* Search the whole reply, because Redis 6 embeds the error of a script's command in its own
+ * message. The -EPOCH errors come from later_mark.lua and wrong_mark.lua. */
 enum failure_code failure_code_of_reply(struct slice reply)
 {
 	const struct slice no_replicas = SLICE("NOREPLICAS");

@@ -1,6 +1,6 @@
 /* failure.h - why work at a server has failed: a code for programs, and a text for people.
  *
- * Decide by the code and the server. The words of the text may change.
+ * Programs must use the code and the server's name, because the wording of the text may change.
  *
  * Threads:   any.
  * Ownership: plain data. A zeroed struct says that nothing has failed.
@@ -17,9 +17,10 @@
 
 enum failure_code {
 	FAILURE_NONE,
-	FAILURE_OTHER,	    /* no program tells these apart */
-	FAILURE_MARK_GONE,  /* the server has lost the job's mark, or has another one */
-	FAILURE_LATER_MARK, /* it refuses a new mark, as it has a later one */
+	FAILURE_OTHER, /* any failure that no program needs to recognize */
+	/* the server has lost the transition's mark (epoch_mark.h), or has another one */
+	FAILURE_MARK_GONE,
+	FAILURE_LATER_MARK, /* it refuses a new mark, because it has a later one */
 	FAILURE_NO_REPLICA, /* it takes or confirms no write without a replica */
 	FAILURE_INDEX,	    /* its keys would leave a search index behind */
 };
@@ -28,7 +29,8 @@ enum { FAILURE_TEXT_SIZE = 600 };
 
 struct failure {
 	enum failure_code code;
-	char server[LOST_ENTRY_MAX];  /* its ring name; "": the failure is of no one server */
+	/* its ring name; "": the failure is not about a single server */
+	char server[LOST_ENTRY_MAX];
 	char text[FAILURE_TEXT_SIZE]; /* printable; begins with "SERVER: " if there is one */
 };
 

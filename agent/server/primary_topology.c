@@ -14,8 +14,8 @@ struct watched_pool {
 	char *name;
 	struct primary_watch *watch;
 	struct topology *listed; /* the pool as it was set last */
-	struct topology *moved;	 /* the same at its primaries; NULL: it is to be made ... */
-	uint64_t changes;	 /* ... as also when primary_watch_changes() is not this */
+	struct topology *moved;	 /* `listed` with the primaries' addresses; NULL: not built yet */
+	uint64_t changes;	 /* primary_watch_changes() when `moved` was built */
 };
 
 struct primary_topology {
@@ -95,7 +95,8 @@ static void move_to_primaries(struct pool_spec *pool, const struct primary_watch
 		struct server_spec *s = &pool->servers[i];
 		if (!server_is_replicated(pool, s)) continue;
 		const struct primary_place *place = primary_watch_find(watch, s);
-		/* Without a name the address would decide the server's place in the ring. */
+		/* Give the server a name first. Otherwise its new address would change its place in
+		 * the ring. */
 		if (!s->name) s->name = xstrdup(s->ring_name);
 		endpoint_fini(&s->endpoint);
 		s->endpoint = endpoint_of(place);

@@ -24,9 +24,9 @@ struct primary_topology *primary_topology_new(struct io_loop *l, void (*on_chang
 void primary_topology_set(struct primary_topology *p, const struct topology *t);
 /* True when the first search for each primary has ended, with or without success. */
 bool primary_topology_has_searched(const struct primary_topology *p);
-/* `t` is the topology that was set last. */
+/* A copy of `t` with the primaries' addresses. `t` must be the topology that was set last. */
 struct topology *primary_topology_get(const struct primary_topology *p, const struct topology *t);
-/* {POOL: {SERVER: primary_watch_loss()}} for the servers that have one: a new reference. */
+/* {POOL: {SERVER: primary_watch_loss()}} for the servers whose primary is gone: a new reference. */
 json_t *primary_topology_losses(const struct primary_topology *p);
 /* Sets *p to NULL; does nothing for NULL. */
 void primary_topology_free(struct primary_topology **p);

@@ -85,7 +85,7 @@ static const char *loss_of(const struct watched_primary *x, const struct search_
 static void on_search(void *ctx, bool has_changed)
 {
 	struct watched_primary *x = ctx;
-	(void)has_changed; /* it does not cover the label */
+	(void)has_changed; /* it ignores changes of the label, which matter here */
 	const bool is_first = !x->has_searched;
 	const struct search_result *r = primary_search_result(x->search);
 	const char *old_loss = x->loss;
@@ -131,10 +131,11 @@ static void begin_search(struct watched_primary *x, const struct pool_spec *pool
 	const struct search_options options = {
 		.loop = w->loop, .resolver = w->resolver, .on_change = on_search, .ctx = x
 	};
-	endpoint_fini(&x->place.endpoint); /* of the time before it left */
+	endpoint_fini(&x->place.endpoint); /* it may date from before the server left the pool */
 	x->has_searched = false;
 	x->loss = NULL;
-	/* In a tree that was recreated the labels name the former cluster until we replace them. */
+	/* Accept labels of any fleet. After a tree was recreated, the labels have the old fleet id
+	 * until we replace them. */
 	x->search = primary_search_new(&options, SEARCH_ANY_CLUSTER, pool, s);
 }
 

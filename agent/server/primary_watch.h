@@ -1,14 +1,16 @@
 /* primary_watch.h - knows the primary of each server with replicas in some rings of one pool.
  *
- * It finds a primary as proxies do, for every value of `promoted_by`. A primary that does not
- * answer stays the known one until another one is found.
+ * The watch finds a primary as proxies do, for every value of `promoted_by`. A primary that does
+ * not answer stays the known one until another one is found.
  *
- * Work at a server is tied to one Redis process: primary_watch_aim() makes a connection that
- * accepts no other. The owner of such work begins it again when primary_watch_changes() has grown.
+ * Work on a server, such as moving keys, is valid for only one Redis process. So a connection from
+ * primary_watch_aim() refuses any other process. The caller must restart such work when
+ * primary_watch_changes() has grown.
  *
  * Threads:   the loop's. on_change comes from the loop, and must not call primary_watch_set() or
  *            free the watch.
- * Ownership: pools are borrowed for the call. A place is valid until the next turn of the loop.
+ * Ownership: pools are borrowed for the call. A struct primary_place is valid until the next turn
+ *            of the loop.
  * Errors:    none; a server may have no known primary.
  */
 #ifndef TWINRING_AGENT_SERVER_PRIMARY_WATCH_H
@@ -21,11 +23,11 @@
 
 struct primary_place {
 	struct endpoint endpoint;      /* as configured, or as a Sentinel names it */
-	struct address_list addresses; /* one */
+	struct address_list addresses; /* exactly one */
 	bool name_is_shared; /* `endpoint` is a DNS name that also leads to other instances */
-	char process[LABEL_PROCESS_MAX]; /* its run_id; "": it does not say */
-	/* Changes when acknowledged writes may have been lost. A promotion by the coordinator keeps
-	 * it; any other new process changes it. */
+	char process[LABEL_PROCESS_MAX]; /* its run_id; "": it reports none */
+	/* An id that changes when acknowledged writes may have been lost. It stays the same in a
+	 * promotion by the coordinator, and changes with any other new process. */
 	char history[LABEL_PROCESS_MAX];
 };
 
@@ -45,10 +47,10 @@ bool primary_watch_has_searched(const struct primary_watch *w);
 /* NULL: no primary was found yet, or the server is not watched. */
 const struct primary_place *primary_watch_find(const struct primary_watch *w,
 					       const struct server_spec *s);
-/* In a pool whose coordinator promotes: why the primary is certainly gone, as a static text. NULL:
- * it works, or is only silent. on_change comes when this changes. */
+/* Why the primary is certainly gone, as a static text. NULL: it works, is only silent, or the
+ * coordinator does not manage this pool's replicas. on_change is called when the result changes. */
 const char *primary_watch_loss(const struct primary_watch *w, const struct server_spec *s);
-/* How often a place has changed. */
+/* How often any primary has changed. */
 uint64_t primary_watch_changes(const struct primary_watch *w);
 /* Make `peer` lead to the server `s` of `pool`: to its only address, or to its primary. Without a
  * known primary the connection never comes up, and reports why. */

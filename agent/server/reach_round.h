@@ -1,10 +1,11 @@
 /* reach_round.h - which servers does this host reach?
  *
  * One round sends PING to every instance of some servers, on new connections. A server is reached
- * if any of its instances answers, also with an error. Servers whose coordinator promotes count,
- * and those of named caches.
+ * if any of its instances answers, even with an error. REACH_NAMED probes only the servers in
+ * `named`. REACH_ALL probes all servers whose replicas the coordinator manages, and all servers of
+ * the caches that appear in `named`.
  *
- * Threads:   the loop's. `done` never comes from within reach_round_start().
+ * Threads:   the loop's. `done` is never called from within reach_round_start().
  * Ownership: arguments are copied or shared. The owner frees the round, also from within `done`.
  * Errors:    an instance that cannot be probed is not reached.
  */
@@ -22,7 +23,7 @@ struct reach_result {
 	enum reach_scope scope;
 	uint32_t reached_count;	      /* servers */
 	uint32_t named_reached_count; /* those of them that were named */
-	json_t *missed;		      /* the named servers that were not reached, as `named` */
+	json_t *missed; /* the named servers that were not reached, in the format of `named` */
 };
 
 struct reach_round;

@@ -1,4 +1,5 @@
-/* redis_needs.h - the commands that a ring change sends to Redis servers, and a trial of them.
+/* redis_needs.h - the commands that a ring change sends to Redis servers, and a test of them (the
+ * "trial").
  *
  * Managed servers do not have some commands, and ACLs forbid some. The trial runs each command
  * once, on keys of its own. One script writes and deletes these keys, so no client sees them, and
@@ -25,13 +26,13 @@ enum redis_need {
 	NEED_DUMPS,	 /* to copy a key in one piece                    */
 	NEED_FIELD_TTLS, /* of hash fields                                */
 	NEED_ANY_KEY,	 /* missing if an ACL limits the user to some keys */
-	NEED_KILL,	 /* to close the connections of forgotten proxies */
-	NEED_TRACKING,	 /* to hear of new keys                           */
+	NEED_KILL,	 /* to close the connections of deregistered proxies */
+	NEED_TRACKING,	 /* to be notified of new keys */
 	NEED_INFO,
 	NEED_TOKENS, /* to notice a restart without INFO */
 	NEED_SNAPSHOTS,
 	NEED_FUNCTIONS,
-	NEED_QUIET, /* to keep the move from subscribers */
+	NEED_QUIET, /* to hide the move from subscribers to keyspace notifications */
 	NEED_USAGE, /* to keep the idle times or frequencies of keys */
 	NEED_MAX
 };
@@ -70,11 +71,11 @@ static inline bool redis_lacks(const struct redis_lacks *l, enum redis_need need
 	return l->commands[need][0] != '\0';
 }
 
-/* The answer of TYPE for the keys that this need is about; NULL: it is about no type. */
+/* What TYPE returns for the keys that this need is about. NULL: the need is not about one type. */
 const char *redis_need_type(enum redis_need need);
 
-/* For servers without INFO: load a script that no server has yet. The answer is its SHA-1. If a
- * server has lost this script, it was restarted, or a client has sent SCRIPT FLUSH. */
+/* Detect restarts of a server without INFO: load a unique script, the "token". The answer is its
+ * SHA-1. If a server has lost this script, it was restarted, or a client has sent SCRIPT FLUSH. */
 void redis_load_token(struct server_conn *c, server_answer_fn fn, void *ctx);
 /* Does the server still have that script? The answer is RESP_SCRIPT_FOUND, another array, or an
  * error. */

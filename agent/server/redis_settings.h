@@ -1,8 +1,8 @@
 /* redis_settings.h - the settings in which a new Redis server differs from those of its pool.
  *
- * Nobody knows which settings clients have changed with CONFIG SET. So all are compared, except
- * those that belong to a host or to replication, and those that one of the two versions does not
- * have.
+ * Nobody knows which settings clients have changed with CONFIG SET. So all are compared, with two
+ * exceptions: settings of the host or of replication, and settings that only one of the two Redis
+ * versions has.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller releases what redis_settings_read() returns.

@@ -69,7 +69,7 @@ static void on_counted(void *ctx, const struct server_answer *a)
 	else finish(w);
 }
 
-/* A primary that is alone only counts. */
+/* If the primary continues without a replica, only raise the counter, and send no WAIT. */
 static void ask_replicas(struct replica_wait *w)
 {
 	char wait[32];
@@ -114,5 +114,5 @@ void replica_wait_look(struct replica_wait *w, struct server_conn *conn, enum re
 		       replica_wait_fn done, void *ctx)
 {
 	replica_wait_start(w, conn, rule, done, ctx);
-	w->way = PROGRESS_NOT_COUNTED; /* no answer has come yet */
+	w->way = PROGRESS_NOT_COUNTED; /* in time, because no reply has been handled yet */
 }

@@ -1,11 +1,12 @@
 /* replica_wait.h - wait until a replica has everything that a primary has run so far.
  *
- * The wait covers the writes of all connections, not only of ours. Since Redis 7.2 WAIT counts
- * only what its own connection has changed. So the progress counter is raised first, which the
- * writes need anyway; where there is none, a PUBLISH is the change. A primary that was replaced has
- * no replica any more, and so the wait fails there.
+ * The wait covers the writes of all connections, not only of ours. Since Redis 7.2 WAIT counts only
+ * what its own connection has changed. So our connection first makes a change of its own. It raises
+ * the progress counter (agent/promote/progress.h), which the writes need anyway. On a server
+ * without that counter it sends a PUBLISH. A primary that was replaced has no replica any more, and
+ * so the wait fails there.
  *
- * Threads:   the loop's. `done` never comes from within replica_wait_start().
+ * Threads:   the loop's. `done` is never called from within replica_wait_start().
  * Ownership: the caller owns the struct. It must last until `done` is called, or until the
  *            connection is freed.
  * Errors:    `done` gets the reason, also when the connection breaks.
@@ -37,17 +38,19 @@ struct replica_wait {
 	replica_wait_fn done;
 	void *ctx;
 	enum progress_way way;
-	bool must_count_again; /* the server has refused the last way */
+	bool must_count_again; /* the server has refused the last way of raising the counter */
 	bool runs;
 	bool alone;		/* after success: the primary continues without a replica */
 	char why[160];		/* the first failure ... */
 	enum failure_code code; /* ... and its code */
 };
 
-/* `conn` is up, `rule` is not REPLICA_RULE_NEVER, and no earlier wait of `w` runs. */
+/* `conn` must be up, `rule` must not be REPLICA_RULE_NEVER, and no earlier wait of `w` may be
+ * running. */
 void replica_wait_start(struct replica_wait *w, struct server_conn *conn, enum replica_rule rule,
 			replica_wait_fn done, void *ctx);
-/* The same for a caller that has written nothing: the progress counter stays as it is. */
+/* As replica_wait_start(), for a caller that has written nothing. It does not raise the progress
+ * counter. */
 void replica_wait_look(struct replica_wait *w, struct server_conn *conn, enum replica_rule rule,
 		       replica_wait_fn done, void *ctx);
 

@@ -13,7 +13,7 @@ static bool has_replied(struct search_indexes *indexes, const struct server_answ
 	return !indexes->met_busy_server;
 }
 
-/* The names are simple strings or bulk strings, by the module and its version. */
+/* The names are simple strings or bulk strings, depending on the module and its version. */
 static struct slice name_in(struct slice element)
 {
 	if (!slice_begins(element, SLICE("+"))) return resp_text(element);
@@ -36,7 +36,7 @@ static void on_list(void *ctx, const struct server_answer *answer)
 	scratch_fini(&name);
 }
 
-/* A server that would search says that it has no such index. */
+/* If FT.SEARCH is available, its error is "no such index" rather than a refusal. */
 static void on_search(void *ctx, const struct server_answer *answer)
 {
 	struct search_indexes *indexes = ctx;

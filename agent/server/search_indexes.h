@@ -2,8 +2,8 @@
  *
  * RediSearch and valkey-search keep their indexes outside the keys, so no ring change moves them.
  * FT._LIST names them. Redis 8 counts that command as administration, so the pool's user may not be
- * allowed to send it. The server may then have indexes, unless INFO counts none, or FT.SEARCH is
- * refused too.
+ * allowed to send it. In that case we assume that the server may have indexes. The exceptions are
+ * that INFO counts none, or that FT.SEARCH is refused too.
  *
  * Threads:   the loop's.
  * Ownership: the caller owns the result. It must last until its connection is freed.
@@ -19,7 +19,7 @@
 /* Zeroed: the server has none. */
 struct search_indexes {
 	json_t *names;	       /* an object with a member for each printable name; NULL: no list */
-	bool may_have_unnamed; /* it gives no list */
+	bool may_have_unnamed; /* it refuses FT._LIST, but may have indexes */
 	bool met_busy_server;  /* some answers were inconclusive */
 };
 

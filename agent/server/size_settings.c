@@ -38,7 +38,7 @@ static const struct size_setting {
 	{ .name = "client-query-buffer-limit" },
 	{ .name = "client-output-buffer-limit", .order = ORDER_LIMIT },
 	{ .name = "maxmemory-clients", .order = ORDER_LIMIT },
-	/* Above these limits a key of Redis takes a form that needs several times the memory. */
+	/* Above these limits Redis switches to an encoding that needs several times the memory. */
 	{ .name = "hash-max-listpack-entries", .old_name = "hash-max-ziplist-entries" },
 	{ .name = "hash-max-listpack-value", .old_name = "hash-max-ziplist-value" },
 	{ .name = "zset-max-listpack-entries", .old_name = "zset-max-ziplist-entries" },
@@ -70,7 +70,7 @@ void size_settings_read_line(json_t *settings, struct slice line)
 	}
 }
 
-/* False: the server does not tell it. */
+/* False: the server does not report this setting. */
 static bool read_value(const json_t *settings, const struct size_setting *setting,
 		       char out[VALUE_CHARS_MAX])
 {

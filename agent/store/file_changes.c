@@ -7,7 +7,7 @@
 
 struct watched_dir {
 	int wd;
-	char *path; /* NULL: it has several, because of links or a rename */
+	char *path; /* NULL: the directory has several paths, because of links or a rename */
 	UT_hash_handle hh;
 };
 
@@ -44,7 +44,8 @@ void file_changes_unwatch(struct file_changes *n, int wd)
 void file_changes_add(struct file_changes *n, int wd, const char *name)
 {
 	const struct watched_dir *d = find_dir(n, wd);
-	/* Nodes may be links that lead through a hidden name, as in a volume of Kubernetes. */
+	/* A hidden name may affect every node: in a Kubernetes volume, all files are links through
+	 * a hidden directory. */
 	n->concerns_all |= d == NULL || d->path == NULL || (name != NULL && name[0] == '.') ||
 			   n->count == FILE_NEWS_MAX;
 	if (n->concerns_all || d == NULL) return;
@@ -53,8 +54,8 @@ void file_changes_add(struct file_changes *n, int wd, const char *name)
 	else n->paths[n->count++] = path;
 }
 
-/* `file` has no slash at its start. It concerns a node if it is the node's parent or higher, a
- * child of the node, or has the node's name and a suffix such as ".yml". */
+/* True if a change of `file` may affect `node`: the file is an ancestor of the node, is a child of
+ * it, or has the node's name with a suffix such as ".yml". `file` has no leading slash. */
 static bool file_concerns(const char *file, const char *node)
 {
 	size_t same = 0;

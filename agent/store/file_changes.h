@@ -1,6 +1,6 @@
 /* file_changes.h - which nodes of a tree of files may have changed, by the events of inotify.
  *
- * When it cannot tell, it says that all may have.
+ * When in doubt, it reports that every node may have changed.
  *
  * Threads:   the owner's.
  * Ownership: a zeroed struct knows no directory; file_changes_fini() frees it.

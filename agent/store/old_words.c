@@ -26,14 +26,14 @@ static json_t *step_parts(const char *why)
 			 is_usual(colon + 2) ? NULL : colon + 2);
 }
 
-/* The words in front of `end` are the summary. */
+/* The text before `end` is the summary. */
 static json_t *parts_before(const char *why, const char *end)
 {
 	const char *at = strstr(why, end);
 	return at != NULL ? json_pack("{s:s%}", "summary", why, (size_t)(at - why)) : json_object();
 }
 
-/* "3 servers, ring HEX, epoch 2", and perhaps a remark behind it. */
+/* "3 servers, ring HEX, epoch 2", and perhaps a remark after it. */
 static json_t *applied_parts(const char *why)
 {
 	const char *epoch = strstr(why, ", epoch ");

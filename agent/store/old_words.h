@@ -1,11 +1,12 @@
-/* old_words.h - reads what releases before 0.5.0 wrote into the tree only as a sentence.
+/* old_words.h - parses the messages that releases before 0.5.0 wrote into the tree.
  *
- * No other file may look at the words of our messages. The sentences here are those of the old
- * releases, and stay as they are.
+ * Those releases wrote some facts only as prose, not as JSON members. This is the only file that
+ * may parse our own messages. The sentences in it are those of the old releases, and must not
+ * change.
  *
  * Threads:   any.
  * Ownership: arguments are borrowed.
- * Errors:    a sentence of another form says nothing.
+ * Errors:    a sentence of another form gives no information.
  */
 #ifndef TWINRING_AGENT_STORE_OLD_WORDS_H
 #define TWINRING_AGENT_STORE_OLD_WORDS_H

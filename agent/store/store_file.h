@@ -9,10 +9,11 @@
 
 #include "agent/store/store.h"
 
-/* A node is a file NAME, or a directory NAME with its data, if any, in NAME.data beside it; people
- * may also write spec.yml, spec.yaml or spec.json. Ephemeral nodes live as long as this process.
- * The hidden directory .twinring holds versions and owners. Calls do their work, which may wait
- * for the disk, before they return. The directory is made when only its last part is missing. */
+/* A node is either a file NAME or a directory NAME. A directory's data, if any, is in the file
+ * NAME.data next to it. A spec written by hand may also be called spec.yml, spec.yaml or spec.json.
+ * Ephemeral nodes live as long as this process. The hidden directory .twinring holds versions and
+ * owners. Calls do their work before they return, and may block on the disk. `dir` is created if
+ * its parent exists. */
 enum err store_file_new(struct io_loop *l, const char *dir, const struct store_events *events,
 			struct store **store_out, struct err_at *where_out);
 

@@ -17,7 +17,7 @@ enum { REFRESH_US = 30000000, RETRY_US = 1000000 };
 struct zk_host {
 	char *name, *port;
 	char *addresses; /* "ADDRESS:PORT," for each; NULL: none is known yet */
-	bool failed;	 /* the last lookup did */
+	bool failed;	 /* the last lookup failed */
 };
 
 /* All hosts, as one job for the thread. */
@@ -30,7 +30,7 @@ struct zk_lookup {
 
 struct zk_addresses {
 	struct zk_lookup *lookup;   /* NULL: the thread has it */
-	struct dns_threads *thread; /* NULL: no host has a name */
+	struct dns_threads *thread; /* NULL: all hosts are numeric addresses */
 	struct io_watch done;
 	struct io_timer next;
 	struct mailbox *box;
@@ -94,7 +94,7 @@ static void lookup_run(void *arg)
 	for (uint32_t i = 0; i < l->count; i++) l->has_changed |= host_refresh(&l->hosts[i]);
 }
 
-/* At least one host has an address. */
+/* At least one host must have an address. */
 static void addresses_post(const struct zk_addresses *a)
 {
 	const struct zk_lookup *l = a->lookup;

@@ -1,8 +1,8 @@
 /* zk_addresses.h - finds the addresses of the ZooKeeper servers, and keeps them when DNS fails.
  *
- * ZooKeeper's library resolves host names before every read and write, and sends no heartbeat
- * while that fails. So it gets only numeric addresses, and a thread of ours looks the names up.
- * A name keeps its addresses until an answer has others.
+ * ZooKeeper's library resolves host names before every read and write, and sends no heartbeat while
+ * that fails. So it gets only numeric addresses, and a thread of ours looks the names up. A name
+ * keeps its addresses until DNS returns different ones.
  *
  * Threads:   call the functions on the loop's thread. The lookups run in dns_threads.h.
  * Ownership: the mailbox must last until zk_addresses_free(), which does not wait for a lookup.

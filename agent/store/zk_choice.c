@@ -72,7 +72,8 @@ static unsigned count_of(const char *list)
 	return count;
 }
 
-/* With one repeat, the library would take the next list that adds one address for the same. */
+/* Repeat the whole list, not just one address. Otherwise a later list with one more server would
+ * have the same length, and the library would take it for the same list. */
 char *zk_choice_odd(const char *all)
 {
 	if (count_of(all) % 2 == 1) return xstrdup(all);

@@ -1,7 +1,8 @@
 /* zk_choice.h - which ZooKeepers of a source a session should try.
  *
- * Debian starts a new ZooKeeper alone and empty. It accepts new sessions while the ensemble is
- * down. So an agent remembers the servers that do not have the tree, and tries the others.
+ * Debian starts a newly installed ZooKeeper standalone and empty. Such a server accepts sessions
+ * even while the real ensemble is down. So an agent remembers the servers that do not have the
+ * tree, and tries the others.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: lists are "ADDRESS:PORT,...", as in zk_addresses.h. The caller frees what is returned.
@@ -18,12 +19,13 @@ void zk_choice_add(char **list, const char *address);
 char *zk_choice_others(const char *all, const char *some);
 /* Does this text of /zookeeper/config name several servers? */
 bool zk_choice_is_ensemble(struct slice config);
-/* `all` for the library. After each failure the library skips an address (ZOOKEEPER-2466). With an
- * even number it would try only half, and without a pause. Such a list gets an odd length by
- * repeats. */
+/* `all`, prepared for ZooKeeper's library. After each failure the library skips an address
+ * (ZOOKEEPER-2466). With an even number of addresses it would try only half of them, and without a
+ * pause. So addresses are repeated until their number is odd. */
 char *zk_choice_odd(const char *all);
-/* A list with only `address`, but longer than zk_choice_odd(all). When that replaces it, the
- * library sees fewer servers, and so keeps its connection. With more it would rebalance. */
+/* A list that repeats `address`, and is longer than zk_choice_odd(all). When the full list later
+ * replaces this one, the library sees the number of servers fall, and keeps its connection. If the
+ * number rose, it would rebalance. */
 char *zk_choice_only(const char *all, const char *address);
 
 #endif

@@ -33,7 +33,7 @@ static void go_to_parent(char *path)
 
 bool zk_open_tree_may_share(const char *path)
 {
-	/* A host's usage has keys. */
+	/* A host's usage report contains key names. */
 	return strncmp(path, "live/", strlen("live/")) != 0 &&
 	       strncmp(path, "usage/told/", strlen("usage/told/")) != 0;
 }

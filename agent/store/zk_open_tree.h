@@ -4,8 +4,8 @@
  * `twinringctl secure` closes `cluster` before any other node. From then on no new node is open.
  *
  * Threads:   the loop's.
- * Ownership: arguments are copied. A question frees itself after its last call.
- * Errors:    are answers.
+ * Ownership: arguments are copied. The state of a check frees itself when the check ends.
+ * Errors:    reported as an `enum zk_sharing`.
  */
 #ifndef TWINRING_AGENT_STORE_ZK_OPEN_TREE_H
 #define TWINRING_AGENT_STORE_ZK_OPEN_TREE_H
@@ -24,19 +24,19 @@ struct zk_caller {
 enum zk_sharing {
 	ZK_NODE_OPEN,
 	ZK_NODE_CLOSED,
-	ZK_TREE_CLOSED, /* this node, and all later ones */
+	ZK_TREE_CLOSED, /* this node is closed, and all later ones will be */
 	ZK_NO_ANSWER,
 };
 
-/* False: this node is for the digest in any tree. */
+/* False: this node is always restricted to the digest. */
 bool zk_open_tree_may_share(const char *path);
 
-/* Find out how to make the node at `path`. `fn` gets the caller's ctx. */
+/* Find out whether to create the node at `path` open or closed. `fn` gets the caller's ctx. */
 void zk_open_tree_ask(const struct zk_caller *caller, const char *path,
 		      void (*fn)(void *ctx, enum zk_sharing answer));
 
-/* This node, and perhaps its parents, were just made open. `secure` may have passed their place
- * since the question: if `cluster` is closed now, close them. */
+/* Call it after creating this node, and perhaps its parents, open. `twinringctl secure` may have
+ * run since zk_open_tree_ask(), and missed them. So this closes them if `cluster` is closed now. */
 void zk_open_tree_recheck(const struct zk_caller *caller, const char *path);
 
 #endif

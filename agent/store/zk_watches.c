@@ -7,8 +7,9 @@
 #include "common/base/slice.h"
 
 enum {
-	LENGTH_BYTES = 4,   /* before each path in the packet */
-	SETTLING_TICKS = 3, /* by then all that is wanted has been read again */
+	LENGTH_BYTES = 4, /* before each path in the packet */
+	/* after a removal, all needed paths have been read again within this many ticks */
+	SETTLING_TICKS = 3,
 };
 
 /* A key is the kind and then the path. Tables keep the order in which their keys were added. */
@@ -23,7 +24,7 @@ struct zk_watches {
 	struct watch_entry *watched, *folders, *polled;
 	size_t bytes;
 	uint32_t ticks;		/* since all watches were gone, up to SETTLING_TICKS */
-	uint32_t settled_count; /* of the watches at that tick */
+	uint32_t settled_count; /* the number of watches at SETTLING_TICKS */
 };
 
 static struct watch_entry *entry_find(struct watch_entry *table, struct slice key)
@@ -128,7 +129,7 @@ static void poll_some(struct zk_watches *w)
 	}
 }
 
-/* All are removed before any is read again, or the removal could hit the new watch. */
+/* Remove all watches before any path is read again. Otherwise a removal could hit a new watch. */
 static void remove_all(struct zk_watches *w)
 {
 	struct watch_entry *first = table_take(&w->watched);
@@ -144,7 +145,8 @@ static void remove_all(struct zk_watches *w)
 	}
 }
 
-/* Watches that nobody wants must not keep others out for ever, even if they cannot double. */
+/* At the size limit the number cannot double, so any growth counts there. Otherwise unneeded
+ * watches would block new ones forever. */
 static bool has_grown(const struct zk_watches *w)
 {
 	const uint32_t count = HASH_COUNT(w->watched);

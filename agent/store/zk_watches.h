@@ -2,11 +2,12 @@
  *
  * When it connects again, ZooKeeper's library sends all its watches in one packet. The server
  * refuses a packet above 1 MB, and the library then tries for ever. So only the first few children
- * of a folder get a watch: no number of hosts fills the packet. The other paths are polled: the
- * store says that they have changed, and whoever still wants one reads it again.
+ * of a folder get a watch, and even a huge fleet cannot fill the packet. The other paths are
+ * polled: the store reports them as changed, and a caller that still needs one reads it again.
  *
  * ZooKeeper keeps a watch until its node changes, which a node of a removed pool never does. So
- * when the watches have doubled, all are removed and reported as changed in the same way.
+ * when the number of watches has doubled, all of them are removed, and their paths are reported as
+ * changed.
  *
  * Threads:   the loop's.
  * Ownership: paths are copied. They include the chroot.
@@ -19,8 +20,9 @@
 
 enum {
 	ZK_WATCHES_PER_FOLDER = 128,
-	ZK_WATCHES_BYTES = 800 * 1024, /* of that packet */
-	ZK_WATCHES_SPARE = 128,	       /* more than twice as many as after the last removal */
+	ZK_WATCHES_BYTES = 800 * 1024, /* the limit for that packet */
+	/* remove all watches when they exceed twice their settled number by this many */
+	ZK_WATCHES_SPARE = 128,
 	ZK_POLLS_PER_TICK = 1000,
 	ZK_WATCHES_TICK_US = 1000000,
 };
@@ -38,15 +40,15 @@ struct zk_watches_events {
 struct zk_watches;
 
 struct zk_watches *zk_watches_new(const struct zk_watches_events *events);
-/* Before a read. True: it may set a watch. False: the path will be polled. */
+/* Call it before a read. True: the read may set a watch. False: the path will be polled. */
 bool zk_watches_admit(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
-/* A reply says that the watch is set. */
+/* Call it when a reply shows that the watch is set. */
 void zk_watches_note(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* The watch has fired, or has not been set after all. */
 void zk_watches_forget(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* Call it every ZK_WATCHES_TICK_US while connected. It calls the events. */
 void zk_watches_tick(struct zk_watches *w);
-/* The session has ended. */
+/* Call it when the session has ended. */
 void zk_watches_clear(struct zk_watches *w);
 /* Sets *w to NULL; NULL is a no-op. */
 void zk_watches_free(struct zk_watches **w);

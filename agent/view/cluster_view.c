@@ -48,7 +48,7 @@ static void print_slots(const json_t *pools)
 	table_print(&t, "");
 }
 
-/* The line of the pool's health follows, and says the worst. */
+/* Skip the worst problem, because the line of the pool's health prints it afterwards. */
 static void print_notes(const json_t *pool)
 {
 	const json_t *cluster = json_object_get(pool, "cluster"), *line = NULL;

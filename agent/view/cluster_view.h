@@ -12,12 +12,14 @@
 
 #include "common/model/pool/topology.h"
 
-/* Give `pool`, a pool of a status, the member "cluster": the report with the seeds of `spec`. Its
- * "servers" become the number of shards. `report` may be NULL. */
+/* Add the member "cluster" to `pool`, which is one pool of a status document. The member is
+ * `report` plus the seeds of `spec`. The pool's "servers" becomes the number of shards. `report`
+ * may be NULL. */
 void cluster_view_add(const struct pool_spec *spec, json_t *report, json_t *pool);
-/* False: the pool of a status is a Cluster whose requests fail, or whose map may be old. */
+/* False: this pool of a status document is a Cluster whose requests fail, or whose slot map may be
+ * out of date. */
 bool cluster_view_is_good(const json_t *pool);
-/* Print the slots of the Clusters among these lists of servers: server_list.h. */
+/* `pools`: server lists as in server_list.h. Print the slots of those that are Clusters. */
 void cluster_view_print(const json_t *pools);
 
 #endif

@@ -2,10 +2,11 @@
 
 #include "common/base/clock.h"
 
-enum { ANSWER_MS = 4000 }; /* the coordinator's session: a longer silence ends its leadership */
+/* the coordinator's session timeout: a longer silence ends its leadership */
+enum { ANSWER_MS = 4000 };
 
-/* Only an empty node is written to, so each later version is the coordinator's. *asked_out: the
- * version with the question, which may be that of another asker. */
+/* Write the question, but only into an empty node. So any later version must be the coordinator's
+ * answer. *asked_out: the version that has the question, which another asker may have written. */
 static enum store_rc ask(struct store_client *c, struct store_stat *asked_out)
 {
 	struct client_node node = client_get(c, PING_PATH, CLIENT_ONCE);

@@ -1,6 +1,6 @@
 /* coordinator_ping.h - asks the coordinator through the tree whether it runs.
  *
- * coordinate/ping.h is the other side.
+ * coordinate/ping.h does the answering.
  *
  * Threads:   one; the call blocks for some seconds if there is no answer.
  * Ownership: the client is borrowed.
@@ -13,7 +13,7 @@
 
 #define PING_PATH "lock/ping"
 
-/* True if it was asked, and has neither answered nor lost its session meanwhile. */
+/* True if the coordinator was asked, and has neither answered nor lost its session meanwhile. */
 bool coordinator_is_silent(struct store_client *c);
 
 #endif

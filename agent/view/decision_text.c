@@ -34,7 +34,7 @@ static bool put_step(const json_t *parts, struct scratch *out)
 	return false;
 }
 
-/* False: the entry's own words are good as they are. */
+/* False: the entry needs no rewording. */
 static bool put_known(const json_t *entry, const json_t *parts, struct scratch *out)
 {
 	const char *what = out_string(entry, "what"), *why = out_string(entry, "why");

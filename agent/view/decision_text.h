@@ -5,14 +5,15 @@
  *
  * Threads:   any; the function touches only its argument.
  * Ownership: the entry is borrowed.
- * Errors:    none. An entry of an unknown kind is told by its own `what` and `why`.
+ * Errors:    none. An entry of an unknown kind is shown with its own `what` and `why`.
  */
 #ifndef TWINRING_AGENT_VIEW_DECISION_TEXT_H
 #define TWINRING_AGENT_VIEW_DECISION_TEXT_H
 
 #include <jansson.h>
 
-/* Gives the entry the member "text": all of it but the time, the author and the pool. */
+/* Add the member "text" to the entry. It describes everything except the time, the author and the
+ * pool. */
 void decision_add_text(json_t *entry);
 
 #endif

@@ -9,7 +9,8 @@
 #include "common/base/clock.h"
 #include "common/model/pool/ring_body.h"
 
-enum { VOTES_LATE_MS = 3000 }; /* from the last probe that is needed until status shows the vote */
+/* the longest delay from the deciding probe until `status` shows the vote */
+enum { VOTES_LATE_MS = 3000 };
 
 /* What nannies and hosts say about one server. */
 struct server_silence {
@@ -20,7 +21,7 @@ struct server_silence {
 
 bool host_can_wait_for_server(const struct pool_spec *ring, const json_t *agent)
 {
-	/* Hosts before format 7 do not report the Redis requests that fail. */
+	/* Hosts before ring format 7 do not report the Redis requests that fail. */
 	const json_int_t needed =
 	    ring->protocol == PROTOCOL_REDIS ? RING_BODY_FORMAT_HANGUP : RING_BODY_FORMAT_GUTTER;
 	const json_t *exports = json_object_get(agent, "exports"), *proxy = NULL;
@@ -69,7 +70,7 @@ static struct server_silence silence_of(const struct pool_view *v, const json_t 
 	return s;
 }
 
-/* The status has only a part of each registration. */
+/* Read the registrations from the tree, because the status has only a part of each. */
 static bool hosts_can_wait(struct store_client *c, const struct pool_spec *ring,
 			   const json_t *report)
 {
@@ -88,7 +89,7 @@ static bool hosts_can_wait(struct store_client *c, const struct pool_spec *ring,
 	return true;
 }
 
-/* From the start of the silence to the ejection. */
+/* The time from the start of the silence to the ejection. */
 static json_int_t patience_ms(struct store_client *c, const struct pool_view *v,
 			      const json_t *report, const struct server_silence *s)
 {

@@ -15,7 +15,8 @@
  * earlier time. Returns the entry, which the list owns. */
 json_t *fault_list_add(json_t *list, const json_t *fault);
 
-/* The first fault of this server in `list`, not counting its new address; NULL: there is none. */
+/* The first fault of this server in `list`, or NULL. Faults of the new address that a transition
+ * gives it are skipped. */
 json_t *fault_list_find(const json_t *list, const char *server);
 
 /* Add the reports {POOL: REPORT} of one proxy to `sum`, which has the same form. The highest share

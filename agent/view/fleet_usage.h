@@ -4,8 +4,8 @@
  * hosts keep the ephemeral nodes usage/told/AGENT up to date: follow/usage_reporter.h.
  *
  * Threads:   one; calls block.
- * Ownership: begin with a zeroed struct fleet_usage. Its question goes with fleet_usage_end(), or
- *            with the session. Documents are new references.
+ * Ownership: begin with a zeroed struct fleet_usage. Its node is deleted by fleet_usage_end(), or
+ *            when the session ends. Documents are new references.
  * Errors:    as the store returns them. A host that has not answered is part of the document.
  */
 #ifndef TWINRING_AGENT_VIEW_FLEET_USAGE_H
@@ -18,7 +18,7 @@
 #define USAGE_ASKED "usage/asked"
 #define USAGE_TOLD  "usage/told"
 
-/* Of a larger fleet this many hosts are asked, evenly spread over their names. */
+/* In a larger fleet only this many hosts are asked, evenly spread over the sorted names. */
 enum { FLEET_HOSTS_MAX = 100 };
 
 struct fleet_usage {
@@ -32,8 +32,8 @@ struct fleet_usage {
  *   "usage":    a finished sum of usage.h
  *   "findings": as in findings.h
  *   "hosts":    {"live": N, "answered": [AGENT...], "silent": [AGENT...]}
- * `own` is this host's usage, or NULL. It takes the place of the answer with the same proxies,
- * whose keys may be hidden. *out is NULL after an error. */
+ * `own` is this host's usage, or NULL. It replaces this host's answer in the tree, whose key names
+ * may be hidden. *out is NULL after an error. */
 enum store_rc fleet_usage_read(struct fleet_usage *f, struct store_client *c, const json_t *own,
 			       json_t **out);
 /* Stop asking. `c` may be NULL. */

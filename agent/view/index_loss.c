@@ -6,7 +6,8 @@
 
 enum { NAMES_TOLD_MAX = 4 };
 
-/* An index belongs to one database, but FT._LIST may name those of all. */
+/* An index belongs to one database, but FT._LIST may list those of all databases. So a change of
+ * `redis_db` always loses it. */
 static bool all_new_servers_have(const struct index_question *q, const char *name)
 {
 	if (q->from->redis_db != q->to->redis_db) return false;
@@ -52,7 +53,8 @@ void index_loss_find(const struct index_question *q, struct index_loss *out)
 	*out = (struct index_loss){ 0 };
 	if (!any_old_server_has_indexes(q) || !compare_moves(q->from, q->to, NULL, &moves)) return;
 	const bool has_several = q->to->server_count > 1;
-	/* The sample keys have no hash tags. */
+	/* The sample keys have no hash tags, so they do not show the moves that a changed hash tag
+	 * causes. */
 	const bool moves_tags = has_several && !hash_cut_equal(&q->from->cut, &q->to->cut);
 	json_t *names = json_object();
 	out->ends_searches = q->from->server_count == 1 && (has_several || pool_is_cluster(q->to));

@@ -32,11 +32,11 @@ struct index_loss {
 void index_loss_find(const struct index_question *q, struct index_loss *out);
 void index_loss_fini(struct index_loss *loss);
 
-/* For a loss. Append a sentence without its full stop, of less than 500 bytes. */
+/* Describe a loss: append a sentence without its full stop, of less than 500 bytes. */
 void index_loss_text(const struct index_loss *loss, struct scratch *out);
 
-/* Append sentences to a JSON array: what the operator of a storage pool can do about a loss at
- * `server`, once the spec has the change. */
+/* Append sentences to a JSON array: what the operator of a storage pool can do about a lost index
+ * on `server`, after the change is in the spec. */
 void index_loss_advise(const char *pool, const char *server, json_t *out);
 
 #endif

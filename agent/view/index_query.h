@@ -2,7 +2,7 @@
  *
  * Threads:   one. Blocks while servers are silent: for INDEX_LOOK_MS in each of up to four steps.
  * Ownership: the pools are borrowed, and the result points into `from`.
- * Errors:    a server that does not answer has no index. The coordinator asks again.
+ * Errors:    a server that does not answer counts as having no index. The coordinator asks again.
  */
 #ifndef TWINRING_AGENT_VIEW_INDEX_QUERY_H
 #define TWINRING_AGENT_VIEW_INDEX_QUERY_H

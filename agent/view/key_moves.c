@@ -7,7 +7,7 @@
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
-/* Per server of `to`: the place in `from` of the server that has the same keys, or RING_NONE. */
+/* Per server of `to`: the index in `from` of the server that has the same keys, or RING_NONE. */
 static uint32_t *boxes_match(const struct pool_spec *from, const struct pool_spec *to,
 			     const json_t *filled)
 {
@@ -44,8 +44,8 @@ static void count_moves(const struct ring *old, const struct ring *new, const ui
 	}
 }
 
-/* With distribution random any server may have any key: those of servers that stay are found as
- * well, or as badly, as before. */
+/* With `distribution: random` any server may have any key. The keys of a server that stays are as
+ * likely to be found as before, so they do not count as moved. */
 static void count_random(const struct pool_spec *from, const struct pool_spec *to,
 			 const uint32_t *same, struct key_moves *out)
 {

@@ -16,8 +16,8 @@
  * Redis Cluster is one place, whichever seeds it has. */
 struct key_moves {
 	uint32_t moved;
-	uint32_t *left; /* by place in `from`: keys that leave that server    */
-	uint32_t *had;	/* the same: keys that it has                         */
+	uint32_t *left; /* for each server of `from`: the sample keys that leave it */
+	uint32_t *had;	/* for each server of `from`: the sample keys that it has */
 };
 
 /* False, and *out is empty: no ring can be built. Names in `filled`, a JSON object that may be

@@ -4,7 +4,7 @@
 
 #include "agent/view/local_proxies.h"
 
-/* Both lists end at the present. Rates add up; of times the longest counts. */
+/* Both lists end at the present. Rates are added. For times, the maximum is taken. */
 static void points_add(const char *key, json_t *sum, const json_t *points)
 {
 	const bool is_time = strstr(key, "_us") != NULL;

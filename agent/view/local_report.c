@@ -47,7 +47,8 @@ static json_t *ejection_json(const struct pool_spec *pool, const struct server_s
 			 pool->failover == FAILOVER_ERROR);
 }
 
-/* A server that is marked down fails also while no client asks for its keys. Takes `address`. */
+/* Report a server that is marked down as failing, even if no client asks for its keys. Takes
+ * ownership of `address`. */
 static void add_marked_down(const char *server, json_t *address, const json_t *traffic,
 			    json_t *faults)
 {

@@ -22,7 +22,8 @@ struct local_question {
 
 /* {"local_proxies": how many have answered, "pools", "servers"}. "pools" is as in status_json.h, as
  * far as proxies know it, so status_text.h can print the document. "servers" has one servers_json()
- * for each pool, in the same order. Each pool is as the first proxy has it that serves it. */
+ * for each pool, in the same order. If several proxies serve a pool, the first one's version is
+ * used. */
 json_t *local_report(const struct local_question *q);
 
 #endif

@@ -13,8 +13,9 @@
 
 /* Who gets the report. */
 enum usage_keys {
-	USAGE_KEYS_ALL,	    /* an operator on this host */
-	USAGE_KEYS_ALLOWED, /* others: no key if a proxy of this host has `page_keys: false` */
+	USAGE_KEYS_ALL, /* for an operator on this host */
+	/* for others: no key names if a proxy of this host has `page_keys: false` */
+	USAGE_KEYS_ALLOWED,
 	USAGE_KEYS_NONE,
 };
 

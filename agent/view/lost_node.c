@@ -13,7 +13,8 @@ static bool is_long_ago(json_int_t since_ms)
 	return since_ms > 0 && since_ms <= (json_int_t)(clock_wall_us() / 1000) - LONG_MS;
 }
 
-/* These three return an address, or NULL. A server that refuses us still has its node. */
+/* These three return an address, or NULL. A server that replies with an error does not count,
+ * because its Kubernetes node must be alive. */
 
 static const char *silent_copy(const json_t *pool)
 {

@@ -1,7 +1,7 @@
 /* lost_node.h - warns that the pod of a storage pool may be stuck on a node that is gone.
  *
  * Kubernetes replaces a pod of a StatefulSet only once it knows that the old one has terminated. A
- * node that is gone never says so.
+ * Kubernetes node that is gone never reports that.
  *
  * Threads:   any.
  * Ownership: the document is borrowed.
@@ -12,8 +12,8 @@
 
 #include <jansson.h>
 
-/* `pool`: as in status_json.h, with its faults. It gets at most one more of its "warnings", and
- * only if we run in a pod. */
+/* Add at most one entry to the "warnings" of `pool`, and only if this process runs in a pod.
+ * `pool`: as in status_json.h, with its faults. */
 void lost_node_warn(json_t *pool);
 
 #endif

@@ -18,7 +18,7 @@ struct asked_memcached {
 	const struct pool_spec *pool; /* has its login */
 	bool in_old, in_new, gives_keys, takes_keys;
 	struct round_call call;
-	bool answered; /* the next two are known                */
+	bool answered; /* `lacks_cas` and `lacks_list` are known */
 	bool lacks_cas, lacks_list;
 };
 
@@ -177,7 +177,7 @@ void memcached_cost_of_abort(const struct pool_spec *ring, const struct pool_spe
 	out->emptied = out->silent = NULL;
 }
 
-/* ". TEXT: s0, s1"; nothing without names. */
+/* Append ". TEXT: s0, s1", or nothing if `names` is empty. */
 static void put_sentence(struct scratch *out, const char *text, const json_t *names)
 {
 	const size_t count = json_array_size(names);

@@ -32,8 +32,8 @@ struct memcached_cost {
  * result is empty. */
 void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
 			 const struct pool_state *state, struct memcached_cost *out);
-/* The cost of aborting the change from `ring` to `next`. No server is flushed for that: until a
- * change ends, proxies delete the stale copy of each key that clients write. */
+/* The cost of aborting the change from `ring` to `next`. An abort needs no flush, because during
+ * the change proxies delete the stale copy of each key that clients write. */
 void memcached_cost_of_abort(const struct pool_spec *ring, const struct pool_spec *next,
 			     const struct pool_state *state, struct memcached_cost *out);
 /* Append a sentence for each kind of server, each after a full stop and a space. */

@@ -1,4 +1,5 @@
-/* peak_query.h - ask the Redis servers of two rings for their memory, and work out their peaks.
+/* peak_query.h - ask the Redis servers of two rings for their memory, and estimate each server's
+ * peak during the ring change (peaks.h).
  *
  * Threads:   one. Blocks for a few seconds at most.
  * Ownership: as in peaks.h.
@@ -9,8 +10,8 @@
 
 #include "agent/view/peaks.h"
 
-/* `q` needs no `memory_of`. `filled`: as in compare_moves() of cost.h. For memcached the result is
- * empty. */
+/* `q` needs no `memory_of`. `filled`: as for compare_moves() in key_moves.h. For memcached the
+ * result is empty. */
 void peak_query(struct peak_question q, const json_t *filled, struct peaks *out);
 
 #endif

@@ -19,14 +19,14 @@ enum { MIB = 1 << 20, BUFFER_BYTES = 256 << 10, SHOWN_MAX = 20 };
 static const double spare_part = 0.05;
 /* Of the keys of a storage pool, clients may move this share before the mover does. */
 static const double clients_part = 0.5;
-/* The figure that we name must still be enough when an operator has set it. */
+/* A margin, so that the maxmemory that we suggest is still enough by the time it is set. */
 static const double advice_factor = 1.02;
 
 /* What comes to one server and what leaves it. */
 struct key_traffic {
 	const struct server_spec *server;
 	const struct redis_memory *memory; /* NULL: not known */
-	bool is_emptied;		   /* it is new: the change first deletes what it holds */
+	bool is_emptied;		   /* it is new, so the change first deletes its keys */
 	uint32_t samples;		   /* sample keys that it owns as a source */
 	double in_bytes, out_bytes;
 	double record_bytes, kept_bytes, listed_bytes, packed_bytes;
@@ -56,7 +56,8 @@ static uint32_t list_servers(const struct peak_question *q, struct key_traffic *
 		while (k < old_count && !servers_share_data(q->from, all[k].server, s)) k++;
 		place_out[i] = k < old_count ? k : count;
 		if (k < old_count) continue;
-		/* A server that takes the place of one that nobody reads may have its data. */
+		/* If it replaces a server whose keys will not be moved, it may already have that
+		 * server's data. */
 		const struct server_spec *old = pool_spec_server(q->from, s->ring_name);
 		const bool may_have_data = old && !all[old - q->from->servers].memory;
 		all[count++] = (struct key_traffic){ .server = s,
@@ -73,7 +74,7 @@ static uint32_t owner_of_sample(const struct ring *ring, uint32_t sample)
 	return ring_lookup(ring, (struct slice){ key, (size_t)n }, NULL);
 }
 
-/* One of the source's samples moves. */
+/* Account for one sample key that moves. */
 static void add_sample(struct key_traffic *source, struct key_traffic *target)
 {
 	const struct redis_memory *m = source->memory;
@@ -108,7 +109,8 @@ static void add_samples(const struct ring *from, const struct ring *to, struct k
 }
 
 /* The memory that a storage pool's server needs if checkpoints free its records and kept copies.
- * They also shorten the list by tag, which a full server packs. `peak`: without checkpoints. */
+ * Checkpoints also shorten the list of keys by hash tag, and a full server stores that list in a
+ * packed form. `peak`: the need without checkpoints. */
 static double need_with_checkpoints(const struct peak_question *q, const struct key_traffic *t,
 				    double peak)
 {

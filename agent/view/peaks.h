@@ -1,13 +1,14 @@
 /* peaks.h - the most memory that each Redis server will use while keys move, and whether it fits.
  *
- * A target needs memory for its new keys, and for a record of each. A storage pool's source frees
- * nothing at first, and the names of its kept copies are longer. Checkpoints (redis_checkpoint.h)
- * bound both when a server is nearly full. These are estimates: they assume that a source's keys
- * have one size and are evenly spread, and that clients add none.
+ * A target needs memory for its new keys, and for a record that each key has moved. A storage
+ * pool's source frees nothing at first, because it keeps each moved key under a longer name (a
+ * "kept copy"). Checkpoints (redis_checkpoint.h) free records and kept copies when a server is
+ * nearly full. These are estimates: they assume that a source's keys have one size and are evenly
+ * spread, and that clients add none.
  *
  * Threads:   any. Pure.
  * Ownership: the result points into the pools; peaks_fini() frees it.
- * Errors:    a server whose memory is not known has no peak, and its keys count nowhere.
+ * Errors:    a server whose memory is not known has no peak, and its keys are ignored.
  */
 #ifndef TWINRING_AGENT_VIEW_PEAKS_H
 #define TWINRING_AGENT_VIEW_PEAKS_H
@@ -19,12 +20,13 @@
 
 enum peak_verdict {
 	PEAK_FITS,
-	/* a storage pool's server gains keys, or would evict some: the change waits */
+	/* a storage pool's server is too small, and gains keys or would evict some: the change
+	 * waits */
 	PEAK_LACKS_ROOM,
-	/* any other server of a storage pool: the change relieves it, and continues */
+	/* a storage pool's server is too small, but the change relieves it, and so continues */
 	PEAK_FULL,
-	PEAK_EVICTS,   /* a cache */
-	PEAK_GIVES_UP, /* a cache whose server cannot evict */
+	PEAK_EVICTS,   /* a cache server will evict keys */
+	PEAK_GIVES_UP, /* a cache server cannot evict, so some keys will not be moved */
 };
 
 struct peak {
@@ -44,8 +46,8 @@ struct peak_question {
 	const struct pool_spec *from, *to; /* in an abort: the next ring, and the one in force */
 	bool is_store, is_abort;
 	bool has_old_proxies; /* so a storage pool has no checkpoints */
-	/* `server` is of `from` or `to`. NULL: not known; or it is a source that nobody will read.
-	 */
+	/* `server` belongs to `from` or `to`. NULL: its memory is not known, or it is a source
+	 * whose keys will not be moved. */
 	const struct redis_memory *(*memory_of)(void *ctx, const struct server_spec *server,
 						bool is_source);
 	void *ctx;

@@ -12,7 +12,7 @@
 
 #include "common/model/pool/pool_text.h"
 
-/* --- which reports are about today's servers ----------------------------------------------- */
+/* --- which reports are about the present servers ------------------------------------------- */
 
 /* Votes write an IPv6 address without brackets. */
 static bool has_address(const struct server_spec *s, const char *address)
@@ -53,8 +53,8 @@ static bool is_mended_by_copies(const struct diagnosis_context *scene, const jso
 	       fault_by_name(out_string(fault, "error")) == FAULT_NOREPLICAS;
 }
 
-/* Returns the entry of `list`. NULL: the fault is out of date, or its server is ejected, which says
- * more. */
+/* Returns the entry of `list`. NULL: the fault is out of date, or the server is ejected, which is
+ * reported instead. */
 static json_t *add_fault(const struct diagnosis_context *scene, const struct pool_state *state,
 			 const json_t *fault, json_t *list)
 {
@@ -66,7 +66,8 @@ static json_t *add_fault(const struct diagnosis_context *scene, const struct poo
 	if (fault_by_name(out_string(fault, "error")) == FAULT_MOVING && state->transition == NULL)
 		return NULL;
 	if (is_mended_by_copies(scene, fault) || diagnosis_is_outdated(scene, fault)) return NULL;
-	/* The tree has only the seeds of a Redis Cluster, and proxies name its primaries. */
+	/* Do not check the name for a Redis Cluster: the tree has only its seeds, but proxies
+	 * report its primaries. */
 	if (*name == '\0' || ring == NULL || pool_is_cluster(ring))
 		return fault_list_add(list, fault);
 	if (has_address(now, address)) {
@@ -222,7 +223,8 @@ static void count_vote(const struct pool_view *v, const json_t *pool, const json
 	if (*address != '\0' && !has_address(s, address) && strcmp(primary, address) != 0 &&
 	    !has_no_primary)
 		return;
-	/* A vote against the former primary lasts a few probes longer than the promotion. */
+	/* Ignore a vote against the former primary. Such a vote lasts for a few probes after the
+	 * promotion. */
 	if (*primary != '\0' && has_address(s, address) && !has_address(s, primary)) return;
 	if (json_object_get(tally, node) == NULL)
 		json_object_set_new(tally, node,
@@ -268,7 +270,7 @@ static json_t *fault_of_silent(const struct server_spec *s, const json_t *votes,
 		fault = fault_list_add(faults, made);
 		json_decref(made);
 	}
-	/* A proxy sees only that the replies do not fit. */
+	/* Prefer the nanny's diagnosis, because a proxy sees only that the replies are invalid. */
 	if (refusal == FAULT_IS_REDIS)
 		json_object_set_new(fault, "error", json_string(fault_name(refusal)));
 	json_object_set_new(fault, "detail", json_string(refusal != FAULT_NONE ? "" : why));
@@ -302,7 +304,8 @@ static void add_silent(struct store_client *c, const struct pool_view *v, const 
 
 /* --- servers that pass probes and fail clients --------------------------------------------- */
 
-/* Only a listener for a pool names it. A proxy without such listeners may use any pool. */
+/* A proxy's report names only the pools that have their own listener. A proxy without such
+ * listeners may use any pool. */
 static bool may_use_pool(const json_t *agent, const char *pool)
 {
 	const json_t *proxy = NULL, *name = NULL;
@@ -356,7 +359,8 @@ static bool has_stand_in(const struct pool_view *v, const json_t *faults)
 
 static void advise_ejections(const struct pool_view *v, const json_t *report, json_t *pool)
 {
-	enum { VOTES_TAKE_MS = 10000 }; /* a server that only pauses should keep its keys */
+	/* advise only after this time: a server that only pauses should keep its keys */
+	enum { VOTES_TAKE_MS = 10000 };
 	const json_int_t before_ms = (json_int_t)(clock_wall_us() / 1000) - VOTES_TAKE_MS;
 	json_t *faults = json_object_get(pool, "faults"), *fault = NULL;
 	size_t i = 0;
@@ -384,7 +388,7 @@ static void advise_ejections(const struct pool_view *v, const json_t *report, js
 
 /* --- all of it ----------------------------------------------------------------------------- */
 
-/* The nannies' reason may quote a refusal, which needs other help than a dead server. */
+/* The nannies' reason may quote an error reply, which needs different advice than a dead server. */
 static void diagnose_ejection(const struct diagnosis_context *scene, json_t *e)
 {
 	const enum fault refusal = fault_of_probe(out_string(e, "why"));

@@ -15,7 +15,7 @@ static bool is_live(const json_t *agents, const char *name)
 	return false;
 }
 
-/* An ejected server has keys only while it is held. */
+/* An ejected server still owns its keys only while no other server has taken them over ("held"). */
 static bool has_keys(const struct pool_view *v, const struct server_spec *s)
 {
 	const struct ejection *e = pool_state_ejection(&v->state, s->ring_name);
@@ -63,7 +63,8 @@ void pool_gutter_add_local(const struct pool_spec *spec, const json_t *traffic, 
 		};
 		gutter_report_add(pool, &news);
 	}
-	/* With an agent, the coordinator flushes the server, and the loss is over. */
+	/* Report lost deletes only without an agent. With one, the coordinator flushes the server,
+	 * which resolves the loss. */
 	if (json_is_true(json_object_get(pool, "from_file")) &&
 	    figure_of(traffic, "lost_deletes") > 0)
 		json_object_set(pool, "lost_deletes", json_object_get(traffic, "lost_deletes"));

@@ -1,5 +1,5 @@
-/* pool_gutter.h - finds out which servers of a pool have their keys at the gutter, and which
- * deletes are pending. gutter_report.h describes what the pool's status gets.
+/* pool_gutter.h - finds out which servers of a pool are silent, with other servers standing in (the
+ * "gutter"), and which deletes are pending. gutter_report.h describes what the pool's status gets.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -14,7 +14,7 @@
  * status. */
 void pool_gutter_add_hosts(const struct pool_view *v, const json_t *reports, const json_t *agents,
 			   json_t *pool);
-/* The same from the traffic that this host's proxies have in the pool `spec`. */
+/* As pool_gutter_add_hosts(), but from the traffic of this host's proxies for the pool `spec`. */
 void pool_gutter_add_local(const struct pool_spec *spec, const json_t *traffic, json_t *pool);
 
 #endif

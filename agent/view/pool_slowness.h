@@ -9,9 +9,10 @@
 
 #include <jansson.h>
 
-/* `pool` is a pool of a status, and has its faults. Give it "slow_servers", {SERVER: SLOW} as in
- * slow_server.h, if `reporter` has one of that pool in its own "slow_servers". A server that fails
- * or is out is left out, as that says more. `host` is the reporter's name; or "". */
+/* Add "slow_servers" to `pool`, if `reporter` lists slow servers of that pool. The format is
+ * {SERVER: SLOW}, as in slow_server.h. `pool` is one pool of a status document, and must have its
+ * faults. A server that fails or is ejected is left out, because that is reported instead. `host`
+ * is the reporter's name, or "". */
 void pool_slowness_add(json_t *pool, const json_t *reporter, const char *host);
 /* The same for all agents of a status. */
 void pool_slowness_add_hosts(json_t *pool, const json_t *agents);

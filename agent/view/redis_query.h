@@ -18,11 +18,11 @@ struct redis_query {
 	/* The caller sets these, and zeroes the rest. */
 	const struct server_spec *server; /* has the credentials */
 	struct endpoint endpoint;
-	bool tries_commands; /* find out whether the coordinator's commands are allowed */
+	bool tries_commands; /* test whether the coordinator's commands are allowed */
 	bool reads_settings;
 
 	char *info;    /* the text of INFO; NULL: there was no answer */
-	char why[160]; /* with no `info` */
+	char why[160]; /* set if `info` is NULL */
 	struct redis_role role;
 	struct label label;    /* zeroed: it has none */
 	uint64_t keys;	       /* in all databases */

@@ -45,7 +45,8 @@ static json_t *not_reported(const struct server_spec *s)
 			   copies);
 }
 
-/* The member "servers" of pools/P/copies. NULL: no agent coordinates, so the node is old. */
+/* The member "servers" of pools/P/copies. NULL: no agent coordinates, so the node is out of
+ * date. */
 static json_t *read_report(struct store_client *c, const char *pool)
 {
 	char path[STORE_PATH_MAX];

@@ -17,7 +17,7 @@
  * view needs VIEW_STATE. */
 json_t *replica_status(struct store_client *c, const struct pool_view *v);
 
-/* The same members for a Redis server without replicas: it is its own primary. */
+/* As one entry of replica_status(), for a Redis server without replicas: it is its own primary. */
 json_t *replica_status_of_plain_server(const struct server_spec *s);
 
 /* "HOST:PORT" */

@@ -116,7 +116,7 @@ static void add_found(struct replica_set_report *r, const struct found_copy *fou
 	}
 }
 
-/* A name without an address gives the search nothing to ask. */
+/* Add the instances whose host names do not resolve. The search does not list them. */
 static void add_unresolved(struct replica_set_report *r, const struct server_spec *s,
 			   const struct search_result *result)
 {
@@ -130,8 +130,8 @@ static void add_unresolved(struct replica_set_report *r, const struct server_spe
 	}
 }
 
-/* Replicas need not be listed in the spec. Behind NAT the primary knows a listed one by another
- * address, so only those count that the primary has beyond the listed ones. */
+/* Add the primary's replicas that the spec does not list. Behind NAT, the primary knows a listed
+ * replica by another address. So add only as many as the primary has beyond the listed ones. */
 static void add_unlisted(struct replica_set_report *r, const struct linked_replicas *linked,
 			 uint64_t offset)
 {

@@ -1,7 +1,7 @@
 /* replica_survey.h - ask the servers themselves which instance is the primary, and which are in
  * sync.
  *
- * It is for pools of which no coordinator reports: see replica_status.h.
+ * This is for pools that have no report from a coordinator: see replica_status.h.
  *
  * Threads:   one. Blocks for some seconds if an address is silent.
  * Ownership: the pool is borrowed. The result is a new reference.
@@ -15,7 +15,8 @@
 #include "common/model/pool/topology.h"
 
 /* {SERVER: as replica_set_report_to_json()} for each server with replicas. A server counts as
- * protected while its primary answers and a replica is in sync. `cluster`: the tree's lineage. */
+ * protected while its primary answers and a replica is in sync. `cluster`: the fleet's id
+ * (lineage). */
 json_t *replica_survey(const struct pool_spec *pool, const char *cluster);
 
 /* {ADDRESS: true} for the replicas in a primary's INFO; a new reference. */

@@ -33,7 +33,7 @@ static void add_copy_lines(const char *name, const json_t *server, const char *b
 		if (is_in_step) role = "slow";
 		if (strstr(why, out_string(copy, "address")) != NULL &&
 		    strstr(why, problem) != NULL)
-			continue; /* the line before has said it */
+			continue; /* the previous line already says this */
 		json_array_append_new(lines,
 				      json_sprintf("%s%s: %s%s%s is %s%s%s", before, name,
 						   out_string(copy, "address"),

@@ -15,7 +15,8 @@
 enum replica_trouble {
 	REPLICAS_NO_PRIMARY,
 	REPLICAS_UNPROTECTED,
-	REPLICAS_WARNING, /* about an instance of a server that has neither of these troubles */
+	/* a warning about one instance, although its server has a primary and is protected */
+	REPLICAS_WARNING,
 };
 
 enum { REPLICAS_SUM_MAX = 64 };

@@ -14,7 +14,7 @@
 enum {
 	FRAMES_MAX = 64,
 	HANDLER_STACK_BYTES = 48 << 10,
-	REPORT_S = 5, /* then SIGALRM ends a report that hangs */
+	REPORT_S = 5, /* after this time, SIGALRM ends a report that hangs */
 };
 
 static const int fatal[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS };
@@ -74,7 +74,8 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
 		report_frames();
 	}
 	for (int i = 0; i < FATAL_COUNT; i++) sigaction(fatal[i], &crash.before[i], NULL);
-	/* A bad access happens again after the return, which keeps its address in the core file. */
+	/* Do not raise a real SIGSEGV. The bad access repeats after the return, so the core file
+	 * has its address. */
 	if (number != SIGSEGV || info->si_code <= 0 || info->si_code == SI_KERNEL) raise(number);
 }
 

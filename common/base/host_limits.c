@@ -40,7 +40,7 @@ static uint64_t cores_of(uint64_t quota_us, uint64_t period_us)
 	return quota_us && period_us ? (quota_us - 1) / period_us + 1 : 0;
 }
 
-/* A folder has the files of one version only, so the others add nothing. */
+/* Try the files of both cgroup versions. A folder has only those of one version. */
 static void read_group(const char *folder, struct cgroup_limits *limits)
 {
 	const struct numbers cpu = read_numbers(folder, "cpu.max");
@@ -75,7 +75,7 @@ static bool mounts_hierarchy(const char *line, const char *controllers)
 	return found && found[-1] == ',' && strchr(",\n", found[strlen(controllers)]);
 }
 
-/* A hierarchy may be mounted anywhere, and from any of its groups downwards. */
+/* A hierarchy may be mounted anywhere, and the mount may show only a subtree of its groups. */
 static void read_mounts(const char *root, const char *controllers, const char *group,
 			struct cgroup_limits *limits)
 {

@@ -11,7 +11,7 @@ bool kubernetes_is_in_pod(void)
 	return host != NULL && *host != '\0';
 }
 
-/* A pod with hostNetwork has the host name of its node. */
+/* POD_NAME comes first, because a pod with hostNetwork has the host name of its node. */
 const char *kubernetes_own_pod(char name_out[KUBERNETES_NAME_SIZE])
 {
 	const char *given = getenv("POD_NAME");

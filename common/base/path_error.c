@@ -16,7 +16,7 @@ enum { TEXT_MAX = 320, NAME_CHARS = 33, ENTRY_BYTES = 4096 };
 
 static _Thread_local char text[TEXT_MAX];
 
-/* The number, if the system has no name for it. */
+/* The user's name, or the number if the system has no name for it. */
 static const char *user_name(uid_t uid, char out[NAME_CHARS])
 {
 	char room[ENTRY_BYTES];
@@ -64,7 +64,8 @@ static void explain_denied(const char *path, enum path_use use)
 	const bool is_itself = strcmp(place, path) == 0;
 	const char *verb = use == PATH_WRITE ? "write" : "read";
 	if (S_ISDIR(st.st_mode) && access(place, X_OK) != 0) verb = "enter";
-	else if (access(place, use == PATH_WRITE ? W_OK : R_OK) == 0) return; /* not the mode */
+	/* the mode is not the cause */
+	else if (access(place, use == PATH_WRITE ? W_OK : R_OK) == 0) return;
 	else if (S_ISDIR(st.st_mode) && use == PATH_WRITE) verb = "write in";
 	snprintf(text, sizeof(text),
 		 "%s: user %s may not %s %.80s (%s:%s, mode %04o); change that with chown or chmod",

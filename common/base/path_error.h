@@ -9,9 +9,9 @@
 
 enum path_use { PATH_READ, PATH_WRITE };
 
-/* `error`: the errno of a call that was to read, or to create or write, the file at `path`. */
+/* `error`: the errno of a call that tried to read, create or write the file at `path`. */
 const char *path_error(const char *path, enum path_use use, int error);
-/* The same for a call that was to reach a proxy's control socket, or its lock file. */
+/* As path_error(), for a call that tried to reach a proxy's control socket or its lock file. */
 const char *control_path_error(const char *path, int error);
 
 #endif

@@ -50,7 +50,7 @@ static uint32_t ask_all(const struct pool_spec *pool, const uint32_t *only,
 	return count;
 }
 
-/* False: the server speaks the pool's protocol, or nobody knows. */
+/* False: the server speaks the pool's protocol, or its protocol is not known. */
 static bool warn_of(const struct pool_spec *pool, const struct asked *s)
 {
 	const struct server_spec *server = &pool->servers[s->index];
