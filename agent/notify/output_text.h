@@ -11,9 +11,10 @@
 #include "common/model/pool/topology.h"
 
 /* An ejected server is left out when its keys go to other servers (`failover: ring`). Otherwise it
- * stays in the text, because without it the other program would give its keys to other servers.
+ * stays in the text, or the client would move that server's keys elsewhere.
  *
- * false: this format cannot describe the pool; `why` has the reason, and nothing is written. */
+ * Both functions return false if the format cannot describe the pool. `why` then has the reason,
+ * and nothing is written. */
 
 /* Lines "host:port<TAB>weight". libketama has no names for servers: its ring uses the addresses. */
 bool output_ketama(const struct pool_spec *p, struct scratch *out, char *why, size_t cap);

@@ -17,7 +17,7 @@ struct cluster_node {
 	char id[NODE_ID_CHARS + 1];
 	char primary_id[NODE_ID_CHARS + 1]; /* of a replica; else "" */
 	struct endpoint endpoint;	    /* where the node is reached */
-	char *ip, *hostname;		    /* as it announces them; "": it does not */
+	char *ip, *hostname;		    /* as the node announces them; "": not announced */
 	bool is_primary;
 	bool has_failed;   /* the flag `fail` or `fail?` */
 	bool is_condemned; /* the flag `fail`: a majority says so, and a failover follows */
@@ -29,7 +29,7 @@ struct cluster_node {
 	bool is_readable; /* a replica that answers, and is connected to its primary */
 };
 
-/* A slot that `redis-cli --cluster` or CLUSTER SETSLOT is moving. */
+/* A slot that `redis-cli --cluster` or CLUSTER SETSLOT is migrating. */
 struct cluster_move {
 	uint16_t slot;
 	char from[NODE_ID_CHARS + 1], to[NODE_ID_CHARS + 1];
@@ -67,7 +67,7 @@ void cluster_map_give_slot(struct cluster_map *map, uint32_t slot, uint16_t owne
 
 /* NULL: the map has no such node. */
 const struct cluster_node *cluster_map_node(const struct cluster_map *map, const char *id);
-/* Does this host name the node? */
+/* True if `host` is the node's IP address, its host name, or the host at which it is reached. */
 bool cluster_node_has_host(const struct cluster_node *node, const char *host);
 
 #endif

@@ -1,11 +1,12 @@
-/* cluster_signs.h - cheap queries to a node that show whether the map of its Cluster has changed.
+/* cluster_signs.h - "signs" are cheap queries to a node that show whether the map of its Cluster
+ * has changed.
  *
  * CLUSTER INFO shows failures, elections and new nodes. It does not show that a slot begins to
- * move, nor that a node gets a second slot. The node's counters of the commands that move slots do
- * show it.
+ * move, nor that a slot moves to a node that already has some. The node's counters of the commands
+ * that move slots do show it.
  *
  * Threads:   any; a call touches only its arguments.
- * Errors:    an error reply to CLUSTER INFO gives a state that no Cluster has.
+ * Errors:    an error reply to CLUSTER INFO gives a digest that matches no real state.
  */
 #ifndef TWINRING_COMMON_CLIENT_CLUSTER_SIGNS_H
 #define TWINRING_COMMON_CLIENT_CLUSTER_SIGNS_H

@@ -15,17 +15,20 @@
 enum {
 	HURRY_US = CLUSTER_HURRY_MS * 1000,
 	ROUND_US = 1000000,
-	LOST_US = 3000000,	 /* without a good answer, until the seeds are asked again */
-	HURRY_MAX_US = 60000000, /* a primary that stays dead must not keep all proxies asking */
-	/* A replica is read while it lags by at most this time; longer if its primary has failed.
-	 */
+	LOST_US = 3000000, /* after this long without an accepted answer, ask the seeds again */
+	/* stop polling fast after this time, because a primary may stay dead */
+	HURRY_MAX_US = 60000000,
+	/* A replica may be read while it lags by at most BEHIND_US, or by ORPHAN_US if its primary
+	 * has failed. */
 	BEHIND_US = 3000000,
 	ORPHAN_US = 15000000,
 	DEPOSED_US = 30000000, /* until all nodes know that an old primary is a replica */
-	SILENT_US = 10000000,  /* nodes that are silent may be stalled, and not gone */
-	SPREAD_US = 5000000,   /* from the first sign of a change until all nodes know its end */
+	SILENT_US = 10000000,  /* wait this long for silent nodes, which may only be stalled */
+	SPREAD_US = 5000000,   /* the time for a change to reach all nodes */
 	MAP_AGE_US =
-	    60000000, /* some changes have no sign, such as a replica changing its primary */
+	    /* read the map this often anyway: some changes have no sign, such as a replica changing
+	     * its primary */
+	60000000,
 	ASKED_WHEN_UNANSWERED = 4,
 	ANSWER_MS = 2000,
 	RETRY_MS = 500,
@@ -41,16 +44,19 @@ struct node_link {
 	struct endpoint endpoint;
 	struct server_conn *conn;
 	bool is_asked, is_asked_role, is_doubted;
-	bool is_unfit; /* a seed whose answer did not count: its name may stand for better nodes */
+	/* a seed whose answer was rejected: reconnect, because its name may also lead to better
+	 * nodes */
+	bool is_unfit;
 	bool is_foreign;	 /* a seed that has last answered for another Cluster */
-	enum node_naming naming; /* a seed: what it prefers */
-	bool has_failed;	 /* its last connection, or its last answer */
+	enum node_naming naming; /* a seed: its cluster-preferred-endpoint-type */
+	bool has_failed;	 /* its last connection or its last answer has failed */
 	uint64_t turn;		 /* cluster_watch.turn when it was last asked */
 	bool has_counted;	 /* `mapped_commands` is known */
-	bool refuses_counts;	 /* INFO commandstats, on this connection */
+	bool refuses_counts;	 /* it refuses INFO commandstats on this connection */
 	struct cluster_signs signs;
 	uint64_t mapped_commands; /* signs.commands when it last reported its map */
-	/* When it last became a replica, or said that it is one, and of whom; 0: never. */
+	/* When it last became a replica, or said that it is one; 0: never. `successor` is its
+	 * primary. */
 	uint64_t deposed_us;
 	char successor[NODE_ID_CHARS + 1];
 
@@ -60,7 +66,7 @@ struct node_link {
 	char zone[RACK_BYTES_MAX + 1];
 	struct redis_role role;
 	uint64_t role_asked_us,
-	    role_us; /* of the query in flight, and of the one that `role` answers */
+	    role_us; /* when the query in flight was sent, and the one that `role` answers */
 	struct replica_progress progress;
 };
 
@@ -82,12 +88,12 @@ struct cluster_watch {
 	uint64_t mapped_state; /* cluster_signs.state of the node that reported the map */
 	uint64_t mapped_us;
 	uint64_t unsettled_us;		 /* until then each round asks for a map */
-	uint64_t failing_since_us;	 /* some primary is; 0: none is */
+	uint64_t failing_since_us;	 /* since when some primary is failing; 0: none is */
 	char why[CLUSTER_TROUBLE_BYTES]; /* the last failure */
 	struct io_timer step;
 };
 
-/* Connections may not be freed in their callbacks, so all else happens in a timer. */
+/* Connections must not be freed in their callbacks, so the rest of the work happens in a timer. */
 static void watch_wake(struct cluster_watch *w)
 {
 	io_timer_set(&w->step, 0);
@@ -168,8 +174,8 @@ static bool is_of_minority(const struct cluster_map *map)
 	return 2 * failed_count > count;
 }
 
-/* The Cluster may have been recreated. But one old seed may also serve in another Cluster by now.
- */
+/* True if the watch may switch to the other Cluster that seeds lead to. The Cluster may have been
+ * recreated. But a single old seed may also have joined another Cluster, so require most seeds. */
 static bool watch_may_change_cluster(const struct cluster_watch *w)
 {
 	uint32_t foreign_count = 0;
@@ -182,7 +188,7 @@ static bool watch_may_change_cluster(const struct cluster_watch *w)
 	       (!is_silent || clock_now_us() - w->answered_us >= SILENT_US);
 }
 
-/* Why the answer does not count; NULL: it does. */
+/* Why the answer is rejected. NULL: it is accepted. */
 static const char *objection(struct node_link *l, const struct cluster_map *told)
 {
 	const struct cluster_watch *w = l->watch;
@@ -243,8 +249,8 @@ static void link_depose(struct node_link *l, const char *successor)
 	strlcpy(l->successor, successor, sizeof(l->successor));
 }
 
-/* A primary that loses its slots by a failover becomes a replica. One that gives its last slot to
- * another primary may stay a primary, so the watch waits for that node's own answer. */
+/* A primary that loses its slots by a failover becomes a replica. A primary that gives its last
+ * slot to another primary may stay a primary, so in that case wait for that node's own answer. */
 static void note_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
 {
 	const struct cluster_node *reporter = &told->nodes[told->reporter];
@@ -264,8 +270,8 @@ static void note_old_primaries(struct cluster_watch *w, const struct cluster_map
 	else if (own != NULL && reporter->slot_count == 0) own->deposed_us = 0;
 }
 
-/* Other nodes list such a replica as a primary without slots for some seconds. It would report its
- * shard's keys and notifications a second time. */
+/* For some seconds after a failover, other nodes list the old primary as a primary without slots.
+ * Treat it as a replica, or its shard's keys and notifications would be reported twice. */
 static void demote_old_primaries(struct cluster_watch *w, struct cluster_map *told)
 {
 	note_old_primaries(w, told);
@@ -292,15 +298,16 @@ static void watch_annotate(const struct cluster_watch *w)
 		node->rack = xstrdup(rack_of(w, node, l));
 		node->is_readable = is_readable(node, l);
 		node->is_silent = l != NULL && l->has_failed && !server_conn_answers(l->conn);
-		/* A dead target's last report would stay forever. The source knows the move,
-		 * too. */
+		/* Ignore a dead target's report of a move, or the move would stay forever. The
+		 * source reports the move too. */
 		for (uint32_t k = 0; l != NULL && node->is_primary && k < l->move_count; k++)
 			if (!l->has_failed || strcmp(l->moves[k].from, node->id) == 0)
 				add_move(map, &l->moves[k]);
 	}
 }
 
-/* A node that has restarted at another address still reports its old one. Only the others know. */
+/* A node that has restarted at another address still reports its old one. So keep the address that
+ * other nodes have reported for it. */
 static void keep_tellers_address(const struct node_link *l, struct cluster_map *told)
 {
 	struct cluster_node *reporter = &told->nodes[told->reporter];
@@ -401,7 +408,7 @@ static void on_nodes(void *ctx, const struct server_answer *a)
 	cluster_map_free(&told);
 }
 
-/* The last answer to link_check(). */
+/* Handles the last reply to link_check(). */
 static void on_signs(void *ctx, const struct server_answer *a)
 {
 	struct node_link *l = ctx;
@@ -419,7 +426,7 @@ static void on_signs(void *ctx, const struct server_answer *a)
 	watch_wake(w);
 }
 
-/* A link can be up but stalled, so only offsets prove that a replica follows. */
+/* A replication link can be up but stalled, so only offsets prove that a replica keeps up. */
 static void link_note_progress(struct node_link *l)
 {
 	const struct cluster_node *node = node_of(l);
@@ -496,7 +503,7 @@ static void link_ask_role(struct node_link *l)
 	server_conn_command(l->conn, on_role, l, "INFO");
 }
 
-/* The primary that has waited longest; else such a replica. */
+/* The primary that was asked least recently. If no primary is free, the same among the replicas. */
 static struct node_link *watch_next_to_ask(const struct cluster_watch *w, bool only_doubted)
 {
 	struct node_link *best[2] = { NULL, NULL };
@@ -530,7 +537,8 @@ static void watch_ask_round(struct cluster_watch *w)
 	}
 }
 
-/* A node that has redirected knows why. But a node that has failed may only seem to be there. */
+/* Ask a node that has redirected, because it knows the new owner. Ask a second node too, because a
+ * failed node may still look connected. */
 static void watch_ask_in_hurry(const struct cluster_watch *w)
 {
 	struct node_link *l = watch_next_to_ask(w, true);
@@ -547,7 +555,7 @@ static void watch_ask_in_hurry(const struct cluster_watch *w)
 static void on_up(void *ctx)
 {
 	struct node_link *l = ctx;
-	/* It may have restarted. */
+	/* The node may have restarted. */
 	l->role = (struct redis_role){ 0 };
 	l->progress = (struct replica_progress){ 0 };
 	l->refuses_counts = false;
@@ -559,7 +567,8 @@ static void on_up(void *ctx)
 static void on_down(void *ctx, const char *why)
 {
 	const struct node_link *l = ctx;
-	/* The others need their node timeout to mark the node, or to learn its new address. */
+	/* Keep reading the map: the other nodes need their node timeout to mark this node as
+	 * failed, or to learn its new address. */
 	if (l->id[0] != '\0' && !l->has_failed) watch_unsettle(l->watch, HURRY_MAX_US);
 	if (!l->is_unfit) link_fail(ctx, slice_of(why));
 }
@@ -593,7 +602,7 @@ static void link_free(struct node_link **at)
 	free(l);
 }
 
-/* One link for each node of the map, and for each seed while those are needed. */
+/* Keep one link for each node of the map, and one for each seed while seeds are needed. */
 static void watch_follow_map(struct cluster_watch *w)
 {
 	const struct cluster_map *map = w->facts.map;
@@ -642,7 +651,7 @@ static void watch_sum_up(struct cluster_watch *w)
 {
 	struct cluster_facts *facts = &w->facts;
 	bool all_have_failed = true;
-	/* A seed may answer, while no node is at the address that it announces. */
+	/* A seed may answer although no node can be reached at the addresses that it reports. */
 	bool reaches_no_node = facts->map != NULL && w->needs_seeds;
 	for (const struct node_link *l = w->links; l != NULL; l = l->next) {
 		all_have_failed &= l->has_failed;
@@ -752,7 +761,8 @@ struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_
 
 bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool)
 {
-	/* A seed that stays proves nothing: it may never have answered for this Cluster. */
+	/* It is the same Cluster if all old seeds stay, or if a new seed is a known node. One seed
+	 * that stays proves nothing, because it may never have answered for this Cluster. */
 	bool is_same = true;
 	for (uint32_t i = 0; i < w->seeds.count; i++)
 		is_same &= pool_has_seed(pool, &w->seeds.items[i].endpoint);

@@ -16,14 +16,15 @@ enum {
 	ANSWER_MAX = 65536,
 	RECHECK_US = 2000000, /* how long the search polls fast after a failure */
 	IN_SYNC_US = 3000000, /* a replica is in sync if it lags by at most this time */
-	ORPHAN_US = 15000000, /* the same while no primary answers: long enough for a promotion */
-	LOOKUP_US = 500000,   /* between two lookups of a name, while polling fast */
+	/* as IN_SYNC_US, while no primary answers: long enough for a promotion */
+	ORPHAN_US = 15000000,
+	LOOKUP_US = 500000, /* between two lookups of a name, while polling fast */
 };
 
 /* An endpoint whose addresses are asked. */
 struct search_source {
 	struct replica_spec spec;
-	uint32_t name; /* the resolver's; 0: this source is not in use */
+	uint32_t name; /* its id in the resolver; 0: this source is not in use */
 	struct address_list listed;
 };
 
@@ -40,7 +41,7 @@ struct primary_search {
 	struct search_result result;
 	struct found_copy *copies, *primary;
 	bool is_isolated; /* `primary` may have been replaced, so the result has none */
-	bool is_cut_off;  /* these two: primary_search_suspect() */
+	bool is_cut_off;  /* this and `tree_term`: see primary_search_suspect() */
 	uint64_t tree_term;
 
 	char *cluster, *pool, *server;
@@ -51,7 +52,7 @@ struct primary_search {
 
 	struct search_source sources[COPIES_MAX];
 	uint32_t source_count;
-	struct search_source named; /* the master by the Sentinels */
+	struct search_source named; /* the master that the Sentinels name */
 	struct sentinel_probe *sentinels;
 	uint32_t sentinel_count;
 	struct sentinel_choice choice;
@@ -137,7 +138,8 @@ static void copy_free(struct found_copy *c)
 	free(c);
 }
 
-/* The first source that has an address gives it its host name and its rack. */
+/* If several sources have this address, the first one gives the instance its host name and its
+ * rack. */
 static void list_address(struct primary_search *s, const struct search_source *source,
 			 const struct net_addr *addr)
 {
@@ -155,7 +157,8 @@ static void list_address(struct primary_search *s, const struct search_source *s
 	if (is_new) copy_connect(s, c);
 }
 
-/* If DNS says that a name does not exist, its instances with open connections stay. */
+/* If DNS says that a name no longer exists, keep those of its instances that are still
+ * connected. */
 static struct address_list connected_addresses(const struct primary_search *s,
 					       const struct search_source *source)
 {
@@ -347,7 +350,7 @@ static struct found_copy *choose(struct primary_search *s)
 						      : choose_only_master(s);
 }
 
-/* True if only the primary's own report is missing for `is_isolated`. */
+/* True if all conditions for `is_isolated` hold, except perhaps that the primary has no replica. */
 static bool may_be_isolated(const struct primary_search *s)
 {
 	if (s->primary == NULL || !(s->is_cut_off || s->tree_term > s->result.term)) return false;
@@ -357,8 +360,9 @@ static bool may_be_isolated(const struct primary_search *s)
 	return s->primary->probe.facts.role.demands_replica;
 }
 
-/* Redis counts its good replicas only once a second. Where the coordinator has set the limit, their
- * lags show the same sooner, and so before a promotion. */
+/* Redis counts its good replicas only once a second. If the coordinator has set
+ * min-replicas-max-lag, we know that limit, and can check the replicas' lags ourselves. That shows
+ * the loss sooner, before a promotion can happen. */
 static bool has_no_replicas(const struct primary_search *s)
 {
 	const struct redis_role *role = &s->primary->probe.facts.role;
@@ -379,8 +383,8 @@ static void measure_lag(struct tracked_copy *c, const struct replica_probe *prim
 	replica_progress_note(&c->progress, has, all, primary->facts_us);
 }
 
-/* A replica is judged by its offset alone. It may report a lost link before we notice that its
- * primary is dead, and reads need it in that moment. */
+/* Judge a replica by its offset, not by its link. It may report a lost link before we notice that
+ * its primary is dead, and that is just when reads need the replica. */
 static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;
@@ -412,9 +416,8 @@ static bool all_are_tried(const struct primary_search *s)
 	return true;
 }
 
-/* Without listed replicas, a Sentinel or a managed service may have instances that nobody has
- * asked.
- */
+/* A server without listed replicas never counts as lost, because a Sentinel or a managed service
+ * may have instances that we have not asked. */
 static bool is_lost(struct primary_search *s)
 {
 	bool has_hope = s->source_count == 1 || s->alive_us == 0;
@@ -440,7 +443,8 @@ static void on_judge(int fd, short what, void *owner)
 	struct primary_search *s = owner;
 	hear_sentinels(s);
 	const bool is_listed = list_copies(s);
-	/* The first to answer may be an old primary that does not know of its successor. */
+	/* Wait for all addresses, because the first to answer may be an old primary that does not
+	 * know that it was replaced. */
 	s->result.is_settled |= (is_listed && all_are_tried(s)) ||
 				clock_now_us() - s->began_us > s->timeout_ms * 1500ULL;
 	if (!s->result.is_settled) return;
@@ -528,7 +532,8 @@ static uint64_t login_hash(const struct server_login *login, uint32_t timeout_ms
 	tls_spec_put(login->tls, &tls);
 	uint64_t hash = XXH3_64bits_withSeed(tls.p, tls.n, (uint64_t)login->db << 32 | timeout_ms);
 	scratch_fini(&tls);
-	/* Each new connection reads a password's file itself, so open ones can stay. */
+	/* A new password in the same file needs no reconnect, because each new connection reads
+	 * that file itself. */
 	hash =
 	    hash_text(hash_text(hash, login->user), login->password_file ? NULL : login->password);
 	return hash_text(hash_text(hash, login->password_file), login->password_env);

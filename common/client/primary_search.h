@@ -2,20 +2,23 @@
  *
  * The search asks every address of every instance, and the Sentinels, over connections that stay
  * open. It asks at each interval, and every SEARCH_HURRY_MS after a failure and while no primary
- * answers. By `promoted_by` the primary is:
+ * answers. Which instance is the primary depends on `promoted_by`:
  *
  *   agent, operator  the master whose label has the highest term, and its own run_id as process
  *   sentinel         the address with the highest config-epoch at any Sentinel, if it is a master
  *   other            the only master; of several, the present primary
  *
- * The term never goes down; the config-epoch only as sentinel_choice.h says. A primary that stops
- * answering stays the primary until another one is found.
+ * The label is a key that the coordinator writes, and its term grows with each promotion. The
+ * search never goes back to a lower term. It goes back to a lower config-epoch only as
+ * sentinel_choice.h says. A primary that stops answering stays the primary until another one is
+ * found.
  *
- * A host that is cut off together with the primary sees no label of a promotion. So there is no
- * primary while all of this holds: the primary demands a replica and has none, no other instance
- * answers, and primary_search_suspect() gives a reason. Such a primary takes no writes anyway.
+ * A host that is cut off together with the primary cannot see a promotion. So the search reports no
+ * primary while three conditions hold: the primary requires a replica and has none; no other
+ * instance answers; and primary_search_suspect() has given a reason for doubt. Such a primary takes
+ * no writes anyway.
  *
- * Threads:   the loop's. `on_change` comes from a timer; it must not free the search.
+ * Threads:   the loop's. `on_change` is called from a timer; it must not free the search.
  * Ownership: all settings are copied. Results are valid until the loop runs again.
  * Errors:    without a primary, `why` has the reason.
  */
@@ -49,7 +52,7 @@ struct search_result {
 	/* The pool lists replicas, and no instance has answered for SEARCH_LOST_MS. */
 	bool is_lost;
 	const struct found_copy *primary; /* NULL: there is none */
-	const struct found_copy *copies;  /* a list, with the primary */
+	const struct found_copy *copies;  /* a list that includes the primary */
 	uint64_t term;			  /* the highest that was seen; 0 with `other` */
 	char why[2 * PROBE_WHY_MAX];
 };
@@ -58,32 +61,33 @@ struct search_options {
 	struct io_loop *loop;
 	struct resolver *resolver; /* borrowed; NULL: the search makes its own */
 	uint32_t interval_ms;	   /* 0: SEARCH_INTERVAL_MS */
-	/* After each round of answers. `has_changed`: the search has just settled, or the primary,
-	 * the term, `is_lost`, or an instance's role or process has changed. */
+	/* Called after each round of answers. `has_changed`: the search has just settled, or the
+	 * primary, the term, `is_lost`, or an instance's role or process has changed. */
 	void (*on_change)(void *ctx, bool has_changed);
 	void *ctx;
 };
 
 struct primary_search;
 
-#define SEARCH_ANY_CLUSTER "*" /* as `cluster`: the labels of all clusters count */
+#define SEARCH_ANY_CLUSTER "*" /* as `cluster`: accept the labels of any fleet */
 
-/* `cluster`: the tree's lineage. Labels of another cluster, pool or server do not count. */
+/* `cluster`: the fleet's id (lineage). Labels of another fleet, pool or server are ignored. */
 struct primary_search *primary_search_new(const struct search_options *options, const char *cluster,
 					  const struct pool_spec *pool,
 					  const struct server_spec *server);
-/* The same server has other instances, credentials or Sentinels. What was found stays. */
+/* Apply changed instances, credentials or Sentinels of the same server. The results so far stay
+ * valid. */
 void primary_search_update(struct primary_search *s, const struct pool_spec *pool,
 			   const struct server_spec *server);
-/* Something has failed: ask now, and often for a while. */
+/* Call it after a failure. The search asks at once, and then more often for a while. */
 void primary_search_recheck(struct primary_search *s);
-/* What the host's agent knows. `is_cut_off`: it has lost a session. `term`: the tree has this one;
- * 0: not known. */
+/* Pass on what the host's agent knows. `is_cut_off`: the agent has lost its session with the tree.
+ * `term`: the server's term in the tree; 0: not known. */
 void primary_search_suspect(struct primary_search *s, bool is_cut_off, uint64_t term);
 const struct search_result *primary_search_result(const struct primary_search *s);
 
-/* What a search in another process needs to continue from here: the term and the primary. A new
- * reference. primary_search_recall() takes it, right after primary_search_new(). */
+/* The state that a search in another process needs to continue from here: the term and the primary.
+ * A new reference. Pass it to primary_search_recall() right after primary_search_new(). */
 json_t *primary_search_memory(const struct primary_search *s);
 void primary_search_recall(struct primary_search *s, const json_t *memory);
 

@@ -18,9 +18,9 @@ struct redis_role {
 	bool is_master, is_replica;	 /* neither: not reported */
 	bool is_linked;			 /* replica: connected to its master */
 	bool is_syncing;		 /* replica: it is getting a full sync */
-	bool demands_replica;		 /* master: it has min-replicas-to-write ... */
-	bool has_good_replica;		 /* ... and counts a replica for that */
-	bool has_recent_replica;	 /* master: one has acknowledged within REPLICA_LAG_MAX_S */
+	bool demands_replica;		 /* master: it has min-replicas-to-write */
+	bool has_good_replica;		 /* master: it counts at least one replica as good */
+	bool has_recent_replica; /* master: a replica has acknowledged within REPLICA_LAG_MAX_S */
 };
 
 /* Set the fields that this text of INFO has, and leave the others alone. */

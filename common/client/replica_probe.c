@@ -7,7 +7,7 @@
 #include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
 
-/* A server that runs a script or loads its data has not changed its role by that. */
+/* These errors say nothing about the server's role: it only runs a script, or loads its data. */
 static bool is_busy(struct slice reply)
 {
 	return slice_begins(reply, SLICE("-BUSY ")) || slice_begins(reply, SLICE("-LOADING "));
@@ -51,7 +51,8 @@ static void on_replication(void *ctx, const struct server_answer *a)
 	const bool has_role = role->is_master || role->is_replica;
 	if (!has_role && probe->why[0] == '\0')
 		snprintf(probe->why, sizeof(probe->why), "INFO does not report its role");
-	/* During a long script the facts stay. A server that loads its data reports new ones. */
+	/* During a long script, keep the old facts. A server that loads its data does report its
+	 * role. */
 	if (has_role || !probe->is_busy) {
 		probe->facts = probe->coming;
 		probe->facts_us = probe->asked_us;

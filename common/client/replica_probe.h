@@ -19,7 +19,7 @@ struct replica_facts {
 
 struct replica_probe {
 	struct replica_facts facts; /* of its last complete answer */
-	uint64_t facts_us;	    /* when it was asked for those */
+	uint64_t facts_us;	    /* when the query for `facts` was sent */
 	bool is_tried;		    /* it has answered or failed at least once */
 	bool is_answering;
 	bool is_refused; /* nothing listened at its address at the last attempt to connect */
@@ -37,8 +37,8 @@ struct replica_probe {
 	void *ctx;
 };
 
-/* Connect, and ask as soon as the connection is open. `probe` is zeroed, or open already: then it
- * gets a new connection and keeps its facts. */
+/* Connect, and ask as soon as the connection is open. `probe` must be zeroed or already open. An
+ * open probe gets a new connection, and keeps its facts. */
 void replica_probe_open(struct replica_probe *probe, struct io_loop *loop,
 			const struct server_peer *peer, bool reads_label,
 			void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);

@@ -1,11 +1,12 @@
 /* replica_progress.h - how up to date a replica is, judged by its offset and that of its primary.
  *
- * A link can be up but stalled for a minute, so only offsets prove that a replica follows. A
+ * A link can be up but stalled for a minute, so only offsets prove that a replica keeps up. A
  * replica of a busy primary is always a little behind. So it gets a goal: an offset that the
- * primary had at a known time. When it has reached that, it gets the next goal.
+ * primary had at a known time. Reaching the goal proves that the replica has all writes up to that
+ * time. It then gets the next goal.
  *
  * Threads:   any; the function reads no clock.
- * Ownership: a plain value. A zeroed one says that nothing is known.
+ * Ownership: a plain value. A zeroed value means that nothing is known.
  * Errors:    none.
  */
 #ifndef TWINRING_COMMON_CLIENT_REPLICA_PROGRESS_H

@@ -53,7 +53,7 @@ static void follow_highest_epoch(struct sentinel_choice *c, const struct sentine
 			best = one;
 	}
 	if (best == NULL || best->epoch < c->epoch) return;
-	/* Within one epoch, one Sentinel alone does not take us away from a working master. */
+	/* Without a higher epoch, one Sentinel alone cannot make us leave a working master. */
 	if (best->epoch > c->epoch || (state != MASTER_WORKS && !is_former(c, &best->master)))
 		sentinel_choice_set(c, &best->master, best->epoch);
 }
@@ -74,7 +74,7 @@ static struct agreement find_majority(const struct sentinel_probe *sentinels, ui
 	return (struct agreement){ 0 };
 }
 
-/* True if a Sentinel that counts still has our master and our epoch. */
+/* True if some Sentinel still reports our master and our epoch. */
 static bool is_backed(const struct sentinel_choice *c, const struct sentinel_probe *sentinels,
 		      uint32_t count)
 {
@@ -105,7 +105,7 @@ void sentinel_choice_hear(struct sentinel_choice *c, const struct sentinel_probe
 	const uint32_t before = c->master.host != NULL ? hash_of(&c->master) : 0;
 	follow_highest_epoch(c, sentinels, count, state);
 	if (c->master.host == NULL) return;
-	/* `state` is about the master that we had. */
+	/* `state` is about the previous master, so it is useless if the choice has just changed. */
 	const bool has_moved = hash_of(&c->master) != before;
 	const struct agreement most = find_majority(sentinels, count);
 	const uint64_t wait_ms = patience_ms(c, sentinels, count, &most, state);

@@ -8,8 +8,8 @@
  *   after 3 s   if all agree: by then a new Sentinel has heard of a higher epoch, if there is one;
  *   after 10 s  if most agree, and the others are silent or our master does not work.
  *
- * A pool's only Sentinel needs the first rule to lead us to a master that we have left. A Sentinel
- * that was outvoted does not count until it agrees with the others.
+ * If a pool has only one Sentinel, only the first rule can lead us back to a master that we have
+ * left. A Sentinel that was outvoted does not count until it agrees with the others.
  *
  * Threads:   any; nothing is shared.
  * Ownership: a zeroed choice is empty; sentinel_choice_fini() frees what it has.
@@ -31,8 +31,9 @@ struct sentinel_choice {
 
 	/* Private. */
 	uint32_t former[FORMER_MASTERS_MAX]; /* hashes of masters that we have left, newest first */
-	uint32_t rival;			     /* hash of the master that most Sentinels name ... */
-	uint64_t rival_us;		     /* ... since then, without a higher epoch; 0: none */
+	uint32_t rival;			     /* hash of the master that most Sentinels name */
+	/* since when they name it without a higher epoch; 0: there is no rival */
+	uint64_t rival_us;
 };
 
 /* What the chosen master itself says. */

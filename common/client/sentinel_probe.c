@@ -64,7 +64,8 @@ static void ask(struct sentinel_probe *probe, struct slice subcommand, server_an
 }
 
 /* During a failover SENTINEL MASTER has the new epoch with the old address, so the address needs a
- * separate query. The epoch comes first: an old address never gets a new epoch. */
+ * separate query. Ask for the epoch first, so that an old address is never paired with a newer
+ * epoch. */
 void sentinel_probe_ask(struct sentinel_probe *probe)
 {
 	server_conn_hurry(probe->conn);

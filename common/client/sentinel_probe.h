@@ -34,7 +34,8 @@ void sentinel_probe_fini(struct sentinel_probe *probe);
 
 /* Read a legal RESP reply to SENTINEL MASTER. False: it has no config-epoch. */
 bool sentinel_parse_epoch(struct slice reply, uint64_t *epoch_out);
-/* The same for SENTINEL GET-MASTER-ADDR-BY-NAME. The caller frees *out with endpoint_fini(). */
+/* Read a legal RESP reply to SENTINEL GET-MASTER-ADDR-BY-NAME. The caller frees *out with
+ * endpoint_fini(). */
 bool sentinel_parse_address(struct slice reply, struct endpoint *out);
 
 #endif

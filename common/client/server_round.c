@@ -16,7 +16,8 @@ static void call_on_up(void *ctx)
 	if (!call->is_over) call->ask(call->ctx);
 }
 
-/* The first attempt fails while the name is being looked up: then wait for the next one. */
+/* The first attempt fails while the name is being looked up. In that case wait for the next
+ * attempt. */
 static void call_on_down(void *ctx, const char *why)
 {
 	struct round_call *call = ctx;

@@ -5,7 +5,8 @@
  *
  * Threads:   one. The two waits block it.
  * Ownership: a struct round_call is the caller's, and must last until server_round_free().
- * Errors:    a call without an answer has the reason in `why`. Aborts without descriptors.
+ * Errors:    a call without an answer has the reason in `why`. The process aborts if no file
+ *            descriptor is left.
  */
 #ifndef TWINRING_COMMON_CLIENT_SERVER_ROUND_H
 #define TWINRING_COMMON_CLIENT_SERVER_ROUND_H
@@ -16,7 +17,8 @@
 /* The queries to one server. */
 struct round_call {
 	struct server_conn *conn;
-	bool is_over;  /* the caller sets it at the last answer; the round, when the server fails */
+	/* the caller sets it at the last answer; the round sets it if the server fails */
+	bool is_over;
 	char why[160]; /* why the server has not answered */
 
 	/* Private. */

@@ -82,7 +82,8 @@ static void put_server(struct node *servers, const struct ketama_line *l, struct
 		return;
 	}
 	char *address = xstrndup(l->address.p, l->address.n);
-	/* libketama hashes the address as typed. A name keeps a spelling that we would change. */
+	/* libketama hashes the address exactly as typed. If we would normalize its spelling, keep
+	 * the original as the server's name. */
 	const bool needs_name = address[0] == '[' || strrchr(address, ':')[1] == '0';
 	char *text = xasprintf("%s:%.*s%s%s", address, (int)l->weight.n, l->weight.p,
 			       needs_name ? " " : "", needs_name ? address : "");

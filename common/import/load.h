@@ -1,6 +1,6 @@
-/* load.h - load the proxy's configuration from a file of any form.
+/* load.h - load the proxy's configuration from a file in any supported format.
  *
- * A file is in our own form, unless one of the importers recognizes it (importer.h).
+ * A file is in our own format, unless one of the importers recognizes it (importer.h).
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the caller frees the configuration with config_free(), and the issues with
@@ -23,17 +23,17 @@ enum config_syntax config_syntax_of(const struct node *doc);
  * config_parse_mcrouter(). */
 enum err config_load(const char *path, const struct mcrouter_options *o, struct config **config_out,
 		     struct config_issues *issues_out);
-/* The same from files that were read before. Takes what *sources has. */
+/* As config_load(), from files that were read before. Takes ownership of the content of
+ * *sources. */
 enum err config_load_sources(struct sources *sources, const struct mcrouter_options *o,
 			     struct config **config_out, struct config_issues *issues_out);
-/* The same from memory; messages name `label` instead of a file. */
+/* As config_load(), from memory. Messages name `label` instead of a file. */
 enum err config_parse(const char *text, size_t n, const char *label, struct config **config_out,
 		      struct config_issues *issues_out);
 
-/* The same for a file of mcrouter with mcrouter's command line `o` (mcrouter/reader.h), which says
- * where to listen. With NULL the text may have any of the forms; if it is mcrouter's, there are no
- * listeners.
- */
+/* As config_parse(), for a file of mcrouter. `o` is mcrouter's command line (mcrouter/reader.h),
+ * which says where to listen. If `o` is NULL, the text may have any format, and a file of mcrouter
+ * gets no listeners. */
 enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 			       const struct mcrouter_options *o, struct config **config_out,
 			       struct config_issues *issues_out);
@@ -41,8 +41,8 @@ enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 /* As config_load(), for a file that must be a dyn_o_mite.yml. */
 enum err config_load_dynomite(const char *path, struct config **config_out,
 			      struct config_issues *issues_out);
-/* Only what such a file says. The caller frees *file_out with dynomite_file_fini(); after an error
- * it is empty. */
+/* Parse a dyn_o_mite.yml, without making a configuration of it. The caller frees *file_out with
+ * dynomite_file_fini(); after an error it is empty. */
 enum err dynomite_file_load(const char *path, struct dynomite_file *file_out,
 			    struct config_issues *issues_out);
 

@@ -10,13 +10,13 @@
 #include "common/import/dynomite/file.h"
 
 /* Dynomite's /cluster_describe: {"dcs": [{"name", "racks": [{"name", "servers": [{"name", "host",
- * "port", "token"}]}]}]}. Ports are those of `dyn_listen`. This node has the host of its file, also
- * "0.0.0.0": readers put the address that they have asked in its place. */
+ * "port", "token"}]}]}]}. Ports are those of `dyn_listen`. This node's host is as in its file, even
+ * "0.0.0.0". Clients replace that with the address that they have asked. */
 json_t *dynomite_cluster_json(const struct dynomite_file *f);
 
 /* What Dyno's HttpEndpointBasedTokenMapSupplier reads, from dynomite-manager: [{"token",
- * "hostname", "ip", "zone", "dc", "port", "hashtag"}], all texts. Ports are those of `listen`. If
- * this node listens on all addresses, its host is `asked_host`, which may be NULL. */
+ * "hostname", "ip", "zone", "dc", "port", "hashtag"}], all values strings. Ports are those of
+ * `listen`. If this node listens on all addresses, its host is `asked_host`, which may be NULL. */
 json_t *dynomite_token_map_json(const struct dynomite_file *f, const char *asked_host);
 
 #endif

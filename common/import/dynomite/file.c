@@ -18,7 +18,7 @@
 #define DEFAULT_KEY_FILE "conf/dynomite.pem"
 
 enum { DEFAULT_TIMEOUT_MS = 5000, DEFAULT_BACKLOG = 512, RETRY_MAX_MS = 2000 };
-enum { TIMEOUT_MAX_MS = 2000000000 }; /* leaves room for what peers get in addition */
+enum { TIMEOUT_MAX_MS = 2000000000 }; /* leaves room for the extra time that peers get */
 
 struct key_reader {
 	struct dynomite_file *file;
@@ -130,7 +130,7 @@ static void read_data_store(struct key_reader *rd, const struct key *key, const 
 			     value->text);
 }
 
-/* The first versions of Dynomite had twemproxy's key. */
+/* The first versions of Dynomite used twemproxy's key `redis`. */
 static void read_redis(struct key_reader *rd, const struct key *key, const struct node *value)
 {
 	bool is_redis = false;
@@ -273,7 +273,7 @@ static const struct key keys[] = {
 	{ "datacenter", .read = read_place },
 	{ "rack", .read = read_place },
 	{ "tokens", .read = read_token },
-	{ .name = "dyn_seeds" }, /* read_seeds(), when this node is known */
+	{ .name = "dyn_seeds" }, /* read_seeds() reads it later, when this node is known */
 	{ "dyn_seed_provider", .read = read_provider },
 	{ "hash", .read = read_hash },
 	{ "hash_tag", .read = read_hash_tag },
@@ -364,7 +364,7 @@ static void read_key(struct key_reader *rd, const struct node *n)
 		report_unknown_key(n, rd->report);
 		return;
 	}
-	/* A key that is given again has been reported. */
+	/* A duplicate key has already been reported. */
 	if (strcmp(key->name, "dyn_seeds") == 0 || node_get(rd->pool, n->key) != n) return;
 	const uint32_t errors = rd->report->error_count;
 	const struct node *value = one_text(n, key->name, rd->report);
@@ -433,7 +433,7 @@ static void read_tls(const struct key_reader *rd)
 					   .min_version = TLS_VERSION_1_3 };
 }
 
-/* Would a connection to `to` reach the listener, as far as the texts say? */
+/* Would a connection to `to` reach the listener? Only the texts are compared, without DNS. */
 static bool reaches(const struct endpoint *to, const struct listen_spec *listener)
 {
 	if (to->host == NULL || listener->text == NULL || listener->port_any) return false;
@@ -565,7 +565,7 @@ static bool has_value(const struct node *map, const char *key)
 	return value != NULL && value->kind != NODE_MAP;
 }
 
-/* Names that users choose are no evidence: a route may be called `tokens`. */
+/* Ignore sections whose keys users choose: a route may be called `tokens`. */
 bool dynomite_file_is(const struct node *doc)
 {
 	if (doc->kind != NODE_MAP) return false;

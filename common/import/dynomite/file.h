@@ -2,7 +2,7 @@
  *
  * dynomite_file_load() of common/import/load.h reads one from the disk.
  *
- * Threads:   any; a call touches only its arguments, and reads the file of the key.
+ * Threads:   any; a call touches only its arguments, and reads the pem_key_file.
  * Ownership: the caller frees the struct with dynomite_file_fini(), also after errors.
  * Errors:    every problem is reported at its place in the file. After an error the struct is not
  *            complete.

@@ -1,4 +1,4 @@
-/* importer.c - make the proxy's configuration of a dyn_o_mite.yml.
+/* importer.c - make the proxy's configuration from a dyn_o_mite.yml.
  *
  * Each rack becomes a pool. In the local rack's pool, this node is represented by its data store.
  * Every other node is represented by its `dyn_listen`, which leads only to that node's data store.
@@ -27,7 +27,7 @@ static json_t *server_json(const char *name, const struct endpoint *at)
 	return server;
 }
 
-/* Takes `servers`. */
+/* Takes ownership of `servers`. */
 static json_t *pool_json(const struct dynomite_file *f, json_t *servers, uint32_t extra_ms,
 			 uint32_t connections)
 {
@@ -64,7 +64,8 @@ static json_t *rack_json(const struct dynomite_file *f, const struct dynomite_ra
 	uint32_t extra_ms = is_remote ? REMOTE_EXTRA_MS : SITE_EXTRA_MS;
 	uint32_t connections = is_remote ? f->remote_connections : f->local_connections;
 	if (is_own && rack->count == 1) extra_ms = 0;
-	/* One pool has one number for the data store and for its neighbours. */
+	/* The local rack's pool has both the data store and the peers, but only one number of
+	 * connections. Use the larger one. */
 	if (is_own && (rack->count == 1 || f->store_connections > connections))
 		connections = f->store_connections;
 	json_t *pool = pool_json(f, rack_servers(f, rack), extra_ms, connections);
@@ -86,14 +87,15 @@ static json_t *listener_json(const struct dynomite_file *f, const struct listen_
 			 (json_int_t)f->backlog, "tcpkeepalive", true);
 }
 
-/* The same configuration in our own form, but for TLS. */
+/* The same configuration in our own format, except for TLS. */
 static json_t *native_json(const struct dynomite_file *f, const struct dynomite_racks *racks)
 {
 	json_t *pools = json_object();
 	json_t *proxy = json_pack("{s:s, s:s, s:b}", "metrics", f->stats_listen.text, "unheard_max",
 				  UNHEARD_MAX, "page_keys", false);
 	/* Dynomite has one thread, so all replicas get the writes of a node's clients in one order.
-	 * Several threads have connections of their own, and would lose that order. */
+	 * With several threads, each would have its own connections, and that order would be
+	 * lost. */
 	if (racks->count > 1) json_object_set_new(proxy, "threads", json_integer(1));
 	for (uint32_t i = 0; i < racks->count; i++)
 		json_object_set_new(pools, racks->items[i].pool,
@@ -112,7 +114,8 @@ static json_t *native_json(const struct dynomite_file *f, const struct dynomite_
 			 pools, "routes", dynomite_routes(f));
 }
 
-/* If our own reader finds a problem, such as too many racks, it names the first line. */
+/* Give all generated nodes the position of `at`. So if our own parser finds a problem, such as too
+ * many racks, its message names the file's first line. */
 static void place_at(struct node *n, const struct node *at)
 {
 	n->line = n->key_line = at->key_line;
@@ -163,7 +166,8 @@ static void configure(struct config *c, const struct dynomite_file *f, const str
 	struct node *native = node_from_json(json, r);
 	place_at(native, top);
 	config_read_native(c, native, r);
-	/* Not through our own reader: Dynomite allows more in these names. */
+	/* Set these names directly, because Dynomite allows more characters in them than our parser
+	 * does. */
 	for (uint32_t i = 0; r->error_count == 0 && i < racks.count; i++) {
 		struct pool_spec *pool = &c->topology->pools[i];
 		pool->rack = xstrdup(racks.items[i].nodes[0]->rack);

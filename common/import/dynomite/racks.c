@@ -38,7 +38,8 @@ void dynomite_racks_fini(struct dynomite_racks *racks)
 	free(racks->nodes);
 }
 
-/* The name of a site has no ':', so with ':' for its '/' no two racks get the same name. */
+/* Replace each '/' in the site's name with ':', so that "SITE/RACK" is unambiguous. A site's name
+ * cannot contain ':' itself. */
 char *dynomite_pool_name(const struct dynomite_node *node)
 {
 	char *name = xasprintf("%s/%s", node->site, node->rack);
@@ -91,8 +92,8 @@ const struct dynomite_node *dynomite_first_forwarder(const struct dynomite_file 
 	const uint32_t count = find_site(racks, site, &first);
 	if (count == 0) return NULL;
 	const struct dynomite_rack *rack = &racks->items[first + racks->own % count];
-	/* The owner of this node's token has most keys that clients bring here, which saves a hop.
-	 */
+	/* Choose the owner of this node's token. It owns most of the keys that token-aware clients
+	 * send here, which saves a hop. */
 	for (uint32_t k = 0; k < rack->count; k++)
 		if (rack->nodes[k]->token >= f->nodes[0].token) return rack->nodes[k];
 	return rack->nodes[0];

@@ -16,7 +16,7 @@
 
 struct dynomite_rack {
 	char *pool;			    /* "SITE/RACK" */
-	const struct dynomite_node **nodes; /* [count], by token; they are the file's */
+	const struct dynomite_node **nodes; /* [count], sorted by token; borrowed from the file */
 	uint32_t count;
 };
 
@@ -35,19 +35,20 @@ void dynomite_racks_fini(struct dynomite_racks *racks);
 char *dynomite_pool_name(const struct dynomite_node *node);
 char *dynomite_server_name(const struct dynomite_node *node);
 
-/* Equal at all nodes that know the same racks and tokens in the site. 0: it has only one rack. */
+/* A digest of the racks and tokens of `site`. It is equal on all nodes that know the same ones. 0:
+ * the site has only one rack. */
 uint32_t dynomite_site_digest(const struct dynomite_file *f, const struct dynomite_racks *racks,
 			      const char *site);
-/* The node of another site that gets this node's writes first. The racks of this site choose
- * different racks there. */
+/* The node of another site that gets this node's writes first. It forwards them within its site.
+ * Different racks of this site choose different racks there. */
 const struct dynomite_node *dynomite_first_forwarder(const struct dynomite_file *f,
 						     const struct dynomite_racks *racks,
 						     const char *site);
 
 /* The name of an enum side_route; NULL for SIDE_NONE. */
 const char *dynomite_side_route_name(unsigned side);
-/* The mapping `routes`: that of clients for the file's levels of consistency, and the side routes.
- */
+/* The mapping `routes`. It has the clients' route with the file's consistency levels, and one route
+ * for each `enum side_route`. */
 json_t *dynomite_routes(const struct dynomite_file *f);
 
 #endif

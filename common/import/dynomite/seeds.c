@@ -93,7 +93,7 @@ static bool seed_read_endpoint(struct slice host, struct slice port, const struc
 	return true;
 }
 
-/* From the right, as Dynomite does. A name after the token is only a label. */
+/* Parse from the right, as Dynomite does. A name after the token is ignored. */
 static bool seed_read(const struct node *at, struct dynomite_node *out, struct report *r)
 {
 	struct slice host = slice_of(at->text), port, rack, site, token;
@@ -163,7 +163,8 @@ static bool seed_is_new(const struct dynomite_seeds *s, const struct dynomite_no
 	return true;
 }
 
-/* Such mistakes make another rack or site without any error, and that changes the quorum. */
+/* Warn of swapped or misspelled names. They silently create another rack or site, which changes the
+ * quorum. */
 static void seed_warn_of_names(const struct dynomite_seeds *s, const struct dynomite_node *seed,
 			       const struct node *at, struct report *r)
 {

@@ -13,19 +13,21 @@
 
 enum {
 	DYNOMITE_NODES_MAX = 4096,
-	DYNOMITE_NAME_MAX = 120, /* bytes of a rack or a site: both make the name of a pool */
+	/* bytes of a rack's or a site's name; together they form a pool's name */
+	DYNOMITE_NAME_MAX = 120,
 };
 
 struct dynomite_seeds {
 	struct dynomite_node *nodes; /* nodes[0] is this node; with room for all seeds */
 	uint32_t count;
-	bool listens_everywhere; /* this node has any address of its host */
+	bool listens_everywhere; /* this node listens on all addresses of its host */
 };
 
 /* `text` is part of `at`. False: it is not a token, which is reported. */
 bool dynomite_token_read(struct slice text, const struct node *at, uint32_t *token_out,
 			 struct report *r);
-/* The same for the name of a rack or a site; `what` is its key in the file. */
+/* Check the name of a rack or a site, and report errors as dynomite_token_read() does. `what` is
+ * its key in the file. */
 bool dynomite_name_check(struct slice name, const char *what, const struct node *at,
 			 struct report *r);
 

@@ -23,7 +23,7 @@ static void read_mcrouter(struct config *c, const struct node *doc,
 	if (!expanded) return;
 	if (o) c->dialect = dialect_of(o);
 	struct node *converted = mcrouter_convert(expanded, o, &c->sources, r);
-	/* What is missing after an error would only be reported again. */
+	/* Stop after an error. The parts that it has left out would only cause more errors. */
 	if (r->error_count == 0) config_read_native(c, converted, r);
 	if (r->error_count == 0)
 		config_check_addresses(c, converted, node_get(converted, "listeners"), r);

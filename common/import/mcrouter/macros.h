@@ -26,8 +26,7 @@ struct node *mcrouter_read(struct sources *sources, const char *path, struct err
 /* The number of this host: %hostid%. */
 uint32_t mcrouter_host_id(void);
 
-/* Replace comments by blanks, if the text is JSON: our reader knows only those
- * of YAML. */
+/* Replace comments by blanks, if the text is JSON. Our parser knows only YAML's comments. */
 void mcrouter_blank_comments(char *text, size_t n);
 
 /* "/region/cluster/" for a --route-prefix, which may be NULL. The caller frees it. */

@@ -24,7 +24,7 @@ struct mcrouter_options {
 	bool logs_requests;	     /* --enable-logging-route                         */
 	bool arithmetic_errors_stay; /* --disable-miss-on-arith-errors */
 	bool groups_errors;	     /* --group-remote-errors */
-	uint32_t piece_bytes;	     /* --big-value-split-threshold: of larger values  */
+	uint32_t piece_bytes;	     /* --big-value-split-threshold */
 	uint32_t pieces_at_once;     /* --big-value-batch-size                         */
 
 	/* For macros. */
@@ -32,13 +32,13 @@ struct mcrouter_options {
 	json_t *by_name;       /* all options as texts, for %mcr_opts-NAME%      */
 	uint32_t macro_budget; /* instead of MCROUTER_MACRO_BUDGET               */
 
-	/* Where to listen; several with commas between them. */
+	/* Where to listen. Each may be a list with commas. */
 	const char *ports, *tls_ports, *addresses, *socket;
 
-	uint32_t timeout_ms;	  /* of servers; and of those ...    */
-	uint32_t same_cluster_ms; /* ... of our region and cluster   */
-	uint32_t same_region_ms;  /* ... of another cluster          */
-	uint32_t other_region_ms; /* ... of another region           */
+	uint32_t timeout_ms;	  /* the default timeout of servers */
+	uint32_t same_cluster_ms; /* for servers of our region and cluster */
+	uint32_t same_region_ms;  /* for servers of another cluster in our region */
+	uint32_t other_region_ms; /* for servers of another region */
 
 	uint32_t timeouts_until_down;
 	uint32_t probe_initial_ms, probe_max_ms;
@@ -49,14 +49,15 @@ struct mcrouter_options {
 	uint32_t keepalive_count;      /* 0: no keepalive                                   */
 	uint32_t backlog;	       /* --tcp-listen-backlog                              */
 
-	/* Files. Listeners use those of clients when they have none of their own. */
+	/* TLS files. The first three are for connections to servers. Listeners use them too, unless
+	 * they have their own. */
 	const char *certificate, *key, *ca;
 	const char *listener_certificate, *listener_key, *listener_ca;
 	bool checks_servers; /* --ssl-verify-peers        */
 	bool checks_clients; /* --ssl-require-peer-certs  */
 };
 
-/* For an initializer: what counts when the command line says nothing. */
+/* For an initializer: the defaults of the command line. */
 #define MCROUTER_DEFAULTS                                                        \
 	.timeout_ms = 1000, .timeouts_until_down = 3, .probe_initial_ms = 10000, \
 	.probe_max_ms = 60000, .unsent_max = 100000, .keepalive_count = 3
