@@ -1,8 +1,9 @@
 /* dialect.h - how the proxy must change its behaviour, to stand in for another program.
  *
- * An importer sets these options; users cannot. They count for all pools of the process, also for
- * those that an agent sends. Each option names one difference, so that no other code has to know
- * which program it stands in for. A zeroed struct gives our own behaviour.
+ * An importer, which reads that program's configuration file, sets these options. Users cannot.
+ * They apply to all pools of the process, also for those that an agent sends. Each option names one
+ * difference, so that no other code has to know which program it stands in for. A zeroed struct
+ * gives our own behaviour.
  *
  * Threads:   part of a configuration or a snapshot, which never change.
  * Ownership: texts are constants.
@@ -25,13 +26,15 @@ enum side_route {
 };
 
 struct dialect {
-	enum wording refusals;	    /* of the errors for malformed memcached requests */
-	enum wording stats_names;   /* in the answer to memcached's `stats` */
+	enum wording refusals; /* whose wording the errors for malformed memcached requests use */
+	enum wording stats_names;   /* whose names the reply to memcached's `stats` uses */
 	const char *version_suffix; /* appended to the answer to `version`; or NULL */
 
-	/* Count how each key's request to each server has ended. This costs time on every reply. */
+	/* Count the result of each request for each key and server. This costs time on every
+	 * reply. */
 	bool counts_results;
-	/* Pools of the file that have the same server use the same connections. */
+	/* Pools in the configuration file that list the same server share their connections to
+	 * it. */
 	bool pools_share_connections;
 	/* `server_connections` is for the whole process, not for each worker. */
 	bool divides_connections;
@@ -43,16 +46,16 @@ struct dialect {
 	bool groups_errors;
 	/* SCRIPT FLUSH does not need `allow_flush`. */
 	bool allows_script_flush;
-	/* The file has no keys for our options, so errors must not advise them. */
+	/* The other program's file cannot set our options, so error messages must not suggest
+	 * them. */
 	bool hides_options;
 	/* PING and /readyz fail while the server of this pool is down. NULL: they ask no server. */
 	const char *store_pool;
 	/* The names of the side routes; NULL: there is no such route. */
 	const char *side_routes[SIDE_ROUTE_MAX];
-	/* The pool_spec.site_digest that a node of another site must have for SIDE_SITE. */
+	/* A node of another site may use SIDE_SITE only if it has this pool_spec.site_digest. */
 	uint32_t site_digest;
-	/* No listener leads anywhere: every request gets this error, also PING. NULL: they serve.
-	 */
+	/* If not NULL, every request on every listener gets this error, even PING. */
 	const char *refuses_all;
 };
 

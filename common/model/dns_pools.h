@@ -1,6 +1,6 @@
 /* dns_pools.h - the pools of a proxy's own file that take their servers from DNS.
  *
- * In the topology of the file these pools have no servers.
+ * In the topology that is read from the file, these pools have no servers yet.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: a zeroed list is empty. It owns its items until dns_pools_fini().
@@ -22,13 +22,13 @@ struct dns_pools {
 	uint32_t count;
 };
 
-/* The keys that such a pool has beside those of every pool, for topology_read_pools(). */
+/* The additional options of such a pool, for topology_read_pools(). */
 extern const struct settings dns_pool_settings;
 
 /* `map`: the mapping `pools`, from which `t` was read. */
 void dns_pools_read(struct dns_pools *out, const struct topology *t, const struct node *map,
 		    struct report *r);
-/* Add their options to `map`, which is `pools` of topology_to_json(t). */
+/* Add the pools' DNS options to `map`, which is the member `pools` of topology_to_json(t). */
 void dns_pools_add_json(const struct dns_pools *pools, const struct topology *t, json_t *map);
 void dns_pools_fini(struct dns_pools *pools);
 

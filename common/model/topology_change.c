@@ -54,7 +54,7 @@ static bool put_pools(json_t *change, const json_t *from, const json_t *to)
 	return affects_routes || json_array_size(removed) > 0;
 }
 
-/* The order of a mapping counts in some routes, and json_equal() does not see it. */
+/* The order of a mapping matters in some routes, and json_equal() ignores it. */
 static bool routes_equal(const json_t *a, const json_t *b)
 {
 	if (a == b || !json_equal(a, b)) return a == b;
@@ -151,8 +151,8 @@ static void check_removed(const struct topology *base, const struct topology *t,
 	}
 }
 
-/* `t` has the pools that the change names: add those of `base` that stay. Returns true if a pool
- * is gone, or has another protocol. */
+/* `t` has the pools that the change names. Add the unchanged pools of `base`. Returns true if a
+ * pool was removed, or has changed its protocol. */
 static bool merge_pools(struct topology *t, const struct topology *base, const struct node *removed)
 {
 	struct pool_spec *all = xcalloc((size_t)base->pool_count + t->pool_count, sizeof(*all));
@@ -185,7 +185,8 @@ static bool merge_pools(struct topology *t, const struct topology *base, const s
 	return affects_routes;
 }
 
-/* The check wants a node for each pool, to say where the mistake is. */
+/* topology_check_failover() needs a node for each pool to say where a mistake is, so this makes
+ * placeholder nodes. */
 static void check_failover(const struct topology *t, struct report *r)
 {
 	bool has_failover = false;

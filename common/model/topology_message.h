@@ -12,9 +12,8 @@
 enum { LEASE_MAX_MS = 86400000 }; /* a proxy refuses a longer lease */
 
 /* Parse and validate a whole snapshot ({lineage, epoch, step, version, pools: {NAME: {...}},
- * transitions: {NAME: {phase, next: {...}, ...}}, routes}); pools in the native spelling. On error
- * nothing is allocated, the first problem is in *where_out with a JSON path, and *count_out (may be
- * NULL) says how many there were. */
+ * transitions: {NAME: {phase, next: {...}, ...}}, routes}); the pools are in our own syntax. On
+ * error nothing is allocated, and *where_out has the first problem with its JSON path. */
 enum err topology_from_json(const json_t *doc, struct topology **topology_out,
 			    struct err_at *where_out);
 
@@ -22,7 +21,8 @@ enum err topology_from_json(const json_t *doc, struct topology **topology_out,
  */
 enum err topology_read_json(const json_t *doc, struct topology **topology_out, struct report *r);
 
-/* Give pools of `t` the transitions of this mapping. The pools must not be shared. */
+/* Read the transitions in `map` into the pools of `t`. These pools must not be shared with another
+ * topology. */
 void topology_read_transitions(struct topology *t, const struct node *map, struct report *r);
 
 #endif

@@ -1,7 +1,9 @@
-/* tree_topology.h - what an agent pushes to its proxies, made of what it read from the tree.
+/* tree_topology.h - builds the topology that an agent pushes to its proxies, from what the agent
+ * has read in the tree (the fleet's shared state).
  *
- * A topology has each pool of the tree as its ring body describes it, with the ejections of its
- * state, and the routes. An ejected server that is not in the ring is ignored.
+ * The topology has the routes and each pool of the tree. A pool's servers and options come from its
+ * stored ring, and its ejections from its state. An ejected server that is not in the ring is
+ * ignored.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller frees both results.
@@ -12,10 +14,12 @@
 
 #include "common/model/pool/pool_state.h"
 
-/* Compose and validate. `routes` may be NULL or JSON null. ERR_INVALID with a JSON path in
- * *where_out (may be NULL): no pools, states of different lineages, or what topology_from_json
- * refuses; both results are then NULL. *doc_out is a new reference, equal for equal parts; each
- * result may be left out by passing NULL. */
+/* Build and validate the topology. `routes` may be NULL or JSON null. *doc_out is a new reference;
+ * equal inputs give equal documents. Pass NULL for a result that is not needed.
+ *
+ * ERR_INVALID: there are no pools, the states have different lineages, or topology_from_json()
+ * refuses the document. Both results are then NULL, and *where_out (may be NULL) has a JSON
+ * path. */
 enum err tree_topology(const struct tree_pool *pools, uint32_t count, const json_t *routes,
 		       uint64_t version, json_t **doc_out, struct topology **topology_out,
 		       struct err_at *where_out);
@@ -23,11 +27,11 @@ enum err tree_topology(const struct tree_pool *pools, uint32_t count, const json
 /* The document that was composed last. */
 struct tree_before {
 	const json_t *doc;   /* NULL: there is none */
-	const bool *is_same; /* for each pool: `doc` has it, made of the same parts */
+	const bool *is_same; /* for each pool: `doc` has it, built from the same inputs */
 };
 
-/* Only the document; the pools in it are not checked. It shares with before->doc the pools that
- * are equal, and `routes` with the caller. */
+/* Build only the document, without checking its pools. The result shares the unchanged pools with
+ * before->doc, and `routes` with the caller. */
 enum err tree_document(const struct tree_pool *pools, uint32_t count, const json_t *routes,
 		       uint64_t version, const struct tree_before *before, json_t **doc_out,
 		       struct err_at *where_out);

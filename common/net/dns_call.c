@@ -15,12 +15,12 @@
 
 enum { TICKS_PER_S = 4, NS_PER_S = 1000000000 };
 
-/* One call. A timer interrupts the calling thread, which then looks at the library's TCP socket.
+/* One call. A timer interrupts the calling thread, which then checks the library's TCP socket.
  * Another thread could not do that safely: the library may close the socket at any moment. */
 struct dns_call {
 	const struct __res_state *resolver; /* of this thread */
 	ino_t socket;			    /* as the last tick saw it */
-	int ticks;			    /* how many have seen that socket */
+	int ticks;			    /* how many ticks have seen that socket */
 	timer_t timer;
 	bool has_timer;
 	sigset_t mask_before;
@@ -105,7 +105,8 @@ int dns_call_addresses(enum dns_transport transport, const char *host, const cha
 {
 	struct dns_call call;
 	const size_t n = strlen(host);
-	/* systemd-resolved applies its own search list to a name of one label. */
+	/* Keep the dot on a name with only one label: without it, systemd-resolved would apply its
+	 * own search list. */
 	const bool is_full = n > 1 && host[n - 1] == '.' && strchr(host, '.') != &host[n - 1];
 	call_begin(&call, transport);
 	int rc = is_full ? look_up_without_dot(host, service, hints, list_out) : EAI_NONAME;

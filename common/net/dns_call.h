@@ -2,9 +2,9 @@
  * forever.
  *
  * The C library applies the `timeout` of /etc/resolv.conf only to UDP. Over TCP it waits for ever.
- * Here a TCP connection that is open for longer than that timeout is shut down, and the library
- * tries the next name server. Other resolver libraries have such a deadline, but they do not know
- * the other sources of nsswitch.conf.
+ * These wrappers shut down a TCP connection that is open for longer than that timeout, so that the
+ * library tries the next name server. Other resolver libraries have such a deadline, but they do
+ * not use the other sources of nsswitch.conf.
  *
  * Threads:   any. The calls block. They use the signal SIGRTMIN, in the calling thread only.
  * Ownership: as the functions of the C library.
@@ -22,7 +22,7 @@ enum dns_transport {
 	DNS_TCP,
 };
 
-enum { DNS_EDNS_BYTES = 1200 }; /* what glibc offers */
+enum { DNS_EDNS_BYTES = 1200 }; /* the size that glibc advertises */
 
 /* As getaddrinfo(). A name with a final dot also matches a line of /etc/hosts without that dot. */
 int dns_call_addresses(enum dns_transport transport, const char *host, const char *service,

@@ -17,8 +17,8 @@ static const char damaged[] = "the answer of DNS is damaged";
 
 /* --- SRV records (RFC 2782) ---------------------------------------------------------------- */
 
-/* Offsets in the data of a record. Its weight is not used: the DNS of Kubernetes divides 100 by
- * the number of pods, so all weights would change with each new pod. */
+/* Offsets in the data of a record. The record's weight is not used: the DNS of Kubernetes divides
+ * 100 by the number of pods, so all weights would change with each new pod. */
 enum { SRV_PRIORITY = 0, SRV_PORT = 4, SRV_TARGET = 6 };
 
 /* False: the record is damaged. `target` is "" if the record says that there is no service. */
@@ -28,7 +28,8 @@ static bool read_target(const ns_msg *message, const ns_rr *record, char target[
 	if (size <= 0 || dn_expand(ns_msg_base(*message), ns_msg_end(*message),
 				   ns_rr_rdata(*record) + SRV_TARGET, target, NS_MAXDNAME) != size)
 		return false;
-	/* Resolvers may change the case of letters, and the name places the keys. */
+	/* Use lower case: resolvers may change the case of letters, and a server's name decides
+	 * which keys it gets. */
 	for (char *c = target; *c != '\0'; c++) *c = (char)tolower((unsigned char)*c);
 	if (target[0] == '\0') return true;
 	return dns_name_is_valid(target) && ns_get16(ns_rr_rdata(*record) + SRV_PORT) != 0;
@@ -41,7 +42,8 @@ static bool read_records(ns_msg *message, struct server_set *out)
 		ns_rr record;
 		char target[NS_MAXDNAME];
 		if (ns_parserr(message, ns_s_an, i, &record) != 0) return false;
-		if (ns_rr_type(record) != ns_t_srv) continue; /* a CNAME on the way */
+		/* such as a CNAME that leads to the SRV records */
+		if (ns_rr_type(record) != ns_t_srv) continue;
 		if (!read_target(message, &record, target)) return false;
 		const unsigned priority = ns_get16(ns_rr_rdata(record) + SRV_PRIORITY);
 		if (target[0] == '\0' || priority > best) continue;
@@ -69,8 +71,9 @@ const char *dns_read_srv(struct slice message, struct server_set *out)
 
 /* --- one query ----------------------------------------------------------------------------- */
 
-/* Consul leaves out the records that do not fit into UDP, and does not say so. So an answer that
- * may be that full is asked for again by TCP. Neither size would have fitted without EDNS. */
+/* Consul silently leaves out the records that do not fit into a UDP packet. So an answer of these
+ * sizes, which may have filled its packet, is requested again over TCP. Both sizes are too large
+ * for UDP without EDNS. */
 enum { FULL_SRV_BYTES = DNS_EDNS_BYTES * 2 / 3, FULL_ADDRESS_COUNT = 32 };
 
 struct dns_question {
@@ -121,8 +124,8 @@ static const char *ask(struct dns_question *q, enum dns_transport transport, str
 				      : ask_addresses(q, transport, out);
 }
 
-/* Without EDNS, Consul gives three records by UDP. So plain UDP is only for a server that has
- * refused EDNS, and never for one whose answer was lost. */
+/* Without EDNS, Consul returns only three records over UDP. So plain UDP is used only after the
+ * name server has refused EDNS, and never after a lost answer. */
 static const char *ask_for_all(const struct dns_source *source, int family, struct server_set *out)
 {
 	struct dns_question q = { .source = source, .family = family };
@@ -133,7 +136,7 @@ static const char *ask_for_all(const struct dns_source *source, int family, stru
 
 const char *dns_lookup(const struct dns_source *source, struct server_set *out)
 {
-	/* Never both families: a machine with two addresses would be two servers. */
+	/* Never mix IPv4 and IPv6: a machine with both addresses would count as two servers. */
 	const char *why = ask_for_all(source, AF_INET, out);
 	if (why == NULL || why == no_answer || source->srv != NULL) return why;
 	return ask_for_all(source, AF_INET6, out);

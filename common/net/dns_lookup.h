@@ -1,8 +1,9 @@
 /* dns_lookup.h - ask DNS once for the servers of a pool.
  *
- * The C library asks, with the search list and the options of /etc/resolv.conf. An answer counts
- * only if it is whole: a part of it would look like a pool that has shrunk. So the query has EDNS,
- * and is repeated by TCP if the answer is truncated, nearly fills a packet, or does not come.
+ * The C library does the lookup, with the search list and the options of /etc/resolv.conf. An
+ * answer is used only if it is complete, because a partial answer would look like a pool that has
+ * shrunk. So the query uses EDNS, and is repeated over TCP if the answer is truncated, nearly fills
+ * a packet, or does not come.
  *
  * Threads:   any. dns_lookup() blocks for as long as the timeouts of resolv.conf allow.
  * Ownership: the caller frees the servers with server_set_fini().
@@ -14,7 +15,8 @@
 #include "common/model/pool/dns_source.h"
 #include "common/model/pool/server_set.h"
 
-/* NULL: the empty *out has got at least one server, in the order of server_set_sort(). */
+/* *out must be empty. Returns NULL on success: *out then has at least one server, in the order of
+ * server_set_sort(). */
 const char *dns_lookup(const struct dns_source *source, struct server_set *out);
 /* The same for the bytes of an answer to a query for SRV records. */
 const char *dns_read_srv(struct slice message, struct server_set *out);

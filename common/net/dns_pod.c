@@ -29,7 +29,8 @@ static bool put_reverse_name(const char *address, struct scratch *out)
 	return true;
 }
 
-/* For each other Service that selects the pod, Kubernetes adds a name such as 10-0-0-7.metrics. */
+/* True if the label only spells the address. Kubernetes adds such a name, like 10-0-0-7.metrics,
+ * for each other Service that selects the pod. */
 static bool spells_address(const char *label, const char *address)
 {
 	for (; *address != '\0'; address++, label++)
@@ -37,7 +38,8 @@ static bool spells_address(const char *label, const char *address)
 	return *label == '\0';
 }
 
-/* Of several names the lowest one counts, because DNS may change their order. */
+/* Of several names, take the first in alphabetical order, because DNS may change the order of its
+ * records. */
 static void read_records(ns_msg *message, const char *address, char pod_out[DNS_POD_SIZE])
 {
 	for (int i = 0; i < ns_msg_count(*message, ns_s_an); i++) {

@@ -8,7 +8,8 @@
 #include "common/net/dns_lookup.h"
 #include "common/net/dns_threads.h"
 
-/* A source of nsswitch.conf may have no deadline. After LATE_US the result reports a problem. */
+/* A lookup through another source of nsswitch.conf may have no deadline. After LATE_US, the watch
+ * reports it as a problem. */
 enum { US_PER_MS = 1000, LATE_US = 30000000 };
 
 struct lookup_job {
@@ -47,7 +48,7 @@ static void job_run(void *arg)
 	job->problem = dns_lookup(&job->source, &job->servers);
 }
 
-/* NULL: there is no descriptor or no thread for it. */
+/* NULL: no file descriptor or no thread is available. */
 static struct dns_threads *job_start(const struct dns_source *source)
 {
 	struct dns_threads *thread = dns_threads_new(1);

@@ -18,10 +18,11 @@ struct dns_watch;
 /* The result of the latest lookup. Before the first one it has neither servers nor a problem. */
 struct dns_news {
 	struct server_set servers;
-	const char *problem; /* static: why the servers do not count; NULL: none */
+	const char *problem; /* static: why `servers` must not be used; NULL: there is no problem */
 	bool is_settled;     /* all lookups have had this result for settle_ms */
-	bool is_flapping;    /* it is not settled, and came after a failure or after a result that
-			      * had not settled either. The first result counts as settled here */
+	/* The result is not settled, and it came after a failure or after a result that had not
+	 * settled either. For this purpose, the very first result counts as settled. */
+	bool is_flapping;
 };
 
 /* Begins the first lookup. `on_news` is called after each lookup; it must not free the watch. */

@@ -2,10 +2,11 @@
  *
  * Kubernetes takes a pod's name out of DNS when the pod begins to terminate, and may give its
  * address to another pod later. An open connection shows that the old process is still there. So
- * the resolver keeps that address for a name that DNS no longer knows, until any connection to it
- * breaks.
+ * when DNS no longer knows a name, the resolver keeps using the address of the open connections,
+ * until one of them breaks.
  *
- * Threads:   any, under one lock. Only connections to names take it, when they open and close.
+ * Threads:   any, under one lock. Only connections to DNS names take the lock, when they open and
+ *            close.
  * Ownership: each connection has one reference. Texts are copied.
  * Errors:    none.
  */
@@ -23,7 +24,8 @@ void open_name_mark_broken(struct open_name *name);
 /* Sets *name to NULL; does nothing for NULL. */
 void open_name_release(struct open_name **name);
 
-/* False: no unbroken connection leads there. */
+/* Get the address of the open connections to this host and port. False: there is none, or one has
+ * broken. */
 bool open_name_find(const char *host, uint16_t port, struct net_addr *addr_out);
 
 #endif

@@ -19,8 +19,8 @@ static bool trusts_system(const struct tls_spec *s)
 
 /* --- changes ------------------------------------------------------------------------------- */
 
-/* The change time also shows `cp -p` and chmod. A pipe never counts as changed, because it can be
- * read only once. */
+/* The ctime also reveals `cp -p` and chmod. A pipe never counts as changed, because it can be read
+ * only once. */
 static uint64_t stamp_add(uint64_t stamp, const char *path)
 {
 	struct stat at = { 0 };
@@ -127,7 +127,8 @@ static bool load_authorities(const struct tls_spec *s, enum tls_reading reading,
 
 /* --- a shared key -------------------------------------------------------------------------- */
 
-/* TLS carries a public key only in a certificate. Nobody reads the rest of this one. */
+/* Wrap the key in a self-signed certificate, because TLS carries a public key only in a
+ * certificate. Peers ignore its other fields. */
 static X509 *certificate_for(EVP_PKEY *key)
 {
 	static const unsigned char subject[] = "twinring node";
@@ -145,8 +146,8 @@ static X509 *certificate_for(EVP_PKEY *key)
 	return NULL;
 }
 
-/* The handshake proves that the peer has the private key of its certificate. So it is enough that
- * the public key is ours. */
+/* The handshake proves that the peer has the private key of its certificate. So it is enough to
+ * check that its public key is the same as ours. */
 static int verify_shared_key(X509_STORE_CTX *store, void *ssl)
 {
 	const EVP_PKEY *theirs = X509_get0_pubkey(X509_STORE_CTX_get0_cert(store));
@@ -160,7 +161,8 @@ static bool load_shared_key(const char *path, SSL_CTX *ssl, char *why_out)
 	char why[SHARED_KEY_WHY_MAX] = "no certificate can be made of it";
 	EVP_PKEY *key = shared_key_read(path, why);
 	X509 *certificate = key ? certificate_for(key) : NULL;
-	/* Debian's default level refuses RSA keys of 1024 bits, of which the importer warns. */
+	/* Debian's default security level refuses RSA keys of 1024 bits. We accept them, and the
+	 * importer warns of them. */
 	SSL_CTX_set_security_level(ssl, 1);
 	SSL_CTX_set_cert_verify_callback(ssl, verify_shared_key, ssl);
 	const bool good = certificate && SSL_CTX_use_certificate(ssl, certificate) == 1 &&

@@ -1,4 +1,4 @@
-/* tls_files.h - reads the certificates, keys and authorities that a `tls` names.
+/* tls_files.h - reads the certificates, keys and authorities that a `tls` option names.
  *
  * Threads:   any; the calls block on the disk.
  * Ownership: the caller owns the SSL_CTX; the spec is borrowed.
@@ -17,21 +17,23 @@ enum { TLS_WHY_MAX = 200 };
 /* Unix times; 0: there is no such file, or `ca` is "system". */
 struct tls_expiry {
 	int64_t certificate_s; /* of the first certificate of the chain to expire */
-	int64_t ca_s;	       /* of the last authority: a file may keep old ones beside new ones */
+	/* of the last authority to expire: a file may keep old ones beside new ones */
+	int64_t ca_s;
 };
 
-/* A number that changes when one of the files is written or replaced, or a link leads elsewhere. */
+/* A number that changes when one of the files is written or replaced, or when a symbolic link gets
+ * another target. */
 uint64_t tls_files_stamp(const struct tls_spec *s);
 
 enum tls_reading {
 	TLS_FIRST_READING,
-	/* Good files may be in use. So it asks for no passphrase, and it refuses a damaged file of
-	 * the system's authorities, which OpenSSL would skip. */
+	/* A reload, while good files may be in use. It asks for no passphrase. It also refuses a
+	 * damaged file of the system's authorities, which OpenSSL would skip. */
 	TLS_LATER_READING,
 };
 
-/* Give `ssl` the files. False: one of them cannot be used, or the key does not fit the certificate.
- * Then `ssl` must not be used. */
+/* Load the files into `ssl`. False: one of them cannot be used, or the key does not match the
+ * certificate. `ssl` must then not be used. */
 bool tls_files_load(const struct tls_spec *s, enum tls_reading reading, SSL_CTX *ssl,
 		    struct tls_expiry *expiry_out, char why_out[TLS_WHY_MAX]);
 

@@ -1,4 +1,4 @@
-/* traffic_sum.h - adds up the traffic of several hosts. ctlmsg.h describes that of one.
+/* traffic_sum.h - adds up the traffic of several hosts. ctlmsg.h describes the format for one host.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -9,10 +9,10 @@
 
 #include <jansson.h>
 
-/* Begin with an empty object. Rates add up, means are weighted by the requests, and of quantiles
- * the highest counts. "marked_down" is left out: it is about one host. */
+/* Begin with an empty object. Rates add up, means are weighted by the requests, and each quantile
+ * is the highest among the hosts. "marked_down" is left out: it is about one host. */
 void traffic_sum_add(json_t *sum, const json_t *traffic);
-/* After the last host. */
+/* Call this after the last host. */
 void traffic_sum_finish(json_t *sum);
 
 #endif

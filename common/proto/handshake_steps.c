@@ -104,7 +104,7 @@ bool handshake_trial_on_hangup(struct handshake_quirks *quirks, struct handshake
 
 bool handshake_wants_login(struct slice reply)
 {
-	/* Redis does not read a long request without a login. */
+	/* Before a login, Redis refuses a long request with a protocol error. */
 	return slice_begins(reply, SLICE("-NOAUTH ")) ||
 	       slice_begins(reply, SLICE("-ERR Protocol error: unauthenticated "));
 }
@@ -127,7 +127,8 @@ bool handshake_must_ask_again(struct slice reply)
 
 bool handshake_needs_no_password(struct slice reply)
 {
-	/* Redis since 6.0; older ones and twemproxy; servers that do not know AUTH. */
+	/* The replies of Redis since 6.0, of older Redis and twemproxy, and of servers that do not
+	 * know AUTH. */
 	return slice_begins(reply, SLICE("-ERR AUTH <password> called without any password")) ||
 	       slice_begins(reply, SLICE("-ERR Client sent AUTH, but no password is set")) ||
 	       slice_begins(reply, SLICE("-ERR unknown command"));

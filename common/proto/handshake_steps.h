@@ -1,11 +1,12 @@
 /* handshake_steps.h - the handshake with servers that are not a plain Redis or memcached.
  *
  * A new connection sends a few requests of its own first: codec.handshake(). Some servers, such as
- * twemproxy, close the connection on a command that they do not know. But a relay closes every
- * connection while its server is down. So after a hangup the next connection begins with a check
- * that every server answers. A request is left out only if the server replies on that connection,
- * and then hangs up on the same request again. SELECT and the login of a named user are never left
- * out: requests would run in another database, or with the rights of another user.
+ * twemproxy, close the connection on a command that they do not know. But a TCP relay closes every
+ * connection too, while its server is down. So after a hangup the next connection begins with a
+ * check: a request that every kind of server answers. A request is left out only if the server
+ * replies on that connection, and then hangs up on the same request again. SELECT and the login of
+ * a named user are never left out: requests would run in another database, or with the rights of
+ * another user.
  *
  * Threads:   any; the state is the caller's.
  * Ownership: a zeroed struct handshake_quirks stands for a plain server, and a zeroed struct
@@ -20,14 +21,14 @@
 
 /* The requests that a connection can do without. */
 enum handshake_step {
-	HANDSHAKE_NEEDED = 0,	  /* any other request */
-	HANDSHAKE_AUTH = 1,	  /* Redis: AUTH without a user */
-	HANDSHAKE_HELLO = 2,	  /* Redis: without it the server does not speak RESP3 */
-	HANDSHAKE_SETNAME = 4,	  /* Redis: CLIENT SETNAME */
-	HANDSHAKE_STATS = 8,	  /* memcached: without it cas tokens get no tag */
-	HANDSHAKE_VERSION = 16,	  /* memcached: without it the server gets no meta commands */
-	HANDSHAKE_ID = 32,	  /* Redis: CLIENT ID */
-	HANDSHAKE_KILL = 64,	  /* Redis: CLIENT KILL */
+	HANDSHAKE_NEEDED = 0,	/* a request that cannot be left out */
+	HANDSHAKE_AUTH = 1,	/* Redis: AUTH without a user */
+	HANDSHAKE_HELLO = 2,	/* Redis: without it the server does not speak RESP3 */
+	HANDSHAKE_SETNAME = 4,	/* Redis: CLIENT SETNAME */
+	HANDSHAKE_STATS = 8,	/* memcached: without it, cas tokens do not identify their server */
+	HANDSHAKE_VERSION = 16, /* memcached: without it the server gets no meta commands */
+	HANDSHAKE_ID = 32,	/* Redis: CLIENT ID */
+	HANDSHAKE_KILL = 64,	/* Redis: CLIENT KILL */
 	HANDSHAKE_NO_TOUCH = 128, /* Redis: CLIENT NO-TOUCH */
 };
 
@@ -36,19 +37,23 @@ struct handshake_quirks {
 	uint8_t left_out; /* a set of enum handshake_step */
 };
 
-/* What one attempt to connect has seen, over all its sockets. Steps are of enum handshake_step. */
+/* What one attempt to connect has seen, over all its sockets. `suspect`, `refused` and `proven` are
+ * values of enum handshake_step. */
 struct handshake_trial {
 	uint8_t suspect; /* the server has hung up on this step once */
-	uint8_t refused; /* it has said on this socket that it does not support this step, and may
-			    hang up next */
-	uint8_t proven;	 /* the step that the last hangup has left out */
+	/* On this socket the server has replied that it does not support this step. It may hang up
+	 * next. */
+	uint8_t refused;
+	uint8_t proven; /* the step that is left out because of the last hangup */
 	uint8_t hangups;
 	bool owes_check; /* the check of this socket has no reply yet */
-	bool is_heard;	 /* the last reply on this socket came from a server that will keep the
-			    connection open */
+	/* The last reply on this socket was not an error after which servers close the
+	 * connection. */
+	bool is_heard;
 };
 
-/* In both functions `server` may have credentials of its own. NULL: those of the pool count. */
+/* Which step a handshake request is. Here and in handshake_next(), `server` may have credentials of
+ * its own. If `server` is NULL, those of the pool apply. */
 enum handshake_step handshake_step_of(const struct pool_spec *pool,
 				      const struct server_spec *server, const struct op_info *info);
 /* The command, for the log. */
@@ -61,13 +66,14 @@ const struct op_info *handshake_next(const struct codec *codec, const struct poo
 				     const struct handshake_quirks *quirks, const char *client_name,
 				     uint8_t resp, uint32_t *n, struct scratch *out);
 
-/* A socket has connected. If that sets trial.owes_check, send handshake_put_check() first. */
+/* Call this when a socket has connected. If it sets trial.owes_check, send the request of
+ * handshake_put_check() first. */
 void handshake_trial_on_connected(struct handshake_trial *trial);
 const struct op_info *handshake_put_check(const struct codec *codec, struct scratch *out);
 /* The server has answered `step`. False: the reply is that of the check, and decides nothing. */
 bool handshake_trial_on_reply(struct handshake_quirks *quirks, struct handshake_trial *trial,
 			      enum handshake_step step, struct slice reply);
-/* The server has closed the connection instead. True: connect again at once. */
+/* The server has closed the connection instead of answering `step`. True: connect again at once. */
 bool handshake_trial_on_hangup(struct handshake_quirks *quirks, struct handshake_trial *trial,
 			       enum handshake_step step);
 

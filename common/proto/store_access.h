@@ -1,7 +1,9 @@
-/* store_access.h - what twinringctl says to a listener whose pool has `store_access`.
+/* store_access.h - the requests with which twinringctl reaches the server behind a listener whose
+ * pool has `store_access`.
  *
  * Each request is the first line of a connection, for both protocols. The client waits for the
- * answer before it sends more. A real memcached or Redis answers with an error and goes on.
+ * answer before it sends more. A real memcached or Redis answers with an error and keeps the
+ * connection open.
  *
  * Threads:   any; these are constants.
  * Ownership: none.
@@ -12,7 +14,8 @@
 
 /* After the answer, the connection leads straight to the pool's server. */
 #define STORE_ACCESS_OPEN	"twinring store\r\n"
-/* The same, and the node stops answering reads, or answers them again. */
+/* The same, and the node stops answering reads while its server is filled (BEGIN), or answers them
+ * again (END). */
 #define STORE_ACCESS_FILL_BEGIN "twinring fill begin\r\n"
 #define STORE_ACCESS_FILL_END	"twinring fill end\r\n"
 

@@ -13,10 +13,11 @@
 /* Some keys belong to server `from` of the first ring and to server `to` of the second ring. */
 typedef void (*ring_handover_fn)(void *ctx, uint32_t from, uint32_t to);
 
-/* Call `fn` at least once for each such pair, also where both numbers mean the same server.
+/* Call `fn` at least once for each such pair, even if both indexes refer to the same server.
  *
- * The result is exact for two ketama rings that hash keys alike: there a pair may share an arc that
- * is too short for a sample to hit. For other rings RING_SAMPLES keys decide. */
+ * The result is exact for two ketama rings that hash keys alike: it includes pairs whose arc is too
+ * short for sampling to find. For other rings, the pairs are found by looking up RING_SAMPLES
+ * keys. */
 void ring_handover_each(const struct ring *from, const struct ring *to, ring_handover_fn fn,
 			void *ctx);
 /* True if ring_handover_each() misses no pair of these rings. */

@@ -9,7 +9,7 @@
 
 #include "common/ring/ring_variant.h"
 
-/* `member` is an index into the set. */
+/* `member` is the index of the point's server in the ring's set of servers. */
 void ring_plan_add(struct ring_plan *plan, uint32_t point, uint32_t member);
 
 #endif

@@ -11,12 +11,12 @@
 
 /* An address to listen on, as typed and taken apart. */
 struct listen_spec {
-	char *text;    /* as typed: "host:port", "[v6]:port", "/path" or "/path mode" */
+	char *text;    /* as the user wrote it: "host:port", "[v6]:port", "/path" or "/path mode" */
 	char *host;    /* or the socket's path when port is 0; "" means every address */
 	uint16_t port; /* 0: unix socket, unless port_any                              */
-	bool port_any; /* "host:0": the kernel picks; for tests                        */
+	bool port_any; /* "host:0": the kernel picks the port; for tests */
 	uint32_t mode; /* of a unix socket's file; 0: leave to umask                   */
-	uint32_t gid;  /* its group; 0: leave it                                       */
+	uint32_t gid;  /* the group of that file; 0: do not change it */
 };
 
 /* The addresses of one listener. */
@@ -25,16 +25,18 @@ struct listen_list {
 	uint32_t count;
 };
 
-/* Parse "host:port", "[v6]:port", ":port" or "/path [mode]". false: *why_out says why (static). */
+/* Parse "host:port", "[v6]:port", ":port" or "/path [mode]". On failure, returns false and sets
+ * *why_out to a static message. */
 bool listen_spec_parse(const char *text, struct listen_spec *out, const char **why_out);
 void listen_spec_fini(struct listen_spec *l);
 
 /* The text that listen_spec_parse() reads. The caller frees it. */
 char *listen_spec_text(const struct listen_spec *l);
-/* Only one socket can have both. By spelling of the host: "localhost" is not "127.0.0.1". */
+/* Returns 0 if both specs name the same socket. Hosts are compared as text: "localhost" is not
+ * "127.0.0.1". */
 int listen_spec_compare(const struct listen_spec *a, const struct listen_spec *b);
 
-/* Takes what `address` owns. */
+/* The list takes ownership of the strings in `address`. */
 void listen_list_add(struct listen_list *l, struct listen_spec address);
 /* Addresses as typed: "127.0.0.1:22121, /run/cache.sock 0660". The caller frees it. */
 char *listen_list_text(const struct listen_list *l);

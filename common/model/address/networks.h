@@ -19,7 +19,7 @@ struct networks {
 
 extern const struct setting_ops networks_ops; /* struct networks: 10.0.0.0/8, "::1"   */
 
-/* Is the address in one of them? That of a Unix socket never is. */
+/* Is the address in one of the networks? The address of a Unix socket never is. */
 bool networks_have(const struct networks *n, const struct sockaddr_storage *address);
 
 #endif

@@ -21,7 +21,7 @@ struct config_issues {
 	struct config_issue *items; /* in file order */
 	uint32_t count;
 	uint32_t error_count;
-	struct sources tried; /* the files of a configuration that is refused */
+	struct sources tried; /* the files that were read for a configuration that was refused */
 };
 
 void config_issues_fini(struct config_issues *issues);

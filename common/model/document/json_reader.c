@@ -15,7 +15,8 @@ struct json_reader {
 	struct json_place place; /* of `p` */
 	uint32_t nodes_left;
 	struct node *root;
-	struct scratch key, text; /* the last ones read, each with a NUL at its end */
+	/* the last key and the last value that were read; each ends in a NUL */
+	struct scratch key, text;
 	struct json_place key_place;
 };
 
@@ -70,7 +71,7 @@ static bool is_surrogate(uint32_t code)
 	return code >= HIGH_SURROGATE && code < LOW_SURROGATE + SURROGATES;
 }
 
-/* The code of the escape "\uXXXX" at the reader's place, which stays. 0: there is none. */
+/* The code of the escape "\uXXXX" at the current position, without advancing. 0: there is none. */
 static uint32_t peek_code(const struct json_reader *j)
 {
 	static const char digits[] = "0123456789abcdef0123456789ABCDEF";
@@ -89,7 +90,7 @@ static void skip_code(struct json_reader *j)
 	for (int i = 0; i < 6; i++) advance(j);
 }
 
-/* The character that the escape stands for. 0: it is wrong, or NUL. */
+/* The character that the escape stands for. 0: the escape is invalid, or stands for NUL. */
 static uint32_t read_escape(struct json_reader *j)
 {
 	static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";

@@ -38,7 +38,7 @@ static const struct {
 	{ 0xe0000, 0xe01ef, "an invisible character" },
 };
 
-/* The code point that begins at text.p[at]; 0 for ASCII and for bytes that begin none. */
+/* The code point that begins at text.p[at]; 0 for ASCII and for invalid UTF-8. */
 static uint32_t code_at(struct slice text, size_t at)
 {
 	const unsigned char *p = (const unsigned char *)text.p + at;

@@ -1,7 +1,8 @@
 /* lookalike.h - find characters that are invisible, or that look like ASCII but are not.
  *
  * Web pages and word processors put them into text that people copy. In the name of a server such a
- * character changes the ring. Readers only warn of them, because releases have stored such names.
+ * character changes which keys the server gets. It causes only a warning, because configurations
+ * stored by earlier releases may have such names.
  *
  * Threads:   any; the functions are pure.
  * Ownership: texts in results are static.
@@ -20,7 +21,8 @@ struct lookalike {
 /* Find the first such character. False: `text` has none. `text` need not be valid UTF-8. */
 bool lookalike_find(struct slice text, struct lookalike *out);
 
-/* Warn of each key and each value in `doc` that has one. A warning never shows a password. */
+/* Warn of each key and each value in `doc` that has such a character. A warning never shows a
+ * password. */
 void lookalike_warn(const struct node *doc, struct report *r);
 
 #endif

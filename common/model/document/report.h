@@ -1,6 +1,6 @@
 /* report.h - what is wrong with a document, each problem with its place.
  *
- * Functions that read a document add each problem and continue. At the end their caller asks for
+ * Functions that read a document add each problem and continue. At the end their caller calls
  * report_outcome(). A zeroed struct is an empty report.
  *
  * Threads:   none shared.
@@ -12,7 +12,7 @@
 
 #include "common/model/document/node.h"
 
-#define REPORT_ITEMS_MAX 10000 /* kept; the rest is only counted */
+#define REPORT_ITEMS_MAX 10000 /* further problems are only counted */
 
 struct report_item {
 	struct err_at at;
@@ -21,8 +21,9 @@ struct report_item {
 	uint32_t order;
 };
 
-/* What to do with a key that no table has. People's files: it is an error, probably a typing
- * mistake. Messages of programs: ignore it, because a later version may have added it. */
+/* What to do with an unknown key. In a file that a person wrote, it is an error, because it is
+ * probably a typo. In a message from a program, it is ignored, because a later version may have
+ * added it. */
 enum report_unknown { UNKNOWN_REFUSED, UNKNOWN_IGNORED };
 
 struct report {
@@ -30,7 +31,7 @@ struct report {
 	struct report_item *items;
 	uint32_t count, capacity;
 	uint32_t error_count;
-	uint32_t dropped; /* beyond REPORT_ITEMS_MAX */
+	uint32_t dropped; /* the number of problems beyond REPORT_ITEMS_MAX */
 	enum report_unknown unknown_keys;
 };
 
@@ -43,20 +44,21 @@ void report_error(struct report *r, const struct node *n, enum report_at at, con
     __attribute__((format(printf, 4, 5)));
 void report_warning(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-/* An error that says that the document is too large. It sorts before all others, as they may only
- * follow from it. */
+/* Report that the document is too large. This error sorts first, because the others may be mere
+ * consequences of it. */
 void report_limit(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-/* For a place without a node. */
+/* Report an error at a position that has no node. */
 void report_error_line(struct report *r, uint32_t line, uint32_t column, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Warn that each key of the map has no effect, except those in `known`: " a b ". */
+/* Warn that each key of the map has no effect, except the keys in `known`. That is a list with a
+ * space before and after each key, such as " a b ". */
 void report_other_keys(struct report *r, const struct node *map, const char *known);
 
 /* Report each key that occurs twice in this map, except the key `except` (may be NULL). */
 void report_duplicate_keys(struct report *r, const struct node *map, const char *except);
-/* Also in all maps inside `n`. */
+/* The same for `n` and all maps inside it. */
 void report_duplicate_keys_deep(struct report *r, const struct node *n);
 
 /* true: further problems are only counted. */

@@ -7,10 +7,11 @@
 
 #define HIDDEN "..."
 
-/* Parts of the names of passwords, short enough to survive a typing mistake. */
+/* Fragments of option names such as "password". They are short, so a mistyped name still
+ * matches. */
 static const char *const secret_words[] = { "pas", "ssw", "word", "pw", "auth", "atuh", "secret" };
 
-/* Where the first such word ends; 0: there is none. */
+/* The offset at which the first of the secret_words in `text` ends; 0: there is none. */
 static size_t secret_word_end(struct slice text)
 {
 	for (size_t at = 0; at < text.n; at++) {
@@ -33,7 +34,7 @@ static bool is_among(char c, const char *set)
 	return c != '\0' && strchr(set, c) != NULL;
 }
 
-/* Where the value begins in "password:VALUE" and the like; text.n: the text is nothing like it. */
+/* The offset of VALUE in a text like "password:VALUE"; text.n: the text has no such form. */
 static size_t assigned_at(struct slice text)
 {
 	for (size_t at = 0, n; (n = secret_word_end((struct slice){ text.p + at, text.n - at }));) {
@@ -43,8 +44,8 @@ static size_t assigned_at(struct slice text)
 	return text.n;
 }
 
-/* The length of "redis://USER:PASSWORD" or the like before an '@'; 0: there is no login. A rule of
- * Redis has "+@" or "-@". */
+/* The length of the login before an '@', such as "redis://USER:PASSWORD"; 0: there is no login. The
+ * "+@" or "-@" of a Redis ACL rule is not a login. */
 static size_t login_length(struct slice text)
 {
 	const char *at = text.n > 0 ? memrchr(text.p, '@', text.n) : NULL;
@@ -57,24 +58,26 @@ static bool is_secret_key(const char *key)
 	return key != NULL && secret_word_end(slice_of(key)) > 0;
 }
 
-/* A pool may be called "auth" or "users", too. */
+/* True for a mapping of credentials. Its key alone does not tell, because a pool may be called
+ * "auth" too. But a pool has `servers`. */
 static bool is_credentials(const struct node *map)
 {
-	/* No pool has more. The bound saves a search of a huge mapping for each of its errors. */
+	/* No pool has more keys. The limit avoids searching a huge mapping once for each of its
+	 * errors. */
 	enum { POOL_KEYS_MAX = 256 };
 	return map != NULL && map->kind == NODE_MAP && map->key != NULL &&
 	       (is_secret_key(map->key) || node_key_is_among(map, " redis_users sasl_users ")) &&
 	       (map->count > POOL_KEYS_MAX || node_get(map, "servers") == NULL);
 }
 
-/* In braces, a text without a colon and a blank is a key without a value. So is the rest of a
- * password after a comma. */
+/* True for a key that may really be part of a password. Inside braces, YAML reads any text without
+ * ": " as a key that has no value. That includes the part of a password after a comma. */
 static bool is_stray_key(const struct node *n)
 {
 	enum { SIBLINGS_MAX = 64 };
 	if (n->key == NULL || n->kind != NODE_NULL) return false;
 	if (assigned_at(slice_of(n->key)) < strlen(n->key))
-		return false; /* its name can be shown */
+		return false; /* put_quotation() hides only the value in such a key */
 	if (is_credentials(n->parent))
 		return !node_key_is_among(n, " user password password_file password_env ");
 	if (n->parent == NULL || n->index > SIBLINGS_MAX) return false;
@@ -124,8 +127,8 @@ static void put_quotation(struct slice quoted, const struct node *n, struct scra
 	}
 }
 
-/* The length of the quotation that begins at `from`. It may hold quotes, and its end may be cut
- * off. */
+/* The length of the quotation that begins at `from`. A quotation may contain quotes, and its
+ * closing quote may have been cut off. */
 static size_t quotation_length(const char *from, const struct node *n)
 {
 	size_t length = 0;

@@ -1,8 +1,9 @@
 /* secret_text.h - keep passwords out of the messages about a document, also mistyped ones.
  *
- * A typing mistake can make a password a key, a part of a key, or a part of another value. Messages
- * quote such texts. So a quotation is cut where a password may begin: after a word such as
- * "password", at the login of a URL, and at once inside a mapping of credentials.
+ * A typing mistake can make a password a key, a part of a key, or a part of another value. Error
+ * messages quote such texts. So the part of a quotation that may be a password is left out: what
+ * follows a word such as "password", the login in a URL, and a whole value inside a mapping of
+ * credentials.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -13,7 +14,7 @@
 
 #include "common/model/document/node.h"
 
-/* Rewrite `message`, which is about the node `n`, or about none if that is NULL. */
+/* Remove possible passwords from `message`. `n` is the node that the message is about, or NULL. */
 void secret_text_hide(char *message, size_t cap, const struct node *n);
 
 /* True if a part of the node's key may be a password. */

@@ -27,7 +27,7 @@ static size_t skip(struct slice line, size_t at, const char *set)
 	return at;
 }
 
-/* "::", or a bracket with the beginning of an IPv6 address, outside quotes. */
+/* True if, outside quotes, the line has "::" or an IPv6 address in brackets. */
 static bool has_bare_ipv6(struct slice line)
 {
 	char quote = 0;
@@ -71,7 +71,7 @@ static const char *ascii_hint(struct slice line)
 	return NULL;
 }
 
-/* Between quotes, no character breaks the syntax. */
+/* Find a lookalike character outside quotes. Inside quotes it cannot cause a syntax error. */
 static bool find_bare_lookalike(struct slice line, struct lookalike *out)
 {
 	for (size_t at = 0; at < line.n;) {
@@ -102,8 +102,8 @@ bool yaml_hint(struct slice text, uint32_t line, uint32_t context_line, char *ou
 	/* libyaml often notices a mistake only in the line after it. */
 	const uint32_t lines[] = { line, line_before(text, line), context_line };
 	enum { LINES = sizeof(lines) / sizeof(lines[0]) };
-	/* Lookalikes come first. Nobody sees them, and the other hints can name something harmless,
-	 * such as the address in zk:[::1]:2181. */
+	/* Check for lookalikes first, because users cannot see them. Also, the other hints may
+	 * blame something harmless, such as the address in zk:[::1]:2181. */
 	for (size_t i = 0; i < LINES; i++) {
 		struct lookalike found;
 		if (lines[i] == 0 || !find_bare_lookalike(line_at(text, lines[i]), &found))

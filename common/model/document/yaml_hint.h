@@ -14,8 +14,9 @@
 #include "common/base/slice.h"
 
 /* Look for a lookalike character, a tab, an IPv6 address without quotes, or a missing space.
- * libyaml has failed at `line`, within what began at `context_line`; lines count from 1, and 0 is
- * none. True: `out` has the advice. It never quotes a line, which may hold a password. */
+ * libyaml has failed at `line`, inside a construct that began at `context_line`. Lines count from
+ * 1, and 0 means unknown. True: `out` has the advice. The advice never quotes a line, which may
+ * hold a password. */
 bool yaml_hint(struct slice text, uint32_t line, uint32_t context_line, char *out, size_t cap);
 
 #endif

@@ -17,7 +17,8 @@ static bool is_plain(unsigned char c)
 	       (c != '\0' && strchr("_-+.,:/@%", c) != NULL);
 }
 
-/* Our programs print '?' for the control characters of C0 and C1. */
+/* True if the word has a control character (C0 or C1). It must be escaped, because our programs
+ * print such characters as '?'. */
 static bool has_controls(struct slice word)
 {
 	const unsigned char *p = (const unsigned char *)word.p;
@@ -91,8 +92,8 @@ static bool has_name_like_option(struct slice command, const struct advice_names
 	return false;
 }
 
-/* A name that begins with '-' needs "--" in front. The options, which end a command of the table,
- * then have to come before that. */
+/* A name that begins with '-' needs "--" before it. advice.def has the options at the end of a
+ * command, so in that case they are moved in front of the "--". */
 static void put_command(struct slice command, const struct advice_names *names, struct scratch *out)
 {
 	if (!has_name_like_option(command, names)) {

@@ -1,7 +1,7 @@
 /* advice.h - prints a piece of advice of advice.def, so that its command can be pasted into a
  * shell.
  *
- * No other file has a text with a command for operators: a test makes sure of that.
+ * All messages that suggest a command to operators are in advice.def. A test enforces this.
  *
  * Threads:   any; the functions are pure.
  * Ownership: names are borrowed.
@@ -21,7 +21,7 @@ enum advice {
 struct advice_names {
 	const char *pool, *server, *address, *host, *file;
 	const char *redis_cli; /* the command with its options, already quoted */
-	const char *options;   /* already quoted; each word has a blank in front */
+	const char *options;   /* already quoted; each word has a space in front */
 	uint32_t number;
 };
 
@@ -35,15 +35,15 @@ struct advice_text {
 
 struct advice_text advice_text_of(enum advice which, const struct advice_names *names);
 
-/* The text, for an argument of a call: ADVISE(RESUME, .pool = name). It is valid only until the end
- * of the statement. */
+/* The advice as a C string, for use as a function argument: ADVISE(RESUME, .pool = name). It is
+ * valid only until the end of the statement. */
 #define ADVISE(id, ...) (advice_text_of(ADVICE_##id, &(struct advice_names){ __VA_ARGS__ }).text)
 
-/* Does `text` have a command of twinringctl? Only the program's name counts, not the words around
- * it. */
+/* Does `text` contain a twinringctl command? This looks only for the program's name. */
 bool advice_has_ctl_command(const char *text);
 
-/* Does `text` have a command that edits a spec? Pins and `pool rollback` do not count. */
+/* Does `text` contain a command that edits a pool's spec? Commands that pin a server, and `pool
+ * rollback`, do not count. */
 bool advice_edits_spec(const char *text);
 /* How many bytes of `text` come before its first command of twinringctl or redis-cli. */
 size_t advice_prose_length(const char *text);

@@ -1,6 +1,6 @@
 /* cluster_check.h - the rules for a pool with `distribution: redis_cluster`.
  *
- * The Cluster places keys, replicates and promotes by itself. Settings that would have Twinring do
+ * The Cluster places keys, replicates and promotes by itself. Settings that would make Twinring do
  * the same are refused.
  *
  * Threads:   any; a call touches only its arguments.

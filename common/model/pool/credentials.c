@@ -59,7 +59,7 @@ bool pool_has_extended_auth(const struct pool_spec *pool)
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-/* Editors and `echo` add a line end, and some add a byte order mark. */
+/* Strip a final newline, which editors and `echo` add, and a byte order mark. */
 static struct slice without_framing(struct slice text)
 {
 	const struct slice mark = SLICE("\xef\xbb\xbf");
@@ -107,7 +107,7 @@ char *credentials_read(const struct credentials *c, enum protocol protocol, char
 	return password;
 }
 
-/* What `pool` or its next ring has read from `file`; NULL: nothing. */
+/* The password that `pool` or its next ring has read from `file`; NULL: none. */
 static const char *known_in_pool(const struct pool_spec *pool, const char *file)
 {
 	if (pool->sentinel_password_file != NULL && strcmp(pool->sentinel_password_file, file) == 0)
@@ -120,7 +120,8 @@ static const char *known_in_pool(const struct pool_spec *pool, const char *file)
 	return pool->transition != NULL ? known_in_pool(pool->transition->next, file) : NULL;
 }
 
-/* The blank may be meant, so it stays. `known`: what the file held before, or NULL. */
+/* Warn if the password begins or ends with white space. It is not stripped, because it may be
+ * intended. `known`: what the file held before, or NULL. */
 static void warn_of_blank(const char *file, const char *password, const char *known)
 {
 	const bool at_end = strchr(" \t", password[strlen(password) - 1]) != NULL;
@@ -173,8 +174,8 @@ enum err topology_read_passwords(struct topology *t, const struct topology *befo
 				 struct err_at *where_out)
 {
 	for (uint32_t i = 0; i < t->pool_count; i++)
-		/* A shared pool has not changed: it has its passwords, and others are using them.
-		 */
+		/* A pool that is shared with an older topology has not changed. It has its
+		 * passwords already, and they are in use. */
 		if (!pool_spec_is_shared(&t->pools[i]) &&
 		    !pool_read_passwords(&t->pools[i], before, where_out))
 			return ERR_INVALID;
@@ -203,7 +204,7 @@ bool pool_password_file_changed(const struct pool_spec *pool, struct err_at *tro
 
 /* --- checks -------------------------------------------------------------------------------- */
 
-/* Each returns the message for a mistake, which follows "pool 'NAME'", or NULL. */
+/* A rule returns NULL, or an error message that continues "pool 'NAME' ". */
 typedef const char *credentials_rule_fn(const struct pool_spec *pool, const struct credentials *c);
 
 static bool has_blanks(const char *text)
@@ -253,7 +254,8 @@ static void check_each(const struct pool_spec *pool, credentials_rule_fn *rule,
 	struct credentials c = credentials_of(pool, NULL);
 	const char *fault = rule(pool, &c);
 	if (fault != NULL) report_error(r, at, AT_KEY, "pool '%.60s' %s", pool->name, fault);
-	/* replication_check.c judges a password that is written in the configuration. */
+	/* A Sentinel password that is written in the configuration is checked in
+	 * replication_check.c. */
 	c = sentinel_credentials(pool);
 	fault = c.file != NULL || c.env != NULL ? rule(pool, &c) : NULL;
 	if (fault != NULL)

@@ -1,8 +1,9 @@
 /* credentials.h - the user and password for a server, and where the password comes from.
  *
  * A pool has `auth`, and each of its servers may have its own. The password is in the
- * configuration, in a file, or in an environment variable. Only the name of the file or variable
- * travels through the tree and the control socket: each process reads the password on its own host.
+ * configuration, in a file, or in an environment variable. Only the name of the file or variable is
+ * stored in the tree (the fleet's shared state) or sent over the control socket. Each process reads
+ * the password on its own host.
  *
  * Threads:   any. The functions that read files block on the disk.
  * Ownership: a struct credentials borrows its texts from the pool and the server.
@@ -26,8 +27,8 @@ struct credentials {
  * its own has the pool's user. */
 struct credentials credentials_of(const struct pool_spec *pool, const struct server_spec *server);
 
-/* A shallow copy of `pool` with the user and password of `server`, for a codec's handshake.
- * `server` may be NULL. */
+/* A shallow copy of `pool` with the user and password of `server`, for the handshake of a new
+ * connection. `server` may be NULL. */
 struct pool_spec pool_spec_for_server(const struct pool_spec *pool,
 				      const struct server_spec *server);
 
@@ -42,21 +43,22 @@ bool pool_has_extended_auth(const struct pool_spec *pool);
  * NULL: `why` has the reason. */
 char *credentials_read(const struct credentials *c, enum protocol protocol, char *why, size_t cap);
 
-/* Read all password files and variables of `t`, also those of the next rings. If a file cannot be
- * read and `before` (may be NULL) has its password, that password stays and a warning is logged.
- * ERR_INVALID: a password is missing; *where_out says which. */
+/* Read all password files and variables of `t`, including those of the next ring of a transition.
+ * `before` is the previous topology, or NULL. If a file cannot be read, its password from `before`
+ * is kept and a warning is logged. ERR_INVALID: a password is missing; *where_out says which. */
 enum err topology_read_passwords(struct topology *t, const struct topology *before,
 				 struct err_at *where_out);
 
-/* True if a password file of the pool, or of its next ring, differs from the password that the pool
- * has read. A file that cannot be used counts as unchanged, and sets trouble_out->why. */
+/* True if a password file of the pool, or of its next ring, has changed since the pool read it. A
+ * file that cannot be used counts as unchanged, and sets trouble_out->why. */
 bool pool_password_file_changed(const struct pool_spec *pool, struct err_at *trouble_out);
 
 /* Report mistakes in the `auth` of the pool and of its servers. */
 void pool_check_credentials(const struct pool_spec *pool, const struct node *at, struct report *r);
 
-/* For a pool of the tree: report files and variables that are not named as passwords. Whoever may
- * write the tree chooses the servers, and must not get other secrets of the hosts sent there. */
+/* For a pool that is configured in the tree: report each password file or variable whose name does
+ * not mark it as a password. Anyone who can write the tree can choose the servers. Without this
+ * check, they could have any file or variable of a host sent to their own server. */
 void pool_check_password_names(const struct pool_spec *pool, const struct node *at,
 			       struct report *r);
 

@@ -8,15 +8,15 @@
 #include "common/model/pool/own_names.h"
 #include "common/model/pool/replication.h"
 
-/* One fault, while its help is written. */
+/* The state for writing the advice on one fault. */
 struct patient {
 	const struct diagnosis_context *context;
 	const struct server_spec *server; /* NULL: not known, or the fault is the proxy's */
-	const json_t *copies;		  /* the list in the server's report; may be NULL */
+	const json_t *copies;		  /* the instances in the server's report; may be NULL */
 	struct credentials login;
 	struct advice_names names;
 	bool is_redis, is_replicated, is_cluster, is_in_tree, has_dns;
-	bool may_change_ring; /* replace and expand would begin at once */
+	bool may_change_ring; /* `twinringctl replace` and `expand` would begin at once */
 	struct scratch redis_cli, help;
 };
 
@@ -63,8 +63,8 @@ static void put_tls(const struct tls_spec *tls, struct scratch *out)
 	put_option("--sni", tls->server_name, out);
 }
 
-/* Let the following advice be about this address: "HOST:PORT", "[IPV6]:PORT", or a path. Neither
- * the user nor the password is printed, as everybody may read the page. */
+/* Make the following advice refer to this address: "HOST:PORT", "[IPV6]:PORT", or a path. Neither
+ * the user nor the password is printed, because anyone may read the status page. */
 static void turn_to(struct patient *p, const char *address)
 {
 	struct scratch *out = &p->redis_cli;
@@ -109,7 +109,8 @@ static void help_password(struct patient *p)
 	else advise(p, p->is_redis ? ADVICE_SET_PASSWORD : ADVICE_SET_LOGIN);
 }
 
-/* Nobody but the coordinator or Sentinel may change the role of an instance. */
+/* For a server with replicas, do not advise changing a role: only the coordinator or Sentinel may
+ * do that. */
 static void help_readonly(struct patient *p)
 {
 	advise(p, ADVICE_SEE_ROLE);
@@ -165,7 +166,7 @@ static bool may_add_replica(const struct patient *p)
 	return p->is_replicated && p->is_in_tree && pool_is_coordinated(p->context->pool);
 }
 
-/* Without a report, the spec's instances are all that is known. */
+/* Add the replicas that the spec lists. This is for a server that has no report. */
 static void add_listed_replicas(const struct patient *p, json_t *out)
 {
 	for (uint32_t i = 0; p->is_replicated && i < server_copy_count(p->server); i++) {
@@ -179,7 +180,8 @@ static void add_listed_replicas(const struct patient *p, json_t *out)
 	}
 }
 
-/* A write fails only if no replica confirms it, so all that follow the primary are slow. */
+/* The addresses of the slow replicas. A write fails only if no replica confirms it, so all replicas
+ * that follow the primary are slow. */
 static json_t *slow_replicas(const struct patient *p)
 {
 	json_t *following = json_array(), *others = json_array();
@@ -213,7 +215,8 @@ static void help_unconfirmed(struct patient *p, json_t *fault)
 
 /* --- the proxy ----------------------------------------------------------------------------- */
 
-/* `setting`: what `which` writes into a spec. */
+/* Advise enabling an option. `setting` is the option and value that the advice `which` would write
+ * into a spec. */
 static void help_option(struct patient *p, enum advice which, const char *setting)
 {
 	if (p->is_in_tree) {
@@ -226,7 +229,7 @@ static void help_option(struct patient *p, enum advice which, const char *settin
 	}
 }
 
-/* Each of the two options gives wrong results for the scripts that the other one is for. */
+/* Advise both options, because each gives wrong results for the scripts that need the other. */
 static void help_keyless(struct patient *p)
 {
 	if (!p->is_in_tree) {
@@ -247,7 +250,7 @@ static void help_proxy_memory(struct patient *p)
 	else advise_after(p, "raise it, or look for large values: ", ADVICE_SEE_TOP);
 }
 
-/* A fault without "seen_in_pod" is from the proxy beside us. */
+/* Advise reading a log. A fault without "seen_in_pod" comes from the proxy in our own pod. */
 static void help_log(struct patient *p, const json_t *fault, enum advice on_host,
 		     enum advice in_pod)
 {
@@ -375,7 +378,7 @@ static struct patient patient_of(const struct diagnosis_context *context, const 
 	return p;
 }
 
-/* Returns the help. */
+/* Free the state, and return the advice. */
 static json_t *patient_end(struct patient *p)
 {
 	json_t *help = json_stringn(p->help.p, p->help.n);
@@ -404,7 +407,8 @@ bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t
 	const json_t *copy = NULL;
 	size_t i = 0;
 	if (*primary == '\0' || strcmp(seen_at, primary) == 0) return false;
-	/* Proxies report numeric addresses. If the spec has names, nothing can be said. */
+	/* Proxies report numeric addresses. If the spec has host names, none matches, so the fault
+	 * does not count as outdated. */
 	json_array_foreach (json_object_get(report, "copies"), i, copy)
 		if (strcmp(text_in(copy, "address"), seen_at) == 0) return true;
 	return false;

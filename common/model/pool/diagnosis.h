@@ -1,6 +1,8 @@
-/* diagnosis.h - says which instance of a server a fault is about, and what helps in this pool.
+/* diagnosis.h - says which instance (primary or replica) of a server has a fault, and how to fix it
+ * in this pool.
  *
- * status, servers, top, the log, the pages and webhooks all get their advice on faults from here.
+ * The commands `status`, `servers` and `top`, the log, the status pages and webhooks all get their
+ * advice on faults from here.
  *
  * Threads:   any.
  * Ownership: the context is borrowed. Returned documents are new references.
@@ -12,10 +14,10 @@
 #include "common/model/pool/fault.h"
 #include "common/model/pool/topology.h"
 
-/* Who changes the pool's servers and options. */
+/* Where the pool's servers and options are configured. The tree is the fleet's shared state. */
 enum diagnosis_source { DIAGNOSIS_IN_TREE, DIAGNOSIS_IN_FILE, DIAGNOSIS_OF_DYNOMITE };
 
-/* No command adds or replaces a server that DNS names. */
+/* Where the pool's servers come from. Those from DNS cannot be added or replaced by a command. */
 enum diagnosis_servers {
 	DIAGNOSIS_SERVERS_LISTED,
 	DIAGNOSIS_SERVERS_FROM_DNS,
@@ -32,15 +34,16 @@ struct diagnosis_context {
 	const json_t *replicated;
 };
 
-/* Adds "help" to a fault as in fault.h. A server with replicas also gets "copy", the address that
- * the fault is about, and "slow_replicas" if they confirm too late. */
+/* Add "help" to a fault in the format of fault.h. For a server with replicas, also add "copy": the
+ * address of the instance that has the fault. If replicas confirm writes too late, add
+ * "slow_replicas". */
 void diagnosis_add(const struct diagnosis_context *context, json_t *fault);
 
 /* True if the fault was seen at an instance that is no longer the primary. */
 bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t *fault);
 
-/* What helps a server without a primary, if one of its instances refuses the coordinator. Else
- * NULL: the reason in its report says what helps. */
+/* Advice for a server that has no primary, if one of its instances refuses the coordinator's
+ * commands. Otherwise NULL, because the reason in the server's report already has the advice. */
 json_t *diagnosis_of_copies(const struct diagnosis_context *context, const char *server);
 
 #endif

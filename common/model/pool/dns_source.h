@@ -19,11 +19,11 @@ struct dns_source {
 	uint32_t interval_ms, settle_ms;
 };
 
-/* In the `spec_sum` of a state, this many characters stand for the text of a spec with `dns`. The
- * others stand for its servers. */
+/* For a spec with `dns`, the first this many characters of the state's `spec_sum` are a checksum of
+ * the spec's text. The rest is a checksum of its servers. */
 enum { DNS_SUM_TEXT_CHARS = 8 };
 
-/* What the document says about the data of the pool. */
+/* Whether the document says that the pool is a cache. */
 enum dns_pool_kind { DNS_POOL_IS_CACHE, DNS_POOL_MAY_BE_STORAGE };
 
 /* Read `dns` from the mapping of a pool, if it is there, and check that it fits the pool. */
@@ -37,7 +37,7 @@ const char *dns_source_name(const struct dns_source *s);
 bool dns_source_equal(const struct dns_source *a, const struct dns_source *b);
 /* The length of a name without its final dot. */
 size_t dns_name_length(const char *name);
-/* True if the text can be a name in DNS: letters, digits and `-_.`, and no IP address. */
+/* True if the text can be a name in DNS: letters, digits and `-_.`, and not an IP address. */
 bool dns_name_is_valid(const char *name);
 
 /* The caller frees the result with dns_source_fini(). */

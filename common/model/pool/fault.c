@@ -126,7 +126,7 @@ static enum fault refusal_within(struct slice text)
 	return f;
 }
 
-/* Only two errors quote a refusal. Others may quote a client's own words. */
+/* Look for a quoted refusal in only two errors. Other errors may quote what the client sent. */
 static enum fault refusal_of_line(struct slice line)
 {
 	if (slice_begins(line, SLICE("-EXECABORT ")) ||

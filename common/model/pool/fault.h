@@ -1,5 +1,5 @@
 /* fault.h - the reasons why requests fail although clients have done nothing wrong, and the words
- * that operators read about them. diagnosis.h says what helps.
+ * that operators read about them. diagnosis.h adds the advice on how to fix them.
  *
  * Proxies report a fault as {"error": NAME, "since": MS, "server", "address", "primary"}. NAME is
  * that of fault_name(). A fault of the proxy itself has no server and no address. Only a server
@@ -7,7 +7,7 @@
  *
  * Threads:   any; the functions are pure.
  * Ownership: names are static. Returned texts are new references.
- * Errors:    a name from a newer program gets general words.
+ * Errors:    a name from a newer program gets a generic description.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_FAULT_H
 #define TWINRING_COMMON_MODEL_POOL_FAULT_H
@@ -19,7 +19,7 @@
 #include "common/base/slice.h"
 
 enum fault {
-	FAULT_NONE, /* or a client's own mistake */
+	FAULT_NONE, /* no error, or the client's own mistake */
 	/* The server answers, and refuses. */
 	FAULT_READONLY,
 	FAULT_OOM,
@@ -75,7 +75,7 @@ static inline bool fault_is_refusal(enum fault f)
 	return f != FAULT_NONE && f < FAULT_UNREACHABLE;
 }
 
-/* Reads still work, or may. */
+/* True if reads still work, or may work. */
 static inline bool fault_stops_only_writes(enum fault f)
 {
 	return f != FAULT_NONE && f <= FAULT_NOREPLICAS;
@@ -89,45 +89,50 @@ static inline bool fault_is_proxys(enum fault f)
 /* The fault that a server's error reply shows. The reply to a transaction may have several lines.
  */
 enum fault fault_of_reply(struct slice reply);
-/* The same for a reply that is known to be a server's. Some errors are faults only then. */
+/* The same for a reply that is known to come from a server, not from the proxy. Some errors count
+ * as faults only in that case. */
 enum fault fault_of_server_reply(struct slice reply);
 /* The fault behind an error of the proxy. */
 enum fault fault_of_error(enum err e);
-/* The refusal that a text is or quotes, as in "PING: -LOADING Redis is loading". */
+/* The server's refusal that `text` begins with or quotes, as in "PING: -LOADING Redis is
+ * loading". */
 enum fault fault_quoted_in(const char *text);
-/* The same for the reason of a nanny's vote, or of an ejection, which may also show a wrong
- * protocol. */
+/* The same for the reason that a nanny (an agent that probes servers) gives for a vote or an
+ * ejection. Such a reason may also show that the pool has the wrong protocol. */
 enum fault fault_of_probe(const char *why);
 
-/* Refusals have Redis' own word, such as "READONLY". Other names are in lower case. */
+/* A refusal is named by Redis' error prefix, such as "READONLY". Other names are in lower case. */
 const char *fault_name(enum fault f);
 /* FAULT_NONE: no fault has this name. */
 enum fault fault_by_name(const char *name);
 
-/* What is wrong, with a server's name in front: "answers -BUSY: ...". For a fault of the proxy it
- * is a whole sentence. */
+/* What is wrong, worded to follow a server's name: "answers -BUSY: ...". For a fault of the proxy
+ * it is a whole sentence. */
 const char *fault_description(enum fault f);
 
-/* "s1 does not answer, since 12:00:00". The report may have a "detail", which is added, and
- * "is_new_address", which adds the address. It also names what diagnosis.h has added. */
+/* A sentence such as "s1 does not answer, since 12:00:00". It includes the report's "detail", if
+ * any, and the address if "is_new_address" is set. It also names the instances that diagnosis_add()
+ * has added. */
 json_t *fault_sentence(const json_t *report);
 /* Append ", since 12:00:00", with the date unless it is today. Appends nothing for 0. */
 void fault_put_since(json_int_t since_ms, struct scratch *out);
 
-/* The report of a rack's pool may have the gauges "lacking_keys", "uncompared_servers",
- * "differing_keys" and "flagged_servers". With one of the last two it has "repair": advice with a
- * command. Returns a list of sentences about them; it is empty if the rack is complete. */
+/* A list of sentences about what a rack is missing; empty if the rack is complete. They come from
+ * these optional gauges in the report of the rack's pool: "lacking_keys", "uncompared_servers",
+ * "differing_keys" and "flagged_servers". With one of the last two, the report also has "repair":
+ * advice with a command. */
 json_t *fault_rack_sentences(const json_t *report);
 /* Only the sentence about what needs a repair. NULL: nothing does. */
 json_t *fault_differs_sentence(const json_t *report);
-/* Raise these gauges of `sum` to those of `report`, and give it the advice. Zeros are left out. */
+/* Set each of these gauges in `sum` to the greater of its own value and that in `report`. Copy
+ * "repair" if `sum` has none. Gauges that are zero are left out. */
 void fault_rack_add(json_t *sum, const json_t *report);
 
-/* A pool's report may have "hit_collapse": {"since", "usual_percent", "percent"}. NULL: it has
- * none. */
+/* A sentence about a drop in the hit rate, from the member "hit_collapse" of a pool's report:
+ * {"since", "usual_percent", "percent"}. NULL: the report has no such member. */
 json_t *fault_hits_sentence(const json_t *report);
-/* Give `sum` the collapse of `report`, unless it has one. `host` joins its "hosts"; it may be NULL.
- */
+/* Copy "hit_collapse" from `report` to `sum`, unless `sum` has it already. `host`, if not NULL, is
+ * added to its "hosts". */
 void fault_hits_add(json_t *sum, const json_t *report, const char *host);
 
 #endif

@@ -1,7 +1,8 @@
 /* gutter_check.h - which pools may have `gutter_ms`.
  *
- * spec.c refuses it for storage pools, and topology_routes.c for pools below a route that
- * replicates keys.
+ * The gutter is a short-lived fallback cache: the other servers take the keys of a server that does
+ * not answer. spec.c refuses the option for storage pools, and topology_routes.c for pools below a
+ * route that replicates keys.
  *
  * Threads:   any; the functions are pure.
  * Ownership: texts are static.
@@ -16,10 +17,11 @@ enum {
 	GUTTER_MIN_MS = 10000,
 	GUTTER_NEW_POOL_MS = 60000, /* what twinringctl writes into a new cache */
 	GUTTER_HANGUP_TIMEOUT_MS =
-	    5000, /* the `timeout_ms` that it writes with `gutter_on_hangup` */
+	    5000, /* the `timeout_ms` that twinringctl writes with `gutter_on_hangup` */
 };
 
-/* Without a gutter the option is allowed, so that `gutter_ms=0` remains a valid edit. */
+/* `gutter_on_hangup` without a gutter is allowed and has no effect, so that `gutter_ms=0` remains a
+ * valid edit. */
 static inline bool pool_watches_hangups(const struct pool_spec *p)
 {
 	return p->gutter_on_hangup && p->gutter_ms > 0;

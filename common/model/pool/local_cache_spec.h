@@ -37,7 +37,7 @@ static inline bool key_prefixes_match(const struct key_prefixes *p, struct slice
 	return false;
 }
 
-/* True if the cache is for this key. */
+/* True if the local cache applies to this key. */
 static inline bool local_cache_covers(const struct local_cache_spec *spec, struct slice key)
 {
 	return spec->prefixes.count == 0 || key_prefixes_match(&spec->prefixes, key);

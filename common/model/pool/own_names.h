@@ -1,8 +1,9 @@
 /* own_names.h - the name of every key, channel and user that Twinring writes at servers.
  *
  * deploy/tools/own_names.py makes the manual's table from the comments of this file. It also checks
- * that no other file makes up a name, and that a key which lasts has no second colon: agents up to
- * 0.3.0 delete such keys. A row's `Name` is what the code appends to the macro.
+ * that no other file makes up a name, and that the name of a permanent key has no second colon,
+ * because agents up to 0.3.0 delete keys of ours that have one. A row's `Name` is what the code
+ * appends to the macro.
  *
  * Threads:   any; there are only constants.
  * Ownership: none.
@@ -14,9 +15,10 @@
 /* Keys with this prefix are ours. Clients of a Redis pool cannot name them. */
 #define RESP_OWN_PREFIX "twinring:"
 
-/* In the hash of records (REDIS_MOVED_PREFIX) a value is "1", or the mark under which the key was
- * released. Two fields are no keys of clients: the id of the records, and in a cache the bytes of
- * the records that the server took while it was full. */
+/* In the hash of moved keys (REDIS_MOVED_PREFIX), a value is "1", or the mark under which the key
+ * was released (redis_import.h). Two fields of that hash are not keys of clients. One holds the id
+ * of the records. The other, in a cache, counts the bytes of the records that the server took while
+ * it was full. */
 #define REDIS_RECORDS_ID_KEY	 RESP_OWN_PREFIX "id"
 #define REDIS_RECORDS_EXCESS_KEY RESP_OWN_PREFIX "excess"
 

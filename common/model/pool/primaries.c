@@ -168,7 +168,7 @@ enum err primaries_parse(struct slice text, struct primaries *out, struct err_at
 	return ERR_INVALID;
 }
 
-/* Steals `value`. */
+/* Takes over the reference to `value`. */
 static void append_to(json_t *doc, const char *list, json_t *value)
 {
 	if (!json_object_get(doc, list)) json_object_set_new(doc, list, json_array());

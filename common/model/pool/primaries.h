@@ -5,11 +5,13 @@
  * 	 "primary": "10.0.1.1:6379", "process": RUN_ID, "followers": {"10.0.2.1:6379": RUN_ID},
  * 	 "alone": false, "intact_since": 0}}}
  *
- * The rule: unless `alone` is set, each acknowledged write is on one of the followers. Only the
- * coordinator writes the node, by compare-and-set, and each write raises `serial`.
+ * A follower is a replica that is listed in the server's record. The invariant: unless `alone` is
+ * set, each acknowledged write is on one of the followers. Only the coordinator writes the node, by
+ * compare-and-set, and each write raises `serial`.
  *
  * A record may have more members: see struct primary_record. A coordinator of release 0.2.0 drops
- * them. Their absence never proves anything, so both releases can take turns.
+ * them. Nothing is ever concluded from their absence, so coordinators of both releases can
+ * alternate.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: struct primaries owns its records until primaries_fini(). A record has no pointers.
@@ -31,37 +33,40 @@ enum {
 	COPY_TOKEN_SIZE = 33,
 };
 
-/* One Redis process. After a restart the address is the same, and the process is another one. */
+/* One Redis process. A restart keeps the address, but changes `process`. */
 struct copy_process {
 	char address[COPY_ADDRESS_SIZE];
 	char process[COPY_PROCESS_SIZE];
 };
 
-/* How new the data of an instance is: the term in its label, and its REDIS_PROGRESS_KEY. */
+/* How new the data of an instance is: the term in its label (label.h), and its progress counter
+ * (REDIS_PROGRESS_KEY), which grows with writes. */
 struct data_position {
 	uint64_t term, progress;
 };
 
 enum follower_state {
 	FOLLOWER_ACTIVE,
-	/* It is paused, so it confirms only the writes in a full sync that it has loaded. */
+	/* The replica is paused, so it confirms only the writes that it has loaded in a full
+	 * sync. */
 	FOLLOWER_JOINING,
-	/* It is paused, cannot log in for another full sync, and another follower has all of its
-	 * data. Promotions do not wait for it. */
+	/* The replica is paused and cannot log in for another full sync. Another follower has all
+	 * of its data, so promotions do not wait for it. */
 	FOLLOWER_HELD,
-	/* It may have confirmed writes, but no longer does: the primary sends it nothing, or
-	 * continues alone. */
+	/* The replica may have confirmed writes, but no longer does: the primary sends it nothing,
+	 * or continues without replicas. */
 	FOLLOWER_DISCONNECTED,
 };
 
 struct follower_entry {
 	char address[COPY_ADDRESS_SIZE];
 	char process[COPY_PROCESS_SIZE];
-	enum follower_state state; /* as lists of addresses: "joining", "held" ... */
+	enum follower_state state; /* stored as lists of addresses: "joining", "held" ... */
 };
 
-/* A restarted primary continued with the data of position `from`, in term `until_term`. An instance
- * between these may have acknowledged writes that the primary is missing. */
+/* A primary restarted in term `until_term`, and continued with the older data of position `from`.
+ * An instance whose position is between the two may have acknowledged writes that the primary is
+ * missing. */
 struct data_gap {
 	struct data_position from;
 	uint64_t until_term;
@@ -69,7 +74,7 @@ struct data_gap {
 
 enum eviction { EVICTS_NOTHING, EVICTS_EXPIRING_KEYS, EVICTS_ANY_KEY };
 
-/* What a Redis is, and how well it keeps keys. */
+/* The version of a Redis, and the settings that decide whether it can lose keys. */
 struct copy_traits {
 	uint32_t version; /* 1000 * major + minor; 0: the traits are not known */
 	bool is_valkey;
@@ -89,19 +94,19 @@ struct primary_record {
 	struct follower_entry followers[PRIMARIES_FOLLOWERS_MAX];
 	uint32_t follower_count;
 	bool alone; /* the primary may have acknowledged writes that no follower has */
-	/* The record may be older than the servers, as in a tree from a backup. Nothing is changed
-	 * based on it until all instances have answered. The key is "doubted", and is left out when
-	 * false.
-	 */
+	/* The record may be out of date, for example after the tree was restored from a backup. The
+	 * coordinator does not act on it until all instances have answered. The JSON member is
+	 * "doubted", and is left out when false. */
 	bool is_doubted;
 
 	uint64_t
 	    primary_since; /* this process has been the primary since this term; 0: not known */
 	char heir_of[COPY_PROCESS_SIZE]; /* these two are for the label: label.h */
 	uint64_t heir_since;
-	struct copy_traits traits; /* of the primary; a replica must be as good */
-	/* Data at this position includes all writes of every instance, except the connected
-	 * followers. Term 0: not known. */
+	/* of the primary; a replica must be at least as good to take over */
+	struct copy_traits traits;
+	/* Data at this position includes every write that any instance has, except for the writes
+	 * of the connected followers. Term 0: not known. */
 	struct data_position cutoff;
 	/* Some writers do not raise the progress counter, such as proxies of release 0.2.0. Two
 	 * instances at the same position may then differ. */
@@ -118,8 +123,8 @@ struct primary_record {
 struct primaries {
 	uint32_t format;
 	uint64_t serial;
-	uint64_t forgotten_term;	   /* the highest of the records that were removed */
-	char coordinator[COPY_TOKEN_SIZE]; /* differs for each time that an agent is elected */
+	uint64_t forgotten_term; /* the highest term among the records that were removed */
+	char coordinator[COPY_TOKEN_SIZE]; /* a token that is new each time an agent is elected */
 	struct primary_record *records;
 	uint32_t count;
 };
@@ -135,7 +140,7 @@ const struct primary_record *primaries_find(const struct primaries *p, const cha
 /* Add a copy of `record`, or replace the record of the same server. */
 void primaries_put(struct primaries *p, const struct primary_record *record);
 void primaries_remove(struct primaries *p, const char *server);
-/* A deep copy. What *to had is not freed. */
+/* Make a deep copy. The old content of *to is not freed. */
 void primaries_copy(struct primaries *to, const struct primaries *from);
 void primaries_fini(struct primaries *p);
 
@@ -146,7 +151,7 @@ const struct follower_entry *primary_record_follower(const struct primary_record
 void primary_record_set_follower(struct primary_record *r, const struct copy_process *copy,
 				 enum follower_state state);
 bool primary_record_is_damaged(const struct primary_record *r, const char *address);
-/* If the list is full, the oldest address leaves it. */
+/* If the list is full, the oldest address is dropped. */
 void primary_record_add_damaged(struct primary_record *r, const char *address);
 void primary_record_remove_damaged(struct primary_record *r, const char *address);
 /* If the list is full, its two oldest gaps become one. */

@@ -3,9 +3,10 @@
  * 	{"process": RUN_ID, "to": "10.0.2.1:6379", "lose_writes": false, "outcome": "open",
  * 	 "why": null}
  *
- * twinringctl creates the node, or replaces one whose outcome is not "open". S is node_name() of
- * the server. The coordinator answers in the same node, by compare-and-set: "done" when the new
- * primary takes writes, or "refused". It leaves the node there, so that twinringctl can read it.
+ * twinringctl creates this node in the tree (the fleet's shared state), or replaces one whose
+ * outcome is not "open". S is node_name() of the server. The coordinator answers in the same node,
+ * by compare-and-set: "done" when the new primary takes writes, or "refused". It leaves the node
+ * there, so that twinringctl can read it.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: a request has no pointers.
@@ -22,12 +23,13 @@ struct promotion_wish {
 	/* The primary that is to be replaced: `process` of the server's record in primaries.h. A
 	 * request never replaces another process, however late the coordinator reads it. */
 	char process[COPY_PROCESS_SIZE];
-	/* "": the coordinator chooses, null. With PROMOTION_DONE it is the new primary. */
+	/* The instance to promote. "" (null in JSON): the coordinator chooses. With PROMOTION_DONE
+	 * it is the new primary. */
 	char to[COPY_ADDRESS_SIZE];
 	bool lose_writes; /* promote also when acknowledged writes may be lost */
 	enum promotion_outcome outcome;
-	char why[REPORT_WHY_SIZE];     /* with PROMOTION_REFUSED; else "", null */
-	char warning[REPORT_WHY_SIZE]; /* with PROMOTION_DONE; "": left out */
+	char why[REPORT_WHY_SIZE];     /* with PROMOTION_REFUSED; else "" (null in JSON) */
+	char warning[REPORT_WHY_SIZE]; /* with PROMOTION_DONE; "" is left out of the JSON */
 };
 
 /* Unknown keys are ignored. Only `process` is required. */

@@ -246,7 +246,7 @@ static void replica_list_fini(void *field)
 	*list = (struct replica_list){ 0 };
 }
 
-/* Takes what `copy` owns. */
+/* The list takes ownership of the strings in `copy`. */
 static void replica_list_add(struct replica_list *list, struct replica_spec copy)
 {
 	list->items = xreallocarray(list->items, list->count + 1, sizeof(*list->items));

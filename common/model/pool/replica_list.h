@@ -1,4 +1,4 @@
-/* replica_list.h - the settings for replicas: lists of addresses and racks, and words.
+/* replica_list.h - the settings for replicas: lists of addresses and racks, and keywords.
  *
  * An instance (`copy` in identifiers) is one Redis process that has the keys of a server: its
  * primary or one of its replicas. replication.h gives the settings their meaning.
@@ -18,9 +18,9 @@ enum { REPLICAS_MAX = 15, SENTINELS_MAX = 16, RACK_BYTES_MAX = 64 };
 
 /* Who makes a replica the primary. */
 enum promoted_by {
-	PROMOTED_BY_UNSET,    /* only in the field: pool_promoted_by() gives the default */
+	PROMOTED_BY_UNSET,    /* the option is not set: pool_promoted_by() gives the default */
 	PROMOTED_BY_AGENT,    /* the coordinator */
-	PROMOTED_BY_OPERATOR, /* the coordinator, but only at `twinringctl promote` */
+	PROMOTED_BY_OPERATOR, /* the coordinator, but only after `twinringctl promote` */
 	PROMOTED_BY_SENTINEL,
 	PROMOTED_BY_OTHER,
 };

@@ -11,7 +11,7 @@ const char *replica_role_name(enum replica_role role)
 	return names[role];
 }
 
-/* The text may have been cut in the middle of a letter. */
+/* The text may have been cut in the middle of a UTF-8 character. */
 static json_t *text_or_null(const char *text)
 {
 	if (!text[0]) return json_null();

@@ -7,9 +7,9 @@
  *
  * While the primary has failed, the server also has "newest", and each instance has "data".
  *
- * The node is for people: no program bases a decision on it. The coordinator writes it for pools
- * with `promoted_by: agent` or `operator`. It writes at once when anything but a lag changes, and
- * at most every REPLICA_REPORT_LAG_MS for a lag alone.
+ * This node of the tree is for people: no program bases a decision on it. The coordinator writes it
+ * for pools with `promoted_by: agent` or `operator`. It writes at once when anything but a lag
+ * changes, and at most every REPLICA_REPORT_LAG_MS if only a lag has changed.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: a report has no pointers. JSON that is returned is a new reference.
@@ -35,31 +35,35 @@ enum replica_role {
 struct replica_data {
 	bool is_reported;
 	bool is_loading;
-	bool is_known; /* it answers, and is not loading; else the next three are zero, null */
+	/* it answers, and is not loading; else the next three are zero (null in JSON) */
+	bool is_known;
 	uint64_t key_count;
 	struct data_position position;
 	bool has_proof;	    /* it is known to have every acknowledged write */
-	bool may_have_more; /* than the newest instance */
+	bool may_have_more; /* it may have writes that the newest instance does not have */
 };
 
 struct replica_report {
 	char address[COPY_ADDRESS_SIZE];
-	char rack[COPY_RACK_SIZE]; /* "": null */
+	char rack[COPY_RACK_SIZE]; /* "" is null in JSON */
 	enum replica_role role;
-	int64_t lag_bytes;	       /* below 0: not known, null */
-	char problem[REPORT_WHY_SIZE]; /* "": null */
-	uint64_t failing_since_ms; /* Unix time; 0: it answers, or that is not known; left out */
+	int64_t lag_bytes;	       /* below 0: not known (null in JSON) */
+	char problem[REPORT_WHY_SIZE]; /* "" is null in JSON */
+	/* Unix time; 0 (left out of the JSON): it answers, or the time is not known */
+	uint64_t failing_since_ms;
 	struct replica_data data;
 };
 
 struct replica_set_report {
-	char primary[COPY_ADDRESS_SIZE]; /* "": no instance takes writes now, null */
+	char primary[COPY_ADDRESS_SIZE]; /* "" (null in JSON): no instance takes writes now */
 	uint64_t term;			 /* 0: replication is not set up yet */
-	bool is_protected;		 /* the primary can fail, and no write is lost */
-	char why[REPORT_WHY_SIZE];	 /* why it is not protected, or has no primary; "": null */
-	/* There is no primary until an operator acts. `why` ends with the command. */
+	bool is_protected;		 /* a failure of the primary would lose no write */
+	/* why it is not protected, or has no primary; "" is null in JSON */
+	char why[REPORT_WHY_SIZE];
+	/* There is no primary until an operator acts. `why` ends with the command to run. */
 	bool needs_operator;
-	char newest[COPY_ADDRESS_SIZE]; /* `promote --lose-writes` takes it; "": left out */
+	/* the instance that `promote --lose-writes` would choose; "" is left out of the JSON */
+	char newest[COPY_ADDRESS_SIZE];
 	struct replica_report copies[PRIMARIES_FOLLOWERS_MAX + 1];
 	uint32_t copy_count;
 };

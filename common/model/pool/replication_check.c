@@ -30,8 +30,8 @@ static int owned_copy_cmp(const void *a, const void *b)
 	return x->port == 0 ? strcmp(x->host, y->host) : strcasecmp(x->host, y->host);
 }
 
-/* One process cannot be two instances. Servers without replicas may share an address, as they
- * always could. */
+/* Refuse an address that is listed twice, because one process cannot be two instances. Servers
+ * without replicas may share an address, as earlier releases allowed. */
 static void check_addresses(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	size_t count = 0;
@@ -83,7 +83,7 @@ static void check_server(const struct pool_spec *p, const struct server_spec *s,
 		       s->ring_name);
 }
 
-/* The reader has refused the pool's `sentinels`, and has said why. */
+/* True if the parser has already reported an error in the pool's `sentinels`. */
 static bool has_bad_sentinels(const struct pool_spec *p, const struct node *at,
 			      const struct report *r)
 {

@@ -13,7 +13,7 @@
 void pool_check_replication(const struct pool_spec *p, const struct node *at, struct report *r);
 
 /* For a pool that has no coordinator to promote its replicas: report `promoted_by: agent` and
- * `operator`. `needs` is what is missing here, such as "'mode: storage'". */
+ * `operator` as errors. `needs` names what the pool is missing, such as "'mode: storage'". */
 void pool_check_no_coordinator(const struct pool_spec *p, const char *needs, const struct node *at,
 			       struct report *r);
 

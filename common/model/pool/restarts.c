@@ -2,7 +2,7 @@
 
 #include "common/base/clock.h"
 
-enum { RESTARTS_MAX = 128 }; /* about 15 kB of the agent's node */
+enum { RESTARTS_MAX = 128 }; /* about 15 kB in the agent's node of the tree */
 
 static json_int_t time_of(const json_t *restart)
 {

@@ -1,6 +1,7 @@
-/* restarts.h - the servers that a nanny has seen restart in the last minutes.
+/* restarts.h - the servers that a nanny (an agent that probes servers) has seen restart in the last
+ * few minutes.
  *
- * The list is [{"pool", "server", "process", "at"}], as in agents/ID. All nannies have the same
+ * The list is [{"pool", "server", "process", "at"}], as in agents/ID. All nannies report the same
  * "process" for one restart. "at" is the Unix time in ms at which this nanny noticed it.
  *
  * Threads:   any.

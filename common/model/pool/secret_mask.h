@@ -16,8 +16,9 @@
 
 /* Replace each password in `doc`, at any depth. */
 void secret_mask_json(json_t *doc);
-/* Append `text`, a pool in YAML or JSON as somebody wrote it, with each password replaced. `known`:
- * the pool that a parser found in it, or NULL; needed for values of several lines. */
+/* Append `text`, a pool in YAML or JSON as somebody wrote it, with each password replaced. `known`
+ * is the pool that was parsed from `text`, or NULL. It is needed to mask a password that spans
+ * several lines. */
 void secret_mask_text(struct slice text, const struct pool_spec *known, struct scratch *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* server_set.h - a list of servers apart from any pool, such as the servers that DNS names.
+/* server_set.h - a list of servers that belongs to no pool, such as the servers that DNS names.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: a zeroed set is empty. It owns its servers until server_set_fini().
@@ -16,12 +16,12 @@ struct server_set {
 
 /* Append a server of weight 1, which has the default name of its address. */
 void server_set_add(struct server_set *set, const char *host, uint16_t port);
-/* For a server from server_set_add() whose host is a full name, as the target of an SRV record is.
- * The host gets a final dot, which keeps the search list of resolv.conf out. The server gets the
- * name that it had in this kind of ring, so no key changes its place. */
+/* Append a dot to the host of a server from server_set_add(), so that lookups skip the search list
+ * of resolv.conf. The host must be fully qualified, as the target of an SRV record is. The server
+ * keeps the name that it had without the dot in this kind of ring, so no key moves. */
 void server_set_add_final_dot(struct server_set *set, uint32_t index, enum ring_kind kind);
 /* Sort by name, with cache-9 before cache-10, and drop duplicates. So a new server of a numbered
- * series comes last, which distributions that go by the order of servers need. */
+ * series comes last. That matters for distributions that depend on the order of the servers. */
 void server_set_sort(struct server_set *set);
 
 /* The servers of a pool. The result borrows them: do not call server_set_fini() on it. */

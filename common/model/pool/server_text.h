@@ -13,9 +13,11 @@
  * out->ring_name is NULL. The caller always calls server_fini(). */
 typedef void server_read_fn(const struct node *n, struct server_spec *out, struct report *r);
 
-/* Our own spelling: text or mapping; the weight may be missing (1), IPv6 in brackets or not. */
+/* Our own syntax: a text or a mapping. The weight defaults to 1. Brackets around an IPv6 address
+ * are optional. */
 server_read_fn server_read_native;
-/* Exactly what nutcracker takes, with the ring name that it would use. */
+/* Accepts exactly what nutcracker accepts, and gives the server the ring name that nutcracker
+ * would. */
 server_read_fn server_read_nutcracker;
 /* The same, but the weight may be 0: Dynomite ignores it. */
 server_read_fn server_read_dynomite;
@@ -24,8 +26,9 @@ server_read_fn server_read_dynomite;
  * Then the caller frees *endpoint_out, unless it has passed NULL. */
 bool server_text_is_address(const char *text, struct endpoint *endpoint_out);
 
-/* Read a number as nutcracker does: decimal digits into 32 bits, where a larger number overflows
- * without a message. *wrapped_out: it did. False: no number, or one that overflows to below 0. */
+/* Read a number as nutcracker does: decimal digits into 32 bits, silently wrapping around.
+ * *wrapped_out says whether it wrapped. False: the text is not a number, or it wraps to a negative
+ * one. */
 bool nutcracker_number(const char *text, size_t n, uint32_t *number_out, bool *wrapped_out);
 
 #endif

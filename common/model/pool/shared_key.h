@@ -17,7 +17,7 @@ enum shared_key_grade {
 	SHARED_KEY_UNUSABLE,
 };
 
-/* The key in this PEM file. NULL: the file has none that TLS 1.3 can sign with. */
+/* The key in this PEM file. NULL: the file has no key that TLS 1.3 can sign with. */
 EVP_PKEY *shared_key_read(const char *path, char why[SHARED_KEY_WHY_MAX]);
 
 enum shared_key_grade shared_key_check(const char *path, char why[SHARED_KEY_WHY_MAX]);

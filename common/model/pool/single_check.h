@@ -1,6 +1,6 @@
 /* single_check.h - the rules for a pool with `distribution: single`.
  *
- * Such a pool stands in for one Redis. Settings that would put a key anywhere else, or that know
+ * Such a pool stands in for one Redis. Settings that would put a key anywhere else, or that support
  * only one database, are refused. Its clients can read and flush every database, so no other pool
  * may use its server.
  *
@@ -19,12 +19,12 @@
 /* Checks the pool, which was read from `at`. */
 void pool_check_single(const struct pool_spec *p, const struct node *at, struct report *r);
 
-/* False if one of the two pools has the option, and the other one uses its server: by the address
- * of any instance, by the name at a Sentinel, or through `failover`. */
+/* False if one of the two pools has `distribution: single`, and the other pool uses its server. It
+ * may do so by the address of any instance, by the name at a Sentinel, or through `failover`. */
 bool pools_keep_single_apart(const struct pool_spec *pool, const struct pool_spec *other,
 			     struct err_at *why_out);
 /* The same for all pools of a file, which were read from the mapping `pools`. A topology from an
- * agent is not checked, because a refusal would stop the changes of all pools. */
+ * agent is not checked, because refusing it would block the changes to all pools. */
 void topology_check_single(const struct topology *t, const struct node *pools, struct report *r);
 
 #endif

@@ -13,18 +13,20 @@
 #include "common/model/pool/server_text.h"
 #include "common/model/pool/topology.h"
 
-/* The only pool that may have no servers. mcrouter's file gets it when it has no other pool: a
- * listener needs a pool for its protocol, its limits and its counters. */
+/* The name of the only pool that may have no servers. The mcrouter importer adds it to a file that
+ * has no other pool, because a listener needs a pool for its protocol, its limits and its
+ * counters. */
 #define POOL_WITHOUT_SERVERS "(no servers)"
 
-/* Read the native `pools` mapping into `t`, which has none yet. `pools` may be NULL: reported as
- * missing in `doc`. A pool with the key `dns` needs no servers, and its keys of the table
- * `with_dns` are skipped; if that is NULL, `dns` is an unknown key. */
+/* Read the `pools` mapping, in our own syntax, into `t`, which has no pools yet. If `pools` is
+ * NULL, it is reported as missing in `doc`. A pool with the key `dns` needs no servers, and its
+ * keys that are in the table `with_dns` are skipped. If `with_dns` is NULL, `dns` is an unknown
+ * key. */
 void topology_read_pools(struct topology *t, const struct node *doc, const struct node *pools,
 			 const struct settings *with_dns, struct report *r);
 
-/* For other spellings of a pool. Make room for `count` pools, all zeroed. False: too many, or
- * none; `r` has it. */
+/* For importers of other formats. Allocate `count` zeroed pools. False: `count` is 0 or too large,
+ * which is reported in `r`. */
 bool topology_reserve(struct topology *t, uint32_t count, const struct node *at, struct report *r);
 /* Name the pool, which is at `n`, and fill in defaults. */
 void pool_init(struct pool_spec *p, const char *name, const struct node *n, enum setting_dialect d,
@@ -36,17 +38,18 @@ void pool_read_native(struct pool_spec *p, const char *name, const struct node *
 /* Read one server from each of `count` nodes and check them as a set; `at` is the pool. */
 void pool_read_servers(struct pool_spec *p, const struct node *at, const struct node *const *nodes,
 		       uint32_t count, server_read_fn *read, struct report *r);
-/* Computed defaults, and checks across options. */
+/* Set the defaults that depend on other options, and check the options against each other. */
 void pool_finish(struct pool_spec *p, const struct node *at, struct report *r);
 
-/* The pool whose name differs least from `name`, in less than `below` letters; NULL: none does. */
+/* The pool whose name is closest to `name`, if they differ in fewer than `below` letters; else
+ * NULL. */
 const char *topology_nearest_pool(const struct topology *t, const char *name, unsigned below);
 /* Report that pool `name` does not exist, and suggest a similar name. */
 void topology_report_no_pool(const struct topology *t, const char *name, const struct node *at,
 			     struct report *r);
 
-/* Check that each failover pool exists, speaks the same protocol, and does not lead back to its
- * first pool. `nodes` has one child for each pool. */
+/* Check that each failover pool exists, speaks the same protocol, and does not lead into a cycle.
+ * `nodes` has one child for each pool. */
 void topology_check_failover(const struct topology *t, const struct node *nodes, struct report *r);
 
 /* A name must have 1 to 255 bytes, and no control characters. */

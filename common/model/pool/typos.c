@@ -59,7 +59,8 @@ void typos_check_keys(const struct node *map, const char *what, struct report *r
 
 /* --- servers ------------------------------------------------------------------------------- */
 
-/* How many ":NUMBER" end the first `n` bytes: 1 for host:port, 2 for host:port:weight. */
+/* How many times ":NUMBER" occurs at the end of the first `n` bytes: 1 for host:port, 2 for
+ * host:port:weight. */
 static unsigned count_numbers(const char *text, size_t n)
 {
 	unsigned count = 0;
@@ -72,7 +73,8 @@ static unsigned count_numbers(const char *text, size_t n)
 	return count;
 }
 
-/* "a:6379:1 b:6379" is no mistake: people keep an old address as the name of its successor. */
+/* Warn if the server's name looks like a second server. "a:6379:1 b:6379" is not a mistake: people
+ * keep the address of a replaced server as the name of the new one. */
 static void check_comma(const struct server_spec *s, const struct node *at, struct report *r)
 {
 	if (at->kind != NODE_STRING || s->name == NULL) return;

@@ -9,17 +9,19 @@
 
 #include "common/model/pool/topology.h"
 
-/* A forgotten comma, a URL in place of a host, and servers or racks whose names differ only in
- * case. nodes[i] is where server i was written. */
+/* Warn of a forgotten comma, a URL in place of a host, and servers or racks whose names differ only
+ * in case. nodes[i] is where server i was written. */
 void typos_check_servers(const struct pool_spec *p, const struct node *const *nodes,
 			 struct report *r);
 /* A rack of these pools whose name differs from `rack` only in case. NULL: there is none, or `rack`
  * is NULL. */
 const char *typos_find_rack(const struct topology *t, const char *rack);
-/* Warn if the proxy's `rack` has such a twin. `proxy`: where that was written; may be NULL. */
+/* Warn if typos_find_rack() finds a rack for the proxy's `rack`. `proxy`: the mapping that has this
+ * option; may be NULL. */
 void typos_check_own_rack(const struct topology *t, const char *rack, const struct node *proxy,
 			  struct report *r);
-/* Keys of this mapping that differ only in case. `what`: such as "pools". `map` may be NULL. */
+/* Warn of keys in `map` that differ only in case. `what` says what the keys name, such as "pools".
+ * `map` may be NULL. */
 void typos_check_keys(const struct node *map, const char *what, struct report *r);
 
 #endif

@@ -12,7 +12,8 @@ static bool is_same(const char *a, const char *b)
 	return a != NULL && b != NULL && strcmp(a, b) == 0;
 }
 
-/* Sites may have racks of the same name, so the site counts more. */
+/* How near the pool is to this proxy. Two sites may have racks of the same name, so a matching site
+ * counts more than a matching rack. */
 static unsigned nearness(const struct pool_spec *p, const struct own_rack *own)
 {
 	if (p == NULL) return 0;

@@ -12,10 +12,11 @@
 
 struct own_rack {
 	const char *rack, *site; /* NULL: not set */
-	bool spools;		 /* the proxy can keep failed deletes */
+	bool spools;		 /* the proxy can store failed deletes and retry them */
 };
 
-/* A proxy that is in none of the racks takes the first one of its site, else the first of all. */
+/* If the proxy is in none of the racks, it uses the first rack of its site. If its site has none,
+ * it uses the first rack of all. */
 void own_rack_apply(struct route_spec **tree, const struct topology *t, const struct own_rack *own);
 
 #endif

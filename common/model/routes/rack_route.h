@@ -29,13 +29,13 @@ struct rack_place {
 };
 
 /* The route for a proxy in racks[own], as a document for route_spec_read(). With `spools`, a write
- * that a memcached replica has missed is kept as a delete; the proxy then needs the setting
- * `spool`. The pool of racks[own] is the route's first pool. */
+ * that a memcached replica has missed is stored as a delete, to be sent later. The proxy then needs
+ * the setting `spool`. The pool of racks[own] is the route's first pool. */
 json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		   enum consistency read, enum consistency write, enum protocol protocol,
 		   bool spools);
-/* The route for writes that come from another site: to the racks of the local site. It answers when
- * one of them has the write, so that a rack that hangs delays no other. */
+/* The route for writes that come from another site: to the racks of the local site. It answers as
+ * soon as one rack has the write, so that a rack that hangs does not delay the others. */
 json_t *rack_route_of_forwarder(const struct rack_place *racks, uint32_t count, uint32_t own,
 				enum protocol protocol);
 

@@ -7,7 +7,8 @@
 
 struct named_route {
 	const struct node *route;
-	struct node *owned; /* the same, if it was made from JSON; else NULL */
+	/* the same node, if the book has made it from JSON and must free it; else NULL */
+	struct node *owned;
 	UT_hash_handle hh;
 };
 
@@ -59,7 +60,7 @@ const struct node *route_book_find(struct route_book *book, const char *name)
 	if (known != NULL) return known->route;
 	const json_t *written = json_object_get(book->json, name);
 	if (written == NULL) return NULL;
-	struct report unheard = { 0 }; /* a route is checked before it is kept as JSON */
+	struct report unheard = { 0 }; /* ignored: a route is checked before it is stored as JSON */
 	struct node *route = node_from_json(written, &unheard);
 	report_fini(&unheard);
 	if (route == NULL) return NULL;

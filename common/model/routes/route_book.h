@@ -1,7 +1,7 @@
-/* route_book.h - the named routes of one document, and how much of them may still be read.
+/* route_book.h - the named routes of one document, and a budget for expanding them.
  *
- * A route is read again wherever its name appears. So a few lines can stand for billions of values.
- * All readings of one book share a budget, which bounds their time and their memory.
+ * A route is read again wherever its name appears. So a few lines can expand to billions of values.
+ * All reads from one book share a budget, which limits their time and their memory.
  *
  * Threads:   one owner.
  * Ownership: a book borrows its document. The nodes that it finds live until route_book_fini().
@@ -13,8 +13,8 @@
 #include "common/model/document/node.h"
 
 enum {
-	ROUTE_VALUES_MAX = 2 << 20, /* as many as a file may have */
-	ROUTE_VALUE_BYTES = 64,	    /* a text counts once more per this many bytes */
+	ROUTE_VALUES_MAX = 2 << 20, /* the budget: as many values as a file may have */
+	ROUTE_VALUE_BYTES = 64,	    /* a text counts as one more value for every this many bytes */
 };
 
 /* All zero: a book without routes. */
@@ -32,7 +32,8 @@ void route_book_fini(struct route_book *book);
 /* NULL: there is no route of this name. */
 const struct node *route_book_find(struct route_book *book, const char *name);
 
-/* Count a node with all that is below it, or a text. False: the budget is used up. */
+/* Charge a node with all its descendants, or a text, to the budget. False: the budget is used
+ * up. */
 bool route_book_count(struct route_book *book, const struct node *n);
 bool route_book_count_text(struct route_book *book, const char *text);
 

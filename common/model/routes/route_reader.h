@@ -6,7 +6,7 @@
  * Threads:   any; a call touches only its arguments.
  * Ownership: the caller frees the spec with route_spec_free().
  * Errors:    go into the report, with their place. The spec may then be incomplete, or NULL. The
- *            first limit that is exceeded ends the reading.
+ *            first limit that is exceeded stops the reader.
  */
 #ifndef TWINRING_COMMON_MODEL_ROUTES_ROUTE_READER_H
 #define TWINRING_COMMON_MODEL_ROUTES_ROUTE_READER_H
@@ -24,7 +24,7 @@ struct route_names {
 	route_command_fn *is_redis_command;
 };
 
-/* *is_at_limit_out, which may be NULL: the route has exceeded a limit. */
+/* *is_at_limit_out says whether the route has exceeded a limit. The pointer may be NULL. */
 struct route_spec *route_spec_read(const struct node *n, const struct route_names *names,
 				   struct report *r, bool *is_at_limit_out);
 void route_spec_free(struct route_spec **spec);

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-/* --- what single types need beyond their options -------------------------------------------- */
+/* --- hooks for individual route types ------------------------------------------------------- */
 
 static bool is_among(const char *word, const char *const *words)
 {
@@ -90,7 +90,8 @@ static bool spool_has_no_effect(const struct route_spec *s)
 
 static void racks_check(const struct route_spec *s, const struct node *n, struct report *r)
 {
-	/* rack_route() makes up to seven routes for each, and they must fit into one. */
+	/* rack_route() makes up to seven routes for each rack, and all must fit into one route
+	 * tree. */
 	enum { RACKS_MAX = 512 };
 	if (s->count > RACKS_MAX) {
 		report_limit(r, n, AT_VALUE, "a RacksRoute may have %d racks at most", RACKS_MAX);

@@ -1,4 +1,4 @@
-/* route_types.h - the table of route types: what each type takes, and what holds for it.
+/* route_types.h - the table of route types: the options and the properties of each type.
  *
  * route_types.def has the rows. The proxy, the agent and twinringctl all read this table.
  *
@@ -48,24 +48,25 @@ struct route_param {
 	bool required;
 	bool memcached_only;  /* a flag or number that must stay 0 above Redis */
 	uint32_t least, most; /* of a number; `most` 0: no limit */
-	const char *words[5]; /* PARAM_WORD; the first is the default; NULL ends them */
+	const char *words[5]; /* for PARAM_WORD: the choices, the default first, then NULL */
 	/* PARAM_CHOICES: true if `word` may be a key of the mapping. NULL: any word may. */
 	bool (*is_choice)(const char *word, route_command_fn *is_redis_command);
 };
 
-/* Where a type puts a key while all servers are up. The agent uses this to refuse an edit of the
- * routes that would hide stored keys. Copies that no client reads do not count. */
+/* Where a route type stores a key while all servers are up. The agent uses this to refuse an edit
+ * of the routes that would make stored keys unreachable. Copies that no client reads do not
+ * count. */
 enum route_spread {
 	SPREAD_FIRST_CHILD,
 	SPREAD_POOL,
 	SPREAD_NOWHERE,
 	SPREAD_ERROR,
-	SPREAD_RENAMED,	   /* the first child, by route_modify_key() */
-	SPREAD_AFTER_MISS, /* the first child; reads continue to the others */
+	SPREAD_RENAMED,	   /* the first child, under the name from route_modify_key() */
+	SPREAD_AFTER_MISS, /* the first child; after a miss, reads try the others */
 	SPREAD_ALL,
 	SPREAD_WRITES_TO_ALL, /* reads go to the first child */
 	SPREAD_BY_HASH,
-	SPREAD_BY_LOT, /* by chance, or by the host */
+	SPREAD_BY_LOT, /* at random, or depending on the proxy's host */
 	SPREAD_BY_PREFIX,
 	SPREAD_BY_OPERATION,
 	SPREAD_BY_GROUP,
@@ -84,7 +85,7 @@ struct route_rule {
 	bool memcached_only;
 	bool may_be_empty; /* it needs no child */
 	bool needs_pool;   /* its first child must lead straight to a pool */
-	bool wraps_pool;   /* it may stand between such a route and the pool */
+	bool wraps_pool;   /* it may stand between a `needs_pool` route and the pool */
 
 	/* Each of these may be NULL. `n` is the route in its document. */
 
@@ -96,7 +97,7 @@ struct route_rule {
 	void (*check)(const struct route_spec *s, const struct node *n, struct report *r);
 	/* True if the route can be replaced by its first child. */
 	bool (*has_no_effect)(const struct route_spec *s);
-	/* Why this route cannot stand above Redis, or NULL. */
+	/* Why this route cannot be used with Redis pools, or NULL. */
 	const char *(*redis_misfit)(const struct route_spec *s);
 };
 
@@ -117,13 +118,13 @@ bool route_is_memcached_operation(const char *name);
 const char *route_type_name(enum route_type type);
 bool route_is_type(const char *name);
 
-/* What a key in the mapping of a route holds, for those who write such mappings. */
+/* What a key in the mapping of a route holds, for code that generates such mappings. */
 enum route_value {
 	ROUTE_VALUE_NONE,    /* the type has no such key  */
 	ROUTE_VALUE_PLAIN,   /* a text, a number, a list  */
 	ROUTE_VALUE_ROUTE,   /* one route                 */
-	ROUTE_VALUE_ROUTES,  /* several                   */
-	ROUTE_VALUE_CHOICES, /* a mapping of words to one */
+	ROUTE_VALUE_ROUTES,  /* several routes */
+	ROUTE_VALUE_CHOICES, /* a mapping of words to routes */
 };
 enum route_value route_value_of(const char *type, const char *key);
 /* The key that "Type|..." stands for; NULL: there is no such type, or it takes nothing. */

@@ -12,14 +12,15 @@
 #include "common/model/pool/topology.h"
 #include "common/model/routes/route_reader.h"
 
-/* The tree called `name` of a topology that was checked; NULL: there is none. */
+/* The route tree called `name` in a topology that has been checked; NULL: there is none. */
 struct route_spec *route_spec_get(const struct topology *t, const char *name);
 
-/* Count one more tree of the route `name` in the book's budget. False: that is used up. */
+/* Charge one more use of the route `name` to the book's budget. False: the budget is used up. */
 bool route_count_use(struct route_book *book, const char *name);
 
-/* The pool that the route `name` asks first, borrowed from `t`: it decides what clients of the
- * route may do. NULL: there is no such route, or it has no pool, or Redis pools where it cannot. */
+/* The pool that the route `name` asks first, borrowed from `t`. That pool decides what clients of
+ * the route may do. NULL: there is no such route, the route has no pool, or it has Redis pools but
+ * does not work with Redis. */
 const struct pool_spec *route_first_pool(const struct topology *t, const char *name);
 
 /* For a route that names no pool, such as a NullRoute: the first pool of `t` with this protocol,
@@ -37,21 +38,22 @@ bool route_has_type(const struct topology *t, const char *name, enum route_type 
 /* Check the mapping NAME -> route against t's pools and keep it in t->routes. The first route that
  * exceeds a limit ends the check. */
 void topology_read_routes(struct topology *t, const struct node *routes, struct report *r);
-/* The same, but only for the names that `t` has already. */
+/* The same, but only for the routes whose names `t` has already. */
 void topology_read_routes_again(struct topology *t, const struct node *routes, struct report *r);
-/* The same for the routes of the tree. A route that is wrong, or whose pool was removed, is left
- * out, and the log says why. It must not keep the pools from all proxies. */
+/* The same for routes from the fleet's shared state. A route that is invalid, or whose pool was
+ * removed, is left out, and the log says why. Otherwise one bad route would keep all proxies from
+ * getting the pools. */
 void topology_read_good_routes(struct topology *t, const struct node *routes);
-/* Check one more and add it as `name`; at `n` is the route. It may name those of `routes`, which
- * may be NULL. */
+/* Check the route at `n`, and add it as `name`. It may refer to the routes in `routes`, which may
+ * be NULL. */
 void topology_read_route(struct topology *t, const char *name, const struct node *n,
 			 const struct node *routes, struct report *r);
 
-/* False: the pool cannot be a replica, because it is a Redis Cluster or has a gutter. */
+/* False: the pool cannot be one of the replicas below a route, because it is a Redis Cluster or has
+ * a gutter. */
 bool routes_allow_anywhere(const struct pool_spec *pool);
-/* False with *where_out: one of these named routes has such a pool as a replica. `routes` may be
- * NULL.
- */
+/* False: one of the named routes uses `pool` as a replica although it cannot be one; *where_out
+ * says where. `routes` may be NULL. */
 bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_at *where_out);
 
 #endif

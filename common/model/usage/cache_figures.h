@@ -1,4 +1,5 @@
-/* cache_figures.h - what the local caches of one pool do: the member "local_cache" of its traffic.
+/* cache_figures.h - the statistics of a pool's local caches: the member "local_cache" of its
+ * traffic report.
  *
  * It is {"hits_per_s", "misses_per_s", "hit_percent": N or null, "saved_bytes_per_s", "keys",
  * "bytes", "limit_bytes"}. A pool without the option does not have the member.

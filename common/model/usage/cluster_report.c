@@ -6,7 +6,7 @@
 #include "common/model/usage/figure.h"
 #include "common/ring/slot.h"
 
-enum { NAMED_MAX = 3 }; /* hosts, nodes or moves in the lines of one kind */
+enum { NAMED_MAX = 3 }; /* the most hosts, nodes or moves that the lines of one kind name */
 
 static bool is_set(const json_t *object, const char *key)
 {

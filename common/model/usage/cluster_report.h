@@ -1,15 +1,15 @@
 /* cluster_report.h - what a proxy knows of a Redis Cluster, as JSON, and the same in words.
  *
- *	{"has_map": true, "is_down": false, "epoch": 6, "trouble": null or why the map is missing or
- *	 old, "slots_without_owner": 0, "ranges_without_owner": [[FIRST, LAST]],
- *	 "slots_moving": 1, "moves": [{"slot", "from", "to"}], "failed_nodes": [ADDRESS],
- *	 "shard_count": 3, "replica_count": 3,
- *	 "shards": [{"server": ADDRESS, "has_failed", "slots": 5461, "slot_ranges": [[FIRST, LAST]],
- *		     "copies": [{"address", "id", "rack", "role": "primary", "replica" or
- *"away"}]}]}
+ *  *	{"has_map": true, "is_down": false, "epoch": 6, "trouble": null or why the map is missing or
+ *  *	 old, "slots_without_owner": 0, "ranges_without_owner": [[FIRST, LAST]],
+ *  *	 "slots_moving": 1, "moves": [{"slot", "from", "to"}], "failed_nodes": [ADDRESS],
+ *  *	 "shard_count": 3, "replica_count": 3,
+ *  *	 "shards": [{"server": ADDRESS, "has_failed", "slots": 5461, "slot_ranges": [[FIRST, LAST]],
+ *  *		     "copies": [{"address", "id", "rack", "role": "primary", "replica" or
+ *  *"away"}]}]}
  *
- * Lists of ranges and moves may be cut; the numbers are exact. A report of several hosts also has
- * "troubled_hosts": [{"agent", "has_map", "trouble"}].
+ * Lists of ranges and moves may be truncated, but the counts are exact. A report of several hosts
+ * also has "troubled_hosts": [{"agent", "has_map", "trouble"}].
  *
  * Threads:   any; the functions are pure.
  * Ownership: reports are borrowed; results are new references.
@@ -32,18 +32,19 @@ enum cluster_condition {
 	CLUSTER_WARNING,
 };
 
-/* A sentence for each thing of this kind that the report shows. */
+/* A list with a sentence for each problem of this kind in the report. */
 json_t *cluster_report_lines(const json_t *report, enum cluster_condition kind);
 /* "Redis Cluster: 3 shards, 3 replicas" */
 json_t *cluster_report_sum(const json_t *report);
 /* The shards as a list of servers, in the form of `twinringctl servers --json`. `measured`:
  * {SERVER: TRAFFIC}; may be NULL. */
 json_t *cluster_report_servers(const json_t *report, const json_t *measured);
-/* The shard that has this slot, borrowed. NULL: none has, or its ranges are cut. */
+/* The shard that has this slot, borrowed. NULL: no shard has it, or the shard's list of ranges is
+ * truncated. */
 const json_t *cluster_report_owner(const json_t *report, uint32_t slot);
 
-/* `sum` and `reports` are {POOL: REPORT} of the proxies of one host. Of two reports on a pool the
- * one with more trouble stays, else the newer one. */
+/* Merge `reports` into `sum`. Both are {POOL: REPORT}, from the proxies of one host. Of two reports
+ * on a pool, keep the one with worse trouble. If they are alike in that, keep the newer one. */
 void cluster_reports_add(json_t *sum, json_t *reports);
 /* One report on a pool from the member "clusters" of all `agents`: the best map, and the hosts that
  * have trouble. An empty object: no host has reported. */

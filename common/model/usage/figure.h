@@ -10,7 +10,8 @@
 
 #include <jansson.h>
 
-/* From 0 to 10^15, so that it can be added up, and fits into an integer. */
+/* The number `key` of `object`, clamped to 0..10^15, so that sums of such numbers fit into an
+ * integer. */
 double figure_of(const json_t *object, const char *key);
 const char *figure_text_of(const json_t *object, const char *key);
 

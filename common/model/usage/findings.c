@@ -10,7 +10,7 @@
 #include "common/model/usage/slow_server.h"
 
 enum {
-	OF_A_KIND_MAX = 2, /* lines for each pool; slow servers are all named */
+	OF_A_KIND_MAX = 2, /* lines of one kind for each pool; but all slow servers are named */
 	SLOW_MEAN_US = 10000,
 	HOT_PERCENT = 10,
 	HOT_RIVALS_MAX = 3,
@@ -48,7 +48,7 @@ static void put_named(struct writer *w, const char *word, const json_t *entry, c
 	if (*name != '\0') scratch_printf(&w->text, "%s%s", word, name);
 }
 
-/* The line is complete, but for the hosts of `entry`, which may be NULL. */
+/* Append the hosts of `entry`, which may be NULL, and add the line to the findings. */
 static void end_line(struct writer *w, const char *kind, const json_t *entry)
 {
 	json_t *hosts = figure_hosts(entry);
@@ -102,11 +102,12 @@ static void put_slow_request(struct writer *w, const json_t *request)
 	put_named(w, ", error: ", request, "error");
 }
 
-/* NULL: none was slow. `command` NULL: of any command. */
+/* The slowest request with this command, or with any command if `command` is NULL. NULL: none was
+ * slow. */
 static const json_t *slowest_of(const struct writer *w, const char *command)
 {
 	const json_t *request = NULL;
-	/* A transaction has its own name among slow requests. */
+	/* In the list of slow requests, EXEC is called "transaction". */
 	if (command != NULL && strcmp(command, "exec") == 0) command = "transaction";
 	for (size_t i = 0; (request = next_entry(w, "slowest", &i)) != NULL;)
 		if (command == NULL || strcmp(figure_text_of(request, "command"), command) == 0)
@@ -114,7 +115,8 @@ static const json_t *slowest_of(const struct writer *w, const char *command)
 	return request;
 }
 
-/* The next lower mean than that of `above`, which may be NULL. NULL: no other is slow. */
+/* The slow command with the highest mean below that of `above`, which may be NULL. NULL: no other
+ * command is slow. */
 static const json_t *next_slow_command(const struct writer *w, bool scripts, const json_t *above)
 {
 	const json_t *found = NULL, *c = NULL;
@@ -127,7 +129,8 @@ static const json_t *next_slow_command(const struct writer *w, bool scripts, con
 	return found;
 }
 
-/* True if it has named the pool's slowest request. */
+/* Add findings for slow commands or scripts. True if one of them names the pool's slowest
+ * request. */
 static bool find_commands(struct writer *w, bool scripts)
 {
 	const json_t *c = NULL;
@@ -148,7 +151,8 @@ static bool find_commands(struct writer *w, bool scripts)
 	return has_slowest;
 }
 
-/* One slow script among many quick ones does not show in their mean. */
+/* Name the slowest request, because one slow script among many quick ones does not show in their
+ * mean. */
 static void find_slowest(struct writer *w)
 {
 	const json_t *request = slowest_of(w, NULL);
@@ -171,7 +175,8 @@ static bool stands_out(const struct writer *w, const json_t *key)
 	return percent >= HOT_PERCENT || (percent >= 1 && rivals <= HOT_RIVALS_MAX);
 }
 
-/* Give the latest finding this advice, unless the one before has the same. Takes `help`. */
+/* Add this advice to the latest finding, unless the previous finding has the same. Takes over the
+ * reference to `help`. */
 static void add_help(struct writer *w, json_t *help)
 {
 	const size_t count = json_array_size(w->findings);
@@ -201,7 +206,7 @@ static void find_keys(struct writer *w)
 	}
 }
 
-/* The largest value of each of the first clients. */
+/* Name the largest values, but not two in a row from the same client. */
 static void find_values(struct writer *w)
 {
 	const json_t *v = NULL, *named = NULL;
@@ -295,7 +300,8 @@ json_t *findings_of(const json_t *usage)
 	size_t count = 0;
 	json_object_foreach (pools, name, value)
 		all[count++] = (struct ranked_name){ name, figure_of(value, "p99_us") };
-	/* No client asks a pool below a route. */
+	/* A pool that is used only through a route has no requests of its own, so it is missing
+	 * from "pools". */
 	json_object_foreach (with_slow_servers, name, value)
 		if (json_object_get(pools, name) == NULL)
 			all[count++] = (struct ranked_name){ name, 1e15 };

@@ -1,4 +1,5 @@
-/* findings.h - sums a report of usage.h up in a few sentences: what is slow, and what may be why.
+/* findings.h - summarizes a report of usage.h in a few sentences: what is slow, and the likely
+ * causes.
  *
  * Threads:   any; the function is pure.
  * Ownership: the report is borrowed; the list is a new reference.
@@ -9,9 +10,9 @@
 
 #include <jansson.h>
 
-/* [{"pool", "kind", "text"}] of a finished sum; empty if nothing stands out. The pool with the
- * highest latency comes first. The kinds, in their order: "latency", "server", "script", "command",
- * "request", "key", "value", "client". A "key" may also have "help". */
+/* Returns [{"pool", "kind", "text"}] for the result of usage_finish(); empty if nothing stands out.
+ * The pool with the highest latency comes first. The kinds, in their order: "latency", "server",
+ * "script", "command", "request", "key", "value", "client". A "key" may also have "help". */
 json_t *findings_of(const json_t *usage);
 
 #endif

@@ -1,11 +1,13 @@
 /* gutter_report.h - adds up which servers of a pool are down and which deletes are pending, and
  * puts that into words.
  *
- * The status of a pool gets the member "gutter": {SERVER: {"is_away", "since": MS or null, "hosts",
- * "host_count", "waiting_deletes", "has_lost_deletes", "lost_hosts"}}. "hosts" have the server's
- * keys at the gutter; "host_count" hosts use the pool. The lists are empty if only proxies were
- * asked. "requests_fail": true is added if requests have failed during the outage. The status of a
- * pool without an agent may also have "lost_deletes", a number.
+ * The gutter is the fallback cache, on the pool's other servers, for the keys of a server that is
+ * down. The status of a pool gets the member "gutter": {SERVER: {"is_away", "since": MS or null,
+ * "hosts", "host_count", "waiting_deletes", "has_lost_deletes", "lost_hosts"}}. "hosts" lists the
+ * hosts that send the server's keys to the gutter. "host_count" is the number of hosts that use the
+ * pool. The lists are empty if only proxies were asked. "requests_fail": true is added if requests
+ * have failed during the outage. The status of a pool without an agent may also have
+ * "lost_deletes", a number.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed; the lines are a new reference.
@@ -21,20 +23,20 @@
 /* Why a server counts as failing, if no fault says more. */
 #define GUTTER_AWAY_TEXT "has its keys at the gutter"
 
-/* For a pool whose gutter hides the silence of a server from all clients. */
+/* For a pool in which a server is down, but the gutter keeps all requests from failing. */
 #define GUTTER_SERVES_TEXT "clients are being served"
 
 /* What one host or proxy says about one server. */
 struct gutter_news {
 	const char *server;
 	const char *host;    /* NULL: a proxy was asked */
-	uint32_t host_count; /* that use the pool */
+	uint32_t host_count; /* the hosts that use the pool */
 	uint64_t since_ms;   /* Unix time; 0: not known */
 	uint64_t waiting_deletes;
 	bool is_away, has_lost_deletes, requests_fail;
 };
 
-/* Add `news` to the status `pool`, unless it says nothing. */
+/* Add `news` to the status `pool`, unless there is nothing to report. */
 void gutter_report_add(json_t *pool, const struct gutter_news *news);
 /* True if the keys of `server` are at the gutter on some host. */
 bool gutter_report_is_away(const json_t *pool, const char *server);

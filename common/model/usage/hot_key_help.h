@@ -1,7 +1,8 @@
 /* hot_key_help.h - says whether the option `local_cache` would take a hot key off its server.
  *
- * The proxy records facts in its report. The reader of the report makes the advice from them, so no
- * command comes from the tree.
+ * The proxy records facts in its report. The reader of the report makes the advice from them. So
+ * operators are never shown a command that somebody could have written into the fleet's shared
+ * state.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -17,7 +18,7 @@ struct hot_read {
 	const struct pool_spec *pool;
 	enum diagnosis_source source;
 	struct slice key;
-	bool is_cut; /* `key` is only its beginning */
+	bool is_cut; /* `key` is truncated */
 };
 
 /* Add "local_cache", "protocol" and "is_in_tree" to the key's entry in the list "hot", unless the

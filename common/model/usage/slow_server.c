@@ -2,7 +2,7 @@
 
 #include "common/model/usage/figure.h"
 
-enum { SERVERS_MAX = 16, POOLS_MAX = 32 }; /* these keep an agent's node small */
+enum { SERVERS_MAX = 16, POOLS_MAX = 32 }; /* these limits keep the agent's stored report small */
 
 static void copy_figure(json_t *to, const json_t *from, const char *key)
 {

@@ -1,9 +1,9 @@
 /* slow_server.h - adds up the reports about servers that are much slower than their peers, and puts
  * them into words.
  *
- * A proxy reports {POOL: {SERVER: SLOW}}. SLOW is {"since": MS, "mean_us", "peers_us"}: the time
- * for a request there, and at the quicker servers of the pool. In a sum it may also have "hosts". A
- * replica, or the new address of a server, is called NAME@ADDRESS.
+ * A proxy reports {POOL: {SERVER: SLOW}}. SLOW is {"since": MS, "mean_us", "peers_us"}: the mean
+ * time of a request at that server, and at the faster servers of the pool. In a sum it may also
+ * have "hosts". A replica, or the new address of a server, is called NAME@ADDRESS.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed; the sentence is a new reference.
@@ -14,8 +14,8 @@
 
 #include <jansson.h>
 
-/* Add the {SERVER: SLOW} of one pool to `sum`, which has the same form. The earliest time and the
- * highest mean count. `host` has reported it; or "". */
+/* Add the {SERVER: SLOW} of one pool to `sum`, which has the same form. The sum keeps the earliest
+ * time and the highest mean. `host` is the host that has reported them, or "". */
 void slow_servers_add(json_t *sum, const json_t *servers, const char *host);
 /* The same for {POOL: {SERVER: SLOW}}. */
 void slow_pools_add(json_t *sum, const json_t *pools, const char *host);

@@ -13,8 +13,10 @@ enum { LIST_MAX = 200, MEMBERS_MAX = 4 };
 /* Lists of members end with NULL. */
 static const struct list_kind {
 	const char *name;
-	const char *same[MEMBERS_MAX];	 /* entries that agree in these become one; none: never */
-	const char *summed[MEMBERS_MAX]; /* none: the entry with the higher rank stays */
+	/* entries that agree in these members are merged; empty: never merged */
+	const char *same[MEMBERS_MAX];
+	/* the members that a merge adds up; empty: the entry with the higher rank is kept */
+	const char *summed[MEMBERS_MAX];
 	const char *rank;
 	const char *whole; /* the pool's rate that "percent" is a share of; or NULL */
 	size_t per_pool;
@@ -130,7 +132,7 @@ static int ranked_cmp(const void *a, const void *b)
 	return (x->place > y->place) - (x->place < y->place);
 }
 
-/* Takes `list`, and returns a new one. */
+/* Returns a sorted copy of `list`, and drops the reference to `list`. */
 static json_t *sorted(json_t *list, const char *rank)
 {
 	const size_t count = json_array_size(list);
@@ -147,8 +149,8 @@ static json_t *sorted(json_t *list, const char *rank)
 	return out;
 }
 
-/* A text that entries share if they become one; the caller frees it. NULL: it stays by itself. Two
- * hidden keys may be different ones. */
+/* A text that is equal for entries that are to be merged; the caller frees it. NULL: the entry is
+ * never merged. That includes entries with a hidden key, because their keys may differ. */
 static char *identity_of(const struct list_kind *kind, const json_t *entry)
 {
 	if (kind->same[0] == NULL) return NULL;
@@ -173,8 +175,8 @@ static void add_entry(const struct list_kind *kind, json_t *to, const json_t *en
 	if (host != NULL) figure_add_host(to, host);
 }
 
-/* Takes the sorted `list`, and returns a new one. The highest-ranked entry of a kind names the
- * server. */
+/* Merge the equal entries of the sorted `list` into a new list, and drop the reference to `list`. A
+ * merged entry keeps the server of its highest-ranked part. */
 static json_t *joined(const struct list_kind *kind, json_t *list)
 {
 	json_t *out = json_array(), *seen = json_object(), *entry = NULL;
@@ -192,7 +194,7 @@ static json_t *joined(const struct list_kind *kind, json_t *list)
 	return out;
 }
 
-/* Takes the sorted `list`, and returns a new one. */
+/* Returns the top entries of the sorted `list`, and drops the reference to `list`. */
 static json_t *shortened(const struct list_kind *kind, json_t *list, const char *only)
 {
 	json_t *out = json_array(), *counts = json_object(), *entry = NULL;
@@ -219,7 +221,7 @@ static void derive(const struct list_kind *kind, const json_t *pools, json_t *en
 		json_object_set_new(entry, "percent",
 				    json_real(per_s < all ? 100 * per_s / all : 100));
 	}
-	/* The proxy answers some commands itself, in no time. */
+	/* Commands that the proxy answers itself have a time of 0, and get no mean. */
 	if (time_us > 0 && per_s >= 0.001) set_figure(entry, "mean_us", time_us / per_s);
 }
 

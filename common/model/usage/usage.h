@@ -16,7 +16,7 @@
 
 /* An empty sum. */
 json_t *usage_new(void);
-/* Add a report to it. `host` has made the report; or "". */
+/* Add a report to the sum. `host` is the host that has made the report, or "". */
 void usage_add(json_t *sum, const json_t *report, const char *host);
 /* After the last report: compute shares and means, sort the lists with the highest-ranked entry
  * first, and shorten them. `pool`: keep only this one; NULL: all. */

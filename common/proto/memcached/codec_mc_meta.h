@@ -1,4 +1,5 @@
-/* codec_mc_meta.h - memcached's meta commands, and cas tokens that name their server.
+/* codec_mc_meta.h - memcached's meta commands, and cas tokens that carry a tag which identifies
+ * their server.
  *
  * Threads, ownership, errors: as codec.h.
  */
@@ -35,7 +36,8 @@ struct mc_flags {
 
 /* False: there are too many. */
 bool mc_flags_split(struct slice text, struct mc_flags *out);
-/* The token after this letter (perhaps empty), or NULL. *room is its memory. */
+/* The token after this letter (perhaps empty), or NULL if there is no such flag. The result is
+ * stored in *room. */
 const struct slice *mc_flags_find(const struct mc_flags *f, char letter, struct slice *room);
 static inline bool mc_flags_has(const struct mc_flags *f, char letter)
 {
@@ -59,7 +61,7 @@ struct mc_item {
 	uint64_t cas;	    /* c                                                   */
 	uint32_t client;    /* f                                                   */
 	int64_t ttl;	    /* t: seconds left; -1: for ever                       */
-	bool won, leased;   /* W: we are to fill it; Z: somebody else is           */
+	bool won, leased;   /* W: we have won the right to fill the item; Z: another client has */
 	bool stale;	    /* X                                                   */
 };
 
@@ -68,8 +70,8 @@ static inline bool mc_item_is(const struct mc_item *i, const char *code)
 {
 	return memcmp(i->code, code, 2) == 0;
 }
-/* A placeholder that `mg N` has created. It is not a value, whatever a classic command says. A
- * stale value does count as a value. */
+/* True for the empty placeholder that `mg N` creates on a miss. It is not a value, although classic
+ * commands return it as one. A stale value does count as a value. */
 static inline bool mc_item_is_placeholder(const struct mc_item *i)
 {
 	return (i->won || i->leased) && !i->stale && i->size == 0;

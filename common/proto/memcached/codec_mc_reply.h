@@ -20,17 +20,19 @@ enum reply_kind mc_merge(const struct op_info *info, const uint16_t *part_of_key
 void mc_put_failure(enum err e, const char *server, struct scratch *out);
 
 /* False: not a number, or out of range. Flags beyond 32 bits are cut off, as memcached does, so
- * that the server never sees a number that it might refuse. *plain is only ever cleared. */
+ * that the server never sees a number that it might refuse. *plain is set to false if the text is
+ * not the canonical form of the result, and is never set to true. */
 bool mc_parse_flags(struct slice s, uint32_t *out, bool *plain);
 /* Also cut to 32 bits, as memcached does. */
 bool mc_parse_exptime(struct slice s, int32_t *out, bool *plain);
-/* The length of a value: 0 to 2^31 - 3, what memcached can hold in an int with its CRLF. */
+/* Parse the length of a value. The limit is 2^31 - 3, because memcached keeps the length plus CRLF
+ * in an int. */
 bool mc_parse_length(struct slice s, uint32_t *out, bool *plain);
 bool mc_parse_u64(struct slice s, uint64_t *out, bool *plain);
-/* Does memcached of the version that `text` begins with, such as 1.6.18, know the meta commands as
- * we send them? Before 1.6.10 `ms` had the length of its value in a flag, and a server that does
- * not find it there runs the value as commands. Other programs count their versions in other ways,
- * and are assumed not to know them. */
+/* Does this version of memcached support the meta commands as we send them? `text` begins with the
+ * version, such as 1.6.18. Before 1.6.10, `ms` had the length of its value in a flag. Such a server
+ * would run the value of our `ms` as commands. Other programs number their versions differently,
+ * and are assumed not to support meta commands. */
 bool mc_version_has_meta(struct slice text);
 
 #endif

@@ -43,7 +43,8 @@ bool metadump_read(struct slice line, struct metadump_item *out)
 	    !url_decode((struct slice){ key, (size_t)(blank - key) }, out->key, &out->key_bytes))
 		return false;
 	out->expires_s = out->cas = out->size_bytes = 0;
-	/* A move reads the line of every key, so one pass finds all three numbers. */
+	/* A ring change parses the line of every key. For speed, find all three numbers in one
+	 * pass. */
 	while (blank != NULL) {
 		const char *start = blank + 1;
 		blank = memchr(start, ' ', (size_t)(end - start));

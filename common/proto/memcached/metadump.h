@@ -9,7 +9,8 @@
 
 #include "common/proto/memcached/codec_mc_types.h"
 
-/* `hash` lists every key once, but nothing while the table grows. Older servers know only `all`. */
+/* `hash` lists every key once, but lists nothing while the server's hash table grows. Older servers
+ * support only `all`. */
 #define METADUMP_HASH "lru_crawler metadump hash\r\n"
 #define METADUMP_ALL  "lru_crawler metadump all\r\n"
 
@@ -28,8 +29,9 @@ static inline bool metadump_is_item(struct slice line)
 	return slice_begins(line, SLICE("key="));
 }
 
-/* True if this line of `stats conns` is about a client that gets a list of keys, or watches the
- * log. Both are in the same state; `log_watchers` of `stats` counts the second kind. */
+/* True if this line of `stats conns` is about a client that is getting a list of keys, or is
+ * watching the log. Both kinds show the same state. `log_watchers` of `stats` counts only the
+ * second kind. */
 static inline bool metadump_is_lister_or_watcher(struct slice line)
 {
 	const struct slice state = SLICE(":state conn_watch");

@@ -10,7 +10,8 @@
 enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent, const char *data,
 				   size_t n, struct reply_resume *resume, struct reply *reply_out);
 
-/* One value inside a reply that was already found legal: its bytes, attributes included. */
+/* The bytes of the first value at `data`, including its attributes. It must be part of a reply that
+ * has been validated. */
 struct slice resp_value(const char *data, size_t n);
 
 /* How many bytes the attributes in front of a whole value take. */
@@ -30,14 +31,17 @@ void resp_encode_failure(const struct op_info *info, enum err e, const char *ser
 
 bool resp_put_empty(const struct op_info *info, struct slice head, uint32_t key_count,
 		    struct scratch *out);
-/* True if the server that sent this error still answers reads. A full one also runs pops. */
+/* True if the server that sent this error still answers reads. A server that is out of memory also
+ * still runs pops. */
 bool resp_refuses_only_writes(struct slice error);
 bool resp_is_servers_fault(struct slice error);
 
-/* What is sent after the request; static. */
+/* The fence: a static request that is sent after another request, to mark where that request's
+ * reply ends. The server answers the fence with an error that quotes a random name. */
 struct slice resp_fence(void);
-/* How many bytes of data[0..n) are the reply; 0: not all is here yet. *end_out: where the reply to
- * the fence ends. *seen: 0 at first, kept from call to call while more comes. */
+/* The length of the reply before the fence's reply in data[0..n); 0: more data is needed. *end_out
+ * is where the fence's reply ends. Set *seen to 0 for the first call, and keep it between calls as
+ * more data arrives. */
 size_t resp_fenced(const char *data, size_t n, size_t *seen, size_t *end_out);
 
 #endif

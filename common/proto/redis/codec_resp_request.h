@@ -1,4 +1,4 @@
-/* codec_resp_request.h - parse Redis requests, as arrays or as typed lines.
+/* codec_resp_request.h - parse Redis requests, as arrays or as inline commands.
  *
  * Threads, ownership, errors: as codec.h.
  */
@@ -13,23 +13,26 @@ enum parse_result resp_parse_request(struct parser *p, const struct codec_limits
 				     const char *data, size_t n, struct parse_resume *resume,
 				     struct command *cmd, size_t *skip_out);
 
-/* A line, found at data[at..n); `at` is where it begins. */
+/* Parse an inline command, which begins at data[at]. */
 enum parse_result resp_parse_inline(struct parser *p, const struct codec_limits *limits,
 				    const char *data, size_t at, size_t n, struct command *cmd);
 
-/* For the vtable: codec.h. */
+/* For the function table in codec.h. */
 enum op_group resp_group_of(const struct op_info *info);
 
-/* From Redis 7.2 on, the reads of this connection then do not keep a key from eviction. */
+/* Append CLIENT NO-TOUCH. From Redis 7.2 on, reads on this connection then do not protect a key
+ * from eviction. */
 const struct op_info *resp_put_no_touch(struct scratch *out);
-/* The number that the server gives the connection: an integer. */
+/* Append CLIENT ID, whose reply is an integer. */
 const struct op_info *resp_put_own_id(struct scratch *out);
-/* Have the server close another connection of ours. */
+/* Append CLIENT KILL, to make the server close another connection of ours. */
 const struct op_info *resp_put_kill_id(struct scratch *out, uint64_t id);
-/* The server's label (common/model/pool/label.h): a string, or nil. */
+/* Append a read of the server's label (common/model/pool/label.h). The reply is a string, or
+ * nil. */
 const struct op_info *resp_put_get_label(struct scratch *out);
 const struct op_info *resp_put_select(struct scratch *out, uint32_t database);
-/* A script that answers as GET would in that database. The connection stays in its own. */
+/* Append a script that runs GET in `database`, without changing the connection's selected
+ * database. */
 void resp_put_get_in_database(struct scratch *out, struct slice key, uint32_t database);
 
 #endif

@@ -2,15 +2,16 @@
  *
  * A batch does with each of its keys exactly what the script for one key does, in their order, and
  * answers with an array of what these scripts would have answered. An error of one key stops no
- * other key. The array may be shorter than the batch: the script then has not touched the other
- * keys, so that it does not keep the server from its clients. Any other answer than an array counts
- * for all keys: the server has another mark, for instance.
+ * other key. The script may stop early, so as not to block the server for long. The array is then
+ * shorter than the batch, and the remaining keys are untouched. A reply that is not an array
+ * applies to all keys, such as the error that the server has another epoch mark.
  *
- * Dump has shorter answers for a key that has no TTL and is not `given`: the text of a short
- * string, or else an array with only the dump. Restore writes all such strings with one command.
- * And it has a longer answer, with a fourth element: "p" for the text of a short string with a TTL;
- * or, if `usage` of struct redis_import asks for that, "i" and the key's idle time, or "f" and its
- * frequency. Restore gives the key the same.
+ * The dump step has shorter answers for a key that has no TTL and is not `given` (struct
+ * redis_dump): the text of a short string, or else an array with only the dump. The restore step
+ * writes all such strings with one command. The dump step also has a longer answer, with a fourth
+ * element. That element is "p" for the text of a short string with a TTL. If `usage` of struct
+ * redis_import asks for it, the element can also be "i" and the key's idle time, or "f" and its
+ * access frequency. The restore step sets that time or frequency at the target.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.

@@ -1,23 +1,27 @@
 /* redis_checkpoint.h - the scripts with which a storage pool frees kept copies and records while
  * keys move.
  *
- * A record (redis_import.h) is needed only while the source has the key or a kept copy, in memory
- * or on disk, or while a dump of the key is in flight. A kept copy is needed until the target has
- * the key on disk, and at a replica. agent/move/chores/checkpoint.c takes these steps:
+ * The target of a move stores a record of each key that has arrived, and the source keeps a copy of
+ * it (redis_import.h). A record is needed only while the source has the key or a kept copy, in
+ * memory or on disk, or while a dump of the key is in flight. A kept copy is needed until the
+ * target has the key on disk, and at a replica. agent/move/chores/checkpoint.c takes these steps:
  *
  *   1. The targets list their records. Only these keys take part.
- *   2. Their replicas get the keys, and they save: now no crash loses one of these keys.
+ *   2. The targets wait until their replicas have the keys, and save to disk: now no crash loses
+ *      one of these keys.
  *   3. `drop`: the sources delete the kept copies of the listed keys that they no longer have.
- *   4. Their replicas get that, and they save: now no crash brings one of these keys back.
+ *   4. The sources wait until their replicas have these deletes, and save to disk: now no crash
+ *      brings one of these keys back.
  *   5. `note`: a source that never evicts records that it has saved. From now on a key that it does
  *      not have needs no record, so clients that write new keys add none.
- *   6. `free`: the targets delete the records. These get a new id, which refuses the dumps that are
- *      still in flight.
+ *   6. `free`: the targets delete the records. The records get a new id, so a dump that is still in
+ *      flight is refused.
  *
- * A server that refuses BGSAVE counts as saved: deploy/doc/reference/servers.md has that limit.
+ * A server that refuses BGSAVE counts as saved: deploy/doc/reference/servers.md documents this
+ * limitation.
  *
- * Proxies up to 0.3.0 name no id of a storage pool's records, so their dumps cannot be refused.
- * There must be no checkpoint while such a proxy runs.
+ * Proxies up to 0.3.0 do not send the id of a storage pool's records, so their dumps cannot be
+ * refused. There must be no checkpoint while such a proxy runs.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -37,7 +41,8 @@ enum {
 enum {
 	/* A checkpoint is due at the latest when a server uses this much of its maxmemory ... */
 	CHECKPOINT_FULL_PERCENT = 95,
-	/* ... and records and names take a hundredth of it, but at least this. */
+	/* ... and the records and the names of kept copies take 1 % of maxmemory, but at least this
+	 * many bytes. */
 	CHECKPOINT_MIN_BYTES = 64 << 10,
 };
 

@@ -1,9 +1,9 @@
 /* redis_clock.h - what the clock of a Redis server shows, estimated from its last reply to TIME.
  *
  * A TTL moves as the time that is left, because the clocks of two servers may differ. The target
- * must count it from the moment when the value was read, however long the value was in flight. So
- * code that moves a value with a TTL names that moment by the target's clock. The estimate errs on
- * the late side: no key expires before its time.
+ * must count that time from the moment when the value was read, however long the value was in
+ * flight. So code that moves a value with a TTL also sends that moment, as a time on the target's
+ * clock. The estimate errs on the late side: no key expires before its time.
  *
  * Threads:   one for each struct.
  * Ownership: nothing is kept. A zeroed struct knows nothing.
@@ -21,13 +21,13 @@ struct redis_clock {
 	bool is_known;
 };
 
-/* True: ask the server, and then read the value again. */
+/* True: send TIME to the server, and then read the value again. */
 static inline bool redis_clock_is_due(const struct redis_clock *c, uint64_t now_us)
 {
 	return now_us >= c->due_us;
 }
 
-/* `reply`: whole and legal, to a TIME that was sent at `asked_us` or later. */
+/* `reply`: a complete and valid reply to a TIME that was sent at `asked_us` or later. */
 void redis_clock_learn(struct redis_clock *c, struct slice reply, uint64_t asked_us,
 		       uint64_t now_us);
 /* The server's time in milliseconds; 0: not known. */

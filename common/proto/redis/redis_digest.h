@@ -3,7 +3,7 @@
  * Requests are built with EVAL and the script's text. The sender turns them into EVALSHA, and keeps
  * the original. If the server does not have the script, or refuses EVALSHA, nothing has run: the
  * sender then sends the original, which also loads the script. So neither SCRIPT LOAD nor the right
- * to use it is needed, and SCRIPT FLUSH or a restart costs one more round trip.
+ * to use it is needed, and SCRIPT FLUSH or a restart costs only one more round trip.
  *
  * Threads:   a struct redis_digests belongs to one thread.
  * Ownership: nothing is allocated; requests are appended to the caller's buffer.
@@ -28,8 +28,8 @@ struct redis_digests {
 /* The SHA-1 by which Redis knows this script. No NUL follows the digits. */
 void redis_digest_compute(struct slice text, char digits_out[REDIS_DIGEST_CHARS]);
 
-/* Append `eval` as an EVALSHA. It is an EVAL of ours, or its beginning up to the end of the
- * script. */
+/* Append `eval` as an EVALSHA. `eval` is one of our own EVAL requests. It may be incomplete, but
+ * must include the whole script. */
 void redis_digest_put(struct scratch *out, struct redis_digests *digests, struct slice eval);
 
 enum redis_digest_answer {

@@ -33,7 +33,8 @@ void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named,
 		e->spared |= rack_bit(named);
 	if (kinds & HINT_DELETED && (holder == e->target || named == e->target))
 		e->deleters |= rack_bit(holder);
-	/* Of two clients that race for a lock, the holder may have had the loser first. */
+	/* When two clients race for a lock, the holder may have run the loser's request first. So
+	 * HINT_CREATED is proof only if the named rack does not have the key. */
 	const unsigned proofs =
 	    HINT_MISSED | HINT_FAILED | (e->digests[named] == 0 ? HINT_CREATED : 0);
 	if (named != e->target || !(kinds & proofs)) return;
@@ -48,14 +49,15 @@ static uint32_t racks_with(const struct heal_evidence *e, uint32_t among, uint64
 	return among;
 }
 
-/* `fit`: no hint says that they have missed a write. */
+/* `fit`: the racks for which no hint says that they have missed a write. */
 static uint32_t source_among(const struct heal_evidence *e, uint32_t fit)
 {
 	const uint32_t absent = racks_with(e, fit, 0);
 	const uint32_t unsure = e->filling | e->restarted | e->unverified;
 	const bool is_new = e->digests[e->target] == 0 && e->deleters == 0 && e->witnesses != 0;
-	/* A server that may hold a fragment counts after a write of the whole key. One that only
-	 * evicts takes nothing from a target without the key. */
+	/* A server that may have only part of the value can be the source after a write of the
+	 * whole key. A server whose only flaw is eviction can be the source for a target without
+	 * the key, because that target has nothing to lose. */
 	uint32_t sure = fit & ~unsure & ~e->evicting;
 	if (!(sure & e->witnesses))
 		sure |= (absent & e->deleters) | (fit & ~absent & e->replacers) |
@@ -71,8 +73,8 @@ uint32_t heal_proven_source(const struct heal_evidence *e)
 	const uint32_t target = rack_bit(e->target);
 	const uint32_t fit = e->seen & ~e->barred & ~e->lacking & ~target;
 	if (fit & ~e->failed) return source_among(e, fit & ~e->failed);
-	/* No client counts on a failed write. Of two racks that have missed only such writes, the
-	 * first one stays. */
+	/* No client relies on a failed write. If two racks have missed only such writes, the rack
+	 * with the lower number keeps its value. */
 	return source_among(e, e->lacking & target ? fit : fit & (target - 1));
 }
 
@@ -80,7 +82,8 @@ uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool
 {
 	const uint32_t objections[] = { e->filling, e->lacking | e->barred };
 	uint32_t best = HEAL_NO_SOURCE, most = 0;
-	/* If the key is missing from such a server, that does not prove that it was deleted. */
+	/* If the key is missing from a server that is being filled or that evicts, that does not
+	 * prove that it was deleted. */
 	voters &= e->seen & ~(racks_with(e, e->filling | e->evicting, 0) & ~e->deleters);
 	for (size_t i = 0; i < sizeof(objections) / sizeof(objections[0]); i++)
 		if (voters & ~objections[i]) voters &= ~objections[i];

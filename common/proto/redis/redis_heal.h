@@ -2,15 +2,17 @@
  * right.
  *
  * A hint, as in hinted handoff, names a key and a rack. It is stored in a server that has the
- * write, its holder: in the hash REDIS_HINTS_PREFIX + the rack's pool while healing works on it,
- * and in REDIS_REPORTS_PREFIX + that pool when healing could not resolve it. The whole design:
+ * write, the hint's holder. Healing is the background repair of such keys. While healing works on a
+ * hint, the hint is in the hash REDIS_HINTS_PREFIX + the rack's pool. If healing cannot resolve it,
+ * it becomes a report, in REDIS_REPORTS_PREFIX + that pool. The whole design is in
  * deploy/doc/reference/healing.md.
  *
  * In format 5 a hint is "STAMP:KINDS-RUN-UNIQUE". KINDS has a letter of HINT_LETTERS for each enum
  * hint_kind. RUN is the start of the run id of the server that stored the hint. Only proxies of
  * 0.3.0 read STAMP. Their own hints, of format 4, have a number in place of KINDS.
  *
- * Healing and `twinringctl copies repair` both decide by the functions of this file.
+ * Healing and `twinringctl copies repair` both make their decisions with the functions of this
+ * file.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -41,9 +43,10 @@
 #define HEAL_HINTS_PERCENT  2
 /* A poll lists at most this many keys for each rack. */
 #define HEAL_LISTED_MAX	    4096
-/* A script stops checking keys once it has dumped this much. */
+/* A script stops checking keys once it has dumped this many bytes. */
 #define HEAL_DUMP_BYTES	    262144
-/* The dump of a larger key stalls its server. So only filling reads it, and only once ... */
+/* Dumping a larger key stalls its server. So such a key is read only to fill an empty server, and
+ * only once ... */
 #define HEAL_LARGE_BYTES    16777216
 #define HEAL_LARGE_ELEMENTS 100000
 /* ... up to this size, and if the server has memory for the reply. */
@@ -71,55 +74,58 @@ static inline bool heal_mark_is_of_empty(struct slice mark)
 	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
 }
 
-/* What a hint says about the rack that it names. A hint can be of several kinds. */
+/* What a hint says about the rack that it names ("the rack" below). A hint can be of several
+ * kinds. */
 enum hint_kind {
-	HINT_MISSED = 1,	/* it has missed an acknowledged write that the holder has */
-	HINT_FAILED = 2,	/* the same, but the client got an error */
-	HINT_OLD = 4,		/* a possible miss, from 0.3.0 or an earlier run of the holder */
-	HINT_UNVERIFIED = 8,	/* it may differ, and nothing says which replica is right */
-	HINT_REPLACED = 16,	/* the holder has since run a write of the whole key, such as SET */
-	HINT_DELETED = 32,	/* the last such write was a delete */
-	HINT_CREATED = 64,	/* it has missed a write that does nothing to a key that exists */
-	HINT_OVERWRITTEN = 128, /* it has since run a write of the whole key, so it answers again */
+	HINT_MISSED = 1,     /* the rack has missed an acknowledged write that the holder has */
+	HINT_FAILED = 2,     /* the same, but the client got an error */
+	HINT_OLD = 4,	     /* a possible miss, from 0.3.0 or an earlier run of the holder */
+	HINT_UNVERIFIED = 8, /* the rack may differ, and nothing says which replica is right */
+	HINT_REPLACED = 16,  /* the holder has since run a write of the whole key, such as SET */
+	HINT_DELETED = 32,   /* the last such write was a delete */
+	HINT_CREATED = 64, /* the rack has missed a write that only creates a key, such as SETNX */
+	/* the rack has since run a write of the whole key, so it answers again */
+	HINT_OVERWRITTEN = 128,
 
 	HINT_ANY_MISSED = HINT_MISSED | HINT_FAILED | HINT_OLD | HINT_CREATED,
 };
 
 #define HINT_LETTERS "mfocwdns"
 
-/* The kinds of a hint or flag in the server with this run id. Never 0. */
+/* The kinds (a set of enum hint_kind) of a hint or flag that is stored in the server with this run
+ * id. Never 0. */
 unsigned heal_hint_kinds(struct slice hint, struct slice run_id);
 
-/* What is known of one key. Begin with zeros. Each set has a bit for each rack. */
+/* What is known of one key. Start with a zeroed struct. The fields from `seen` on are sets, with
+ * one bit for each rack. */
 struct heal_evidence {
 	uint32_t target;		  /* the rack that may be changed; always a valid one */
 	uint64_t digests[HEAL_RACKS_MAX]; /* equal for equal replicas; 0: there is no such key */
-	uint32_t seen;			  /* they have answered */
-	uint32_t filling;		  /* they began empty, and do not have all keys yet */
-	uint32_t restarted;		  /* they began with data, and are not compared yet */
-	uint32_t evicting;		  /* they have evicted keys */
-	uint32_t barred;		  /* never sources, such as flagged racks */
+	uint32_t seen;			  /* racks that have answered */
+	uint32_t filling;   /* racks that started empty, and do not have all keys yet */
+	uint32_t restarted; /* racks that restarted with data, and have not been compared yet */
+	uint32_t evicting;  /* racks that have evicted keys */
+	uint32_t barred;    /* racks that must not be the source, such as flagged ones */
 
 	/* Set by heal_evidence_add(). */
 	uint32_t lacking, failed, unverified;
-	uint32_t witnesses; /* they hold proof that the target has missed a write ... */
+	uint32_t witnesses; /* racks that hold proof that the target has missed a write ... */
 	uint32_t replacers; /* ... of the whole key ... */
 	uint32_t deleters;  /* ... that was a delete */
-	uint32_t spared;    /* the target has a write that they may have missed */
+	uint32_t spared;    /* racks that may have missed a write that the target has */
 };
 
-/* The server of the rack `holder` has a hint for the key that names the rack `named`. The target's
- * digest must be set. */
+/* Add a hint for the key. The hint is stored in the rack `holder`, and names the rack `named`. The
+ * target's digest must already be set. */
 void heal_evidence_add(struct heal_evidence *e, uint32_t holder, uint32_t named, unsigned kinds);
 
 /* The rack that is known to have all writes of the key, if the target is known to have missed one.
  * Else HEAL_NO_SOURCE. */
 uint32_t heal_proven_source(const struct heal_evidence *e);
 
-/* A source without proof, for an empty server and for a repair: the value that most racks have,
- * among the racks with the least evidence against them. Each rack of `voters` may be chosen.
- * HEAL_NO_SOURCE: none has a vote. `*is_majority_out`: more than half of those with a vote
- * agree. */
+/* Choose a source without proof, to fill an empty server or for a repair. Among the `voters` with
+ * the least evidence against them, choose one that has the most common value. HEAL_NO_SOURCE: no
+ * rack may vote. `*is_majority_out`: more than half of the voting racks have that value. */
 uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool *is_majority_out);
 
 #endif

@@ -1,8 +1,9 @@
 /* redis_progress.h - raise the progress counter (REDIS_PROGRESS_KEY) of a primary.
  *
- * INCR does it. A full server refuses INCR but still deletes, and a pool's user may lack INCR. In
- * those cases a script raises the counter. If the server refuses the script too, writes continue
- * without being counted.
+ * The counter grows with writes, so it shows which instance has the newest data. Normally INCR
+ * raises it. But a full server refuses INCR while it still runs deletes, and the pool's user may
+ * not be allowed to use INCR. In those cases a script raises the counter. If the server refuses the
+ * script too, writes continue without being counted.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the requests are constants.

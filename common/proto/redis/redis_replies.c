@@ -38,7 +38,8 @@ static struct slice skip(struct slice s, size_t bytes)
 	return (struct slice){ s.p + bytes, s.n - bytes };
 }
 
-/* The bytes before the first `mark`, or all. They are cut off *rest, with the mark. */
+/* Returns the bytes before the first `mark`, or all bytes if there is none. Removes them and the
+ * mark from *rest. */
 static struct slice take_until(struct slice *rest, char mark)
 {
 	if (rest->n == 0) return *rest;
@@ -53,7 +54,8 @@ static struct slice take_line(struct slice *rest)
 	return slice_trim_newline(take_until(rest, '\n'));
 }
 
-/* What follows `begin` and the byte `mark` at the start of a line, up to the end of `text`. */
+/* Find a line that starts with `begin` and the byte `mark`. Returns everything after the mark, up
+ * to the end of `text`. */
 static struct slice find_line(struct slice text, struct slice begin, char mark)
 {
 	for (struct slice rest = text; begin.n > 0 && rest.n > begin.n;) {

@@ -16,8 +16,9 @@
 /* True if the reply says that the command is unknown or forbidden, so that asking again is
  * useless. */
 bool redis_refuses_command(struct slice reply);
-/* True if the server cannot answer any query now: it loads its data, runs a script, is cut off, has
- * too many clients, or wants a login. Such a reply says nothing about the command. */
+/* True if the server cannot answer any query now: it is loading its data, is running a script, is
+ * cut off from its primary or cluster, has too many clients, or wants a login. Such a reply says
+ * nothing about the command. */
 bool redis_must_ask_again(struct slice reply);
 
 /* --- INFO ---------------------------------------------------------------------------------- */
@@ -31,7 +32,7 @@ struct info_line {
 struct slice redis_info_text(struct slice reply);
 /* The lines below "# Title", without the next title. */
 struct slice redis_info_section(struct slice info, const char *title);
-/* Cut the next line with a colon off *rest. False: there is none. */
+/* Take the next line that has a colon from *rest. False: there is none. */
 bool redis_info_next(struct slice *rest, struct info_line *out);
 /* The value of the first line with this name. */
 struct slice redis_info_field(struct slice info, struct slice name);
@@ -52,7 +53,7 @@ struct info_database {
 
 /* False: the line is about something else. */
 bool redis_info_database(const struct info_line *line, struct info_database *out);
-/* Cut the next such line off *rest. False: there is none. */
+/* Take the next such line from *rest. False: there is none. */
 bool redis_info_next_database(struct slice *rest, struct info_database *out);
 
 /* "slave0:ip=10.0.2.1,port=6379,state=online,offset=14,lag=0" */
@@ -74,7 +75,8 @@ struct scan_page {
 	struct resp_cursor elements;
 };
 
-/* `reply`: whole and legal. False: it is not such a reply, and *out is an empty last page. */
+/* `reply` must be complete and valid. False: it is not a reply to such a command, and *out is an
+ * empty last page. */
 bool redis_scan_read(struct slice reply, struct scan_page *out);
 
 /* --- CLIENT LIST and CLIENT INFO ----------------------------------------------------------- */
@@ -84,7 +86,7 @@ struct listed_client {
 	struct slice line; /* for client_list_field() */
 };
 
-/* Cut the next line with an id off *rest. False: there is none. */
+/* Take the next line that has an id from *rest. False: there is none. */
 bool client_list_next(struct slice *rest, struct listed_client *out);
 /* The value of "name=value" in a client's line. */
 struct slice client_list_field(struct slice line, const char *name);

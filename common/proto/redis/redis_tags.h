@@ -1,20 +1,23 @@
-/* redis_tags.h - the list of the keys that come to a Redis server, by hash tag; and how a proxy
- * brings all keys of one tag.
+/* redis_tags.h - the list, by hash tag, of the keys that will move to a Redis server; and how a
+ * proxy moves all keys of one tag.
  *
- * A script may make up the names of keys, under the tag of those that it declares. So it may run at
- * the new server only when all keys of its tags are there. The coordinator lists them
- * (agent/move/marks/tag_list.h), in one sorted set at each target. It seals a slice of the list
- * when no more keys of that slice can appear at the sources. A seal holds for one mark.
+ * A script may use keys that it does not declare, if they have the hash tag of a declared key. So
+ * it may run at the new server only when all keys of its tags are there. The coordinator lists them
+ * (agent/move/marks/tag_list.h), in one sorted set at each target. The moving keys are divided into
+ * 16 slices. The coordinator seals a slice, which marks its list as complete, when no more keys of
+ * that slice can appear at the sources. A seal is valid for one epoch mark.
  *
  * A proxy takes a batch of a tag's keys from the list, and then runs dump, restore and unlink
  * (redis_import.h) for the whole batch. The answer of each step is the argument of the next, and
  * has only the keys for which it has worked. The next call of `take` deletes these from the list.
- * The mover deletes those that it has moved, so the list shrinks while the target fills.
+ * The mover, which moves keys in the background, also deletes the entries of its keys, so the list
+ * shrinks while the target fills.
  *
- * On the way back a tag also has the keys that the source has recorded and deleted: a later import
- * of such a key would delete what a script has written.
+ * After an abort, when keys move back, a tag also includes the keys that the source has recorded
+ * and then deleted. Otherwise a later import of such a key would delete what a script has written.
  *
- * A target that is half full packs the entries, unless a proxy is too old to read them.
+ * A target that is half full stores the entries in a compact form, unless a proxy is too old to
+ * read them.
  *
  * The list may name keys that do not exist. It is safe to lose the whole list: the seals go with
  * it.
@@ -41,8 +44,8 @@ enum { REDIS_ALL_SLICES = TRANSITION_SLICES };
 /* The delimiters of a key's tag in this transition. NULL: no script depends on tags. */
 const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct pool_spec *next);
 
-/* True if scripts depend on tags, and the two rings have other tags. Then the keys of one tag may
- * come from any server, so all slices must switch together. */
+/* True if scripts depend on tags, and the two rings have different tag delimiters. Then the keys of
+ * one tag may come from any server, so all slices must switch together. */
 bool redis_tags_change(const struct pool_spec *ring, const struct pool_spec *next);
 
 /* --- for the coordinator; `run` names one attempt to make the list ------------------------- */
@@ -56,8 +59,8 @@ enum redis_tags_start { TAGS_ADD_TO_OLD, TAGS_FROM_EMPTY };
 
 enum { TAGS_PACKED = 2 };
 
-/* Each appends one request, whose answer is 1, or TAGS_PACKED for entries; or 0 if the list of this
- * run is gone. `may_pack` must be the same for a whole run. */
+/* Each function appends one request. The reply is 1, or TAGS_PACKED if entries were packed, or 0 if
+ * the list of this run is gone. `may_pack` must be the same for a whole run. */
 void redis_tags_put_begin(struct scratch *out, const struct redis_import *im, const char *run,
 			  enum redis_tags_start start);
 void redis_tags_put_add(struct scratch *out, const struct redis_import *im, const char *run,
@@ -65,7 +68,7 @@ void redis_tags_put_add(struct scratch *out, const struct redis_import *im, cons
 /* `slices`: one bit for each. */
 void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, const char *run,
 			 bool may_pack, uint32_t slices);
-/* For keys that have left their source. The answer does not matter. */
+/* Remove the entries of keys that have left their source. The reply does not matter. */
 void redis_tags_put_remove(struct scratch *out, const struct redis_import *im,
 			   const struct redis_texts *entries);
 /* Append one of the `entries` above. */
@@ -78,15 +81,15 @@ enum redis_tags_step { TAGS_TAKE, TAGS_DUMP, TAGS_RESTORE, TAGS_UNLINK };
 /* What TAGS_TAKE answers in place of keys. */
 enum { TAGS_NO_LIST = 0, TAGS_NOT_SEALED = 1 };
 
-/* All but the end, which is last->bytes: the answer of the step before. max_bytes: see
- * redis_import_put_dump(). */
+/* Append the request except for its end: the caller sends last->bytes, the reply of the previous
+ * step, after it. max_bytes: see redis_import_put_dump(). */
 void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 			 const struct redis_import *im, const struct redis_tag *tag,
 			 uint64_t max_bytes, const struct redis_texts *last);
 /* Does a key in this answer to TAGS_DUMP have a TTL? */
 bool redis_tags_have_ttl(const struct redis_texts *dumps);
-/* Without a list: SCAN for names in which the tag appears. With `records_mark`: HSCAN for such
- * names among the records of the way forward. */
+/* The fallback if there is no list: SCAN for keys that contain the tag. With `records_mark`, use
+ * HSCAN to find such keys among the records of the keys that moved before the abort. */
 void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor,
 			 const char *records_mark);
 

@@ -1,7 +1,7 @@
 #include "common/proto/redis/redis_text_read.h"
 
 enum {
-	TEXT_MAX_BYTES = 4096, /* a longer string is read in vain up to here */
+	TEXT_MAX_BYTES = 4096, /* for a longer string, this many bytes are read and discarded */
 	RDB_STRING = 0,	       /* the first byte of a dump is its type */
 };
 
@@ -10,7 +10,7 @@ static uint64_t longest_text(uint64_t max_bytes)
 	return max_bytes > 0 && max_bytes < TEXT_MAX_BYTES ? max_bytes : TEXT_MAX_BYTES;
 }
 
-/* The range has one byte more than the longest text, which shows a longer string. */
+/* Ask for one byte more than the limit, so that a longer string can be recognized. */
 void redis_text_read_put_key(struct scratch *out, struct slice key, uint64_t max_bytes)
 {
 	scratch_puts(out, SLICE("*4\r\n$8\r\nGETRANGE\r\n"));

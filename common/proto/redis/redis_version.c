@@ -26,8 +26,8 @@ static uint32_t version_of(struct slice text)
 
 uint32_t redis_version_of_hello(struct slice reply)
 {
-	/* Valkey names its own version here. In INFO, all its releases claim the Redis that they
-	 * were forked from. */
+	/* In HELLO, Valkey reports its own version. In INFO, all its releases report the Redis
+	 * version from which it was forked, so use that version here too. */
 	if (slice_eq(resp_text(resp_member(reply, SLICE("server"))), SLICE("valkey")))
 		return version_of(SLICE("7.2.4"));
 	return version_of(resp_text(resp_member(reply, SLICE("version"))));

@@ -14,7 +14,7 @@
 
 enum { REDIS_VERSION_BYTES = 16 };
 
-/* `reply`: whole and legal. */
+/* `reply` must be complete and valid. */
 uint32_t redis_version_of_hello(struct slice reply);
 uint32_t redis_version_of_info(struct slice reply);
 /* "8.8.0" */

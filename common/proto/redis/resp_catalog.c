@@ -69,7 +69,7 @@ static struct catalog_entry *add_entry(struct resp_catalog *catalog, struct slic
 	return entry;
 }
 
-/* `entry` may be NULL. True: it has got this description. */
+/* Store the description in `entry`, which may be NULL. True: it was stored. */
 static bool describe(struct catalog_entry *entry, struct slice value)
 {
 	struct description d;

@@ -1,10 +1,11 @@
 /* resp_catalog.h - which commands the servers of a pool have, from their replies to COMMAND.
  *
- * A command counts if one server has it. Of a command that is not in our table, the catalog keeps
- * the first description, unless the proxy would always refuse the command.
+ * A command is included if at least one server has it. For a command that is not in our table, the
+ * catalog keeps the first description that it gets, unless the proxy would always refuse the
+ * command.
  *
  * Threads:   one at a time.
- * Ownership: replies are copied; they must be whole, legal RESP2. Results are the catalog's.
+ * Ownership: replies are copied; they must be complete, valid RESP2. The catalog owns the results.
  * Errors:    what is not understood is left out.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_RESP_CATALOG_H
@@ -31,10 +32,11 @@ void resp_catalog_add_answer(struct resp_catalog *catalog, struct slice question
 			     struct slice reply);
 
 bool resp_catalog_has_row(const struct resp_catalog *catalog, const struct resp_command *row);
-/* A command or subcommand that is not in our table. False: it would not run. */
+/* Find a command or subcommand that is not in our table. False: no server has it, or the proxy
+ * would refuse it. */
 bool resp_catalog_find(const struct resp_catalog *catalog, struct slice name,
 		       struct description *out);
-/* The descriptions of all listed commands that is not in our table, for resp_next_value(). */
+/* The descriptions of all listed commands that are not in our table, for resp_next_value(). */
 struct slice resp_catalog_others(const struct resp_catalog *catalog);
 
 #endif

@@ -1,7 +1,7 @@
 /* resp_description.h - reads what a server says of one command in its reply to COMMAND.
  *
  * Threads:   any; the functions are pure.
- * Ownership: results point into the bytes that were given, which must be whole, legal RESP2.
+ * Ownership: results point into the bytes that were given, which must be complete, valid RESP2.
  * Errors:    a field that the server has left out is empty.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_RESP_DESCRIPTION_H

@@ -6,14 +6,14 @@
 enum { BLANK_BITS = 64 };
 
 enum write_kind {
-	KIND_CHANGES, /* all that the table does not name; also SADD of a member that was there */
+	KIND_CHANGES, /* the default; SADD counts as a change even if the member was there */
 	KIND_REPLACES,
 	KIND_DELETES,
 	KIND_SET,
 	KIND_IDLE_IF_BLANK,
-	KIND_TAKES,	      /* the same, and the client needs the reply */
-	KIND_CREATES,	      /* the same, and it does nothing to a key that exists */
-	KIND_TELLS,	      /* it may change the key with any reply, which the client needs */
+	KIND_TAKES,   /* like KIND_IDLE_IF_BLANK, and the client needs the reply */
+	KIND_CREATES, /* like KIND_TAKES, and it does nothing to a key that exists */
+	KIND_TELLS, /* it may change the key whatever it replies, and the client needs the reply */
 	KIND_STORES_IN_FIRST, /* the other keys are read */
 	KIND_STORES_IN_SECOND,
 };
@@ -46,7 +46,8 @@ static const uint8_t kinds[RESP_COUNT] = {
 	[RESP_INCREX] = KIND_TELLS, /* its reply says whether a limit lets the client continue */
 	[RESP_ZREM] = KIND_TELLS, [RESP_SREM] = KIND_TELLS, /* queues claim a job with them */
 	[RESP_RENAME] = KIND_TELLS, /* a second try would overwrite what the first has moved */
-	[RESP_LTRIM] = KIND_TELLS, [RESP_ZREMRANGEBYRANK] = KIND_TELLS, /* it would remove more */
+	/* a retry would remove more */
+	[RESP_LTRIM] = KIND_TELLS, [RESP_ZREMRANGEBYRANK] = KIND_TELLS,
 
 	[RESP_SINTERSTORE] = KIND_STORES_IN_FIRST, [RESP_SUNIONSTORE] = KIND_STORES_IN_FIRST,
 	[RESP_SDIFFSTORE] = KIND_STORES_IN_FIRST, [RESP_ZINTERSTORE] = KIND_STORES_IN_FIRST,
@@ -67,7 +68,8 @@ static bool is_comparison(struct slice option)
 	       resp_is(option, "ifdne");
 }
 
-/* Of SET or MSETEX. Each SET to racks comes here, so this does not read the value. */
+/* The options of SET or MSETEX. This runs for every SET to racks, so it skips the value without
+ * reading it. */
 static unsigned options_of_set(const struct op_info *info, struct slice sent)
 {
 	struct resp_cursor words;
@@ -87,13 +89,14 @@ static unsigned options_of_set(const struct op_info *info, struct slice sent)
 	return options;
 }
 
-/* Commands that servers have taught the proxy have ids beyond the table. */
+/* Commands that the proxy has learned from servers have ids beyond the table. */
 static enum write_kind kind_of(const struct op_info *info)
 {
 	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_TELLS;
 }
 
-/* A condition may be met in one replica only. With GET, the reply does not tell. */
+/* The condition of a SET may be met in only one replica. With the option GET, the reply does not
+ * say whether it was met. */
 static enum resp_effect effect_of_set(unsigned options, bool is_blank)
 {
 	if (is_blank && !(options & SET_GET)) return EFFECT_NONE;
@@ -160,7 +163,7 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 			if (effect > most || effect == EFFECT_REPLACES) most = effect;
 		}
 	}
-	/* A client that is refused the lock still sets its TTL. */
+	/* A client that did not get the lock still sets the lock's TTL. */
 	const bool may_be_lock = has_created || (has_tried && !changes_value);
 	return most == EFFECT_CHANGES && may_be_lock ? EFFECT_CREATES : most;
 }

@@ -109,7 +109,7 @@ static const uint8_t sameness[RESP_COUNT] = {
 	[RESP_ZSCAN] = SAME_CURSOR,
 };
 
-/* Commands that servers have taught the proxy have ids beyond the table. */
+/* Commands that the proxy has learned from servers have ids beyond the table. */
 static enum sameness sameness_of(const struct op_info *info)
 {
 	return info->id < RESP_COUNT ? (enum sameness)sameness[info->id] : SAME_BYTES;
@@ -142,7 +142,8 @@ static uint64_t digest_unordered(struct slice reply, bool has_pairs)
 	return sum;
 }
 
-/* The negative codes stay apart: no such key, and no TTL. */
+/* All TTLs get the same digest. The two negative codes, for "no such key" and "no TTL", get digests
+ * of their own. */
 static uint64_t digest_ttl(struct slice reply, int64_t unit_ms, int64_t *ms_out)
 {
 	int64_t number;

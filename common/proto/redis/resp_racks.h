@@ -5,7 +5,7 @@
  *
  * Threads:   any.
  * Ownership: arguments are borrowed; texts are static.
- * Errors:    none. Each reply must be whole and legal.
+ * Errors:    none. Each reply must be complete and valid.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_RESP_RACKS_H
 #define TWINRING_COMMON_PROTO_REDIS_RESP_RACKS_H
@@ -14,8 +14,8 @@
 
 /* False: resp_why_racks_differ() is NULL for all such commands, whatever their arguments are. */
 bool resp_may_make_racks_differ(const struct op_info *info);
-/* Why each replica would do something else for this command, as a sentence; NULL: all do the
- * same. */
+/* Why this command would have a different effect on each replica, as a sentence; NULL: it has the
+ * same effect on all. */
 const char *resp_why_racks_differ(const struct command *cmd);
 
 /* True if the reply has a cursor, which only the replica that made it understands. */
@@ -24,7 +24,7 @@ bool resp_reply_has_cursor(const struct op_info *info);
 /* A number that is equal for the replies of replicas with the same data. If the reply is a TTL, the
  * digest says only that there is one, and *ms_out is its value; else *ms_out is 0. */
 uint64_t resp_reply_digest(const struct op_info *info, struct slice reply, int64_t *ms_out);
-/* The same for EXEC's `result` of the transaction `sent`. `p` is a parser of the caller's own. */
+/* The same for EXEC's `result` of the transaction `sent`. `p` is a spare parser of the caller. */
 uint64_t resp_result_digest(struct parser *p, const struct codec_limits *limits, struct slice sent,
 			    struct slice result);
 

@@ -1,6 +1,6 @@
 /* resp_value.h - read the values inside a Redis reply or request; write values and commands.
  *
- * The readers take bytes that the codec has found whole and legal, or an empty slice.
+ * The readers take bytes that the codec has found complete and valid, or an empty slice.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the bytes that were given.
@@ -43,7 +43,7 @@ struct slice resp_text(struct slice reply);
 
 /* --- several values ------------------------------------------------------------------------ */
 
-/* The value at the start of *rest, which is cut off there. */
+/* Take the first value from *rest. */
 struct slice resp_next_value(struct slice *rest);
 
 /* The elements of an array that have not been read yet. */
