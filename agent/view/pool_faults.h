@@ -16,8 +16,8 @@
 /* `pool` is the member of `report` for this view, and has its votes and suspects. It gets:
  *   "silent":         {SERVER: why} for servers in the ring that most voters find bad
  *   "faults":         as in fault.h. The fault of a silent server also has "detail", and
- * "stays_because" if
- *                     the reason is known. The fault of a new address has "is_new_address".
+ *                     "stays_because" if the reason is known. The fault of a new address has
+ *                     "is_new_address".
  *   "failed_percent": the mean share of failed requests on the "failing_hosts"; or null
  *   "failing_hosts":  the agents whose clients get errors */
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,

@@ -1,8 +1,8 @@
 /* saved_log.h - a saved file (disk.h) to which changes are appended, so that a small change of a
  * large document costs a small write.
  *
- *  *	twinring-saved 1 CRC32 LENGTH\n BODY
- *  *	twinring-saved 2 CRC32 LENGTH\n CHANGE    any number of times
+ *	twinring-saved 1 CRC32 LENGTH\n BODY
+ *	twinring-saved 2 CRC32 LENGTH\n CHANGE    any number of times
  *
  * A small document is always written whole. A large one is rewritten whole when its changes have
  * grown as large as its body. Programs that know only format 1 treat a file with changes as

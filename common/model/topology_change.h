@@ -1,8 +1,8 @@
 /* topology_change.h - the difference between two topologies, as a message.
  *
- *  *	{"lineage", "epoch", "step", "version": as in a whole topology,
- *  *	 "base_version": the version that it changes,
- *  *	 "pools": {NAME: POOL}, "transitions": {NAME: TRANSITION}, "removed": [NAME], "routes"}
+ *	{"lineage", "epoch", "step", "version": as in a whole topology,
+ *	 "base_version": the version that it changes,
+ *	 "pools": {NAME: POOL}, "transitions": {NAME: TRANSITION}, "removed": [NAME], "routes"}
  *
  * A pool that the change names is replaced as a whole, with its transition. All other pools stay.
  * The routes stay unless the change has "routes". That member is required when a pool is removed or

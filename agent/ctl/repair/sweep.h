@@ -10,8 +10,8 @@
  *     write wins.
  *   - A key that keeps changing is copied anyway ("in haste"). That may overwrite a write that has
  *     not reached the source yet. The sweep keeps checking the key, and copies it again, until it
- *     is equal. The caller must wait `settle_ms` after such a pass and then make another one. The
- *     racks are equal when a pass finds no key that differs.
+ *     is equal. The caller must wait `settle_ms` after such a pass and then make another one.
+ * The racks are equal when a pass finds no key that differs.
  *
  * A repair's pass begins with the keys that the proxies' healing could not resolve, and has
  * "reported" (hints.h). It reads their hints before it checks them, and deletes those hints if the

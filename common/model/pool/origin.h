@@ -6,9 +6,9 @@
  * its proxies, and the proxies pass it to the displays. No program bases a decision on it. An
  * origin has:
  *
- *  *	"dns": true                 the pool has the option `dns`
- *  *	"pods": {SERVER: POD}       for servers that are named by their addresses
- *  *	"helm_release": TEXT        see helm_mark.h
+ *	"dns": true                 the pool has the option `dns`
+ *	"pods": {SERVER: POD}       for servers that are named by their addresses
+ *	"helm_release": TEXT        see helm_mark.h
  *
  * A pool whose origin would be empty has none.
  *

@@ -1,12 +1,12 @@
 /* cluster_report.h - what a proxy knows of a Redis Cluster, as JSON, and the same in words.
  *
- *  *	{"has_map": true, "is_down": false, "epoch": 6, "trouble": null or why the map is missing or
- *  *	 old, "slots_without_owner": 0, "ranges_without_owner": [[FIRST, LAST]],
- *  *	 "slots_moving": 1, "moves": [{"slot", "from", "to"}], "failed_nodes": [ADDRESS],
- *  *	 "shard_count": 3, "replica_count": 3,
- *  *	 "shards": [{"server": ADDRESS, "has_failed", "slots": 5461, "slot_ranges": [[FIRST, LAST]],
- *  *		     "copies": [{"address", "id", "rack", "role": "primary", "replica" or
- *  *"away"}]}]}
+ *	{"has_map": true, "is_down": false, "epoch": 6, "trouble": null or why the map is missing or
+ *	 old, "slots_without_owner": 0, "ranges_without_owner": [[FIRST, LAST]],
+ *	 "slots_moving": 1, "moves": [{"slot", "from", "to"}], "failed_nodes": [ADDRESS],
+ *	 "shard_count": 3, "replica_count": 3,
+ *	 "shards": [{"server": ADDRESS, "has_failed", "slots": 5461, "slot_ranges": [[FIRST, LAST]],
+ *		     "copies": [{"address", "id", "rack",
+ *				 "role": "primary", "replica" or "away"}]}]}
  *
  * Lists of ranges and moves may be truncated, but the counts are exact. A report of several hosts
  * also has "troubled_hosts": [{"agent", "has_map", "trouble"}].
