@@ -1,5 +1,5 @@
-/* database_check.h - asks a pool's primary which databases have keys, before the pool gives up
- * `distribution: single`.
+/* database_check.h - asks a pool's primary which databases have keys, before the pool drops
+ * `distribution: single`. Keys outside database 0 would become unreachable.
  *
  * Threads:   the agent's loop.
  * Ownership: the check borrows its pool. It has a connection only while a question is in flight.
@@ -13,7 +13,7 @@
 struct database_check;
 
 /* True if the primary has just said that only database 0 has keys. Otherwise the spec is refused,
- * or the answer has not arrived yet. Call it in each pass. It makes *slot if that is NULL. */
+ * or the answer has not arrived yet. Call it in each pass. It creates *slot if that is NULL. */
 bool database_check_allows(struct database_check **slot, struct managed_pool *mp);
 /* Sets *slot to NULL; does nothing for NULL. */
 void database_check_free(struct database_check **slot);

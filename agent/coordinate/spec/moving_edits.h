@@ -1,16 +1,17 @@
 /* moving_edits.h - edits of replicas and `local_cache` that come into force during a transition.
  *
- * A transition may wait for a replica, so these edits cannot wait for its end. They are taken from
- * the spec, and written into the bodies of both rings by one step. The rest of the spec waits.
+ * A transition may wait for a replica, so these edits cannot wait for its end. One step copies them
+ * from the spec into both the old and the new ring. The rest of the spec waits.
  *
- * A hot key or stale values cannot wait for hours either, so `local_cache` is applied in the same
- * way.
+ * `local_cache` is applied in the same way, because the fix for a hot key or for stale values
+ * cannot wait for hours either.
  *
- * A server's first and last replica change what the mover and the proxies do at that server. Such a
- * step needs all agents, and leads through HOLD to a new mark.
+ * Adding a server's first replica, or removing its last, changes how the mover and the proxies
+ * write to that server. So such a step waits until all agents follow. It then takes the transition
+ * back through the phase HOLD, to write a new mark on the servers.
  *
  * Threads:   the agent's loop.
- * Ownership: the edits borrow from the pool's rings and specs, and are good for one pass.
+ * Ownership: the edits borrow from the pool's rings and specs, and are valid for one pass.
  * Errors:    moving_edits_check() gives the reason why the edits are refused.
  */
 #ifndef TWINRING_AGENT_COORDINATE_SPEC_MOVING_EDITS_H
@@ -23,7 +24,7 @@ struct moving_edits {
 	/* The options in force, with only the edited servers. `spec.pool` points to `edited`. */
 	struct spec spec;
 	struct pool_spec edited;
-	bool gives_first, takes_last; /* replica of some server */
+	bool gives_first, takes_last; /* some server gets its first replica, or loses its last */
 	bool keeps_replicas;	      /* only `local_cache` is taken from the spec */
 };
 
