@@ -1,4 +1,5 @@
-/* fan_keys.h - the keys of a fan's request, even after the client has got its reply.
+/* fan_keys.h - lists the keys of a request that is sent to several racks (a fan, see fan.h). This
+ * works even after the client has got its reply, because the fan keeps the request's bytes.
  *
  * Threads:   the worker's own.
  * Ownership: the keys point into the fan. End with fan_keys_fini().

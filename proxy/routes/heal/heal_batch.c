@@ -1,3 +1,4 @@
+/* Checks and copies keys in batches. heal_batch.h has the steps, and healer.h the terms. */
 #include "proxy/routes/heal/heal_batch.h"
 
 #include <stdlib.h>
@@ -8,23 +9,26 @@
 #include "proxy/routes/heal/heal_missed.h"
 
 enum {
-	REST_US = 1000000, /* a worker announces a write in flight within two ticks */
-	RUNNING_MAX = 4,   /* if a server is distant; else one */
+	/* The wait between two checks. Workers announce a write in flight within two ticks. */
+	REST_US = 1000000,
+	RUNNING_MAX = 4, /* batches at a time if a server is distant; otherwise only one runs */
 	DISTANT_US = 2000,
 	/* After a request, healing pauses for as long as the server has worked. A comparison only
 	 * reports, and all nodes may run one at once, so its pause is this many times longer. */
 	COMPARE_PAUSES = 4,
-	/* Clients wait behind our scripts, and a script that times out does its work in vain. So a
-	 * step this slow halves the keys of a request, and any other step adds CALL_KEYS_MIN. */
+	/* Clients wait behind our scripts, and a script that times out does its work in vain. So
+	 * after a step that takes this long, a request carries half as many keys. After a faster
+	 * step, it carries CALL_KEYS_MIN more. */
 	SLOW_STEP_US = 250000,
 	CALL_KEYS_MIN = 16,
 	CALL_KEYS_MAX = 2 * HEAL_BATCH_KEYS, /* a scan may return more keys than it was asked for */
-	/* We have just written the replica, so its next state does not count as a change. */
+	/* Replaces the state of a replica that we have just written, so that the next check does
+	 * not take our own write for a change. */
 	OUR_STATE = '!',
-	SUSPECTS_MAX = 64, /* of one rack in a second */
+	SUSPECTS_MAX = 64, /* outvoted keys that are checked per rack and second */
 };
 
-/* One request, and the keys that it has. */
+/* One request. `keys` are indexes into the keys of the batch. */
 struct batch_call {
 	struct heal_batch *batch;
 	uint32_t count;
@@ -36,11 +40,12 @@ struct heal_batch {
 	struct healer *healer;
 	struct batch_order order;
 	uint32_t era, pending;
-	enum key_step step; /* of the pending requests */
-	bool is_due;	    /* it waits for one of the RUNNING_MAX places */
+	enum key_step step; /* of the requests in flight, which `pending` counts */
+	bool is_due;	    /* it is waiting to become one of the running batches */
 	uint32_t rests;
-	uint64_t asked_us, busy_us; /* the pending requests; the time of all earlier ones */
-	uint64_t rest_us;	    /* when the last wait began; 0: there was none */
+	/* When the requests in flight were sent, and how long all earlier requests took. */
+	uint64_t asked_us, busy_us;
+	uint64_t rest_us; /* when the last wait between checks began; 0: there was none */
 	struct io_timer timer, pause_timer;
 	batch_done_fn *done;
 	void *ctx;
@@ -72,7 +77,7 @@ static void start_due_batches(struct healer *h)
 		b->is_due = false;
 		h->running++;
 		go_on(b);
-		b = TAILQ_FIRST(&h->batches); /* batches may have ended */
+		b = TAILQ_FIRST(&h->batches); /* start again: go_on() may have freed batches */
 	}
 }
 
@@ -82,7 +87,8 @@ static void begin_look(const struct heal_batch *b, struct looked_key *k)
 	k->step = STEP_LOOK;
 	k->due = b->healer->all;
 	k->changed = 0;
-	/* Filling has just read the source. A third rack can tell whether the key has changed. */
+	/* Filling has just read the source, so skip that rack. A third rack can tell whether the
+	 * key has changed. */
 	if (order->source != HEAL_NO_SOURCE && b->healer->rack_count > 2 && k->looks == 0 &&
 	    k->waits == 0 && k->is_written)
 		k->due &= ~rack_bit(order->source);
@@ -182,8 +188,8 @@ static void end_copy(struct looked_key *k)
 	scratch_fini(&k->dump);
 }
 
-/* `answer`: the elements of heal_look.lua for this key. `store`: the facts that apply to all keys
- * of the server. */
+/* Store one rack's answer about the key. `answer` has the elements that heal_look.lua returned for
+ * this key. `store` has the facts that apply to all keys of the server. */
 static void take_copy(struct looked_key *k, uint32_t rack, const struct looked_copy *store,
 		      struct slice answer, enum key_step step)
 {
@@ -227,7 +233,8 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 	else end_copy(k);
 }
 
-/* False: the server has restarted since its last poll, and has no mark yet. */
+/* Read the start of a reply, which describes the server. Returns false if the server has restarted
+ * since its last poll, and so has no mark yet. */
 static bool take_server(struct heal_server *s, struct slice *reply, struct looked_copy *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
@@ -244,7 +251,7 @@ static bool take_server(struct heal_server *s, struct slice *reply, struct looke
 	return true;
 }
 
-/* Keys that the reply did not cover are requested again. */
+/* The reply may cover only the first keys of the request. The other keys are requested again. */
 static void take_look(const struct batch_call *call, struct heal_server *s, struct slice reply)
 {
 	const struct heal_batch *b = call->batch;
@@ -292,8 +299,8 @@ static uint64_t later(uint64_t a_us, uint64_t b_us)
 	return a_us > b_us ? a_us : b_us;
 }
 
-/* Time on the network, or queued behind our earlier request, does not count as the server's
- * work. */
+/* Extend the server's pause by the time that it has worked on our request. Time on the network, or
+ * queued behind our earlier request, does not count as work. */
 static void spare_server(const struct heal_batch *b, struct heal_server *s)
 {
 	const uint64_t now_us = core_now(b->healer->core);
@@ -334,7 +341,7 @@ static bool is_asked(const struct heal_batch *b, const struct looked_key *k, uin
 				    : (k->due & rack_bit(rack)) != 0;
 }
 
-/* Returns the script of this step. */
+/* Append the arguments that come before the keys. Returns the script for the batch's step. */
 static const char *put_first_args(const struct heal_batch *b, const struct heal_server *s,
 				  struct heal_args *args)
 {
@@ -393,7 +400,7 @@ static void ask_server(struct heal_batch *b, struct heal_server *s)
 		}
 		call->keys[call->count++] = (uint32_t)(k - b->keys);
 		put_key(b, k, s->rack, &args);
-		/* The next step has the other keys. */
+		/* The remaining keys go into the next request. */
 		if (call->count == call_keys_max(b->healer) && b->step != STEP_DONE) break;
 	}
 	if (call == NULL) return;
@@ -450,7 +457,8 @@ static enum key_step next_step(struct heal_batch *b)
 	return first;
 }
 
-/* True: the batch continues later, and keeps its place among the running batches. */
+/* Start a pause if a server needs one before `step`, and return true if so. A paused batch still
+ * counts as running. */
 static bool pauses(struct heal_batch *b, enum key_step step)
 {
 	const uint32_t target = rack_bit(b->order.target);

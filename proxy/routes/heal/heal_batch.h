@@ -1,16 +1,19 @@
-/* heal_batch.h - compares many keys across all racks, and copies some of them to one rack.
+/* heal_batch.h - compares many keys across all racks, and copies some of them to one rack, the
+ * target. healer.h defines the terms.
  *
- * Each key goes through steps, and heal_plan.h chooses the next one after each check:
- *   - A check (a "look") reads the key's state and hints in all racks, and is repeated a second
- *     later. If nothing has changed, the key is idle: each write has reached all racks, has left a
- *     hint, or is announced as still in flight (heal_in_flight.h).
- *   - A copy reads the source, and writes the target if both are unchanged.
- *   - Another check must follow, because a delete leaves no trace in a target without the key.
- *   - At the end the batch deletes the hints, or turns them into reports.
+ * Each key goes through these steps. After each check, heal_plan.h chooses the next step.
+ * - A check (a "look") reads the key's state and hints in all racks, and is repeated a second
+ *   later. If nothing has changed, the key is idle: each write has reached all racks, has left a
+ *   hint, or is announced as still in flight (heal_in_flight.h).
+ * - A copy reads the key from a source rack. It writes the target only if the key has changed in
+ *   neither rack since the check.
+ * - Another check follows each copy. A client may have deleted the key meanwhile, and the copy
+ *   cannot detect that if the target did not have the key.
+ * - At the end the batch deletes the hints, or turns them into reports.
  * A server that is being filled first gets each key that it does not have, without a check.
  *
- * Only a few batches talk to the servers at a time, and each request is small. So healing does not
- * fill a slow link. A pause after each request leaves a server time for its clients.
+ * Only a few batches talk to the servers at a time, and each request is small, so that healing does
+ * not saturate a slow link. A pause after each request leaves the server time for its clients.
  *
  * Threads:   the worker's own.
  * Ownership: a batch copies its keys, and frees itself at its end.
@@ -36,10 +39,11 @@ void heal_batch_add(struct heal_batch *b, struct slice key);
 /* `fn` may be called before this returns, and may be NULL. */
 void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx);
 
-/* A quorum has outvoted this rack, perhaps only because a write was in flight. */
+/* Queue a check of `key`, for which a quorum has outvoted `rack`. The cause may be harmless: a
+ * write that was still in flight. */
 void batches_suspect(struct healer *h, uint32_t rack, struct slice key);
 void batches_on_tick(struct healer *h);
-/* After the last reply. */
+/* Call it when no batch has a request in flight any more. */
 void batches_free(struct healer *h);
 
 #endif

@@ -65,7 +65,7 @@ void heal_warn(const struct heal_server *s, const char *what, struct slice said)
 
 static void send_script(struct heal_call *call);
 
-/* True: the script has not run, and is being resent as text. */
+/* Resend the script as text if `error` says that the call by digest did not run. True if resent. */
 static bool sends_text(struct heal_call *call, struct slice error)
 {
 	const enum redis_digest_answer answer = redis_digest_read(error);
@@ -94,7 +94,8 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 	request_drop(s->healer->core, req);
 }
 
-/* A request that writes keys keeps its view, and so holds up a ring change until it is answered. */
+/* A request that writes keys holds a reference to the current view (the worker's snapshot of the
+ * pools). So a ring change waits until that request is answered. */
 static void send_command(struct heal_call *call, unsigned id, struct slice command)
 {
 	struct dest *d = call->server->dest;
@@ -145,7 +146,8 @@ void heal_call(struct heal_server *s, const char *script, struct heal_args *args
 	struct heal_call *call = call_new(s, fn, ctx);
 	call->script = script;
 	call->args = *args;
-	/* The first poll must reach an empty server before the clients' writes do. */
+	/* Send the script as text until the first poll is answered. That poll must reach an empty
+	 * server before the clients' writes do, and a retry after NOSCRIPT would delay it. */
 	call->is_by_digest = !s->refuses_digests && s->facts.run_id[0] != '\0';
 	*args = (struct heal_args){ 0 };
 	send_script(call);

@@ -1,10 +1,10 @@
-/* heal_call.h - run one of the scripts heal_*.lua at a server, and read its reply.
+/* heal_call.h - runs one of the scripts heal_*.lua on a server, and reads its reply.
  *
- * A script is sent by its digest, and as text only if the server does not have it. The call works
- * through a node's proxy of any version.
+ * A script is sent by its digest, and as text only if the server does not have it. Calls also work
+ * if the server is behind another node's proxy, whatever the version of that proxy.
  *
  * Threads:   the worker's own.
- * Ownership: a call is one of its server's `users`, and frees itself after its callback.
+ * Ownership: a call counts in heal_server.users, and frees itself after its callback.
  * Errors:    the callback gets them.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_CALL_H
@@ -12,11 +12,12 @@
 
 #include "proxy/routes/heal/healer.h"
 
-/* A node that heals answers this command with +OK at its port for other nodes, and polls all
- * servers once. */
+/* Asks another node whether it heals. It is sent to the port on which that node serves other nodes.
+ * A node that heals answers +OK, and then polls all servers once. */
 #define HEAL_QUESTION "twinring_heals"
 
-/* The key of heal_look.lua. It tells another node to send the script on LANE_LOOK. */
+/* The dummy key of each call of heal_look.lua. A node that sees this key forwards the script on
+ * LANE_LOOK, a separate connection, so that slow dumps do not delay clients. */
 #define HEAL_LOOK_KEY "twinring-look"
 
 struct heal_args {
@@ -38,12 +39,13 @@ struct heal_reply {
 
 typedef void heal_reply_fn(void *ctx, const struct heal_reply *reply);
 
-/* Frees `args`. `s` must have a destination. `fn` is called later, exactly once; it may be NULL. */
+/* Frees `args`. s->dest must not be NULL. `fn` may be NULL; else it is called later, exactly
+ * once. */
 void heal_call(struct heal_server *s, const char *script, struct heal_args *args, heal_reply_fn *fn,
 	       void *ctx);
 /* Like heal_call(), but sends HEAL_QUESTION. */
 void heal_ask_node(struct heal_server *s, heal_reply_fn *fn, void *ctx);
-/* Add one change to the arguments of heal_clear.lua. `rack` HEAL_RACKS_MAX: none. */
+/* Add one change to the arguments of heal_clear.lua. For no rack, pass HEAL_RACKS_MAX. */
 void heal_arg_clear(struct heal_args *args, struct healer *h, const char *what, uint32_t rack,
 		    struct slice key, struct slice value);
 /* Log a warning about a server's reply or a key, at most every 10 s. */

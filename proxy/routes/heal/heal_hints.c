@@ -1,3 +1,4 @@
+/* Queues hints and sends them to their holders. heal_hints.h and healer.h define the terms. */
 #include "proxy/routes/heal/heal_hints.h"
 
 #include <stdlib.h>
@@ -8,14 +9,16 @@
 #include "proxy/routes/heal/heal_missed.h"
 
 enum {
-	GATHER_US = 100000, /* a script costs as much as 20 hints; a repair waits a second anyway */
+	/* How long hints are collected before they are sent. One call of the script costs as much
+	 * as 20 hints, and a repair waits a second anyway. */
+	GATHER_US = 100000,
 	CALL_HINTS = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
 	TELL_AGAIN_US = 3000000, /* a server forgets writes in flight after 10 s */
 };
 
-/* In heal_server.hints. Its key follows it. */
+/* A record in heal_server.hints. The bytes of the key follow it. */
 struct queued_hint {
 	uint64_t start_us;
 	struct journal_entry *entry; /* or NULL */
@@ -23,12 +26,12 @@ struct queued_hint {
 	uint8_t rack, kinds, place;
 };
 
-/* One request. */
+/* One request that stores hints. */
 struct hint_call {
-	size_t bytes; /* of the queue */
+	size_t bytes; /* how much of the queue it carries */
 	uint32_t awaited, dropped, spared, named;
 	uint64_t oldest_us;
-	bool is_full; /* more hints wait */
+	bool is_full; /* more hints are queued than it carries */
 };
 
 static void take_from_queue(struct heal_server *s, size_t bytes)
@@ -116,7 +119,8 @@ static void put_queued_hints(const struct heal_server *s, struct heal_args *args
 	}
 }
 
-/* A rack stays awaited until the hints of its failed writes are stored. */
+/* Append the racks to which this worker has writes in flight. A rack stays in that list until all
+ * queued hints are sent, because the hints for its failed writes may be among them. */
 static void put_awaited(const struct heal_server *s, struct heal_args *args, struct hint_call *call)
 {
 	const struct healer *h = s->healer;
@@ -184,10 +188,11 @@ void hints_init(struct healer *h)
 	io_timer_init(&h->hint_timer, &h->core->loop, on_timer, h);
 }
 
-/* Add the hint to the journal, so that the next proxy can recreate it: heal_crash.c. It is recorded
- * as a write that this server has confirmed and the named rack has not. A hint that names the
- * server's own rack is recorded as naming all other racks. NULL: the hint is not from a write, or
- * the journal is full. */
+/* Add the hint to the journal, so that the next proxy can recreate it after a crash (heal_crash.c).
+ * The journal records writes, so the hint is stored as a write that the holder `s` has confirmed
+ * and the hint's rack has not. A hint about the holder's own rack is stored as a write that no
+ * other rack has confirmed. Returns NULL if the hint is not from a write, or the journal is
+ * full. */
 static struct journal_entry *journal_hint(const struct heal_server *s, const struct queued_hint *q,
 					  struct slice key)
 {
@@ -204,7 +209,8 @@ static struct journal_entry *journal_hint(const struct heal_server *s, const str
 	return e;
 }
 
-/* One server may use only half of the memory, because it may be dead. */
+/* One server may use only half of the memory for queued hints, because a dead server's queue never
+ * shrinks. */
 static void queue_hint(struct heal_server *s, struct queued_hint q, struct slice key)
 {
 	struct healer *h = s->healer;

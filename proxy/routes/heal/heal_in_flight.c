@@ -21,7 +21,8 @@ static void make_late(struct healer *h, struct heal_write *w)
 	fan_keys_fini(&keys);
 }
 
-/* A client does not wait for a stand-in rack that has gone silent. Its own rack answers instead. */
+/* A client may be waiting for the reply of a stand-in, a rack that answers in place of the client's
+ * own rack. If the stand-in has gone silent, stop waiting, so that the own rack answers. */
 static void skip_silent_stand_ins(struct healer *h)
 {
 	struct heal_write *w, *next;

@@ -1,9 +1,9 @@
 /* heal_in_flight.h - tells the servers about writes that are still in flight to some rack.
  *
- * A write that one replica has run may reach another replica half a minute later, or never. Until
- * then no hint says that the second replica has missed it, and a repair from that replica would
- * undo the write. So a worker tells the other servers about each write that has been in flight for
- * a tick, and heal_batch.c does not use those racks.
+ * A write that replica A has run may reach replica B half a minute later, or never. Meanwhile no
+ * hint says that B has missed the write, so a repair that copies from B would undo it. Therefore,
+ * once a write has been in flight for a tick (250 ms), the worker tells the other servers which
+ * racks have not answered yet. heal_batch.c does not use those racks.
  *
  * Threads:   the worker's own.
  * Ownership: the writes belong to their requests.

@@ -26,7 +26,8 @@ _Static_assert(sizeof(struct journal_entry) == JOURNAL_SLOT_BYTES, "an entry fil
 struct journal_header {
 	char magic[24];
 	char boot[40];
-	uint64_t wall_ahead_us; /* of clock_now_us(); only 0.3.0 reads it */
+	/* The wall clock minus clock_now_us(); only release 0.3.0 reads it. */
+	uint64_t wall_ahead_us;
 };
 
 struct heal_journal {
@@ -97,7 +98,7 @@ void journal_close(struct heal_journal *j)
 
 /* --- entries --------------------------------------------------------------------------------- */
 
-/* Takes as much of the key as fits. */
+/* Take a free slot, and move as much of `*key` into it as fits. NULL: the file is full. */
 static inline struct journal_entry *take_slot(struct heal_journal *j, struct slice *key)
 {
 	if (j->free == 0 && !grow(j)) return NULL;
@@ -112,7 +113,7 @@ static inline struct journal_entry *take_slot(struct heal_journal *j, struct sli
 	return e;
 }
 
-/* `next` of the first slot names its last one meanwhile. */
+/* While an entry is in use, `next` of its first slot is the index of its last slot. */
 void journal_add_key(struct heal_journal *j, struct journal_entry *e, struct slice key)
 {
 	struct journal_entry *slot;
@@ -142,12 +143,12 @@ void journal_remove(struct heal_journal *j, struct journal_entry *e)
 	}
 }
 
-/* --- the journals of others ------------------------------------------------------------------ */
+/* --- the journals of dead proxies ------------------------------------------------------------ */
 
 void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
 {
 	const size_t count = file.n / JOURNAL_SLOT_BYTES;
-	size_t steps = count; /* a slot belongs to one entry, unless the file is damaged */
+	size_t steps = count; /* Bounds the loops: in a damaged file, the slots may form a cycle. */
 	struct scratch key = { 0 };
 	for (size_t first = 1; first < count; first++) {
 		struct journal_entry e, slot;
@@ -166,7 +167,8 @@ void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
 	scratch_fini(&key);
 }
 
-/* Returns the locked file. -1: its worker is alive, or it is not one of our journals. */
+/* Open and lock the journal `name`. Returns -1 if its worker is alive, or if the file is not a
+ * journal of our racks. */
 static int open_orphan(const struct heal_journal *j, int folder, const char *name,
 		       struct journal_header *header_out)
 {

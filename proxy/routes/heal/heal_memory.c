@@ -17,7 +17,8 @@ struct server_record {
 	char run_id[HEAL_TEXT_MAX];
 	uint64_t unused[HEAL_RACKS_MAX - 2];
 	uint64_t rack;
-	uint64_t range; /* 0: not known; 1: its filling has not begun */
+	/* As heal_server.range. 0: not known; 1: the range has grown, and filling has not begun. */
+	uint64_t range;
 };
 
 static uint64_t number_of(const struct heal_server *s)
@@ -25,7 +26,8 @@ static uint64_t number_of(const struct heal_server *s)
 	return key_table_digest(slice_of(s->name)) + s->rack;
 }
 
-/* A node that restarts with other tokens has sent its earlier writes to other servers. */
+/* Restore the server's run id from the file. If the server's range has grown since, have it filled:
+ * before its restart, this node sent the writes of that range to other servers. */
 static void take_records(struct heal_server *s, struct slice file)
 {
 	struct server_record r;
@@ -53,7 +55,8 @@ void memory_load(struct healer *h, const char *folder, uint64_t racks)
 	scratch_fini(&file);
 }
 
-/* Unlike disk_replace() it does not wait for the disk, as clients wait for this worker. */
+/* Unlike disk_replace(), this does not sync the file, because that would stall the worker's
+ * clients. */
 static void replace_file(const struct healer *h, struct slice body)
 {
 	char *draft = xasprintf("%s.%s", h->memory_path, h->worker);

@@ -1,7 +1,7 @@
-/* heal_memory.h - the run id of each server, in a file that outlives the proxy.
+/* heal_memory.h - saves each server's run id and token range in a file that outlives the proxy.
  *
- * With it, a proxy that starts notices that a server has restarted meanwhile. A node also notices
- * which servers now own different keys.
+ * With that file, a proxy that starts detects that a server has restarted meanwhile. A Dynomite
+ * node also detects which servers now own different keys.
  *
  * Threads:   the first worker's own.
  * Ownership: healer.memory_path.
@@ -14,7 +14,7 @@
 
 /* Call it before the first poll. `racks` identifies the set of racks, as for journal_open(). */
 void memory_load(struct healer *h, const char *folder, uint64_t racks);
-/* Write the file if healer.has_news. */
+/* Write the file if healer.has_news is set. */
 void memory_save(struct healer *h);
 
 #endif

@@ -9,9 +9,10 @@ void missed_add(struct healer *h, struct slice key, uint64_t bits)
 	h->core->heal.is_wary = true;
 }
 
-/* A node's local server has missed writes while its proxy was not running. Writes that a server
- * missed in an outage have hints on the other servers, which were all polled at `polled_us` or
- * later. */
+/* True if the server may have missed writes whose hints we have not read yet. That is so for a
+ * node's own server until the first polls end, because it missed writes while its proxy was down.
+ * It is also so after an outage, until all other servers have been polled again. `polled_us` is the
+ * time of the oldest of their latest polls. */
 static bool is_unknown(const struct heal_server *s, uint64_t polled_us)
 {
 	if (!s->healer->is_informed && s == s->healer->own_store) return true;

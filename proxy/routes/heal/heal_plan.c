@@ -1,3 +1,4 @@
+/* Decides what to do with one key after a check. heal_batch.h and healer.h define the terms. */
 #include "proxy/routes/heal/heal_plan.h"
 
 #include <stdlib.h>
@@ -7,27 +8,31 @@
 
 enum {
 	DIGEST_CHARS = 16,
-	LOOKS_MAX = 5,	 /* then a key counts as busy */
-	EQUAL_LOOKS = 3, /* one equal check may be luck: a write in flight can hide a missed one */
+	LOOKS_MAX = 5, /* a key that still changes after this many checks counts as busy */
+	/* The replicas of a busy key count as equal after this many equal checks. One is not
+	 * enough, because a write in flight can hide a missed write. */
+	EQUAL_LOOKS = 3,
 	WAITS_MAX = 10,
 	DEADLINE_SLACK_MS = 60000, /* a replica that was written late expires later */
 };
 
-/* The state of one key after a check. */
+/* The state of one key after a check. Each uint32_t is a set of racks. */
 struct key_view {
 	struct healer *healer;
 	struct looked_key *key;
 	struct heal_evidence e;
-	uint32_t target;  /* a set */
-	uint32_t holders; /* they have a hint that names the target ... */
-	uint32_t blamers; /* ... as having missed a write */
+	uint32_t target;  /* only the target */
+	uint32_t holders; /* they have a hint about the target */
+	uint32_t blamers; /* those holders whose hint says that the target has missed a write */
 	uint32_t equal;	  /* their value equals the target's */
 	uint32_t exact;	  /* equal by contents, not only by size */
-	uint32_t alike;	  /* they are equal, or an eviction explains the difference */
+	uint32_t alike;	  /* they equal the target, or an eviction explains the difference */
 	uint32_t absent, large;
-	uint32_t younger;  /* they have restarted after the target, and are not compared yet */
-	uint32_t unused;   /* they have not read the key, as that would keep it from eviction */
-	bool has_replaced; /* the target has a hint of a write of the whole key */
+	uint32_t younger; /* they have restarted after the target, and are not compared yet */
+	/* They are full caches in which the key is rarely used. The check did not read it there,
+	 * because a read would delay its eviction. */
+	uint32_t unused;
+	bool has_replaced; /* the target holds a hint for a write of the whole key, such as SET */
 	bool is_at_rest;
 };
 
@@ -51,7 +56,8 @@ static bool is_large(const struct looked_copy *c)
 	return c->state[0] == 'L';
 }
 
-/* A copied key cannot have the largest expiry times, so they all count as equal. */
+/* The key's expiry time; 0: none. A copy cannot reproduce the very largest expiry times, so they
+ * all count as equal. */
 static int64_t deadline_ms(const struct looked_copy *c)
 {
 	const int64_t ms =
@@ -64,8 +70,8 @@ static bool have_same_dump(const struct looked_copy *a, const struct looked_copy
 	return strncmp(a->state, b->state, DIGEST_CHARS) == 0;
 }
 
-/* With several writers, replicas that have all writes of a list may have them in different
- * orders. */
+/* True if both replicas have the same elements and about the same expiry. Order is ignored: with
+ * several writers, replicas of a list may have run the same writes in different orders. */
 static bool have_same_writes(const struct looked_copy *a, const struct looked_copy *b)
 {
 	const int64_t x = deadline_ms(a), y = deadline_ms(b);
@@ -78,7 +84,8 @@ static bool are_equal(const struct looked_copy *a, const struct looked_copy *b)
 	return have_same_writes(a, b) && (have_same_dump(a, b) || a->contents == b->contents);
 }
 
-/* A restart resets the count of evictions, so either server's count will do. */
+/* True if only one replica exists, and an eviction can explain that. A restart resets a server's
+ * count of evictions, so it is enough if either server has evicted keys. */
 static bool may_be_evicted(const struct looked_copy *a, const struct looked_copy *b)
 {
 	const uint8_t evicts = a->evicts > b->evicts ? a->evicts : b->evicts;
@@ -123,7 +130,7 @@ static void add_copy(struct key_view *v, uint32_t rack)
 	if (v->equal & bit || may_be_evicted(c, target)) v->alike |= bit;
 }
 
-/* A rack with a write still in flight counts as not seen. */
+/* A rack to which a write is still in flight is treated as if it had not answered. */
 static void view_init(struct key_view *v, struct healer *h, uint32_t target, struct looked_key *k)
 {
 	*v = (struct key_view){ .healer = h,
@@ -136,7 +143,8 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 	}
 	RACKS_FOREACH (rack, v->e.seen) add_copy(v, rack);
 	RACKS_FOREACH (rack, k->seen) add_hints(v, rack);
-	/* The target may have evicted hints that would rule out a source. */
+	/* The target may have evicted hints that would rule out a source. So trust no source more
+	 * than one that has evicted keys. */
 	if (k->copies[target].evicts == 2 && !(v->e.filling & v->target) &&
 	    exists(&k->copies[target]))
 		v->e.evicting |= v->e.seen;
@@ -171,7 +179,7 @@ static bool looks_again(const struct key_view *v)
 	return true;
 }
 
-/* For a rack that has not answered. */
+/* A rack has not answered. Check the key again later, or give up after WAITS_MAX attempts. */
 static void wait_for_racks(struct looked_key *k)
 {
 	k->looks = 0;
@@ -188,14 +196,15 @@ static void copy_from(const struct key_view *v, uint32_t source)
 	v->key->step = STEP_READ;
 }
 
-/* Has the target taken a value that its source still has? */
+/* True if the target has stored our copy, and the source still has that value. */
 static bool has_taken(const struct key_view *v)
 {
 	const struct looked_key *k = v->key;
 	return k->is_written && v->e.seen & rack_bit(k->source);
 }
 
-/* The target inherits the source's hints, because it may become the only server that has them. */
+/* Give the target the source's hints about other racks, because the target may become the only
+ * server that has them. */
 static void inherit_hints(const struct key_view *v, uint32_t source)
 {
 	const struct looked_copy *c = &v->key->copies[source];
@@ -210,8 +219,9 @@ static void inherit_hints(const struct key_view *v, uint32_t source)
 
 /* --- JOB_HINTS and JOB_REPORTS --------------------------------------------------------------- */
 
-/* A hint is resolved when the target has the same value as the hint's holder. A hint by which a
- * rack marks itself as unverified is resolved when all racks are equal. */
+/* Returns the racks whose hint about the target is resolved without a copy. A hint is resolved when
+ * the target has the same value as the hint's holder. The target's hint about itself is resolved
+ * only when all racks are equal. */
 static uint32_t settled_by_comparison(const struct key_view *v)
 {
 	const bool is_sure = v->is_at_rest || v->key->equal_looks >= EQUAL_LOOKS;
@@ -235,8 +245,9 @@ static uint32_t hint_holders_for(const struct key_view *v, uint32_t rack)
 	return holders;
 }
 
-/* If racks that no hint names differ, one of them has missed something. They must not become
- * sources later, when only one of them answers. */
+/* The possible sources are the racks against which nothing is known. If they differ from each
+ * other, one of them has missed a write without a hint. Add HINT_OLD to their hints, so that none
+ * of them becomes a source later, when the others do not answer. */
 static void mark_divided_sources(const struct key_view *v, uint32_t behind)
 {
 	const struct heal_evidence *e = &v->e;
@@ -261,12 +272,12 @@ static void plan_repair(const struct key_view *v, enum heal_job job)
 	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
 	const bool may_repair = v->e.seen == v->healer->all && !v->healer->has_strays;
 	const uint32_t source = may_repair ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
-	/* An unchanged length does not prove that a large key is idle. */
+	/* A check sees only the length of a large key, which does not prove it idle. */
 	if (source != HEAL_NO_SOURCE && v->is_at_rest && !(v->large & rack_bit(source))) {
 		if (has_taken(v) ||
 		    strcmp(k->copies[source].state, k->copies[v->e.target].state) == 0) {
-			/* The target now equals the source, so hints against the source apply to it
-			 * too. */
+			/* The target now equals the source. So if a rack has a hint about the
+			 * source, its hint about the target must stay too. */
 			const uint32_t kept = v->holders & hint_holders_for(v, source) & ~v->equal;
 			k->settled = v->holders & v->e.seen & ~kept;
 			k->reported = job == JOB_HINTS ? kept : 0;
@@ -298,22 +309,26 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	if (e->seen != v->healer->all && job == JOB_COMPARE) {
 		wait_for_racks(v->key);
 	} else if (job == JOB_COMPARE && e->failed & ~e->lacking & v->target) {
-		/* It may have lost more than that failed write, and must not become a source. */
+		/* The target has a hint only for a failed write, but may have lost other writes
+		 * too. It must not become a source. */
 		hints_add(
 		    v->healer, name_of(v->key),
 		    (struct heal_hint){ v->target, v->target, HINT_UNVERIFIED, PLACE_HINT, 0 });
 	} else if (!(e->seen & v->target) || (named | e->barred) & v->target ||
 		   v->unused & ~v->target) {
-		return; /* its hints or its flag decide, or a cache has not used the key for long */
+		/* Either the target's hints or flag lead to a repair anyway, or a cache has not
+		 * used the key for a long time. */
+		return;
 	} else if (peers & ~v->alike) {
-		/* A server has missed the writes to a range while it did not own that range. */
+		/* If the server's range has grown, it has missed the writes to the new part of that
+		 * range. */
 		const char *mark = v->key->copies[e->target].server->facts.mark;
 		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
 			report(v, v->target,
 			       strstr(mark, HEAL_MARK_RANGE) ? HINT_OLD : HINT_UNVERIFIED);
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->unverified)) {
-		/* No rack confirms its value. So its hints prove nothing, also when its mark is
-		 * gone. */
+		/* No trusted rack confirms the target's value. So weaken the hints that the target
+		 * holds: they must not count as proof once its mark is removed. */
 		hints_add(v->healer, name_of(v->key),
 			  (struct heal_hint){ v->target, e->lacking & ~v->equal, HINT_OLD,
 					      PLACE_HINT, 0 });
@@ -334,26 +349,27 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	if (proven != HEAL_NO_SOURCE) return proven;
 	if (has_own) voters &= ~e->spared & ~e->filling;
 	/* The target's own value is complete if another rack has it too. A value that an earlier
-	 * scan copied must not be replaced by a worse one. */
+	 * walk copied must not be replaced by one from a less trusted rack. */
 	if (e->digests[e->target] != 0 && !v->key->is_ours) {
 		const uint32_t same = v->equal & e->seen & ~v->target & ~e->filling & ~e->lacking;
 		if (same != 0) return (uint32_t)__builtin_ctz(same);
 		if (is_repeat) voters &= ~(unsure | e->evicting);
 	}
-	/* A server that restarted later may have lost the writes that made this value, even if we
-	 * have just copied the value from it. */
+	/* A server that restarted after the target may have lost writes that the target's value
+	 * contains. That is so even if we have just copied the value from that server. */
 	if (e->digests[e->target] != 0) voters &= ~v->younger;
-	/* The key that we copied has since disappeared from its source. If it was evicted there,
-	 * the target may lose it too. */
+	/* The key that we copied has since disappeared from all other racks. Even if they have only
+	 * evicted it, the target can do without it too. */
 	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
 		return (uint32_t)__builtin_ctz(voters);
-	/* A server that may have lost the key causes a delete only if it has a hint for a
-	 * delete. */
+	/* A server that may have lost the key cannot vote for deleting it, unless it holds a hint
+	 * for a delete. */
 	voters &= ~(v->absent & unsure & ~e->deleters);
 	return heal_likely_source(e, voters, &is_majority);
 }
 
-/* The target has the value of `source`, or with HEAL_NO_SOURCE its own. */
+/* Finish filling the key. The target now has the value of `source`, or keeps its own value if
+ * `source` is HEAL_NO_SOURCE. Report the key if the racks still differ without an explanation. */
 static void end_fill(const struct key_view *v, uint32_t source)
 {
 	const struct heal_evidence *e = &v->e;
@@ -373,15 +389,16 @@ static void end_fill(const struct key_view *v, uint32_t source)
 
 static void plan_fill(const struct key_view *v, const struct batch_order *order)
 {
-	/* The rack that listed the key, and the rack from which the target may have got it. */
+	/* The racks that must answer: the one whose scan found the key, and the one from which the
+	 * target may have got it. */
 	const uint32_t needed = (order->source != HEAL_NO_SOURCE ? rack_bit(order->source) : 0) |
 				(order->known != HEAL_NO_SOURCE ? rack_bit(order->known) : 0);
 	struct looked_key *k = v->key;
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
 	const bool is_plain = (e->lacking | e->failed | e->unverified) == 0;
-	/* The target has restarted during this scan, so we can no longer tell which sources have
-	 * restarted since it lost its data. The next scan handles the key. */
+	/* The target has restarted again during this walk, so we can no longer tell which sources
+	 * have restarted since it lost its data. The next walk handles the key. */
 	if (strcmp(order->mark, k->copies[e->target].server->facts.mark) != 0) {
 		k->is_gap = true;
 		return;
@@ -390,11 +407,12 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 		wait_for_racks(k);
 		return;
 	}
-	if (v->holders & v->target & ~v->absent) return; /* an earlier walk has reported it */
-	/* The target listed the key, and has a hint that the other racks have missed it. */
+	if (v->holders & v->target & ~v->absent) return; /* an earlier walk has reported the key */
+	/* The scan found the key on the target itself, and the target holds a hint that other racks
+	 * have missed it. So the key stays. */
 	if (order->source == HEAL_NO_SOURCE && order->known != HEAL_NO_SOURCE && e->spared) return;
-	/* A delete may have overtaken the copy. So a rack that was asked just now must confirm the
-	 * value. */
+	/* A client's delete may have reached the target before our copy did. So a rack that was
+	 * asked just now must confirm the value. */
 	const bool is_confirmed =
 	    (v->equal | (v->absent & v->target ? v->alike : 0)) & others & ~k->unasked;
 	if (is_plain && is_confirmed && (k->is_written ? v->alike : v->equal) == e->seen) return;
@@ -413,7 +431,8 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	} else if (!k->was_copied) {
 		copy_from(v, source);
 	} else {
-		/* The key is busy, or the target refuses it. Leave the repair to hints. */
+		/* The key keeps changing, or the target refuses it. Add a hint, so that it is
+		 * repaired later. */
 		const uint32_t holders = others & ~e->filling ? others & ~e->filling : others;
 		hints_add(v->healer, name_of(k),
 			  (struct heal_hint){ holders, v->target, HINT_MISSED, PLACE_HINT, 0 });

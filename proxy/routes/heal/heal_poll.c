@@ -1,3 +1,4 @@
+/* Polls the servers, and reads their answers. healer.h defines the terms. */
 #include "proxy/routes/heal/heal_poll.h"
 
 #include <stdio.h>
@@ -48,16 +49,18 @@ static void forget_list(struct heal_server *s)
 	s->version[0] = '\0';
 }
 
-/* A flag, or the report of a busy key, may last for days. Clients must not be sent to another site
- * for that long. */
+/* True if `rack` is in the same site as `s`. A flag, or the report of a busy key, may last for
+ * days. So it redirects reads only within the site: clients must not be sent to another site for
+ * that long. */
 static bool is_in_site(const struct heal_server *s, uint32_t rack)
 {
 	return (heal_site_of(s->healer, rack) & rack_bit(s->rack)) != 0;
 }
 
-/* With a flag, or a list that is too long, the rack may differ in any key. Another rack answers for
- * it only if it has missed writes. A server that evicts is missing the keys that only the other
- * rack's clients read. */
+/* The bits for a rack that may differ in any key, because `s` has a flag for it, or too many hints
+ * to list. Other racks answer in its place only if it has missed writes, and `s` does not evict. A
+ * server that evicts is no substitute, because it has evicted the keys that only the other rack's
+ * clients read. */
 static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint32_t rack,
 				 bool has_missed)
 {
@@ -65,7 +68,8 @@ static uint64_t bits_of_all_keys(const struct heal_server *s, bool evicts, uint3
 	return heal_bits(rack_bit(rack), yields ? HINT_MISSED : HINT_UNVERIFIED);
 }
 
-/* `pairs` are all hints of one hash, or a sample. Returns the bits that apply to all other keys. */
+/* Add the hints or reports that `s` holds about `rack` to its list. `pairs` has all `count` of
+ * them, or only a sample. After a sample, returns the bits that apply to all keys; else 0. */
 static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enum hint_place place,
 			  uint64_t count, struct slice pairs)
 {
@@ -81,7 +85,7 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enu
 			s->facts.list->refs = 1;
 		}
 		/* The holder may have evicted the key before the write, and so have only part of
-		 * it. */
+		 * the value. */
 		const bool is_whole = !evicts || kinds & (HINT_REPLACED | HINT_OLD | HINT_CREATED);
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
 			      heal_bits(rack_bit(rack), kinds) |
@@ -116,17 +120,18 @@ static void take_racks(struct heal_server *s, struct slice reply)
 		    take_list(s, evicts, rack, PLACE_HINT, hints, hint_pairs) |
 		    take_list(s, evicts, rack, PLACE_REPORT, reports, report_pairs);
 		if (flag.n == 0) continue;
-		/* A server that may have lost writes since must not answer for all keys of another
-		 * rack. */
+		/* If the server has restarted since it set the flag, it may have lost writes
+		 * itself. It must then not answer for all keys of the flagged rack. */
 		const unsigned kinds = heal_hint_kinds(flag, slice_of(facts->run_id));
 		facts->of_all_keys |=
 		    bits_of_all_keys(s, evicts, rack, (kinds & (HINT_MISSED | HINT_CREATED)) != 0);
 	}
 }
 
-/* If all proxies have restarted too, none has seen a server's restart. A server that was found
- * empty before the others answered is filled only if it is still empty, or if the others loaded
- * their keys from disk. Otherwise they may have got their first keys since. */
+/* Have `s` filled if it was empty at its first poll while another rack had keys. This detects a
+ * restart that no proxy saw, because all proxies restarted too. If `s` answered before the other
+ * rack did, that rack may have got its first keys in between. So `s` is then filled only if it is
+ * still empty, or if the other rack loaded its keys from disk. */
 static void fill_if_empty(struct heal_server *s, enum heal_wanted_mark wanted_mark)
 {
 	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
@@ -141,7 +146,7 @@ static void fill_if_empty(struct heal_server *s, enum heal_wanted_mark wanted_ma
 }
 
 /* A node that does not heal has left no hints for the writes that our server missed while we were
- * down. */
+ * down. So our server must be compared. */
 static void on_other_node(void *ctx, const struct heal_reply *reply)
 {
 	struct healer *h = ctx;
@@ -162,7 +167,9 @@ static void log_mark(const struct heal_server *s, struct slice mark)
 						: "is compared");
 }
 
-/* If the server has evicted the hash with its flags, each rack that it has named gets a new one. */
+/* `birth` changes when the server recreates the hash that holds its flags. Without a restart, that
+ * means that the server has evicted the hash, and perhaps hints too. So each rack for which it had
+ * hints, reports or a flag gets a new flag. */
 static void take_birth(struct heal_server *s, struct slice birth, bool is_same_run)
 {
 	const uint32_t named = __atomic_exchange_n(&s->entry->named, 0, __ATOMIC_RELAXED);
@@ -183,14 +190,15 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	take_birth(s, heal_next_text(&reply), slice_eq(run_id, slice_of(facts->run_id)));
 	const struct slice mark = heal_next_text(&reply);
 	if (!slice_eq(run_id, slice_of(facts->run_id))) {
-		/* Requests that began after the last broken connection have reached the new
-		 * process. If the server is behind another node, no connection breaks. */
+		/* Note when the server restarted. Requests that began after the last broken
+		 * connection have reached the new process. If the server is behind another node,
+		 * its restart breaks none of our connections, so use the current time. */
 		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
 		s->saw_restart = s->has_answered;
-		/* The server may have loaded a snapshot with its old mark. Assume that filling has
-		 * already copied keys under that mark. */
+		/* The server may have loaded a snapshot that contains its old mark. In that case,
+		 * assume that filling has already copied keys for that mark. */
 		slice_number_after(slice_of(facts->mark), " ", &s->walked_ms);
 		s->settled = s->has_answered ? ~(facts->hinted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
@@ -205,7 +213,8 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	if (s->wanted_mark == s->sent_mark) s->wanted_mark = s->sent_mark = WANT_NONE;
 	for (struct heal_server *o = h->servers; o != NULL && s == h->own_store; o = o->next)
 		o->is_told &= had_news || (facts->hinted == 0 && mark.n == 0);
-	/* A server that joins a ring later does not count: it is empty until keys move there. */
+	/* Ignore a server that joins a ring after our start: it is normal for it to be empty until
+	 * keys move there. */
 	const bool is_first = !s->has_answered && s->is_of_start;
 	if (is_first && h->own_store != NULL && s != h->own_store)
 		heal_ask_node(s, on_other_node, h);
@@ -270,9 +279,10 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	hints_send(s);
 }
 
-/* --- what it is asked ------------------------------------------------------------------------ */
+/* --- what a server is asked ------------------------------------------------------------------ */
 
-/* The racks with a server that shares keys with `s`, and answers. */
+/* The racks whose hints the poll lists in full: those with a reachable server that shares keys with
+ * `s`. */
 static uint32_t racks_to_list(const struct heal_server *s)
 {
 	uint32_t racks = 0;
@@ -282,7 +292,8 @@ static uint32_t racks_to_list(const struct heal_server *s)
 	return racks;
 }
 
-/* A node works only for its local server. */
+/* The argument `lease` of heal_poll.lua: "0" declines to heal `s`, "1" offers to, and "2" adds that
+ * other servers have hints about `s`. A node heals only its own server. */
 static const char *lease_request(const struct heal_server *s)
 {
 	const struct healer *h = s->healer;
@@ -294,17 +305,20 @@ static const char *lease_request(const struct heal_server *s)
 	return "1";
 }
 
-/* A server that was unreachable when we started has restarted if its uptime is shorter than ours.
- * Clients may have written to it before this poll. Uptimes are in whole seconds. In a close case
- * only the local server counts, because a remote server is also unreachable while its node
- * starts. */
+/* Append the argument from which heal_poll.lua detects a restart: the server's last run id, or else
+ * a limit for its uptime. A server that was unreachable when we started has restarted if its uptime
+ * is shorter than ours. Its number of keys does not tell, because clients may have written to it
+ * before this poll.
+ *
+ * Uptimes are in whole seconds. If both are about equal, only our own server counts as restarted,
+ * because a remote server is also unreachable while its node starts. */
 static void put_known_run(const struct heal_server *s, struct heal_args *args)
 {
 	const struct healer *h = s->healer;
 	int age_s =
 	    (int)((core_now(h->core) - h->began_us) / 1000000) + (s == h->own_store ? 2 : -1);
 	if (s->wanted_mark == WANT_COMPARE)
-		age_s = INT32_MAX; /* its rack is new, and starts after us */
+		age_s = INT32_MAX; /* its rack is new, so any uptime counts as a restart */
 	char young[16] = "";
 	if (s->is_of_start && s->facts.is_away && age_s > 0)
 		snprintf(young, sizeof(young), "<%d", age_s);
@@ -359,7 +373,7 @@ static void tell_other_nodes(struct healer *h)
 	}
 }
 
-/* --- the clock ------------------------------------------------------------------------------- */
+/* --- the timer ------------------------------------------------------------------------------- */
 
 static void follow_board(struct healer *h)
 {

@@ -1,8 +1,9 @@
-/* heal_poll.h - polls the servers for their hints, and detects restarts.
+/* heal_poll.h - polls the servers for their hints, and detects restarts. healer.h defines the
+ * terms.
  *
- * Only the first worker polls. A node of healthy racks asks only its local server. When that server
- * has hints or a mark, the node sends HEAL_QUESTION to the other nodes, which then poll all
- * servers.
+ * Only the first worker polls. While all racks are healthy, a node polls only its own server. When
+ * that server has hints or a mark, the node sends HEAL_QUESTION to the other nodes, which then poll
+ * all servers.
  *
  * Threads:   each worker's own; the results reach the other workers through heal_board.h.
  * Ownership: the results are in struct heal_server. The first worker sets the gauges.

@@ -1,3 +1,4 @@
+/* Chooses the racks that may answer, and creates the hints of writes. Terms: see healer.h. */
 #include "proxy/routes/heal/heal_request.h"
 
 #include "common/proto/redis/codec_resp.h"
@@ -7,7 +8,9 @@
 #include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/key_table.h"
 
-enum { TRANSACTION_KEYS_MAX = 64 }; /* it is read once for each key */
+/* effect_on() parses the whole transaction once for each key, so it does that only up to this many
+ * keys. */
+enum { TRANSACTION_KEYS_MAX = 64 };
 
 /* --- who may answer -------------------------------------------------------------------------- */
 
@@ -39,7 +42,8 @@ uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan 
 	return copies_in(copies, missed.filling);
 }
 
-/* Replicas can differ in order, so the first complete replica always answers. */
+/* The stand-in is always the first complete replica, because replicas may list the same elements in
+ * different orders. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
 			      uint32_t *stand_in_out)
 {
@@ -151,7 +155,7 @@ void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how)
 	if (how == HEAL_IN_DOUBT) w->doubt |= rack;
 }
 
-/* --- its hints ------------------------------------------------------------------------------- */
+/* --- the hints of a write -------------------------------------------------------------------- */
 
 static enum resp_effect effect_on(const struct heal_write *w, const struct fan_keys *keys,
 				  uint32_t i)
@@ -184,7 +188,8 @@ static bool has_command(const struct fan *f, command_test_fn *passes)
 	return has;
 }
 
-/* A transaction that reads may remove what it has read. */
+/* True if the command loses data or does other harm when its client does not get the reply. A read
+ * counts too, because its transaction may remove what it has read. */
 static bool needs_reply(const struct op_info *info, struct slice sent, uint32_t key_count)
 {
 	return key_count > 0 && (info->access == OP_READ || resp_needs_reply(info, sent));
@@ -201,7 +206,8 @@ static bool creates(const struct op_info *info, struct slice sent, uint32_t key_
 	return key_count > 0 && resp_effect_of(info, sent, 0, false) == EFFECT_CREATES;
 }
 
-/* For a transaction that has too many keys for effect_on(): the keys that it may have created. */
+/* List the keys that a transaction may have created. Used if it has too many keys for
+ * effect_on(). */
 static void list_created(const struct fan *f, struct key_table *created)
 {
 	struct parser p = { .learnt = f->core->parser.learnt };
@@ -217,8 +223,9 @@ static void list_created(const struct fan *f, struct key_table *created)
 	parser_fini(&p);
 }
 
-/* An entry has one proof for all its keys. So after a crash, a transaction that has taken a lock
- * replaces no key in another rack. */
+/* A journal entry has one `proof` for all its keys. So if a transaction has created any key, such
+ * as a lock, all its keys count as created. After a crash, they are then copied only to racks that
+ * do not have them. */
 static enum journal_proof proof_of_transaction(const struct heal_write *w)
 {
 	struct fan_keys keys;
@@ -249,7 +256,8 @@ void heal_write_acknowledge(struct heal_write *w, struct slice reply)
 	if (w->entry != NULL) w->entry->proof = (uint8_t)proof_of(w);
 }
 
-/* For each key that the write may have changed. `has_run`: the holders have run it for certain. */
+/* Add `hint` for each key that the write may have changed. `has_run` is true if the hint's holders
+ * have certainly run the write. */
 static void hint_keys(const struct heal_write *w, struct heal_hint hint, bool has_run)
 {
 	static const unsigned kinds_of[] = {
@@ -289,7 +297,8 @@ static void mark_unverified(const struct heal_write *w, uint32_t racks)
 			  false);
 }
 
-/* A script may have written before it ended in an error. */
+/* The racks that have the write. If a script failed in all racks, the racks that returned its error
+ * count, because it may have written before the error. */
 static uint32_t racks_with_write(const struct heal_write *w)
 {
 	return w->good != 0 || !resp_runs_script(w->fan->info) ? w->good : w->refused;
@@ -309,8 +318,9 @@ void heal_write_hint(struct heal_write *w)
 	w->missed = w->failed;
 }
 
-/* The client got an error, so the replicas may converge on either value. But a pop must not spread:
- * the client will retry, and needs the element. */
+/* The client got an error, so the replicas may end up with either the old or the new value. But the
+ * result of a pop must not be copied to other racks: the client will retry, and needs the
+ * element. */
 static void hint_failed_write(const struct heal_write *w)
 {
 	const uint32_t holders = w->good != 0 ? w->good : w->doubt & -w->doubt;
@@ -322,8 +332,8 @@ static void hint_failed_write(const struct heal_write *w)
 		    w->good != 0);
 }
 
-/* A stale value can make a command fail in only one replica, or spread to another key, as with
- * RENAME. */
+/* Add hints for a write whose result may depend on a stale value. Such a value can make a command
+ * fail in only one replica, or spread to another key, as with RENAME. */
 static void hint_misled(const struct heal_write *w)
 {
 	const uint32_t answered = w->good | w->refused;
@@ -339,32 +349,34 @@ static void hint_misled(const struct heal_write *w)
 			       (whole & w->good ? whole & w->refused : 0));
 }
 
-/* Some replicas have granted a lock, and others have refused it. */
+/* Add hints for a lock, such as SET NX, that some replicas have granted and others have refused. */
 static void hint_divided_grant(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;
 	const struct fan *f = w->fan;
 	if (resp_effect_of(f->info, f->head, 0, false) != EFFECT_CREATES) return;
 	const struct key_missed missed = missed_of_request(h, f);
-	/* A forwarder gives one reply for all racks of its site. */
+	/* Count only our own site: for another site, one node gives a single reply for all
+	 * racks. */
 	const uint32_t granters = w->good & ~w->idle & heal_site_of(h, w->copies->racks[0]);
 	const uint32_t emptied = granters & (missed.filling | missed.unknown);
-	/* If only servers that lost their data grant the lock, a complete rack that refuses it may
-	 * have the real holder. */
+	/* If only servers that lost their data grant the lock, another client may already hold it
+	 * in a complete rack that has refused it. */
 	const bool has_winner = emptied != granters || (w->idle & ~missed.filling) == 0;
-	if (w->blanks != 0) /* The client was refused, so the racks that granted the lock have
-			       missed the real one. */
+	/* The client was refused. So the racks that granted the lock have missed the write of the
+	 * client that really holds it. */
+	if (w->blanks != 0)
 		hints_add(h, f->key,
 			  (struct heal_hint){ w->idle & ~missed.filling,
 					      granters & (missed.lacking | missed.filling),
 					      HINT_MISSED, PLACE_HINT, w->start_us });
 	else if (w->is_acknowledged &&
-		 has_winner) /* Filling must not overwrite the winner's lock. */
+		 has_winner) /* This client holds the lock, so filling must not overwrite it. */
 		mark_unverified(w, emptied);
 }
 
-/* A slow replica may have run the write after the key expired, or after a newer write of another
- * worker. */
+/* Mark the replicas that ran the write late as unverified. They may have run it after the key
+ * expired, or after a newer write of another worker. */
 static void hint_late_copies(const struct heal_write *w)
 {
 	const uint32_t holders = w->on_time != 0 ? w->on_time : w->good & -w->good;
@@ -373,8 +385,9 @@ static void hint_late_copies(const struct heal_write *w)
 	    false);
 }
 
-/* All replicas have run the write. A replica that missed earlier writes of the key can answer for
- * it again, even if the key is never idle. */
+/* All replicas have run the write. If it replaced or deleted a whole key, a replica that missed
+ * earlier writes of that key may answer for it again. This helps keys that are never idle enough
+ * for a repair. */
 static __attribute__((noinline)) void hint_overwritten(const struct heal_write *w)
 {
 	struct healer *h = w->copies->healer;

@@ -1,6 +1,7 @@
-/* heal_request.h - the part of healing that runs on the request path.
+/* heal_request.h - the part of healing that runs on the request path. healer.h defines the terms.
  *
- * A set of replicas has a bit for each replica of the route, in its order.
+ * The functions take and return sets of replicas, in which bit i stands for replica i of the route.
+ * The sets in struct heal_write have a bit for each rack instead.
  *
  * Threads:   the worker's own.
  * Ownership: a struct heal_write is part of the request's fan.
@@ -16,17 +17,20 @@
 #include "proxy/routes/heal/heal_journal.h"
 #include "proxy/routes/heal/healer.h"
 
-/* --- while core.heal.is_wary ------------------------------------------------------------------ */
+/* --- needed only while some rack may have missed a write (core.heal.is_wary) ----------------- */
 
-/* The replicas that are being filled. They have no vote in a quorum. `*may_side_out` is true if
- * nothing is known against the other replicas. If those differ, the request has raced with a write,
- * and a replica that is being filled must break the tie. Otherwise two clients could get a lock, or
- * a read would fail. This does not apply to a multi-key read, because such a replica may be missing
- * some of the keys. */
+/* Returns the replicas that are being filled. They normally have no vote in a quorum.
+ *
+ * `*may_side_out` is set to true if such a replica may break a tie. That requires that no other
+ * replica has a hint or a mark against it. A difference between the others then only means that the
+ * request has raced with a write. Without the tie-break, two clients could get the same lock, or a
+ * read would fail. A multi-key read gets no tie-break, because the replica may be missing some of
+ * the keys. */
 uint32_t heal_filling_copies(const struct heal_copies *copies, const struct fan *f,
 			     bool *may_side_out);
-/* For requests without a quorum. Returns the replicas that have missed a write of a requested key,
- * if the replica `*stand_in_out` has all keys and can answer in their place. Otherwise 0. */
+/* For requests without a quorum. Returns the replicas that should not answer, because they have
+ * missed a write of a requested key or are being filled. `*stand_in_out` is set to the replica that
+ * answers in their place. Returns 0 if there is no such replica. */
 uint32_t heal_yielding_copies(const struct heal_copies *copies, const struct fan *f,
 			      uint32_t *stand_in_out);
 /* The replicas that are up to date for all keys of the request, and may acknowledge a write. */
@@ -35,7 +39,8 @@ uint32_t heal_whole_copies(const struct heal_copies *copies, const struct fan *f
  * that this child has missed. */
 bool heal_passes_child(const struct fan *f, uint32_t child);
 
-/* A quorum read has found that these replicas have a different value for its key number `key`. */
+/* A quorum read has found that the replicas `outvoted` differ from the majority. `key` is the index
+ * of the key in the request. */
 void heal_outvoted(const struct heal_copies *copies, const struct fan *f, uint32_t key,
 		   uint32_t outvoted);
 
@@ -45,23 +50,30 @@ struct heal_write {
 	const struct heal_copies *copies; /* NULL: the write is not healed */
 	struct fan *fan;
 	struct journal_entry *entry;  /* or NULL */
-	TAILQ_ENTRY(heal_write) link; /* in the healer's young_writes, or ... */
-	bool is_late;		      /* ... in its late_writes */
+	TAILQ_ENTRY(heal_write) link; /* in healer.young_writes or healer.late_writes */
+	bool is_late;		      /* it is in late_writes: it has been in flight for a tick */
 	bool is_acknowledged;
 	uint64_t start_us;
-	uint32_t good, refused, failed, doubt;	   /* racks, by their answers so far */
-	uint32_t holders, missed;		   /* racks, for the hints created so far */
-	uint32_t idle;				   /* those of `good` whose reply was blank */
-	uint32_t on_time;			   /* `good` after COPY_LATE_US */
-	uint64_t blanks;			   /* of the client's reply: resp_effects.h */
-	uint32_t stand_in;			   /* a rack */
+	/* Racks, by their answers so far; see enum heal_miss. `doubt` is a subset of `failed`. */
+	uint32_t good, refused, failed, doubt;
+	/* The racks that hold the hints created so far, and the racks that those hints are
+	 * about. */
+	uint32_t holders, missed;
+	/* Those of `good` whose reply was blank: nil, 0, -1 or an empty list. */
+	uint32_t idle;
+	/* Those of `good` that answered within COPY_LATE_US. */
+	uint32_t on_time;
+	/* A bit for each command whose reply to the client was blank. */
+	uint64_t blanks;
+	/* The rack that answers in place of the client's own rack. */
+	uint32_t stand_in;
 	void (*on_silent_stand_in)(struct fan *f); /* NULL: no stand-in is awaited */
 };
 
 /* Call it before the write is sent to any replica. */
 void heal_write_begin(struct heal_write *w, const struct heal_copies *copies, struct fan *f);
-/* The client waits for this replica in place of its own. `fn` is called if the replica goes
- * silent. */
+/* The client waits for the reply of the replica `stand_in` instead of its own replica. `fn` is
+ * called if the stand-in goes silent. */
 void heal_write_await(struct heal_write *w, uint32_t stand_in, void (*fn)(struct fan *f));
 
 /* The replica has run the write. */
@@ -74,8 +86,9 @@ static inline void heal_write_confirm(struct heal_write *w, uint32_t copy, struc
 }
 
 enum heal_miss {
-	HEAL_REFUSED, /* the command has got an error, such as WRONGTYPE */
+	HEAL_REFUSED, /* the server has answered with an error, such as WRONGTYPE */
 	HEAL_FAILED,
+	/* The write has failed, but the server may have run it. */
 	HEAL_IN_DOUBT,
 };
 

@@ -2,7 +2,7 @@
 
 enum { CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S };
 
-/* Several racks hold the same hint, so the rack with the most counts. */
+/* Several racks hold the same hint, so a gauge shows the largest count of any rack, not the sum. */
 void status_set_gauges(const struct healer *h, uint32_t rack)
 {
 	uint64_t hints[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
@@ -29,9 +29,11 @@ void status_begin_catch_up(struct healer *h)
 	h->catch_up_until = h->ticks + CATCH_UP_TICKS;
 }
 
-/* A rolling restart waits for this. If the next node stopped sooner, two replicas would miss
- * writes, or no replica would be a source. The node waits only while another rack can serve its
- * clients. If its server has data, that rack must be in the same site and have missed nothing. */
+/* True if the node must report that it is not ready, which makes a rolling restart wait. If the
+ * next node stopped sooner, two replicas would miss writes, or no replica could be a source.
+ *
+ * The node waits for healing only while another rack can serve its clients. If the node's server
+ * has data, that rack must be in the same site, and must have missed no write. */
 static bool local_server_is_behind(struct healer *h)
 {
 	const struct heal_server *own = h->own_store;

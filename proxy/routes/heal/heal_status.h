@@ -11,8 +11,8 @@
 
 void status_set_gauges(const struct healer *h, uint32_t rack);
 
-/* The node or its server has started. For a minute at most, the node is not ready while its server
- * is repaired and compared. */
+/* Call it when the node or its own server has started. The node then reports that it is not ready
+ * while its server is repaired and compared, for a minute at most. */
 void status_begin_catch_up(struct healer *h);
 void status_set_readiness(struct healer *h);
 

@@ -1,3 +1,4 @@
+/* Scans servers for the keys to repair, fill or compare. Terms: see heal_walk.h and healer.h. */
 #include "proxy/routes/heal/heal_walk.h"
 
 #include <stdlib.h>
@@ -8,15 +9,19 @@
 #include "proxy/routes/heal/heal_hints.h"
 
 enum {
-	/* A batch waits for one or two seconds, so this sets the rate: 16,000 keys a second. */
+	/* A batch takes one or two seconds, so this limits the rate to about 16,000 keys a
+	 * second. */
 	BATCHES_MAX = 64,
 	SCAN_FAILURES_MAX = 10 * HEAL_TICKS_PER_S,
-	/* After a scan that resolves nothing, the pause doubles. It is longer after much work. */
+	/* After a walk that resolves nothing, the pause before the next walk doubles, up to
+	 * REST_TICKS_MAX. REST_PER_WORK times the walk's working time is added to the pause. */
 	REST_TICKS_MAX = 20 * HEAL_TICKS_PER_S,
 	REST_PER_WORK = 20,
 	OLD_MARK_MS = 2000,
-	SCAN_US = 5000, /* what a scan counts as */
-	PART_KEYS = 0,	/* then, for each rack, its hints and its reports */
+	SCAN_US = 5000, /* the working time that is assumed for one scan request */
+	/* Part 0 of a server is its keys. Then come two parts for each rack: the hints and the
+	 * reports about that rack. */
+	PART_KEYS = 0,
 };
 
 static void go_on(struct heal_walk *w);
@@ -40,8 +45,9 @@ static bool has_reports(uint32_t part)
 	return part % 2 == 0;
 }
 
-/* A server that is being filled must also get the hints of deleted keys. A write may also have
- * created a key there but not in the complete racks, so its own keys are checked too. */
+/* True if the walk must scan this part of `s`. Filling also scans hints, because the target must
+ * inherit the hints of deleted keys. It scans the target's own keys too, because a write may have
+ * created a key there but not in the complete racks. */
 static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t part)
 {
 	if (!heal_server_is_ready(s)) return false;
@@ -63,7 +69,7 @@ static bool is_first(const struct heal_walk *w, const struct heal_server *s)
 	return (w->first & rack_bit(s->rack)) != 0;
 }
 
-/* The servers of the first rack come before all others. */
+/* The servers of the rack w->first come before all others. */
 static struct heal_server *next_server(const struct heal_walk *w, const struct heal_server *after)
 {
 	const bool is_in_first = after == NULL || is_first(w, after);
@@ -74,9 +80,9 @@ static struct heal_server *next_server(const struct heal_walk *w, const struct h
 	return s;
 }
 
-/* Advance to the next place to scan, starting at this server and part. Another rack lists the same
- * keys again, and so do the hints that filling reads, so those scans wait for the running
- * batches. */
+/* Advance to the next place to scan, starting at this server and part. Before it scans another
+ * rack, or the hints during filling, the walk waits for its running batches. Those scans return
+ * keys that the batches may still be working on. */
 static void seek(struct heal_walk *w, struct heal_server *s, uint32_t part)
 {
 	const uint32_t parts = 1 + 2 * w->target->healer->rack_count;
@@ -106,7 +112,8 @@ static void on_batch(void *ctx, struct batch_result result)
 	go_on(w);
 }
 
-/* A ring change leaves hints at a key's old server, where no check finds them. */
+/* Move a hint to its key's new server. A ring change leaves hints on the old server, where no check
+ * would find them. */
 static void move_hint(const struct heal_walk *w, struct slice key, struct slice hint,
 		      struct heal_args *clears)
 {
@@ -125,7 +132,8 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	const bool has_keys = w->part == PART_KEYS;
 	const struct batch_order order = {
 		.job = w->job,
-		.is_repeat = w->is_repeat || !has_keys, /* hints come after their keys */
+		/* The keys were scanned before their hints. */
+		.is_repeat = w->is_repeat || !has_keys,
 		.mark = w->mark,
 		.target = w->target->rack,
 		.source = has_keys && w->job == JOB_FILL && w->at != w->target ? w->at->rack
@@ -195,10 +203,10 @@ static void go_on(struct heal_walk *w)
 	heal_call(w->at, lua_heal_scan, &args, on_scan, w);
 }
 
-/* --- the end of a mark ----------------------------------------------------------------------- */
+/* --- removing a mark ------------------------------------------------------------------------- */
 
-/* The racks in which each server that shares keys with the target is ready. `*full_out`: those of
- * them that are not being filled. */
+/* Returns the racks in which each server that shares keys with the target is ready. `*full_out` is
+ * set to those of them that are not being filled, without the target's rack. */
 static uint32_t whole_racks(const struct heal_server *target, uint32_t *full_out)
 {
 	uint32_t whole = target->healer->all, filling = 0;
@@ -219,7 +227,8 @@ static bool flag_names_only(const struct heal_server *holder, const struct heal_
 	return true;
 }
 
-/* The filled server needs no repair, and inherits the flags for the racks that do. */
+/* The target has been filled. Delete the other servers' flags about it, because it needs no repair
+ * any more. The target inherits their flags about other racks. */
 static void settle_flags(struct heal_server *target)
 {
 	struct healer *h = target->healer;
@@ -236,7 +245,8 @@ static void settle_flags(struct heal_server *target)
 	}
 }
 
-/* True until each source was polled after the walk. That poll shows if it has restarted empty. */
+/* True until each source has been polled after the walk. That poll shows whether the source has
+ * restarted empty meanwhile. */
 static bool awaits_polls(const struct heal_walk *w)
 {
 	for (const struct heal_server *s = w->target->healer->servers; s != NULL; s = s->next)
@@ -255,8 +265,9 @@ static bool has_full_source(const struct heal_walk *w)
 	return full != 0;
 }
 
-/* A server that was filled from one complete rack answers again. It is compared once all racks are
- * up. False: too few racks have taken part. */
+/* Remove the target's mark at the end of a walk. If only some racks took part in filling, or the
+ * target's range has grown, leave a mark for comparing instead. The target then answers again, and
+ * is compared once all racks are up. Returns false if too few racks have taken part. */
 static bool end_mark(const struct heal_walk *w)
 {
 	struct heal_args args = { 0 };
@@ -288,8 +299,8 @@ static void end_strays(struct healer *h, uint32_t era)
 	RACKS_FOREACH (rack, racks) h->racks[rack].tidy_ring = h->racks[rack].ring;
 }
 
-/* An unreachable server may be the only one to know that other racks have missed a write of a key
- * that has since moved. */
+/* True if a hint may still be on the former server of its key. That server may be unreachable, and
+ * the only one to know that other racks have missed a write. */
 static bool has_strays(const struct healer *h)
 {
 	if (h->own_store != NULL) return false;
@@ -309,7 +320,8 @@ static void end(struct heal_walk *w, enum heal_job kind)
 		h->tidy_era = 0;
 		if (!w->has_gap && !w->is_outdated) end_strays(h, w->era);
 	} else if (kind == JOB_FILL) {
-		/* Until another server is back or filled, the same walk would find nothing new. */
+		/* If too few racks took part, repeating the walk is useless until another server
+		 * returns or is filled. */
 		const bool is_stuck = !w->has_gap && !end_mark(w) && !w->is_outdated;
 		*until = is_stuck ? UINT32_MAX : h->ticks + 2 * HEAL_TICKS_PER_S;
 	} else if (w->has_settled || w->is_outdated) {
@@ -324,7 +336,7 @@ static void end(struct heal_walk *w, enum heal_job kind)
 	point_at(&w->target, NULL);
 }
 
-/* Fill from the own site, if it has all keys. */
+/* The rack to scan first, as a set. Filling prefers a complete rack in the target's site. */
 static uint32_t first_rack(const struct heal_walk *w)
 {
 	const uint32_t near = w->full & heal_site_of(w->target->healer, w->target->rack);
@@ -332,7 +344,8 @@ static uint32_t first_rack(const struct heal_walk *w)
 	return near != 0 ? near & -near : w->full & -w->full;
 }
 
-/* A server that is being filled confirms no value, so a comparison waits for it. */
+/* True if a server that shares keys with the target is being filled. Such a server can confirm no
+ * value, so a comparison waits for it. */
 static bool has_empty_peer(const struct heal_server *target)
 {
 	for (const struct heal_server *s = target->healer->servers; s != NULL; s = s->next)
@@ -359,8 +372,9 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 	}
 	uint64_t marked_ms = 0;
 	slice_number_after(slice_of(target->facts.mark), " ", &marked_ms);
-	/* If a mark is from before our start, or has come back with the server's snapshot, we do
-	 * not know how far filling has got, nor which server has restarted since. */
+	/* Treat the walk as a repeat if the mark is from before our start, or was loaded from the
+	 * server's snapshot. We then do not know how far filling has got, nor which servers have
+	 * restarted since. */
 	const uint64_t known_us =
 	    h->began_us > target->facts.run_us ? h->began_us : target->facts.run_us;
 	w->is_repeat =
@@ -377,7 +391,7 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 static void walk_on_tick(struct healer *h, enum heal_job kind)
 {
 	struct heal_walk *w = &h->walks[kind];
-	/* The hints of a crashed proxy, and those of moved keys, may rule out a source. */
+	/* Wait for the hints of a crashed proxy and of moved keys: they may rule out a source. */
 	const bool is_tidy = h->own_store != NULL || h->tidy_era == h->era + 1;
 	const bool may_begin =
 	    h->is_informed && h->peers_asked == 0 && is_tidy != (kind == JOB_STRAYS);
@@ -392,7 +406,7 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 	go_on(w);
 	if (w->batches > 0 || w->is_scanning) return;
 	if (w->at == NULL && w->done_us == 0) w->done_us = core_now(h->core);
-	/* The servers get a moment to accept the scan's hints before the mark is removed. */
+	/* Give the servers up to 2 s to store the walk's hints before the mark is removed. */
 	const bool waits =
 	    kind >= JOB_FILL && (hints_are_in_flight(h) ||
 				 (w->job == JOB_FILL && w->whole != h->all && awaits_polls(w)));
@@ -400,7 +414,7 @@ static void walk_on_tick(struct healer *h, enum heal_job kind)
 		end(w, kind);
 }
 
-/* All pauses end when a server becomes ready, or has been filled. */
+/* The pauses between walks end early when a server becomes ready, or has been filled. */
 void walks_on_tick(struct healer *h)
 {
 	bool has_work = false, is_back = false;

@@ -1,9 +1,13 @@
-/* heal_walk.h - scans for the keys that a job must handle, and passes them to batches.
+/* heal_walk.h - scans for the keys that a job must handle, and passes them to batches. Such a scan
+ * is called a walk. healer.h defines the other terms.
  *
- * The worker that has a server's lease does all its jobs. One walk goes through the hints that name
- * the server, and one through the reports. The third fills or compares it: it goes through the keys
- * of all racks, takes those that the server owns, and then deletes the server's mark. Where agents
- * may have moved keys, a walk that moves their hints runs first.
+ * The worker that has a server's lease runs all walks for that server:
+ * - One walk goes through the hints about the server.
+ * - One walk goes through the reports about the server.
+ * - One walk fills or compares the server. It scans the keys of all racks, handles those that the
+ *   server owns, and then deletes the server's mark.
+ * If agents may have moved keys to other servers, another walk runs first, and moves the hints of
+ * those keys too.
  *
  * Threads:   the first worker's own.
  * Ownership: the walks are part of the healer.

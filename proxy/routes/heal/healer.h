@@ -1,8 +1,28 @@
-/* healer.h - one worker's knowledge of racks that are replicas of each other, and of their servers.
+/* healer.h - a healer: what one worker knows about racks that are replicas of each other, and about
+ * their servers.
+ *
+ * The terms of this folder (README.md has more):
+ * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
+ * - A node is a proxy that runs as Dynomite, in front of its own server.
+ * - A hint, as in hinted handoff, says that a rack has missed a write of a key. The hint "names"
+ *   that rack. It is stored on a server that has the write, the hint's holder.
+ * - A replica is unverified if it may differ from the others, and nothing proves which is right.
+ * - A report is a hint that healing could not resolve.
+ * - A flag replaces hints that could not be stored. It says that a rack may have missed a write of
+ *   any key of the flag's holder.
+ * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
+ *   or compared (its keys are checked against other racks).
+ * - The target is the rack or server that is being healed. Its keys are copied from a source.
+ * - A stand-in is a rack that answers in place of a rack that has missed a write.
+ * - A poll reads a server's run id, mark, hints and flags.
+ * - A server's lease gives one worker of one proxy the right to heal that server.
+ * - A walk is a scan for the keys that need healing.
+ * - A view is a worker's snapshot of all pools and routes.
+ * - A tick is one run of the healer's timer, every 250 ms.
  *
  * Threads:   the worker's own.
- * Ownership: healers.c makes and frees all of it. A healer lives until its worker ends. A server
- *            lives while its pool has it, or `users` is not 0.
+ * Ownership: healers.c creates and frees all these structs. A healer lives until its worker exits.
+ *            A server lives while it is in its pool, or while its `users` is not 0.
  * Errors:    none; this header has only types and predicates.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEALER_H
@@ -21,12 +41,12 @@ enum {
 	HEAL_BATCH_KEYS = 512,
 };
 
-/* What is done for one server. */
+/* The kinds of work that healing does for one server. */
 enum heal_job {
-	JOB_HINTS,    /* resolve the hints that name it */
-	JOB_REPORTS,  /* try its reported keys again */
-	JOB_FILL,     /* the walk of this job also does JOB_COMPARE */
-	JOB_STRAYS,   /* move the hints of all servers whose keys have moved */
+	JOB_HINTS,    /* resolve the hints about the server */
+	JOB_REPORTS,  /* retry the reports about the server */
+	JOB_FILL,     /* copy all its keys from other racks; the same walk also does JOB_COMPARE */
+	JOB_STRAYS,   /* after a ring change, move hints to their keys' new servers */
 	JOB_COMPARE,  /* report the keys that differ after a restart */
 	JOB_SUSPECTS, /* report the keys that a quorum has outvoted, if they still differ */
 };
@@ -37,49 +57,53 @@ struct heal_server {
 	struct heal_server *next;
 	struct healer *healer;
 	char *name;
-	uint32_t rack, index; /* in its pool */
+	uint32_t rack, index; /* `index` is the server's position in its pool */
 	uint32_t users;
-	uint64_t range; /* which keys it owns: its token << 32 | the width; or a digest << 32 | 1 */
+	/* Identifies the keys that the server owns. With tokens: its token << 32 | the width of its
+	 * range. Otherwise: a digest of the ring << 32 | 1. */
+	uint64_t range;
 	struct dest *dest; /* borrowed from the newest view; NULL: it has left its pool */
 	struct heal_facts facts;
 	struct heal_entry *entry;
-	uint32_t serial; /* of `entry` */
+	uint32_t serial; /* the serial of `entry` when `facts` was last copied from it */
 	bool refuses_digests;
 
 	/* heal_poll.c, in the first worker */
 	char version[HEAL_TEXT_MAX]; /* of facts.list */
-	uint64_t sent_us;	     /* of the poll in flight; 0: there is none */
+	uint64_t sent_us;	     /* when the poll in flight was sent; 0: there is none */
 	uint32_t sent_tick;
 	uint64_t answered_us;
-	uint64_t fastest_poll_us; /* the time on the network; 0: not known */
+	uint64_t fastest_poll_us; /* an estimate of the network's round trip; 0: not known */
 	uint64_t flushes;	  /* calls of FLUSHALL and FLUSHDB, as of its last answer */
 	char birth[HEAL_TEXT_MAX];
-	/* It had no hints for these racks before its restart, so any in its snapshot are stale. */
+	/* The racks for which the server had no hints before its restart. Any hints for them that
+	 * it has loaded from a snapshot are stale. */
 	uint32_t settled;
 	enum heal_wanted_mark wanted_mark, sent_mark;
-	bool is_due;  /* after an alarm */
-	bool is_told; /* its node knows that our server has hints or a mark */
-	bool leads;   /* this worker has its lease */
+	bool is_due;  /* it must be polled soon, as after board_alarm() */
+	bool is_told; /* this server's node was told that our own server has hints or a mark */
+	bool leads;   /* this worker has the server's lease */
 	bool is_of_start, has_answered;
-	bool saw_restart; /* it has answered this process before its last restart, too */
+	bool saw_restart; /* this proxy had already polled the server before its last restart */
 	bool was_empty, had_keys, had_loaded_keys; /* at its first answer */
 	bool is_still_empty;
 	uint64_t hint_counts[HEAL_RACKS_MAX], report_counts[HEAL_RACKS_MAX];
-	char *flags[HEAL_RACKS_MAX]; /* or NULL */
+	char *flags[HEAL_RACKS_MAX]; /* the server's flag for each rack, or NULL */
 
 	/* heal_hints.c */
 	struct scratch hints;
-	size_t hints_sent; /* the bytes before this offset are stored */
-	uint32_t dropped;  /* racks whose hints did not fit in this proxy's queue */
+	size_t hints_sent; /* the hints before this offset are already stored on the server */
+	/* Racks whose hints were lost, so that the server must get a flag for them. */
+	uint32_t dropped;
 	bool is_sending_hints, refuses_hints;
 
-	/* heal_in_flight.c. The server must be told that writes are in flight to the racks
-	 * `awaited`. */
-	uint64_t late_us[HEAL_RACKS_MAX]; /* when the newest such write began */
+	/* heal_in_flight.c. `awaited` has the racks to which writes of this server's keys are still
+	 * in flight. The told_* fields have what the server was last told, and when. */
+	uint64_t late_us[HEAL_RACKS_MAX]; /* for each rack, when the newest such write began */
 	uint32_t awaited, told_awaited;
 	uint64_t told_oldest_us, told_us;
 
-	/* heal_batch.c: when it last replied, and until when healing leaves it alone */
+	/* heal_batch.c: when the server last replied, and until when healing pauses for it */
 	uint64_t worked_us, spared_us;
 
 	/* heal_walk.c */
@@ -87,35 +111,37 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	char *flag_before_fill;
-	uint64_t walked_ms;	  /* names the mark for which filling may have copied keys */
+	/* The timestamp of the mark for which filling may already have copied keys. */
+	uint64_t walked_ms;
 	bool was_ready, was_full; /* at the last tick; full: ready, and not being filled */
 };
 
 struct heal_rack {
 	char *name;
 	const struct route *root;     /* of its pool, in the newest view */
-	struct heal_server **servers; /* as the servers of the pool */
-	uint64_t ring;		      /* a digest of where its keys belong; 0: none yet */
-	uint64_t tidy_ring;	      /* the last ring for which it has moved all hints */
-	bool was_moving;	      /* in the view before */
+	struct heal_server **servers; /* in the same order as the servers of the pool */
+	uint64_t ring;		      /* a digest of the pool's ring; 0: none yet */
+	/* The last ring for which all hints were moved to their keys' servers. */
+	uint64_t tidy_ring;
+	bool was_moving; /* its keys were moving in the previous view */
 };
 
 /* heal_walk.c */
 struct heal_walk {
-	struct heal_server *target; /* one of its `users`; NULL: the walk does not run */
-	struct heal_server *at;	    /* it is being scanned; one of its `users` */
+	struct heal_server *target; /* NULL: no walk is running. Counts in heal_server.users */
+	struct heal_server *at;	    /* the server that is being scanned; counts in its `users` */
 	enum heal_job job;
-	uint32_t part;	/* of that server: its keys, or one of its hashes */
-	uint32_t first; /* a set: the rack that is scanned before the others, or none */
-	uint32_t whole; /* the racks whose relevant servers all take part */
-	uint32_t full;	/* those of them that have all keys */
+	uint32_t part;	/* what is scanned there: the keys, or one hash of hints or reports */
+	uint32_t first; /* the rack that is scanned first, as a set; may be empty */
+	uint32_t whole; /* the racks whose servers for the target's keys are all ready */
+	uint32_t full;	/* those of `whole` that are not being filled, without the target's rack */
 	char cursor[24], mark[HEAL_TEXT_MAX];
 	uint32_t era, batches;
-	uint32_t failures; /* of scans in a row */
+	uint32_t failures; /* failed scan requests in a row */
 	uint64_t began_us, busy_us, marked_ms;
-	uint64_t done_us; /* when its last batch had ended; 0: not yet */
+	uint64_t done_us; /* when the last batch ended; 0: not yet */
 	bool is_repeat;	  /* see batch_order */
-	bool is_outdated; /* a server has become ready or full since it began */
+	bool is_outdated; /* a server has become ready, or has been filled, since the walk began */
 	bool is_scanning, must_drain, has_gap, has_settled;
 };
 
@@ -124,54 +150,59 @@ TAILQ_HEAD(heal_writes, heal_write);
 struct healer {
 	struct healer *next;
 	struct core *core;
-	struct heal_rack racks[HEAL_RACKS_MAX]; /* by name */
+	struct heal_rack racks[HEAL_RACKS_MAX]; /* sorted by name */
 	uint32_t rack_count, all;
 	uint32_t own;	 /* the rack that this proxy asks first */
 	bool is_in_use;	 /* the newest view has these racks */
-	bool was_in_use; /* the view before had them */
-	bool is_whole;	 /* the pools are racks, so they hold only replicas */
+	bool was_in_use; /* the previous view had these racks */
+	bool is_whole;	 /* each pool is declared as a rack, and so holds nothing but replicas */
 	bool has_quorum_writes;
 	bool is_informed; /* the first polls are over */
 	struct heal_server *servers;
-	struct heal_server *own_store; /* of a node; else NULL */
+	struct heal_server *own_store; /* this node's own server; NULL if the proxy is not a node */
 	struct heal_copies *plans;
-	char worker[20]; /* its name in the servers */
+	char worker[20]; /* a random name that identifies this worker to the servers */
 	uint64_t calls;	 /* a counter for heal_arg_unique() */
 	struct redis_digests digests;
-	uint64_t began_us; /* when it came into use */
-	uint32_t ticks;	   /* since then */
-	uint32_t era;	   /* grows when keys may have new owners; older work is abandoned */
+	uint64_t began_us; /* when the healer came into use */
+	uint32_t ticks;	   /* since began_us */
+	/* Incremented when keys may have new owners. Work from an earlier era is abandoned. */
+	uint32_t era;
 	uint64_t log_after_us;
 
 	/* heal_poll.c */
-	uint32_t alarms; /* the board's count, as far as it is handled */
+	uint32_t alarms; /* the value of heal_board.alarms that was last handled */
 
 	/* heal_status.c: /readyz waits for the local server until this tick. */
 	uint32_t catch_up_until;
 
-	/* heal_missed.c: this worker's own hints; the newer ones first. */
+	/* heal_missed.c: the hints that this worker has created recently. Table 0 has the newer
+	 * ones. */
 	struct key_table hinted[2];
 
 	/* heal_hints.c */
 	struct io_timer hint_timer;
-	size_t hint_bytes; /* of all servers, not stored yet */
+	size_t hint_bytes; /* the size of the queued hints of all servers */
 
-	/* heal_in_flight.c; each in the order of their starts */
+	/* heal_in_flight.c: the writes in flight, oldest first. A write is late after one tick. */
 	struct heal_writes young_writes, late_writes;
-	uint64_t oldest_late_us;  /* at the last tick; 0: no write was late */
+	/* When the oldest late write began, as of the last tick; 0: none. */
+	uint64_t oldest_late_us;
 	uint32_t stand_in_writes; /* writes that wait for a stand-in */
 
 	/* heal_walk.c */
 	struct heal_walk walks[WALK_COUNT];
-	uint32_t tidy_era; /* 1 + the era in which JOB_STRAYS has ended; or 0 */
+	uint32_t tidy_era; /* 1 + the era in which JOB_STRAYS last completed; 0: it must run */
 	bool had_work;	   /* at the last tick */
 	bool has_strays;   /* a hint may still be on the former server of its key */
 
 	/* heal_batch.c */
 	TAILQ_HEAD(, heal_batch) batches;
-	uint32_t running;	/* batches that wait for a server */
-	uint32_t call_keys_max; /* in a request of a batch; 0: the servers are fast */
-	struct heal_batch *suspects[HEAL_RACKS_MAX]; /* they start at the next second */
+	/* Batches that are talking to servers, or pausing between requests. */
+	uint32_t running;
+	uint32_t call_keys_max; /* the most keys in one request of a batch; 0: the default */
+	/* For each rack, a batch that collects outvoted keys. These batches start once a second. */
+	struct heal_batch *suspects[HEAL_RACKS_MAX];
 
 	struct heal_journal *journal; /* or NULL */
 
@@ -192,8 +223,9 @@ struct heal_copies {
 	uint8_t racks[HEAL_RACKS_MAX];
 };
 
-/* The lower half has the racks that missed an acknowledged write of a key. The upper half has the
- * racks that may differ for other reasons. */
+/* Encode a hint about `racks` as two sets of racks. The lower 32 bits have the racks that missed an
+ * acknowledged write of the key. The upper 32 bits have the racks that may differ for other
+ * reasons. */
 static inline uint64_t heal_bits(uint32_t racks, unsigned kinds)
 {
 	if (kinds & HINT_OVERWRITTEN) kinds = HINT_UNVERIFIED;
@@ -228,7 +260,8 @@ static inline bool heal_range_has_grown(uint64_t before, uint64_t now)
 	return before >> 32 != now >> 32 || (uint32_t)now > (uint32_t)before;
 }
 
-/* May a key belong to both servers? Ranges of tokens overlap if one has the other's end. */
+/* True if a key may belong to both servers. Two token ranges overlap if one contains the end of the
+ * other. */
 static inline bool heal_servers_overlap(const struct heal_server *a, const struct heal_server *b)
 {
 	if (a->dest == NULL || b->dest == NULL) return false;
@@ -247,15 +280,15 @@ static inline bool heal_server_is_up(const struct heal_server *s)
 	       dest_state(s->dest) == DEST_READY && !s->dest->server->spec->ejected;
 }
 
-/* True if healing may read and write keys there. It may not while the ring changes, or while old
- * connections may still deliver requests. */
+/* True if healing may read and write keys on the server. It must not do so while the ring changes,
+ * or while old connections may still deliver requests to the server. */
 static inline bool heal_server_is_ready(const struct heal_server *s)
 {
 	return heal_server_is_up(s) && s->facts.polled_us != 0 && !s->facts.refuses_polls &&
 	       LIST_EMPTY(&s->dest->quarantine) && route_is_hash(s->healer->racks[s->rack].root);
 }
 
-/* True if the server's mark or an operator says so. */
+/* True if the server is being filled, according to its mark or to an operator's setting. */
 static inline bool heal_server_is_filling(const struct heal_server *s)
 {
 	return s->facts.is_filling || s->dest->pool->spec->filling ||

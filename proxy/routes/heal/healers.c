@@ -1,3 +1,4 @@
+/* Creates the healers and updates them for each new view. healer.h defines the terms. */
 #include "proxy/routes/heal/healers.h"
 
 #include <inttypes.h>
@@ -15,7 +16,7 @@
 
 enum { CRASH_LOOK_TICKS = 5 * HEAL_TICKS_PER_S };
 
-/* --- the clock ------------------------------------------------------------------------------- */
+/* --- the timer ------------------------------------------------------------------------------- */
 
 static void free_left_servers(struct healer *h)
 {
@@ -95,7 +96,7 @@ static bool is_widest(const struct heal_route *r, const struct core_heal *heal)
 	return true;
 }
 
-/* h->rack_count: it has no such rack. */
+/* Returns h->rack_count if the healer has no rack of that name. */
 static uint32_t rack_named(const struct healer *h, const char *name)
 {
 	uint32_t rack = 0;
@@ -140,7 +141,8 @@ static struct healer *healer_of(struct core *core, const struct heal_route *r)
 	return h;
 }
 
-/* The facts have a bit for each rack, so healers of other racks do not share them. */
+/* The server's id on the board. It includes the names of all racks: a server's facts have a bit for
+ * each rack, so healers with different racks cannot share them. */
 static uint64_t board_id(const struct healer *h, uint32_t rack, const char *name)
 {
 	uint64_t id = key_table_digest(slice_of(name)) + rack;
@@ -191,9 +193,10 @@ static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t
 	return (uint64_t)token << 32 | gap;
 }
 
-/* No keys move if a reload changes a ring, or if a dead server is removed. So a server with a new
- * range is filled, like an empty one. A proxy that follows an agent may only have missed the move.
- */
+/* Have servers filled or compared whose range has grown. No keys move if a reload changes a ring,
+ * or if a dead server is removed, so such a server is filled like an empty one. If an agent manages
+ * the pool, the keys may have moved without this proxy seeing it, so the server is only
+ * compared. */
 static void notice_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];
@@ -205,7 +208,7 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 	enum heal_wanted_mark wanted_mark = has_moved	       ? WANT_NONE
 					    : pool->cluster[0] ? WANT_COMPARE
 							       : WANT_RANGE;
-	uint32_t lost = 0; /* the racks whose hints leave with a server */
+	uint32_t lost = 0; /* the racks about which a removed server held hints */
 	rack->ring = ring;
 	rack->was_moving = is_moving;
 	h->era += has_changed || has_moved;
@@ -265,7 +268,8 @@ static uint32_t racks_of_last_view(const struct healer *h)
 	return racks;
 }
 
-/* A rack that joins has none of this worker's earlier writes, however it was filled. */
+/* Have the servers of a new rack filled or compared. However the rack got its data, it has received
+ * none of this worker's earlier writes. */
 static void notice_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
@@ -275,7 +279,8 @@ static void notice_new_racks(const struct healer *h)
 					s->dest->pool->spec->filling ? WANT_RANGE : WANT_COMPARE);
 }
 
-/* Clusters may share a folder, and the names of their racks. */
+/* Identifies the set of racks in file names. The racks' names are not enough, because two clusters
+ * may share a folder and use the same names. */
 static uint64_t identity_of(const struct healer *h)
 {
 	struct scratch text = { 0 };
@@ -291,7 +296,8 @@ static uint64_t identity_of(const struct healer *h)
 	return digest;
 }
 
-/* Requests of older views still use their mappings, so none is freed, and equal ones are shared. */
+/* Find or create the route's mapping to racks. Requests of older views may still use a mapping, so
+ * mappings live as long as the healer. Equal mappings are shared. */
 static const struct heal_copies *copies_of(struct healer *h, const struct heal_route *r)
 {
 	struct heal_copies wanted = { .next = h->plans, .healer = h, .count = r->count };
@@ -319,7 +325,8 @@ static void leave_view(struct core *core)
 	}
 }
 
-/* The gauges of racks that are no longer healed would keep their last value. */
+/* Zero the gauges of pools that are no longer healed. They would otherwise keep their last
+ * value. */
 static void reset_gauges(const struct core *core)
 {
 	for (uint32_t i = 0; core->index == 0 && i < core->view->pool_count; i++) {
@@ -375,7 +382,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 	io_timer_set(&core->heal.tick, HEAL_TICK_US);
 }
 
-/* --- the end --------------------------------------------------------------------------------- */
+/* --- shutdown -------------------------------------------------------------------------------- */
 
 bool heal_has_hints(const struct core *core)
 {
@@ -387,7 +394,8 @@ bool heal_has_hints(const struct core *core)
 void heal_on_drain(struct core *core, uint32_t timeout_ms)
 {
 	core->heal.wait_until_us = core_now(core) + timeout_ms * UINT64_C(1000) / 2;
-	/* Only a poll detects a silent server, and a node without work polls no other node. */
+	/* Poll all servers now. Only a poll detects a silent server, and an idle node does not poll
+	 * the other nodes. */
 	if (core->heal.healers != NULL) board_alarm(core->heal.board);
 }
 
@@ -406,7 +414,7 @@ static void healer_free(struct healer *h)
 	io_timer_stop(&h->hint_timer);
 	batches_free(h);
 	journal_close(h->journal);
-	h->journal = NULL; /* the next process gets the hints that are not stored */
+	h->journal = NULL; /* keep the unsent hints in the file, for the next process */
 	key_table_fini(&h->hinted[0]);
 	key_table_fini(&h->hinted[1]);
 	free(h->memory_path);

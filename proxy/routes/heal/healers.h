@@ -1,7 +1,8 @@
-/* healers.h - creates a worker's healers, assigns racks to them, and runs their timer.
+/* healers.h - creates a worker's healers, assigns racks to them, and runs their timer. healer.h
+ * defines the terms.
  *
  * Threads:   the worker's own.
- * Ownership: all is in core.heal.
+ * Ownership: all state is in core.heal.
  * Errors:    routes that cannot be healed are left alone.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEALERS_H
@@ -14,7 +15,8 @@ struct heal_route {
 	const void *route;
 	const struct route *pools[HEAL_RACKS_MAX];
 	uint32_t count;
-	bool is_quorum_write;		  /* a listener's writes use it, and need a quorum */
+	/* A listener sends writes through this route, and they need a quorum. */
+	bool is_quorum_write;
 	const struct heal_copies *copies; /* set by heal_adopt(); NULL: it is not healed */
 };
 
@@ -31,11 +33,12 @@ static inline const struct heal_copies *heal_copies_of(const struct core *core, 
 
 /* True while hints are being sent to the servers. */
 bool heal_has_hints(const struct core *core);
-/* The worker has `timeout_ms` to finish. After half of that, no write waits for a silent server. */
+/* The worker is shutting down, and has `timeout_ms` to finish. After half of that time, writes that
+ * wait for a silent server fail, so that their hints can still be saved. */
 void heal_on_drain(struct core *core, uint32_t timeout_ms);
-/* Before the connections close: nothing more is sent. */
+/* Call it before the connections close. Healing sends nothing afterwards. */
 void heal_stop(struct core *core);
-/* After the last answer. */
+/* Call it after the last request has been answered. */
 void heal_free(struct core *core);
 
 #endif

@@ -17,7 +17,7 @@ struct key_table {
 uint64_t key_table_digest(struct slice key);
 /* 0: the table has no such key. */
 uint64_t key_table_get(const struct key_table *t, uint64_t digest);
-/* `bits` is not 0. */
+/* Add `bits` to the key's set. `bits` must not be 0. */
 void key_table_add(struct key_table *t, uint64_t digest, uint64_t bits);
 void key_table_fini(struct key_table *t);
 
