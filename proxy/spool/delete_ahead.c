@@ -5,7 +5,7 @@
 
 struct delete_ahead {
 	struct request_state base;
-	struct pending_list *list; /* the request's view keeps it */
+	struct pending_list *list; /* the request's snapshot keeps it alive */
 	struct pending_name name;
 	uint32_t version;
 	char key[];
@@ -25,8 +25,9 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 	request_drop(core, req);
 }
 
-/* Two connections get the same number only if they have the same worker, and lanes that are 65,536
- * apart. No pool has that many lanes. */
+/* A number that identifies the connection on which `req` will be sent. Two connections of a worker
+ * would get the same number only if their indexes (lanes) were 65,536 apart, and no pool has that
+ * many. */
 static uint32_t carrier_of(const struct dest *d, const struct request *req)
 {
 	return 1 + (d->core->index << 16 | (dest_lane_of(d, req) & 0xffff));

@@ -1,4 +1,5 @@
-/* delete_ahead.h - sends a key's pending delete ahead of a request for that key.
+/* delete_ahead.h - sends a key's pending delete (pending_deletes.h) ahead of a request for that
+ * key.
  *
  * This lets a server take all requests as soon as it returns, however many deletes are still
  * pending.
@@ -13,8 +14,9 @@
 #include "proxy/server/destination.h"
 #include "proxy/spool/pending_record.h"
 
-/* `req` is about to go to `d`, which is the only server of `pool` that can have `name`. False: the
- * server may answer with a stale value, so `req` must not be sent. */
+/* Send the pending delete `name` to `d`, if there is one. Call it just before sending `req` to `d`,
+ * which must be the only server of `pool` that can have the key. Returns false if the server may
+ * still answer with a stale value; `req` must then not be sent. */
 bool delete_ahead_send(struct dest *d, const struct server_pool *pool, const struct request *req,
 		       struct pending_name name);
 

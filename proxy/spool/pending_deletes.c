@@ -1,3 +1,4 @@
+/* The table of pending deletes. pending_deletes.h defines the terms. */
 #include "proxy/spool/pending_deletes.h"
 
 #include <pthread.h>
@@ -28,9 +29,10 @@ struct pending_delete {
 	struct pending_delete *next; /* in its bucket */
 	TAILQ_ENTRY(pending_delete) in_list;
 	struct pending_list *list;
-	struct pending_list *gutter_at; /* one reference; or NULL */
+	/* The list of the server that has the key's gutter value, or NULL. Holds a reference. */
+	struct pending_list *gutter_at;
 	uint32_t version;
-	uint32_t carrier; /* of the delete that is in flight; 0: none is */
+	uint32_t carrier; /* who has sent the delete in flight (see CARRIER_BATCH); 0: nobody */
 	uint32_t key_bytes;
 	uint8_t kind; /* enum pending_kind */
 	bool is_refused;
@@ -39,18 +41,19 @@ struct pending_delete {
 
 struct pending_list {
 	uint32_t alarms; /* atomic */
-	uint32_t refs;	 /* one of them while it is busy */
+	uint32_t refs;	 /* includes one reference while the list is in all->busy */
 	struct pending_deletes *all;
 	char *name; /* "POOL\0HOST\0PORT": the key in all->by_name */
 	struct endpoint server;
 	TAILQ_HEAD(, pending_delete) entries;
 	uint32_t count, copy_count;
 	bool has_overflowed;
-	uint64_t refused_us; /* the server has refused all deletes since then; 0: it has not */
+	/* Since when the server has refused all deletes; 0: it is not refusing. */
+	uint64_t refused_us;
 	bool is_busy;
 	LIST_ENTRY(pending_list) busy;
 	UT_hash_handle hh;
-	/* A pass sends each pending delete once. */
+	/* The state of the current pass, which sends each entry of the list once, in batches. */
 	struct spool_batch *batch; /* in flight, or NULL */
 	uint32_t pass_left;
 	bool pass_has_failed;
@@ -69,7 +72,9 @@ struct pending_deletes {
 	uint32_t version;
 	struct pending_list *by_name;
 	LIST_HEAD(, pending_list)
-	busy; /* lists with entries, or that pending_deletes_tidy() has not seen */
+	/* The lists that have entries or have lost some. A list that becomes empty stays here until
+	 * the next pending_deletes_tidy(). */
+	busy;
 };
 
 /* --- lists; the caller has the lock -------------------------------------------------------- */
@@ -142,7 +147,8 @@ static size_t record_bytes_of(const struct pending_list *list, struct pending_na
 	return with_copy * (sizeof(struct pending_delete) + list->hh.keylen + name.key.n);
 }
 
-/* The link that leads to the pending delete, or the end of its bucket. There must be buckets. */
+/* Returns the pointer that points to the entry, or else the NULL pointer at the end of its bucket.
+ * all->buckets must be allocated. */
 static struct pending_delete **link_to(const struct pending_list *list, struct pending_name name)
 {
 	const struct pending_deletes *all = list->all;
@@ -159,8 +165,8 @@ static struct pending_delete *find(const struct pending_list *list, struct pendi
 	return list->count > 0 ? *link_to(list, name) : NULL;
 }
 
-/* A gutter value expires anyway, so deletes of gutter values leave half of the memory to deletes of
- * keys. */
+/* Entries for gutter values may fill only half of the memory. They matter less than the entries for
+ * ordinary keys, because a gutter value expires anyway. */
 static bool has_room(const struct pending_deletes *all, struct pending_name name)
 {
 	const size_t most = name.kind == PENDING_GUTTER_VALUE ? PENDING_DELETES_BYTES_MAX / 2
@@ -202,7 +208,7 @@ static void renew(struct pending_delete *n)
 	n->carrier = 0;
 }
 
-/* The entry replaces one that is removed, so the memory limit does not apply. */
+/* Add or renew an entry that takes the place of a removed one. The memory limit does not apply. */
 static void replace(struct pending_list *list, struct pending_name name)
 {
 	struct pending_delete *n = find(list, name);
@@ -248,8 +254,8 @@ static void refuse(struct pending_delete *n)
 	if (!n->list->refused_us) n->list->refused_us = clock_now_us();
 }
 
-/* A server that stays dead must not use up the memory of all others. Its pending deletes are lost
- * anyway. */
+/* Make room for `name` by dropping entries of the longest list, so that a server that stays dead
+ * cannot take the memory of all other servers. That list would overflow sooner or later anyway. */
 static void take_room_from_longest(struct pending_list *list, struct pending_name name)
 {
 	struct pending_list *longest = list, *other = NULL;
@@ -260,7 +266,8 @@ static void take_room_from_longest(struct pending_list *list, struct pending_nam
 		next = TAILQ_NEXT(n, in_list);
 		if (n->kind == PENDING_FLUSH || n->kind == PENDING_WATCH) continue;
 		if (n->kind == PENDING_KEY) list_overflow(longest);
-		/* A delete for its gutter value would use the memory again. */
+		/* Forget the gutter value. Otherwise drop() would add an entry for it, and use up
+		 * the memory that we are freeing. */
 		list_unref(n->gutter_at);
 		n->gutter_at = NULL;
 		drop(n);
@@ -375,7 +382,8 @@ static bool list_is_due(struct pending_list *list, uint64_t serial)
 	return true;
 }
 
-/* The pending deletes of the batch go to the end of the list. */
+/* Build a batch from the first entries of the list, and move those entries to the end of the
+ * list. */
 static struct spool_batch *batch_new(struct pending_list *list)
 {
 	struct spool_batch *b = list->batch = xcalloc(1, sizeof(*b));
@@ -394,7 +402,7 @@ static struct spool_batch *batch_new(struct pending_list *list)
 		TAILQ_REMOVE(&list->entries, n, in_list);
 		TAILQ_INSERT_TAIL(&list->entries, n, in_list);
 	}
-	scratch_reserve(&b->keys_text, 1); /* an empty key needs a place, too */
+	scratch_reserve(&b->keys_text, 1); /* so that even an empty key has a valid pointer */
 	return b;
 }
 
@@ -434,12 +442,14 @@ void pending_deletes_hurry(struct pending_deletes *all)
 	pthread_mutex_lock(&all->lock);
 	LIST_FOREACH (list, &all->busy, busy) {
 		list->again_us = 0;
-		if (list->batch) list->pass_serial = 0; /* it may have failed a moment ago */
+		/* The batch in flight may already have failed, and would then set again_us. So make
+		 * the next pass start regardless of again_us. */
+		if (list->batch) list->pass_serial = 0;
 	}
 	pthread_mutex_unlock(&all->lock);
 }
 
-/* --- for main ------------------------------------------------------------------------------ */
+/* --- for the main thread ------------------------------------------------------------------- */
 
 void pending_deletes_report(struct pending_deletes *all,
 			    void (*fn)(void *ctx, struct pending_report *report), void *ctx)
@@ -461,7 +471,7 @@ void pending_deletes_report(struct pending_deletes *all,
 	pthread_mutex_unlock(&all->lock);
 }
 
-/* Append the records of some buckets from `first` on. The caller has the lock. */
+/* Append the records of BUCKETS_PER_LOCK buckets, starting at `first`. The caller has the lock. */
 static void put_records(const struct pending_deletes *all, uint32_t first, struct scratch *out)
 {
 	const struct pending_list *list = first == 0 ? LIST_FIRST(&all->busy) : NULL;
@@ -495,7 +505,8 @@ bool pending_deletes_write(struct pending_deletes *all, int fd)
 	return is_good;
 }
 
-/* New entries go to the new file at once. The old file is deleted when the new one is complete. */
+/* Compact the file by writing all entries to a new one. Entries that are added meanwhile go
+ * straight to the new file. The old file is deleted when the new one is complete. */
 static void rewrite_file(struct pending_deletes *all)
 {
 	struct pending_file old = all->file;

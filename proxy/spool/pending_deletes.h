@@ -1,15 +1,18 @@
-/* pending_deletes.h - the in-memory table of writes that servers with a gutter have missed.
+/* pending_deletes.h - the in-memory table of pending deletes.
  *
- * A pending delete says that a server may have a stale value of a key. It is removed when a delete
- * has reached the key's current server. Requests look these entries up, so they are kept in a hash
- * table. pending_file.h saves them to disk, and passes them to the next process.
+ * In a pool with a gutter, other servers stand in for a server that is down, and store its keys as
+ * gutter values (routes/gutter). For each write that the server misses, the proxy records a pending
+ * delete, because the server now has a stale value. The entry is removed when a delete has reached
+ * the key's current server. Requests look these entries up, so they are kept in a hash table.
+ * pending_file.h saves them to disk, and passes them to the next process.
  *
- * Each server has a list. Its `alarms` (core/server_pool.h) tell workers without a lock whether it
- * has any pending deletes. Main sends the lists in batches, as it sends the files of the spool.
+ * Each server has a list of its entries. The list's `alarms` (core/server_pool.h) tell workers,
+ * without a lock, whether the list has entries. The main thread has the deletes sent in batches,
+ * like those in the spool's files.
  *
- * Threads:   any, under one lock. A request takes it only while its server has pending deletes or
- *            is unavailable. pending_list_get(), pending_deletes_next_batch(),
- *            pending_deletes_on_batch() and pending_deletes_tidy(): main.
+ * Threads:   any, under one lock. A request takes the lock only while its server has pending
+ *            deletes or is unavailable. Only the main thread calls pending_list_get(),
+ *            pending_deletes_next_batch(), pending_deletes_on_batch() and pending_deletes_tidy().
  * Ownership: a list lives while it has references or pending deletes. Keys are copied.
  * Errors:    if the table is full, the pending delete is lost, and its list records the overflow.
  */
@@ -24,43 +27,48 @@ enum { PENDING_DELETES_BYTES_MAX = 64 << 20 };
 struct pending_deletes;
 struct spool_batch;
 
-/* `main` gets MAIN_NOTES when a list has its first pending delete. `folder` may be NULL. */
+/* The mailbox `main` gets MAIN_NOTES when a list gets its first pending delete. `folder` is where
+ * the deletes are saved; NULL: they are kept only in memory. */
 struct pending_deletes *pending_deletes_new(struct mailbox *main, const char *folder);
 /* Workers must have exited. Sets *all to NULL. Returns how many deletes of keys and flushes were
  * still pending.
  */
 uint32_t pending_deletes_free(struct pending_deletes **all);
 
-/* With a reference for the caller. */
+/* Find or create the list of a server. The caller gets a reference. */
 struct pending_list *pending_list_get(struct pending_deletes *all, const char *pool,
 				      const struct endpoint *server);
 /* NULL is a no-op. */
 void pending_list_unref(struct pending_list *list);
-/* For pool_server.alarms. They live as long as the list. */
+/* The list's alarm bits, for pool_server.alarms. The pointer is valid as long as the list. */
 uint32_t *pending_list_alarms(struct pending_list *list);
 
 /* --- one pending delete -------------------------------------------------------------------- */
 
 enum pending_result { PENDING_IS_NEW, PENDING_IS_RENEWED, PENDING_IS_LOST };
 
-/* If the entry exists, it is renewed, and a delete already in flight does not complete it.
- * `gutter_at` is the server that now gets the key's gutter value, or NULL. When the entry
- * completes, that gutter value gets a pending delete. */
+/* Add an entry. If it exists already, it is renewed: a delete that is now in flight will not
+ * complete it.
+ *
+ * `gutter_at` is the list of the server that now gets the key's gutter value, or NULL. When the
+ * entry completes, that gutter value gets a pending delete of its own. */
 enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
 				       struct pending_list *gutter_at);
 bool pending_delete_exists(struct pending_list *list, struct pending_name name);
 
-/* A carrier identifies the sender of a delete. This value stands for main's batches, and any other
- * for one connection. */
+/* A carrier is a number that identifies who sends a delete. CARRIER_BATCH stands for the main
+ * thread's batches. Any other nonzero value stands for one connection (delete_ahead.h). */
 #define CARRIER_BATCH UINT32_MAX
 
 enum pending_delete_claim {
-	CLAIM_NEEDLESS, /* nothing is pending, or this carrier has sent the delete */
-	CLAIM_GRANTED,	/* the caller sends the delete, and calls pending_delete_settle() */
-	CLAIM_REFUSED,	/* the server has refused the delete, and only batches try again */
+	/* Nothing is pending, or the delete is already in flight where it is needed. */
+	CLAIM_NEEDLESS,
+	CLAIM_GRANTED, /* the caller must send the delete, and call pending_delete_settle() */
+	CLAIM_REFUSED, /* the server has refused the delete; only batches retry it */
 };
 
-/* `carrier` is not 0. */
+/* Ask whether `carrier` must send the delete. With CLAIM_GRANTED, `*version_out` is set, for
+ * pending_delete_settle(). `carrier` must not be 0. */
 enum pending_delete_claim pending_delete_claim(struct pending_list *list, struct pending_name name,
 					       uint32_t carrier, uint32_t *version_out);
 
@@ -70,41 +78,44 @@ void pending_delete_settle(struct pending_list *list, struct pending_name name, 
 			   enum pending_outcome outcome);
 /* The server has refused a client's delete of a key that has a pending delete. */
 void pending_delete_on_refusal(struct pending_list *list, struct pending_name name);
-/* The key now belongs to another server, which must get the delete. */
+/* Move the entry to the list `to`, because the key now belongs to that list's server. */
 void pending_delete_pass_on(struct pending_list *list, struct pending_name name,
 			    struct pending_list *to);
 
-/* --- main ---------------------------------------------------------------------------------- */
+/* --- for the main thread ------------------------------------------------------------------- */
 
-/* The next batch to send, or NULL. A worker sends each batch (spool_send.h). The list of an
- * unavailable server is checked once for each `serial` of the snapshot. */
+/* The next batch to send, or NULL. A worker sends each batch (spool_send.h). `serial` is that of
+ * the current snapshot. The list of a server that is down is sent only once for each snapshot, in
+ * case its keys have moved to other servers. */
 struct spool_batch *pending_deletes_next_batch(struct pending_deletes *all, uint64_t serial);
-/* For MAIN_REPLAYED. Frees the batch. Failed deletes are retried after a second. */
+/* Call it when a worker has finished the batch (MAIN_REPLAYED). Frees the batch. Failed deletes are
+ * retried after a second. */
 void pending_deletes_on_batch(struct spool_batch *b);
-/* Retry failed deletes without waiting for that second. */
+/* Retry failed deletes now, instead of after a second. */
 void pending_deletes_hurry(struct pending_deletes *all);
 
 struct pending_report {
 	const char *pool;
 	const struct endpoint *server;
 	uint32_t count;
-	uint32_t copy_count; /* of these: deletes of gutter values, which expire anyway */
-	bool has_overflowed; /* entries were lost; the callback clears it once that is harmless */
-	bool is_refusing;    /* the server answers, but has refused a delete for 10 s */
+	uint32_t copy_count; /* how many of `count` are for gutter values, which expire anyway */
+	/* Entries were lost; the callback clears this once the loss is harmless. */
+	bool has_overflowed;
+	bool is_refusing; /* the server answers, but has refused a delete for 10 s */
 };
 
-/* Call `fn` for each list that has entries or has lost some, or has had entries since
+/* Call `fn` for each list that has entries, has lost entries, or has become empty since the last
  * pending_deletes_tidy(). `fn` must call no function of this module. */
 void pending_deletes_report(struct pending_deletes *all,
 			    void (*fn)(void *ctx, struct pending_report *report), void *ctx);
-/* Once a second: forget lists that are done, and keep the file short. */
+/* Call it once a second. Forgets the lists that have become empty, and compacts the file. */
 void pending_deletes_tidy(struct pending_deletes *all);
 
 bool pending_deletes_are_empty(struct pending_deletes *all);
-/* Write all pending deletes to `fd`, in the format of pending_file_read(). As in the folder's file,
- * each gutter value gets a record of its own. */
+/* Write all pending deletes to `fd`, in the format of pending_file_read(). An entry with a gutter
+ * value becomes two records: one for the key, and one for the gutter value. */
 bool pending_deletes_write(struct pending_deletes *all, int fd);
-/* Add the pending delete of another process. */
+/* Add a pending delete that another process has recorded. */
 void pending_deletes_adopt(struct pending_deletes *all, const struct pending_record *record);
 
 #endif

@@ -1,8 +1,9 @@
-/* pending_file.h - saves the pending deletes of a process in a file that outlives it.
+/* pending_file.h - saves the pending deletes (pending_deletes.h) of a process in a file that
+ * outlives the process.
  *
- * It is FOLDER/ID.notes, and is locked while its process lives. A pending delete is appended before
- * its client gets an answer. Records are never removed: a repeated delete only costs a miss. There
- * is no fsync.
+ * The file is FOLDER/ID.notes, and is locked while its process lives. A pending delete is appended
+ * before the client gets the answer to its write. A record stays in the file after its delete has
+ * succeeded, because repeating a delete only costs a miss. There is no fsync.
  *
  * Threads:   one at a time for each struct pending_file.
  * Ownership: pending_file_close() frees the struct's contents.
@@ -29,8 +30,8 @@ void pending_file_close(struct pending_file *f, enum pending_file_end end);
 /* False: the record is for a pool that this process does not have. */
 typedef bool pending_record_fn(void *ctx, const struct pending_record *record);
 
-/* Call `take` for each record in a file's bytes. Returns how many it accepted. *rest keeps the
- * bytes that could not be parsed. */
+/* Call `take` for each record in `*rest`, the contents of a file. Returns how many records `take`
+ * accepted. Afterwards `*rest` has the bytes that could not be parsed. */
 uint32_t pending_file_parse(struct slice *rest, pending_record_fn *take, void *ctx);
 /* Like pending_file_parse(), for an open file. */
 uint32_t pending_file_read(int fd, pending_record_fn *take, void *ctx);

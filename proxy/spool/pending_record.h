@@ -1,8 +1,11 @@
-/* pending_record.h - serializes one pending delete, for a file or for the next process.
+/* pending_record.h - serializes one pending delete (pending_deletes.h), for a file or for the next
+ * process.
  *
- * A file has PENDING_FILE_HEAD, and then records. A record has five numbers in little-endian order:
- * the kind, the port, and the lengths of pool and host in 16 bits each, and the length of the key
- * in 32 bits. Pool, host and key follow, the first two with a NUL. This is part of format 6.
+ * A file has PENDING_FILE_HEAD, and then records. A record starts with five little-endian numbers:
+ * the kind, the port, the length of the pool's name and the length of the host (16 bits each), and
+ * the length of the key (32 bits). The pool's name, the host and the key follow. The name and the
+ * host end with a NUL, which their lengths include. This layout is part of version 6 of the stored
+ * formats.
  *
  * Threads:   any; the functions are pure.
  * Ownership: a record that was read points into the bytes.
@@ -19,9 +22,10 @@
 enum pending_kind {
 	PENDING_KEY,
 	PENDING_FLUSH,
-	PENDING_WATCH,	      /* missed_flush.h; its key is the ring's epoch */
-	PENDING_LOSS,	      /* only in records: pending deletes for this server are lost */
-	PENDING_GUTTER_VALUE, /* the key's gutter value */
+	/* Detects a ring change (missed_flush.h); its key is the ring's epoch. */
+	PENDING_WATCH,
+	PENDING_LOSS,	      /* only in files: pending deletes for this server were lost */
+	PENDING_GUTTER_VALUE, /* deletes the key's gutter value instead of the key */
 };
 
 struct pending_name {

@@ -1,7 +1,8 @@
-/* spool_batch.h - deletes of one file, or of one list of pending deletes, that are sent together.
- * Private to this folder.
+/* spool_batch.h - a batch: deletes that are sent together. They come from one file of the spool
+ * (spool.h), or from one list of pending deletes (pending_deletes.h). Private to this folder.
  *
- * Threads:   main fills a batch, a worker sends it, and main reads the results. One at a time.
+ * Threads:   one at a time. The main thread fills a batch, a worker sends it, and the main thread
+ *            reads the results.
  * Ownership: the batch belongs to its file or list.
  * Errors:    each key has its result in `state`.
  */
@@ -18,14 +19,14 @@ enum {
 };
 
 enum key_state {
-	KEY_OPEN,    /* not sent, or its server did not answer: those behind it wait */
-	KEY_REFUSED, /* to be tried again after all others of the file               */
+	KEY_OPEN,    /* not sent, or its server did not answer; later deletes wait for it */
+	KEY_REFUSED, /* to be retried after all other deletes of the file */
 	KEY_DONE,
 };
 
 enum spool_verdict {
 	SPOOL_SETTLED,	 /* the server has no stale value of the key */
-	SPOOL_DELETE,	 /* nobody knows: the key is to be deleted */
+	SPOOL_DELETE,	 /* the value may be stale, so the key must be deleted */
 	SPOOL_NO_ANSWER, /* the server, or the replicas to compare with, are still unreachable */
 };
 
@@ -35,7 +36,7 @@ typedef void spool_verdict_fn(struct batch_key *k, enum spool_verdict verdict);
 /* The server's item for a key, while spool_compare() asks the other replicas. */
 struct seen_item {
 	spool_verdict_fn *fn;
-	struct dest *witness; /* the server that is being asked */
+	struct dest *witness; /* the other replica's server that is being read */
 	uint64_t digest, cas;
 	int64_t ttl;
 	uint32_t next_copy, tries;
@@ -51,32 +52,37 @@ struct batch_key {
 	uint32_t version; /* of its pending delete */
 	uint8_t kind;	  /* enum pending_kind */
 	uint8_t state;	  /* enum key_state */
-	bool is_old;	  /* kept for more than FORGET_S */
+	bool is_old;	  /* it has been queued for more than FORGET_S */
 	struct seen_item seen;
 };
 
 struct spool_batch {
-	struct spool_file *file;   /* or ... */
-	struct pending_list *list; /* ... the batch has pending deletes of this list */
-	struct kept_delete first;  /* all have its pool and server */
-	bool forwards;		   /* no pool has the server: only to the keys' present servers */
-	bool is_late;		   /* from spool_keep_late() */
+	struct spool_file *file;   /* the file that the deletes come from, or NULL */
+	struct pending_list *list; /* the list that they come from, or NULL */
+	/* All deletes of the batch have the same pool and server as this one. */
+	struct kept_delete first;
+	/* Their server is in no pool any more, so the deletes go only to the keys' current
+	 * servers. */
+	bool forwards;
+	/* The server ran the writes late, and did not miss them: spool_keep_late(). */
+	bool is_late;
 	char text[BATCH_BYTES + 1];
-	uint32_t bytes; /* of `text` that the batch stands for */
+	uint32_t bytes; /* how much of `text` the batch covers */
 	struct scratch keys_text;
 	struct batch_key keys[KEYS_MAX];
 	uint32_t count;
-	/* The worker's, while it sends. */
+	/* These fields belong to the worker while it sends the batch. */
 	struct core *core;
 	struct snapshot_view *view;	/* one reference */
-	const struct server_pool *pool; /* whose ring says where keys are now; or NULL */
+	const struct server_pool *pool; /* its ring gives the keys' current servers; or NULL */
 	struct dest *dest;		/* NULL: no pool has the server */
 	uint32_t next, pending, at_once;
 	bool stops;
-	bool is_outdated;				    /* a newer topology has ended it */
+	/* A newer topology has aborted the batch. */
+	bool is_outdated;
 	const struct server_pool *copies[SPOOL_COPIES_MAX]; /* other pools with the same keys */
 	uint32_t copy_count;
-	bool has_silent_witness; /* one of their servers has not answered */
+	bool has_silent_witness; /* a server of those pools has not answered */
 };
 
 static inline struct slice batch_key_text(const struct batch_key *k)

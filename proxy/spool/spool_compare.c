@@ -7,15 +7,16 @@
 #include "proxy/spool/spool.h"
 
 enum {
-	TRIES_MAX = 3,	  /* a counter that changes all the time must not keep its wrong value */
-	LIFE_SLACK_S = 2, /* the clocks of servers tick once a second, each at its own time */
+	/* Then delete without cas: a counter that keeps changing must not stay wrong. */
+	TRIES_MAX = 3,
+	LIFE_SLACK_S = 2, /* each server's clock advances in whole seconds, at different moments */
 };
 
 #define READ_FLAGS "v f t c u"
 
 typedef void reply_fn(struct frame *frame, struct request *req, const struct answer *a);
 
-/* `cas`: of the item that the command is for; 0: any. */
+/* Send a meta command for the key. A nonzero `cas` restricts it to the item with that token. */
 static void ask(struct batch_key *k, struct dest *d, const struct op_info *info, const char *flags,
 		uint64_t cas, reply_fn *fn)
 {
@@ -37,8 +38,8 @@ static void ask(struct batch_key *k, struct dest *d, const struct op_info *info,
 	scratch_fini(&head);
 }
 
-/* Drops the request, so the item's slices are not to be used. Returns a digest of value and flags.
- */
+/* Parse the reply into `*item_out`, and return a digest of the item's value and flags. This drops
+ * the request, so the slices in `*item_out` are invalid afterwards. */
 static uint64_t take_item(struct core *core, struct request *req, const struct answer *a,
 			  struct mc_item *item_out)
 {
@@ -125,15 +126,15 @@ static void on_other_item(struct frame *frame, struct request *req, const struct
 {
 	struct batch_key *k = frame->owner;
 	struct mc_item item;
-	/* The other keys of the batch need not wait for the same timeout. */
+	/* Remember the failure, so that the batch's other keys do not each wait for a timeout. */
 	k->batch->has_silent_witness |= a->err != ERR_NONE;
 	const bool is_silent = is_away(a);
 	const uint64_t digest = take_item(k->batch->core, req, a, &item);
 	const bool outlives =
 	    item.ttl >= 0 && (k->seen.ttl < 0 || k->seen.ttl > item.ttl + LIFE_SLACK_S);
 	if (item.won) {
-		/* Our read has won the lease of a stale item. Give it back, because a client must
-		 * get it. */
+		/* Our read has won memcached's right to recache a stale item (the flag W). Give it
+		 * back by invalidating the item again, so that a client gets it. */
 		ask(k, k->seen.witness, &mc_ops[MC_MD], "I", item.cas, on_given_back);
 	} else if (is_plain_value(&item) && digest == k->seen.digest && !outlives) {
 		k->seen.is_confirmed = true;

@@ -9,13 +9,14 @@
 
 #include "proxy/spool/spool.h"
 
-/* Send each delete to its server, and then to the key's present server, if that is another one: the
- * stale value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
+/* Send each delete to its server. If the key now belongs to another server, send the delete there
+ * too, because the stale value may have been moved. When all deletes are answered, the main thread
+ * gets MAIN_REPLAYED. `copies` are the other pools that hold replicas of the same keys. */
 void spool_send(struct core *core, struct spool_batch *b, const struct server_pool *const *copies,
 		size_t copy_count);
-/* True if it came from pending_deletes_next_batch(). */
+/* True if the batch came from pending_deletes_next_batch(). */
 bool spool_batch_has_pending_deletes(const struct spool_batch *b);
-/* The name of the pool that the deletes were for. `copies` are the other pools with its keys. */
+/* The name of the pool that the deletes are for. */
 const char *spool_pool_of(const struct spool_batch *b);
 
 #endif

@@ -1,3 +1,4 @@
+/* Decides which requests go to the gutter. gutter_gate.h defines the terms. */
 #include "proxy/routes/gutter/gutter_gate.h"
 
 #include "common/proto/memcached/codec_mc.h"
@@ -11,17 +12,17 @@
 #include "proxy/spool/delete_ahead.h"
 #include "proxy/spool/pending_deletes.h"
 
-/* One request at one pool. */
+/* The state of one decision about a request. */
 struct gate_visit {
-	/* The current ring in the request's view; NULL: no gutter. */
+	/* The pool with its current ring, from the request's snapshot. NULL: no gutter applies. */
 	const struct server_pool *pool;
 	const struct request *req;
 	struct gutter_keys keys;
 };
 
-/* `pool` may belong to a newer snapshot, or be the next ring. Behind a route, `req` names a
- * different pool.
- */
+/* Look `pool` up by name in the request's own snapshot if necessary. `pool` itself may belong to a
+ * newer snapshot, or have the future ring of a ring change. req->pool may be a different pool, if a
+ * route has forwarded the request. */
 static struct gate_visit visit_begin(const struct server_pool *pool, const struct request *req)
 {
 	struct gate_visit v = { .pool = req->pool, .req = req };
@@ -60,7 +61,8 @@ static bool is_flush_for_later(const struct gate_visit *v)
 		slice_eq(head, SLICE("flush_all\r\n")) || slice_eq(head, SLICE("flush_all 0\r\n")));
 }
 
-/* The index of `d` in the pool if it owns the key and the key is not moving; else RING_NONE. */
+/* The index of the server `d` in the pool, if `d` owns the key and the key is not moving to another
+ * server. Otherwise RING_NONE. */
 static uint32_t resting_place(const struct gate_visit *v, const struct dest *d, struct slice key)
 {
 	const struct route *leaf = route_locate(v->pool->root, key, &d->core->rng);
@@ -91,8 +93,9 @@ static bool is_taken(const struct gate_visit *v, const struct dest *d)
 
 /* --- pending deletes ----------------------------------------------------------------------- */
 
-/* A pending delete is not safe here: it may be sent twice, and would then remove the next holder's
- * lock. */
+/* Expire the key's gutter value now, after a write that the gutter does not support, such as the
+ * release of a lock. A pending delete would not be safe: it may be sent twice, and would then
+ * remove the lock of the next client. */
 static void end_gutter_value(const struct gate_visit *v, struct slice key)
 {
 	const struct gutter_way way = gutter_way_of(v->pool, key);
@@ -101,8 +104,12 @@ static void end_gutter_value(const struct gate_visit *v, struct slice key)
 		gutter_ttl_expire(v->pool, way.server, v->req, key);
 }
 
-/* A write that the server refuses has changed nothing, so a counter or a lock stays. But if the
- * proxy refuses a new value, the previous value must be deleted. */
+/* Record pending deletes for the keys that a failed request should have changed. `e` is ERR_NONE if
+ * the server itself replied with `error`.
+ *
+ * A refused write has changed nothing, so it gets no pending delete, and a counter or a lock
+ * survives. The exception is a write of a whole new value that the proxy itself refuses: the
+ * previous value is then stale, and must be deleted. */
 static void record_changes(const struct gate_visit *v, enum err e, struct slice error)
 {
 	const bool is_refused = e == ERR_NONE || answer_says_try_again(e, error);
@@ -133,7 +140,8 @@ static void on_missed(const struct server_pool *pool, const struct pool_server *
 
 /* --- the hooks ----------------------------------------------------------------------------- */
 
-/* False: a key of the request may have a stale value at `d`. */
+/* Send the pending deletes of the request's keys ahead of the request. Returns false if a key may
+ * still have a stale value at `d`. */
 static bool send_pending_deletes(const struct gate_visit *v, struct dest *d)
 {
 	const bool is_away = gutter_is_unavailable(d->server);
@@ -168,7 +176,8 @@ static bool ends_early(const struct dest *d, const struct request *req)
 	return ends;
 }
 
-/* Other errors are the fault of the request or the proxy, or are replies from the server. */
+/* True if `e` means that the server did not answer. All other errors are the fault of the request
+ * or of the proxy, or are replies from the server. */
 static bool is_no_answer(const struct dest *d, enum err e)
 {
 	return e == ERR_TIMEOUT || e == ERR_CLOSED || e == ERR_LATE ||

@@ -1,13 +1,18 @@
 /* gutter_gate.h - decides which requests go to the gutter, and records the writes that their server
  * misses as pending deletes.
  *
- * A server is unavailable while any worker has marked it down or has a late write to it
- * (server/conn/late_writes.h), or while it has missed a flush. Client requests then go straight to
- * the gutter. So does a request whose connection fails, even if its server is available.
+ * While a server is unavailable, other servers of its pool stand in for it: they are its gutter.
+ * They store its keys as gutter values, under separate names (gutter keys) and with a short TTL. A
+ * pending delete removes the key's stale value from its own server once that server returns.
  *
- * The gutter does not handle unsupported commands (gutter_keys.h), moving keys, the proxy's own
- * requests, or requests whose route has a fallback. If such a request uses a key with a pending
- * delete, it reaches the server only behind that delete.
+ * A server is unavailable while any worker has marked it down, while it has missed a flush, or
+ * while a write that has timed out may still run there (server/conn/late_writes.h). Client requests
+ * then go straight to the gutter. A request whose connection fails goes there too, even if its
+ * server still counts as available.
+ *
+ * The gutter does not handle unsupported commands (gutter_keys.h), keys that are moving to another
+ * server, the proxy's own requests, or requests whose route has a fallback. If such a request uses
+ * a key with a pending delete, it reaches the server only after that delete.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept here; spool/pending_deletes.h has the pending deletes.

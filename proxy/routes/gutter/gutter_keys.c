@@ -75,7 +75,8 @@ static void read_mc(struct gutter_keys *keys, const struct op_info *info, struct
 
 enum time_form { IN_SECONDS, IN_MS, AT_SECOND, AT_MS };
 
-/* Also 0 if the argument is not a number: the server then returns the error. */
+/* Returns 0 if the time is in the past, or is not a number. The server rejects the latter
+ * itself. */
 static uint64_t ttl_of(struct slice number, enum time_form form)
 {
 	uint64_t n = 0;
@@ -138,7 +139,7 @@ static bool read_change(const struct command *cmd, struct gutter_key *k)
 	case RESP_UNLINK:
 		if (k->ttl_ms == 0) k->change = CHANGE_DELETE;
 		return true;
-	case RESP_DELEX: /* with a condition it may leave the gutter value, as a write does */
+	case RESP_DELEX: /* with a condition the gutter value may survive, so treat it as a write */
 		k->change = cmd->argc == 2 ? CHANGE_DELETE : CHANGE_WRITE;
 		return true;
 	default:

@@ -1,7 +1,9 @@
 /* gutter_mc.h - rewrites a memcached request for the gutter, and its reply for the client.
+ * gutter_gate.h defines the terms.
  *
  * Only a write of the whole value gives a gutter value a new TTL, of at most `gutter_ms`. A command
- * that would only extend the TTL becomes a read; gutter_ttl.h shortens the TTL.
+ * that only sets a TTL, such as `touch`, becomes a read, so that it cannot extend the TTL. If it
+ * asks for a shorter TTL, gutter_ttl.h applies that separately.
  *
  * Threads:   any; the functions are pure.
  * Ownership: text is appended to the caller's buffer.
@@ -12,7 +14,8 @@
 
 #include "proxy/routes/gutter/gutter_keys.h"
 
-/* Append `head`, with its keys `keys` replaced by their gutter keys. Returns the new operation. */
+/* Append the request `head` to `out`, with each of its `keys` replaced by the gutter key. Returns
+ * the command of the new request, which may differ from `info`. */
 const struct op_info *gutter_mc_put_request(const struct pool_spec *pool,
 					    const struct op_info *info, struct slice head,
 					    const struct gutter_keys *keys, struct scratch *out);

@@ -1,7 +1,8 @@
-/* gutter_redis.h - rewrites a Redis request for the gutter.
+/* gutter_redis.h - rewrites a Redis request for the gutter. gutter_gate.h defines the terms.
  *
- * A command that would only extend the TTL of a gutter value becomes a read. gutter_ttl.h
- * shortens the TTL, and sets it on each gutter value that is written.
+ * A command that only sets a TTL, such as EXPIRE, becomes a read, so that it cannot extend the TTL
+ * of a gutter value. If it asks for a shorter TTL, gutter_ttl.h applies that separately.
+ * gutter_ttl.h also sets a TTL on each gutter value that is written.
  *
  * Threads:   the worker's own.
  * Ownership: text is appended to the caller's buffer.

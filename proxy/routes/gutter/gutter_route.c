@@ -1,3 +1,4 @@
+/* Sends requests to gutter servers. gutter_gate.h defines the terms. */
 #include "proxy/routes/gutter/gutter_route.h"
 
 #include <stdlib.h>
@@ -14,15 +15,16 @@
 
 struct gutter_route {
 	struct route base;
-	struct route leaves[]; /* [server_count]; `leaf` is the server's place in its pool */
+	struct route leaves[]; /* one for each server; `leaf` is the server's index in its pool */
 };
 
-/* The state of a fan that has asked one server. */
+/* One attempt at one server. It is the state of a fan (../fan.h). */
 struct gutter_try {
 	const struct server_pool *pool;
 	uint32_t server;
 	bool is_for_gutter; /* false: the request went to the keys' own server */
-	enum err err;	    /* the server's error, after which the request failed over */
+	/* The server's error, once the request has failed over; else ERR_NONE. */
+	enum err err;
 	bool was_down;
 	struct gutter_keys keys; /* they point into the fan */
 };
@@ -74,7 +76,8 @@ static void go_on(struct fan *f, const struct answer *a)
 	fan_route(t->pool->gutter, req);
 }
 
-/* A second closed connection makes its server unavailable, so the retries are bounded. */
+/* Retries after ERR_CLOSED are bounded, because a server whose connection closes twice becomes
+ * unavailable. */
 static bool may_fail_over(struct fan *f, enum err e)
 {
 	const struct gutter_try *t = fan_state(f);
@@ -94,7 +97,8 @@ static void answer_with(struct fan *f, const struct answer *a, const struct scra
 	fan_answer(f, &changed);
 }
 
-/* The caller that split a transaction expects the replies to all of its commands. */
+/* Pass the answer on. If the gutter has split a transaction over several servers, `a` has only the
+ * results. The caller expects the replies to MULTI and to each queued command too, so add them. */
 static void pass_answer(struct fan *f, const struct answer *a)
 {
 	if (!a->chain || f->info != &resp_command_at(RESP_TRANSACTION_PARTS)->op) {
@@ -130,7 +134,7 @@ static void answer_from_gutter(struct fan *f, const struct answer *a)
 	const bool is_error = a->kind == REPLY_ERROR;
 	if (is_error &&
 	    memmem(a->bytes.p, a->bytes.n, OWN_GUTTER_PREFIX, strlen(OWN_GUTTER_PREFIX))) {
-		fail(f, ERR_UNFIT); /* clients never see these names */
+		fail(f, ERR_UNFIT); /* clients must never see gutter keys */
 		return;
 	}
 	const bool is_refused = is_error && t->pool->codec->is_servers_fault(a->bytes);
@@ -159,7 +163,7 @@ static void on_answer(struct fan *f, const struct answer *a)
 
 /* --- requests ------------------------------------------------------------------------------ */
 
-/* Deliver a server failure to `f`, although it has sent no request. */
+/* Make `f` fail with `e` as if a server had failed, without sending a request. */
 static void fail_later(struct fan *f, enum err e)
 {
 	struct request *req = fan_request(f, FAN_AWAITED, f->info, f->head, f->body, f->in);
@@ -176,8 +180,9 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
 	fail_later(try_new(pool, server, req), e);
 }
 
-/* False: one of the keys has another gutter server, or a stale gutter value that cannot be
- * deleted. */
+/* Record and send the pending deletes that must precede the request at the gutter server `d`.
+ * Returns false if one of the keys has a different gutter server, or has a stale gutter value that
+ * cannot be deleted. */
 static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);

@@ -13,7 +13,7 @@ enum ttl_step { STEP_SHORTEN, STEP_ASK, STEP_SET };
 
 struct ttl_limit {
 	struct request_state base;
-	const struct server_pool *pool; /* the request's view keeps it */
+	const struct server_pool *pool; /* the request's snapshot keeps it alive */
 	uint32_t server;
 	uint32_t ms;
 	enum ttl_step step;
@@ -66,7 +66,7 @@ static void send_step(const struct request *like, struct ttl_limit limit)
 	scratch_fini(&head);
 }
 
-/* `reply` is the answer to STEP_ASK. */
+/* True if the gutter value's remaining TTL exceeds the limit. `reply` is the answer to STEP_ASK. */
 static bool lives_longer(const struct ttl_limit *l, struct slice reply)
 {
 	int64_t ms = 0;

@@ -61,7 +61,9 @@ void gutter_record_key(const struct server_pool *pool, const struct core *core, 
 	record_at_home(pool, core, key, home_of(pool, key), NULL);
 }
 
-/* The gutter value is stale as soon as any skipped server returns. */
+/* As soon as any skipped server returns, writes of the key go there, and the gutter value becomes
+ * stale. So each of these pending deletes also names the gutter server, for a later delete
+ * there. */
 void gutter_record_skipped(const struct server_pool *pool, const struct core *core,
 			   const struct gutter_key *k, const struct gutter_way *way)
 {
@@ -83,8 +85,8 @@ void gutter_record_failed(const struct server_pool *pool, const struct core *cor
 	if (way.server != RING_NONE) record_gutter_value(pool, key, way.server, NULL);
 }
 
-/* If the key's pending delete has completed meanwhile, the gutter value may have been deleted
- * before this write. */
+/* Normally the gutter value is deleted when the key's pending delete completes. If that has already
+ * happened, it may have happened before this write. The gutter value then needs another delete. */
 void gutter_record_written(const struct server_pool *pool, struct slice key, uint32_t server)
 {
 	const struct pending_name name = { PENDING_KEY, key };
