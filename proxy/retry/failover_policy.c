@@ -1,3 +1,6 @@
+/* Retries requests at the next primary. failover_policy.h explains "held" and "stray", and queue.h
+ * a "try". A view is a worker's snapshot of the pools and servers. A poll is a pop that the proxy
+ * sends on behalf of a blocking command, such as BLPOP. */
 #include "proxy/retry/failover_policy.h"
 
 #include "common/base/clock.h"
@@ -8,24 +11,26 @@
 
 struct failover_entry {
 	struct retry_entry base;
-	/* Both lie in the view of the request. */
-	const struct dest *first;	/* to which the request was routed */
-	const struct server_pool *ring; /* that has led it there; NULL: not known */
+	/* The request's view keeps these two alive. */
+	const struct dest *first;	/* the server to which the request was routed */
+	const struct server_pool *ring; /* the ring that chose that server; NULL: not known */
 	struct buf *command_buf;
 	struct slice command;
-	uint64_t primary_id; /* of the last try: pool_server.id */
+	uint64_t primary_id; /* pool_server.id of the primary that got the last try */
 	struct write_origin origin;
-	uint16_t database; /* of the request, which may be answered before the entry ends */
-	bool is_pop;	   /* not in a transaction or a script */
-	bool is_move;	   /* a pop that pushes its element */
-	bool is_late;	   /* stray: its try has timed out, and the reply may still come */
-	bool is_in_check;  /* the open write check began after it had run */
+	uint16_t database; /* copied from the request, because the entry may outlive it */
+	bool is_pop;	   /* a pop that is not part of a transaction or a script */
+	bool is_move;	   /* a pop that pushes its element onto another list */
+	bool is_late;	   /* a stray pop whose try has timed out; its reply may still come */
+	/* The write check (write_check.h) in flight began after this request ran, so its result
+	 * applies to this request. */
+	bool is_in_check;
 };
 
 struct failover_queue {
 	struct retry_queue base;
 	struct write_check check;
-	struct dest *primary; /* the newest that it knows; one reference */
+	struct dest *primary; /* the newest known primary; holds a reference */
 };
 
 static struct failover_entry *entry_of(struct retry_entry *e)
@@ -38,7 +43,7 @@ static struct failover_queue *queue_of(const struct failover_entry *e)
 	return (struct failover_queue *)e->base.queue;
 }
 
-/* --- life ---------------------------------------------------------------------------------- */
+/* --- setup and teardown -------------------------------------------------------------------- */
 
 static void on_write_check(struct write_check *check, const struct write_findings *found);
 
@@ -55,7 +60,8 @@ static void fini_queue(struct retry_queue *q)
 	dest_unref(((struct failover_queue *)q)->primary);
 }
 
-/* The server of `d` as the view of `req` has it. */
+/* Find the server of `d` in the request's view, which may be older than d->server. `*ring_out` is
+ * set to the pool that has the server. Returns NULL if the view does not have it. */
 static const struct pool_server *server_in_view(const struct request *req, const struct dest *d,
 						const struct server_pool **ring_out)
 {
@@ -86,7 +92,8 @@ static void init_entry(struct retry_entry *base, struct dest *d)
 	e->database = req->via.database;
 	e->is_pop = outcome_is_pop(req->info);
 	e->is_move = req->info->id == RESP_LMOVE || req->info->id == RESP_RPOPLPUSH;
-	/* Another connection would not watch the keys. */
+	/* A request on a client's private connection, as after WATCH, cannot be retried: a new
+	 * connection would not be watching the keys. */
 	if (req->via.kind == LANE_OWN && req->info->id != RESP_WATCH)
 		req->retry_mode = RETRY_MODE_ONE_TRY;
 }
@@ -110,7 +117,8 @@ static bool is_primary_of(const struct dest *d, uint64_t search)
 	       copy->search == search;
 }
 
-/* Find the server in the newest view. False: it is gone, or has no replicas any more. */
+/* Point q->primary at the server's primary in the newest view. Returns false if the server is gone,
+ * or has no replicas any more. */
 static bool queue_follow(struct failover_queue *q)
 {
 	uint32_t place = 0;
@@ -125,8 +133,10 @@ static bool queue_follow(struct failover_queue *q)
 	return true;
 }
 
-/* The coordinator goes one step ahead while a proxy still has requests of the step before. It goes
- * further only if it has given the proxy up. */
+/* True if a request that the ring `was` has routed may still be sent, now that the ring is `is`. A
+ * ring change proceeds in numbered steps, and the coordinator may be one step ahead of a proxy's
+ * oldest request. It gets further ahead only if it has stopped waiting for this proxy. The key may
+ * then be on another server. */
 static bool ring_is_recent(const struct server_pool *was, const struct server_pool *is)
 {
 	const struct pool_spec *from = was->label_spec, *to = is->label_spec;
@@ -144,7 +154,8 @@ static bool ring_lacks_lease(const struct core *core, const struct server_pool *
 	       clock_boot_us() >= __atomic_load_n(core->lease_until_us, __ATOMIC_RELAXED);
 }
 
-/* Why the route of a waiting request does not hold any more; ERR_NONE: it holds. */
+/* ERR_NONE if the waiting request may still go to the server that it was routed to; else the reason
+ * why not. */
 static enum err entry_route_error(const struct failover_entry *e)
 {
 	const struct failover_queue *q = queue_of(e);
@@ -152,7 +163,8 @@ static enum err entry_route_error(const struct failover_entry *e)
 	return ring_lacks_lease(q->base.core, e->ring) ? ERR_FENCED : ERR_NONE;
 }
 
-/* POLL_DELAY_US holds for a poll's try, and for the reply that the old primary gave it. */
+/* True if the request is a poll, and the last failover was less than POLL_DELAY_US ago. Such a poll
+ * is not sent yet. If the old primary has already answered it, that reply is not delivered yet. */
 static bool entry_is_early_poll(const struct failover_entry *e)
 {
 	const struct failover_queue *q = queue_of(e);
@@ -167,7 +179,9 @@ static struct dest *locate(struct retry_entry *base, enum err *why_out)
 	struct failover_queue *q = queue_of(e);
 	const bool has_server = queue_follow(q);
 	const struct pool_server *server = q->primary->server;
-	/* A request that has only waited at the gate continues as if a connection had it. */
+	/* If the request has never failed, and has only waited for its server to be ready (gate.h),
+	 * its route is not checked again. A request that waits in a connection is not checked
+	 * either. */
 	const bool is_on_its_way =
 	    base->err == ERR_NONE && q->primary == e->first && q->primary->detour != DETOUR_DEPOSED;
 	*why_out = is_on_its_way ? ERR_NONE : entry_route_error(e);
@@ -188,8 +202,9 @@ static void prepare(struct retry_entry *base, struct request *try)
 {
 	struct failover_entry *e = entry_of(base);
 	const struct dest *d = base->queue->dest;
-	/* The guard of a WATCH has lost its connection, so EXEC will return nil. The client only
-	 * needs +OK, once there is a primary. */
+	/* Only a WATCH is retried on a private connection. The connection that watched the keys is
+	 * lost, so the client's EXEC will return nil anyway. The client only needs +OK once there
+	 * is a primary, and UNWATCH gives that. */
 	if (base->req->via.kind == LANE_OWN) try->head = SLICE(RESP_REQUEST_UNWATCH);
 	if (d->server->copy != NULL) e->origin = write_origin_of(d->server->copy);
 	e->primary_id = d->id;
@@ -197,7 +212,8 @@ static void prepare(struct retry_entry *base, struct request *try)
 
 /* --- pops ---------------------------------------------------------------------------------- */
 
-/* Tell redis/blocking/put_back.c of a pop whose reply no client gets. */
+/* Hand a pop whose reply no client gets to redis/blocking/put_back.c, which puts its elements
+ * back. */
 static void entry_give_up_pop(const struct failover_entry *e, enum stray_fate fate,
 			      struct slice reply)
 {
@@ -221,15 +237,17 @@ static bool entry_has_elements(const struct failover_entry *e)
 	       !reply->has_not_written;
 }
 
-/* A primary sends a pop to its replicas together with the reply. If it dies before their
- * confirmation, its successor has the pop all the same, and only this reply has the elements. A
- * move keeps its element in a list. */
+/* True if the reply to this pop probably has the only copy of its elements. A primary sends a pop
+ * to its replicas at the same time as the reply. So even if it dies before they confirm, its
+ * successor has removed the elements too. This does not apply to a move, such as LMOVE, whose
+ * element is still in a list. */
 static bool entry_has_last_copy(const struct failover_entry *e)
 {
 	return entry_has_elements(e) && !e->base.reply.lacks_copy && !e->is_move;
 }
 
-/* A blocking command looks after its own elements. */
+/* True if no client will receive the reply. Never for a poll, because a blocking command puts its
+ * own elements back. */
 static bool entry_has_lost_client(const struct failover_entry *e)
 {
 	const struct request *req = e->base.req;
@@ -239,7 +257,7 @@ static bool entry_has_lost_client(const struct failover_entry *e)
 	       departure_has_given_up(e->base.queue->core, req->lane);
 }
 
-/* The client gets the error, and the queue looks after the elements. */
+/* Give the client the error, and keep the entry as stray, so that its elements can be put back. */
 static void entry_go_astray(struct failover_entry *e, enum err err)
 {
 	const struct answer failure = retry_entry_failure(&e->base, err);
@@ -261,7 +279,7 @@ static void entry_on_reply(struct failover_entry *e, const struct answer *a)
 	retry_entry_end(&e->base, &failure);
 }
 
-/* The request has run, or may have. */
+/* Handle a try that has failed although the request has run, or may have run. */
 static void entry_on_doubt(struct failover_entry *e, struct request *try, const struct answer *a)
 {
 	struct retry_entry *base = &e->base;
@@ -289,7 +307,8 @@ static void entry_on_doubt(struct failover_entry *e, struct request *try, const 
 		entry_go_astray(e, a->err);
 		return;
 	}
-	/* After a lost connection the address may have another process. */
+	/* After a lost connection, a restarted server may be at the same address. That server may
+	 * not have the pop, so the pop is in doubt. */
 	enum stray_fate fate = a->err == ERR_UNCONFIRMED_LOST ? STRAY_IN_DOUBT : STRAY_AT_PRIMARY;
 	if (is_coordinated) fate = STRAY_UNPROVEN;
 	if (is_plain_pop && may_undo && entry_has_elements(e))
@@ -303,7 +322,8 @@ static void judge(struct retry_entry *base, struct request *try, const struct an
 	const bool has_reply = base->reply.buf != NULL;
 	struct core *core = base->queue->core;
 	e->is_late = false;
-	/* No healthy pool takes so long, so a client that has left may have had a short timeout. */
+	/* A client that disconnects during a slow pop has probably timed out, and has not merely
+	 * half-closed its connection. So assume that it will not read the reply. */
 	if (e->is_pop && core_now(core) >= try->start_us + GAVE_UP_AFTER_US &&
 	    departure_exists(core, try->lane))
 		departure_give_up(core, try->lane);
@@ -323,14 +343,14 @@ static bool entry_needs_proof(struct retry_entry *e)
 	return e->state == RETRY_HELD || (e->state == RETRY_STRAY && !entry_of(e)->is_late);
 }
 
-/* No primary will confirm the request. */
+/* End a request that no primary will confirm. */
 static void entry_end_in_doubt(struct failover_entry *e)
 {
 	const struct request *req = e->base.req;
 	struct answer a = retry_entry_failure(&e->base, e->base.err);
 	if (!e->base.reply.has_not_written) a.in_doubt = e->base.req;
 	retry_entry_note_run(&e->base);
-	/* A blocking command reports its own loss. */
+	/* For a poll, the blocking command reports the lost elements itself. */
 	if (entry_has_elements(e) && !(req != NULL && req->via.is_poll))
 		entry_give_up_pop(e, STRAY_IN_DOUBT, e->base.reply.bytes);
 	retry_entry_end(&e->base, &a);
@@ -379,7 +399,8 @@ static void on_write_check(struct write_check *check, const struct write_finding
 	}
 }
 
-/* The time of a held entry is over, or the server of a held or stray one is gone. */
+/* Stop waiting for proof: a held entry has timed out, or the server of a held or stray entry has
+ * left its pool. */
 static void entry_expire(struct failover_entry *e, bool has_server)
 {
 	const struct answer failure = retry_entry_failure(&e->base, e->base.err);

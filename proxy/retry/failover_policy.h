@@ -1,15 +1,19 @@
-/* failover_policy.h - the retry policy for a server with replicas.
+/* failover_policy.h - the retry policy for a server with replicas. It sends each try (queue.h) to
+ * the newest known primary.
  *
- * A try goes to the newest primary. A request that has run, and whose check has failed, is *held*:
- * its reply is delivered when the primary proves that it has the write (write_check.h). A pop whose
- * client has got an error is *stray*: with the same proof its elements are put back, without a
- * limit in time. A pop needs no proof if its primary died right after the reply. A write that
- * has a position is held also without a reply. It is sent again if the next primary proves that it
- * does not have the write.
+ * The reply to a write is normally delivered only after a check has confirmed that a replica has
+ * the write too (server/conn/conn_confirm.h). If that check fails:
+ * - The request is *held*. The policy asks the current primary whether it has the write
+ *   (write_check.h), and delivers the reply if it does.
+ * - If the client of a pop has already got an error, the pop is *stray*. Once the primary proves
+ *   that it has run the pop, the popped elements are put back. There is no time limit for that.
+ * - A pop needs no proof if its primary died right after the reply.
+ * - A write whose position in its connection is known (server/conn/conn_position.h) is held even
+ *   without a reply. It is sent again if the next primary proves that it does not have the write.
  *
  * Threads:   the worker's own.
  * Ownership: as queue.h. A request keeps its snapshot in use, so a ring change waits for it.
- * Errors:    a held request whose time is over gets the error of its check.
+ * Errors:    a held request that times out gets the error with which its check failed.
  */
 #ifndef TWINRING_PROXY_RETRY_FAILOVER_POLICY_H
 #define TWINRING_PROXY_RETRY_FAILOVER_POLICY_H
@@ -18,14 +22,16 @@
 #include "proxy/retry/write_check.h"
 
 enum stray_fate {
-	STRAY_CONFIRMED,  /* every later primary has the pop */
-	STRAY_AT_PRIMARY, /* only `primary_id` is known to have it */
-	STRAY_UNPROVEN,	  /* the queue ends, but a later write check may still find it */
-	/* The primary may not have the pop, and would then get the elements twice. */
+	STRAY_CONFIRMED,  /* the pop has run, and no failover can undo it */
+	STRAY_AT_PRIMARY, /* only the primary `primary_id` is known to have run the pop */
+	STRAY_UNPROVEN,	  /* the queue gives up, but a later write check may still prove the pop */
+	/* The current primary may not have run the pop. Putting the elements back could duplicate
+	 * them. */
 	STRAY_IN_DOUBT,
 };
 
-/* A pop whose reply no client gets: core.retry.on_stray_pop. Valid during that call. */
+/* A pop whose reply no client gets. The argument of core.retry.on_stray_pop, valid during that
+ * call. */
 struct stray_pop {
 	enum stray_fate fate;
 	const struct server_pool *pool;
@@ -37,9 +43,10 @@ struct stray_pop {
 	struct slice command, reply;
 };
 
-/* `distribution: single`: blocking pops wait this long after a failover. Subscribers have just been
- * closed, and Celery then drops all its connections, even one with an unread element. It notices
- * the closed subscription only after its request to the old primary has been answered. */
+/* With `distribution: single`, blocking pops wait this long after a failover. The failover has just
+ * closed the connections of subscribers. Celery reacts by dropping all its connections, even one
+ * with an unread element, which would then be lost. Celery notices the closed subscription only
+ * after its request to the old primary has been answered, hence DEPOSED_US. */
 enum { POLL_DELAY_US = DEPOSED_US + 500000 };
 
 extern const struct retry_policy failover_policy;

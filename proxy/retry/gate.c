@@ -3,7 +3,7 @@
 #include "proxy/server/conn/conn_confirm.h"
 #include "proxy/server/dest_lanes.h"
 
-/* Writes to racks, and writes that no client waits for, have limits of their own. */
+/* Writes to racks, and writes that no client waits for, always pass: they have their own limits. */
 static bool is_exempt(const struct dest *d, const struct request *req)
 {
 	return req->retry_mode == RETRY_MODE_NONE || req->unheard_bytes > 0 ||

@@ -1,7 +1,8 @@
-/* gate.h - whether a request may go to its server now, and on which connection.
+/* gate.h - the gate: decides whether a request may go to its server now, and on which connection.
  *
- * A request that has been sent cannot be taken back. So a write is sent only where it will run at
- * once: README.md, "The gate".
+ * A request that has been sent cannot be taken back, even if its client gives up. So a write is
+ * sent only when the server can run it at once. Until then it waits in its retry queue. README.md,
+ * "The gate", lists the cases.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept.
@@ -14,20 +15,20 @@
 
 enum gate_action {
 	GATE_GO,
-	GATE_PING,	  /* the connection is not open, or silent: a PING has to go first */
-	GATE_AWAIT_REACH, /* until the server has reached the open WAIT */
-	GATE_AWAIT_COPY,  /* until a replica confirms writes again */
+	GATE_PING,	  /* the connection is not open, or is silent: send a PING first */
+	GATE_AWAIT_REACH, /* wait until the server has run all that precedes the WAIT in flight */
+	GATE_AWAIT_COPY,  /* wait until a replica confirms writes again */
 };
 
 struct gate {
 	enum gate_action action;
 	struct lane_choice via;
-	struct conn *conn; /* of `via`; NULL: it has to be opened */
-	bool is_stalled;   /* GATE_AWAIT_COPY: a WAIT has been open for long */
+	struct conn *conn; /* the connection for `via`; NULL: it has to be opened */
+	bool is_stalled;   /* with GATE_AWAIT_COPY: the WAIT in flight is slow */
 };
 
-/* `writes`: the request may change something. `in_use`: the connection on which its client has
- * open requests, or NULL. */
+/* `writes` is true if the request may change something. `in_use` is the connection on which the
+ * request's client has other requests in flight, or NULL. */
 struct gate gate_for(const struct dest *d, const struct request *req, bool writes,
 		     const struct conn *in_use);
 

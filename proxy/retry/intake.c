@@ -14,14 +14,15 @@
 #include "proxy/server/conn/conn_inspect.h"
 #include "proxy/shared/pending_writes.h"
 
-/* NULL: no queue takes this request. */
+/* The policy for this request, or NULL if the request never goes into a queue. */
 static const struct retry_policy *policy_of(const struct dest *d, const struct request *req)
 {
 	const struct server_copy *copy = d->server->copy;
 	if (copy == NULL || copy->is_replica || req->view == NULL || req->is_retry) return NULL;
 	if (d->pool->slots != NULL)
 		return req->slot != 0 && req->via.kind == LANE_SHARED ? &slot_policy : NULL;
-	/* Of the requests on an own lane, only WATCH can wait, and only a write can be held. */
+	/* On a client's private connection, only a WATCH can wait for a primary, and only a write
+	 * can wait for its confirmation. Other requests there need no queue. */
 	const bool fits_lane = req->via.kind != LANE_OWN || req->info->id == RESP_WATCH ||
 			       outcome_effect(req) == EFFECT_WRITE;
 	return req->unheard_bytes == 0 && fits_lane ? &failover_policy : NULL;
@@ -40,7 +41,8 @@ static inline bool has_queue(const struct dest *d, const struct request *req)
 	return d->core->retry.queues != NULL && retry_queue_find(d->core, key_of(d, req)) != NULL;
 }
 
-/* Caches and replica reads make requests of their own, which no route has seen. */
+/* Set req->slot if it is missing. Routes set it, but the requests that the local cache and replica
+ * reads create pass no route. */
 static void find_slot(const struct dest *d, struct request *req)
 {
 	struct parser p = { .learnt = d->core->parser.learnt };
@@ -91,7 +93,8 @@ static bool take_in_cluster(struct dest *d, struct request *req)
 		request_fail_later(d->core, req, ERR_SLOTS_UNKNOWN, NULL);
 		return true;
 	}
-	/* Reads at replicas must not pass a write, however long it takes. */
+	/* If replicas serve reads, writes always go into a queue. The queue keeps the client's
+	 * later reads from overtaking a slow write. */
 	const bool may_go_direct =
 	    !slot_request_is_wide(req) && pool->slots->are_known &&
 	    &pool->servers[pool->slots->owners[req->slot - 1]] == d->server &&
@@ -103,7 +106,8 @@ static bool take_in_cluster(struct dest *d, struct request *req)
 
 static bool primary_takes_direct(const struct dest *d, const struct request *req)
 {
-	/* The keys are watched on this one connection, so only a WATCH can wait for another. */
+	/* A private connection watches keys, so its requests cannot move to another connection.
+	 * Only the WATCH itself can wait for one. */
 	if (req->via.kind == LANE_OWN)
 		return req->info->id != RESP_WATCH ||
 		       (dest_state(d) == DEST_READY && d->detour != DETOUR_DEPOSED &&
@@ -111,14 +115,15 @@ static bool primary_takes_direct(const struct dest *d, const struct request *req
 	if (req->retry_mode == RETRY_MODE_NONE) return !has_queue(d, req);
 	if (!dest_is_in_service(d) || !client_needs_no_queue(d, req)) return false;
 	const bool writes = outcome_effect(req) != EFFECT_NONE;
-	/* The queue puts the elements of a pop back, and keeps reads at replicas behind a write. */
+	/* These writes need a queue: it puts the elements of a failed pop back, and keeps later
+	 * reads at replicas from overtaking a write. */
 	if (writes && (d->pool->reads_replicas || outcome_is_pop(req->info))) return false;
 	const struct gate gate = gate_for(d, req, writes, NULL);
 	return gate.action == GATE_GO && gate.conn != NULL && gate.via.kind == LANE_SHARED;
 }
 
-/* A read that gets only one try does not wait for a primary. The local cache sends such reads, and
- * sends its client's read again if they fail. */
+/* True if the client has queued requests that wait for a primary. Reads that get only one try do
+ * not count. The local cache sends such reads, and resends its client's read if they fail. */
 static bool client_waits_for_primary(const struct dest *d, struct request *req)
 {
 	const struct retry_entry *e = NULL;
@@ -144,7 +149,7 @@ static bool take(struct dest *d, struct request *req)
 	return true;
 }
 
-/* --- direct requests that meet trouble ------------------------------------------------------ */
+/* --- direct requests that may fail ---------------------------------------------------------- */
 
 static bool is_direct(const struct dest *d, const struct request *req)
 {
@@ -188,7 +193,8 @@ const struct retry_hooks retry_hooks = { .take = take,
 
 void retry_adopt(struct core *core, const struct snapshot_view *old)
 {
-	/* A slot may have another owner now, at which new requests would overtake direct ones. */
+	/* A slot may have a new owner now, where new requests could overtake the direct requests in
+	 * flight. So dest_on_trouble() moves those into queues. */
 	for (uint32_t i = 0; i < old->pool_count; i++) {
 		const struct server_pool *pool = old->pools[i];
 		if (pool_is_single(pool->spec) &&

@@ -1,11 +1,12 @@
-/* intake.h - which requests get a retry queue.
+/* intake.h - decides which requests go into a retry queue (queue.h).
  *
  * Most requests are *direct*: they go straight to a connection, which keeps their order. A client
- * gets a queue when a request has to wait, or when direct ones may have to be sent again.
+ * gets a queue when one of its requests has to wait, or when its direct requests may have to be
+ * sent again.
  *
  * Threads:   the worker's own.
- * Ownership: a request that is taken is answered later.
- * Errors:    are answers.
+ * Ownership: a request that a queue takes is answered later.
+ * Errors:    become the request's answer.
  */
 #ifndef TWINRING_PROXY_RETRY_INTAKE_H
 #define TWINRING_PROXY_RETRY_INTAKE_H
@@ -15,13 +16,15 @@
 /* For core.retry.hooks. */
 extern const struct retry_hooks retry_hooks;
 
-/* dest_send() for a request with one key whose slot is set, from the newest view to the slot's
- * owner, in a Cluster without a local cache and without replica reads. */
+/* A shortcut for dest_send() in a Redis Cluster that has no local cache and no replica reads. `req`
+ * must have one key, with its slot set. `d` must be the slot's owner in the worker's newest
+ * snapshot. */
 void retry_send_to_slot(struct dest *d, struct request *req);
-/* True if the client of `req` has a queue for it. No cache may answer then. */
+/* True if the client of `req` has a queue for this server or slot. A cache must then not answer
+ * `req`, because that would overtake the queued requests. */
 bool retry_holds_client(const struct dest *d, struct request *req);
 
-/* core.view is that of a newer snapshot than `old`, and no request has been sent by it yet. */
+/* Call it when core.view has replaced `old`, before any request is sent with the new view. */
 void retry_adopt(struct core *core, const struct snapshot_view *old);
 
 #endif

@@ -1,3 +1,4 @@
+/* The retry queue. queue.h defines the terms, and README.md has the rules. */
 #include "proxy/retry/queue.h"
 
 #include <stdlib.h>
@@ -10,10 +11,12 @@
 #include "proxy/shared/pending_writes.h"
 
 enum {
-	UNTIMED_US = 5000000, /* in a pool without `timeout_ms` */
+	UNTIMED_US = 5000000, /* how long a request waits in a pool without `timeout_ms` */
 	PAUSE_MIN_US = 2000,
 	PAUSE_MAX_US = 50000,
-	REVIEW_US = 25000, /* other workers do not tell when they stop holding a write up */
+	/* How often waiting requests are checked. A write may wait for a write of another worker,
+	 * which sends no signal when it ends. */
+	REVIEW_US = 25000,
 };
 
 uint64_t retry_wait_us(const struct server_pool *pool)
@@ -25,9 +28,9 @@ uint64_t retry_wait_us(const struct server_pool *pool)
 
 static void queues_on_turn_end(struct frame *f, struct request *req, const struct answer *a);
 
-/* Answers come in the middle of a connection's work, and sending can close connections. So queues
- * act at the end of the loop iteration. A deferred request is the hook: other turns test nothing
- * more. */
+/* Have the queues run at the end of this loop iteration. They cannot run at once, because answers
+ * arrive in the middle of a connection's work, and sending can close connections. The callback is a
+ * dummy request that fails later, so the event loop needs no extra test for retry queues. */
 static void queues_await_turn_end(struct core *core)
 {
 	if (core->retry.awaits_turn_end) return;
@@ -132,7 +135,7 @@ static struct retry_queue *queue_get(const struct retry_policy *policy, struct r
 	return q;
 }
 
-/* `d` NULL: the queue ends. */
+/* Pass NULL for `d` when the queue is freed. */
 static void queue_set_dest(struct retry_queue *q, struct dest *d)
 {
 	struct dest *was = q->dest;
@@ -177,7 +180,7 @@ void retry_entry_set_state(struct retry_entry *e, enum retry_state state)
 	entry_change(e, state, e->err);
 }
 
-/* `req` has its bytes in `sent`. The caller puts the entry into the list. */
+/* `req` must have its bytes in `sent`. The caller puts the entry into the queue's list. */
 static struct retry_entry *entry_new(struct retry_queue *q, struct dest *d, struct request *req)
 {
 	struct buf *memory = buf_get(&q->core->bufs, q->policy->entry_size);
@@ -190,7 +193,7 @@ static struct retry_entry *entry_new(struct retry_queue *q, struct dest *d, stru
 	e->until_us =
 	    req->deadline_us != 0 ? req->deadline_us : core_now(q->core) + retry_wait_us(d->pool);
 	request_hold(req);
-	/* A reply that broke off may have begun to fill them in. */
+	/* Reset req->ends: an aborted reply may have partly filled it in. */
 	if (req->ends != NULL)
 		*req->ends = (struct value_ends){ .at = req->ends->at, .count = req->ends->count };
 	if (q->policy->init_entry != NULL) q->policy->init_entry(e, d);
@@ -265,7 +268,7 @@ static void entry_free(struct retry_entry *e)
 	buf_unref(e->memory);
 }
 
-/* The entry leaves the list first: the answer may bring the client's next request. */
+/* Unlink the entry first, because answering may make the client send its next request. */
 void retry_entry_end(struct retry_entry *e, const struct answer *a)
 {
 	entry_unlink(e);
@@ -283,7 +286,7 @@ static void entry_keep_answer(struct retry_entry *e, const struct answer *a)
 
 /* --- order --------------------------------------------------------------------------------- */
 
-/* A request whose keys cannot be read any more may have any of them. */
+/* A request whose keys cannot be parsed any more is assumed to use every key. */
 bool retry_entries_conflict(struct retry_entry *a, struct retry_entry *b)
 {
 	if (a->queue->policy->order == ORDER_OF_ALL) return true;
@@ -294,7 +297,8 @@ bool retry_entries_conflict(struct retry_entry *a, struct retry_entry *b)
 	return request_keys_overlap(&a->keys, &b->keys);
 }
 
-/* The first request in front of `e` that has to be sent again, and that `e` must not pass. */
+/* The first earlier request that waits to be sent again, and that `e` must not overtake; or
+ * NULL. */
 static const struct retry_entry *entry_find_passed(struct retry_entry *e)
 {
 	struct retry_entry *earlier = TAILQ_FIRST(&e->queue->entries);
@@ -315,8 +319,8 @@ void retry_entry_note_run(struct retry_entry *e)
 	}
 }
 
-/* The read has run too early, and is sent again. Its reply stays good if the earlier requests never
- * run. */
+/* The read has overtaken an earlier request, so it must be sent again. Keep its reply, which is
+ * still correct if the earlier requests never run. */
 static void entry_repeat_read(struct retry_entry *e, const struct answer *a, enum err why)
 {
 	struct retry_queue *q = e->queue;
@@ -343,7 +347,8 @@ void retry_entry_done(struct retry_entry *e, const struct answer *a)
 		return;
 	}
 	if (a->err == ERR_NONE || a->in_doubt != NULL) retry_entry_note_run(e);
-	/* A request that has passed others says nothing about their trouble. */
+	/* A success ends the queue's trouble, unless the request has overtaken others that are
+	 * still failing. */
 	if (a->err == ERR_NONE && e->req != NULL &&
 	    (q->troubled_count == 0 || e == TAILQ_FIRST(&q->entries))) {
 		q->is_cautious = q->counts_waits = q->has_stalled = false;
@@ -368,7 +373,8 @@ static struct write_ticket entry_ticket(struct retry_entry *e)
 					  !request_outlives_client(e->req) };
 }
 
-/* Later writes of other clients wait for this one, if nobody will send it again. */
+/* If this write is delayed and no client will retry it, make later writes of its keys from other
+ * clients wait for it (shared/pending_writes.h). */
 static void entry_claim_order(struct retry_entry *e)
 {
 	if (!e->writes || e->pending != NULL) return;
@@ -393,7 +399,7 @@ static bool entry_follows_pending_write(struct retry_entry *e)
 
 /* --- how long a request waits -------------------------------------------------------------- */
 
-/* The other troubles end by themselves in a healthy Cluster. */
+/* A moving slot and an unknown slot map are no outages: they also occur in a healthy Cluster. */
 static bool err_is_outage(enum err e)
 {
 	return e != ERR_NONE && e != ERR_SLOT_MOVING && e != ERR_SLOTS_UNKNOWN;
@@ -417,7 +423,8 @@ static void entry_count_wait(struct retry_entry *e)
 static void entry_set_trouble(struct retry_entry *e, enum err why)
 {
 	entry_change(e, RETRY_WAITING, why);
-	/* A server that begins to serve in the middle of a batch would run only its later part. */
+	/* Send one try at a time. A server that recovers in the middle of a pipeline would run only
+	 * the later requests. */
 	e->queue->is_cautious = true;
 	if (err_is_not_run(why)) e->queue->delay = why;
 }
@@ -447,16 +454,19 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	const struct request *req = e->req;
 	if (!e->writes && !(req->flags & REQ_AWAITED)) return true;
 	if (!departure_exists(core, req->lane) || request_outlives_client(req)) return false;
-	/* A blocking command ends with its client's stream, in a healthy pool too. */
+	/* A blocking command ends when its client disconnects, even in a healthy pool. */
 	if (req->via.is_poll) return true;
-	/* A healthy pool does not stall, so the client may have had a short timeout. */
+	/* During an outage or a stall, a client that has disconnected has probably timed out, so
+	 * its request is dropped. Otherwise only a write is dropped, and only if its client is
+	 * known to have given up. */
 	if (!err_is_outage(e->err) && !(e->writes && e->queue->has_stalled))
 		return e->writes && departure_has_given_up(core, req->lane);
 	departure_give_up(core, req->lane);
 	return true;
 }
 
-/* UINT64_MAX: it has none now. The timeouts of open tries bound the wait of those behind them. */
+/* Returns UINT64_MAX if the entry has no deadline now. An entry that only waits behind tries in
+ * flight needs none, because those tries time out. */
 static uint64_t entry_deadline_us(const struct retry_entry *e)
 {
 	const struct retry_queue *q = e->queue;
@@ -467,7 +477,8 @@ static uint64_t entry_deadline_us(const struct retry_entry *e)
 	return renewed_us > e->until_us ? renewed_us : e->until_us;
 }
 
-/* For a waiting entry: where it goes; NULL: nowhere now. Sets `is_over` if it has to end. */
+/* Returns the server for a waiting entry, or NULL if there is none now. Sets `is_over` if the entry
+ * must stop waiting. */
 static struct dest *entry_locate(struct retry_entry *e)
 {
 	struct retry_queue *q = e->queue;
@@ -489,7 +500,8 @@ static struct dest *entry_locate(struct retry_entry *e)
 	return e->is_over ? NULL : d;
 }
 
-/* `is_first`: no earlier request may still run. */
+/* End a waiting entry. `is_first` is true if no earlier request can still run, so that a reply that
+ * the entry has kept is valid. */
 static void entry_give_up(struct retry_entry *e, bool is_first)
 {
 	const enum err why = e->err != ERR_NONE ? e->err : e->queue->delay;
@@ -509,8 +521,8 @@ static void queue_review(struct retry_queue *q)
 		q->unsent = TAILQ_NEXT(e, link);
 		if (e->state == RETRY_HELD && e->until_us < q->next_end_us)
 			q->next_end_us = e->until_us;
-		/* It may lie behind other requests, while its client writes on another connection.
-		 */
+		/* The try may be stuck behind other requests, while its client has reconnected and
+		 * writes again. */
 		if (e->state == RETRY_SENT && departure_exists(q->core, q->key.client))
 			entry_claim_order(e);
 		if (e->state != RETRY_WAITING) continue;
@@ -544,9 +556,9 @@ static void late_write_on_end(struct frame *f, struct request *try, const struct
 	request_drop(try->view->core, try);
 }
 
-/* The client hears of a timeout, and may write again on another connection. That write must wait
- * until the server has answered this one, or its connection has ended. NULL: it is no such write.
- */
+/* Call it for a write whose try has timed out. Its client gets an error, and may write again on
+ * another connection. The result makes that second write wait until the server has answered this
+ * one, or this one's connection has closed. Returns NULL for any other try. */
 static struct pending_write *entry_claim_late(struct retry_entry *e, const struct request *try)
 {
 	const int late = REQ_QUEUED | REQ_EXPIRED;
@@ -567,15 +579,16 @@ static void try_on_answer(struct frame *f, struct request *try, const struct ans
 		e->req->waited_us = (uint32_t)(try->start_us - e->req->start_us) + try->waited_us;
 		e->req->was_down = a->was_down;
 	}
-	/* A try that has timed out is still at its server. */
+	/* A try that has timed out is still queued at its server, so do not send another. */
 	e->is_over |= (try->flags & REQ_EXPIRED) != 0;
-	/* The read may be what silenced its server, and would silence the successor too. */
+	/* The read itself may have stalled its server, and would then stall the next primary too.
+	 * So retry it only once, and never if it is a slow command. */
 	if (try->met_silence) e->is_over |= e->has_met_silence || may_run_long(try->info);
 	e->has_met_silence |= try->met_silence;
 	if (q->counts[RETRY_SENT] == 0) queue_mark_due(q);
 	struct pending_write *late = entry_claim_late(e, try);
 	q->policy->judge(e, try, a);
-	/* The sender of a pop that has timed out may take the try over, for its late reply. */
+	/* The policy may keep the try of a pop that has timed out, to get its late reply. */
 	if (try->wants_late) {
 		pending_write_free(&late);
 	} else if (late != NULL) {
@@ -599,7 +612,8 @@ static struct request *child_new(const struct retry_entry *e, const struct op_in
 	child->via.kind = via.kind;
 	child->is_retry = true;
 	if (timeout_us == 0) return child;
-	/* A try that left too late would time out for certain, and have an unknown outcome. */
+	/* Give the try at least half of the timeout. With less it would probably time out, and
+	 * leave the outcome of a write unknown. */
 	child->deadline_us = child->start_us + timeout_us / 2;
 	if (child->deadline_us < entry_deadline_us(e))
 		child->deadline_us = entry_deadline_us(e) < child->start_us + timeout_us
@@ -639,7 +653,8 @@ static struct retry_entry *queue_first_waiting(const struct retry_queue *q)
 	return e;
 }
 
-/* The request that the PING stood for would have failed in the same way. */
+/* If the PING fails, treat that as a failure of the first waiting request, for which it was
+ * sent. */
 static void ping_on_answer(struct frame *f, struct request *ping, const struct answer *a)
 {
 	struct retry_queue *q = f->owner;
@@ -672,7 +687,7 @@ static bool entry_may_join_tries(const struct retry_entry *e, const struct dest 
 	       !(e->writes && q->wide_count > 0);
 }
 
-/* `e` is the first waiting entry, and goes to `d`. True: it has been sent. */
+/* Send `e`, the first waiting entry, to `d` if it may go now. Returns true if it was sent. */
 static bool entry_advance(struct retry_entry *e, struct dest *d)
 {
 	struct retry_queue *q = e->queue;
@@ -706,7 +721,7 @@ static bool entry_advance(struct retry_entry *e, struct dest *d)
 	return false;
 }
 
-/* Sends the waiting requests in their order, as far as they may go. */
+/* Sends the waiting requests in their order, and stops at the first that has to wait. */
 static void queue_send(struct retry_queue *q)
 {
 	q->unsent = queue_first_waiting(q);
@@ -745,7 +760,8 @@ static void queues_on_turn_end(struct frame *f, struct request *req, const struc
 	struct retry_queue *due = core->retry.due;
 	core->retry.due = NULL;
 	core->retry.awaits_turn_end = false;
-	/* All claim their order first. */
+	/* Review all queues before any of them sends, so that each delayed write has registered in
+	 * shared/pending_writes.h. */
 	for (struct retry_queue *q = due; q != NULL; q = q->next_due)
 		if (q->needs_review) queue_review(q);
 	while (due != NULL) {
@@ -771,7 +787,8 @@ void retry_queue_join(const struct retry_policy *policy, struct retry_key key, s
 {
 	struct core *core = d->core;
 	struct retry_queue *q = queue_get(policy, key, d);
-	/* Requests for a dead server must not take the room of those that can go at once. */
+	/* Requests for a dead server must not use up `inflight_max`, which healthy servers need
+	 * too. */
 	if (q->troubled_count > 0 && core->retry.entry_count >= d->pool->spec->inflight_max) {
 		request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
 		return;

@@ -1,13 +1,14 @@
-/* queue.h - the retry queue: the unanswered requests of one client for one server, or for one slot.
+/* queue.h - the retry queue: the unanswered requests of one client for one server, or for one slot
+ * of a Redis Cluster.
  *
- * README.md has the rules. The queue owns the bytes, the order, the deadlines and the pauses. It
- * sends a *try* in the place of each request. A policy says where a try goes, and judges its
- * answer.
+ * The queue keeps the requests' bytes, their order, their deadlines, and the pauses between
+ * retries. It never sends a request itself, but a copy, called a *try*. A policy (struct
+ * retry_policy) chooses where a try goes, and interprets its answer. README.md has the rules.
  *
  * Threads:   the worker's own.
- * Ownership: the queue holds its requests (request_hold()). Their bytes are in `sent`, and count
- *            for `memory_max`. A queue frees itself when it is empty.
- * Errors:    a request that cannot wait any longer gets the reason for its last delay.
+ * Ownership: the queue holds its requests (request_hold()). Their bytes are in request.sent, and
+ *            count towards `memory_max`. A queue frees itself when it is empty.
+ * Errors:    a request that cannot wait any longer fails with the error that last delayed it.
  */
 #ifndef TWINRING_PROXY_RETRY_QUEUE_H
 #define TWINRING_PROXY_RETRY_QUEUE_H
@@ -17,35 +18,37 @@
 #include "proxy/server/conn/conn_state.h"
 
 enum retry_state {
-	RETRY_SENT,    /* a connection has its try */
-	RETRY_WAITING, /* it has not run, or it only reads */
-	RETRY_HELD,    /* its policy looks for a proof of its outcome; later requests wait */
-	RETRY_STRAY,   /* it is answered, but its policy still has elements to put back */
+	RETRY_SENT,    /* its try is in flight */
+	RETRY_WAITING, /* it can be sent: it has not run, or it only reads */
+	RETRY_HELD,    /* the policy is finding out whether it has run; later requests wait */
+	RETRY_STRAY,   /* a failed pop whose elements the policy still has to put back */
 	RETRY_STATES,
 };
 
-/* One request. A policy's own struct begins with it. */
+/* One request in a queue. A policy's own entry struct has this as its first member. */
 struct retry_entry {
 	TAILQ_ENTRY(retry_entry) link;
 	struct retry_queue *queue;
-	struct buf *memory;  /* this struct lies in it */
-	struct request *req; /* NULL: it has been answered */
+	struct buf *memory;  /* the buffer that contains this struct */
+	struct request *req; /* NULL: the request has been answered */
 	struct request *try; /* in flight; or NULL */
 	enum retry_state state;
-	enum err err;		       /* why its last try has failed; ERR_NONE: none has */
-	uint64_t until_us;	       /* its time is over then */
-	struct early_reply reply;      /* to its last try */
-	struct request_keys keys;      /* retry_entry_keys() */
-	struct pending_write *pending; /* or NULL */
-	bool writes;		       /* it may change something */
-	bool is_over;		       /* it must not be sent any more */
+	enum err err;	   /* why the last try failed; ERR_NONE: no try has failed */
+	uint64_t until_us; /* the request's deadline */
+	/* The reply to the last try, if it cannot be delivered yet. */
+	struct early_reply reply;
+	struct request_keys keys;      /* filled in on demand by request_keys_read() */
+	struct pending_write *pending; /* makes other clients' writes of its keys wait; or NULL */
+	bool writes;		       /* the request may change something */
+	bool is_over;		       /* the request must not be sent again */
 	bool is_counted, has_met_silence;
 	/* The policy sets these. */
-	bool asks;    /* request.asks of its next try */
-	bool is_wide; /* the server may refuse it, and still run the next request */
+	bool asks;    /* the next try is preceded by ASKING */
+	bool is_wide; /* a Cluster node may refuse this request, and still run the next one */
 };
 
-/* A read may pass a queue of each stage, from the last to the first. */
+/* A read may pass through one queue of each stage: first the cache, then the replicas, then the
+ * primary. */
 enum retry_stage { STAGE_PRIMARY, STAGE_REPLICAS, STAGE_CACHE };
 
 struct retry_key {
@@ -55,7 +58,7 @@ struct retry_key {
 	uint16_t stage;	 /* enum retry_stage */
 };
 
-/* A policy's own struct begins with it. */
+/* A policy's own queue struct has this as its first member. */
 struct retry_queue {
 	UT_hash_handle hh;
 	struct retry_key key;
@@ -63,48 +66,57 @@ struct retry_queue {
 	struct core *core;
 	TAILQ_HEAD(, retry_entry) entries;
 	uint32_t counts[RETRY_STATES];
-	struct dest *dest; /* of the open tries, or of the last one; one reference */
-	bool is_cautious;  /* one try at a time, until the first request is served */
-	bool is_busy;	   /* the policy has a request of its own in flight */
-	bool open_asks;	   /* of the open tries */
+	/* Where the tries in flight, or the last try, went. Holds a reference. */
+	struct dest *dest;
+	bool is_cautious; /* send one try at a time, until the first request succeeds */
+	bool is_busy;	  /* the policy has a request of its own in flight */
+	bool open_asks;	  /* the tries in flight were preceded by ASKING */
 
-	/* queue.c's own */
-	const struct conn *conn;    /* of the open tries; only compared. NULL: not known */
-	struct request *ping;	    /* GATE_PING: in flight; or NULL */
-	struct retry_entry *unsent; /* queue_send(): the next one */
-	uint32_t troubled_count;    /* waiting entries with `err` */
-	uint32_t wide_count;	    /* sent entries with `is_wide` */
-	enum err delay;		    /* for entries without an `err` of their own */
-	uint64_t served_us;	    /* when a server last served the queue */
+	/* Private to queue.c. */
+	/* The connection of the tries in flight, or NULL if not known. Never dereferenced. */
+	const struct conn *conn;
+	struct request *ping; /* the PING in flight for GATE_PING; or NULL */
+	/* The next entry of the loop in queue_send() or queue_review(). */
+	struct retry_entry *unsent;
+	uint32_t troubled_count; /* waiting entries whose `err` is set */
+	uint32_t wide_count;	 /* sent entries with `is_wide` */
+	/* The error for entries that give up without an `err` of their own. */
+	enum err delay;
+	uint64_t served_us; /* when a request of this queue last succeeded */
 	uint64_t pause_us, next_try_us, next_end_us, timer_us;
 	struct io_timer timer;
 	TAILQ_ENTRY(retry_queue) at_gate; /* in dest.gated, if `is_gated` */
 	struct retry_queue *next_due;
 	bool is_gated, awaits_reach, is_due, needs_review, has_early_reads, counts_waits;
-	bool has_stalled; /* gate.is_stalled, since a server last served the queue */
+	bool has_stalled; /* gate.is_stalled was true at some time since served_us */
 };
 
-/* Only the policies of STAGE_PRIMARY need more than the sizes and `judge`. */
+/* A policy of STAGE_PRIMARY sets all members, unless noted. Others need only the sizes and
+ * `judge`. */
 struct retry_policy {
 	size_t queue_size, entry_size;
 	uint8_t order; /* enum retry_order */
-	/* The structs are zeroed behind their first member. `d` is where the request was sent. */
+	/* The policy's own members are zero at these calls. `d` is the server that the request was
+	 * routed to. */
 	void (*init_queue)(struct retry_queue *q, struct dest *d);
 	void (*init_entry)(struct retry_entry *e, struct dest *d);
 	void (*fini_queue)(struct retry_queue *q);
 	void (*fini_entry)(struct retry_entry *e);
-	/* core.view is that of a newer snapshot now. May be NULL. */
+	/* Called when core.view has changed. May be NULL. */
 	void (*adopt)(struct retry_queue *q);
-	/* Where the next try of `e` goes. NULL: nowhere now, for the reason in *why_out. The entry
-	 * waits on if that is an err_is_not_run(), unless the policy sets `is_over`. */
+	/* Returns the server for the next try of `e`. If there is none now, returns NULL and sets
+	 * *why_out. The entry then keeps waiting if err_is_not_run(*why_out), unless the policy
+	 * sets `is_over`. */
 	struct dest *(*locate)(struct retry_entry *e, enum err *why_out);
 	/* The try is about to be sent to q->dest. */
 	void (*prepare)(struct retry_entry *e, struct request *try);
-	/* Ends in retry_entry_done(), retry_entry_again(), or another state of the entry. */
+	/* Handles the answer to a try. Must call retry_entry_done() or retry_entry_again(), or else
+	 * change the entry's state. */
 	void (*judge)(struct retry_entry *e, struct request *try, const struct answer *a);
-	/* Processes the held and the stray entries. Only for a policy that creates them. */
+	/* Processes the entries in RETRY_HELD and RETRY_STRAY. Only a policy that uses these states
+	 * needs it. */
 	void (*tend)(struct retry_queue *q);
-	/* A request has had to wait for the first time. */
+	/* Called when a request has to wait for the first time, to count it in a metric. */
 	void (*count_wait)(const struct retry_queue *q);
 };
 
@@ -113,41 +125,43 @@ enum retry_order { ORDER_OF_ALL, ORDER_BY_KEY };
 
 /* --- for intake.c -------------------------------------------------------------------------- */
 
-/* NULL: the client has no queue there. */
+/* Returns NULL if there is no such queue. */
 struct retry_queue *retry_queue_find(const struct core *core, struct retry_key key);
-/* Puts `req` at the end of its queue, and sends it if it may go. Never answers inline. */
+/* Appends `req` to its queue, and sends it if possible. Never answers `req` before returning. */
 void retry_queue_join(const struct retry_policy *policy, struct retry_key key, struct dest *d,
 		      struct request *req);
-/* `req` has been sent on `c` without a queue, so it is older than all that its queue has: take the
- * newest first. Returns the try that must take its place at the connection. */
+/* Puts `req`, which is already in flight on `c`, at the front of its queue: it is older than all
+ * queued requests. So adopt the newest request first. Returns the try that must replace `req` in
+ * the connection. */
 struct request *retry_queue_adopt(const struct retry_policy *policy, struct retry_key key,
 				  const struct conn *c, struct request *req);
 /* For retry_hooks.on_wait and on_held. */
 void retry_queues_on_wait(struct dest *d, enum wait_progress progress);
 void retry_try_on_held(const struct request *try, const struct early_reply *reply);
 
-/* --- for policies of reads, which send their own tries to the stage below ------------------ */
+/* --- for policies of reads, which send their tries to the next stage themselves ------------ */
 
-/* Puts `req` at the end of its queue. The caller sends a try for it, or holds it, at once. */
+/* Appends `req` to its queue. The caller must at once send a try, or call retry_entry_hold(). */
 struct retry_entry *retry_queue_add(const struct retry_policy *policy, struct retry_key key,
 				    struct dest *d, struct request *req);
-/* A try with the bytes of the request, for dest_send(). A try in flight is abandoned. */
+/* Creates a try for the caller to pass to dest_send(). Abandons the try in flight, if any. */
 struct request *retry_entry_new_try(struct retry_entry *e);
 /* Keeps a copy of the answer for retry_entry_early_answer(). */
 void retry_entry_hold(struct retry_entry *e, const struct answer *a);
-/* Frees the entry, and abandons its try. Returns its request; NULL: nothing waits for the
- * request. */
+/* Frees the entry, and abandons its try. Returns the entry's request, or NULL if nothing waits for
+ * that request any more. */
 struct request *retry_entry_take(struct retry_entry *e);
 
 /* --- for policies -------------------------------------------------------------------------- */
 
 enum retry_pace { RETRY_AT_ONCE, RETRY_AFTER_PAUSE };
 
-/* The request has run, may have, or has failed for good. May free the entry. */
+/* Finish a request that has run, may have run, or has failed permanently. May free the entry. */
 void retry_entry_done(struct retry_entry *e, const struct answer *a);
-/* The request has not run, for the reason `why`. It fails if it may not wait. */
+/* Retry a request that has not run, for the reason `why`. The request fails if it may not wait. */
 void retry_entry_again(struct retry_entry *e, enum err why, enum retry_pace pace);
-/* The request has run, or may have. Earlier requests that it has overtaken are no longer sent. */
+/* Record that the request has run, or may have. If it is a write, the earlier requests that it has
+ * overtaken will not be sent again. */
 void retry_entry_note_run(struct retry_entry *e);
 /* Answers the request, if that has not been done, and keeps the entry. */
 void retry_entry_answer(struct retry_entry *e, const struct answer *a);
@@ -161,7 +175,7 @@ bool retry_entries_conflict(struct retry_entry *a, struct retry_entry *b);
 
 /* Review all entries at the end of this loop iteration. */
 void retry_queue_wake(struct retry_queue *q);
-/* The next try waits: twice as long as the last one, up to a limit. */
+/* Delay the next try. Each pause is twice as long as the previous one, up to a limit. */
 void retry_queue_pause(struct retry_queue *q);
 bool retry_queue_is_paused(const struct retry_queue *q);
 
@@ -170,11 +184,11 @@ uint64_t retry_wait_us(const struct server_pool *pool);
 
 /* --- all queues of a worker ---------------------------------------------------------------- */
 
-/* A client's stream has ended: core/departures.h. */
+/* A client has closed its connection, or half-closed it: core/departures.h. */
 void retry_queues_on_departure(struct core *core);
-/* core.view is that of a newer snapshot now. */
+/* Call it when core.view has changed. */
 void retry_queues_adopt(struct core *core);
-/* The worker exits: fail what waits, and send nothing more. */
+/* The worker is exiting: fail the waiting requests, and send nothing more. */
 void retry_queues_close(struct core *core);
 
 #endif

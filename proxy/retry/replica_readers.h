@@ -1,7 +1,8 @@
-/* replica_readers.h - the clients whose reads need the primary for now: replica_reads.h says when.
+/* replica_readers.h - a table of the clients whose reads must go to the primary for now, not to a
+ * replica. replica_reads.h has the rules.
  *
  * Threads:   the worker's own.
- * Ownership: the worker has the table from its first pool that reads replicas on.
+ * Ownership: a worker creates the table when it first has a pool that reads from replicas.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_RETRY_REPLICA_READERS_H
@@ -9,23 +10,27 @@
 
 #include "proxy/server/destination.h"
 
-/* The worker has a pool that reads replicas. Until then the other functions do nothing. */
+/* Call it when the worker has a pool that reads from replicas. Until then the other functions do
+ * nothing. */
 void replica_readers_begin(struct core *core);
 void replica_readers_fini(struct core *core);
 /* Once a second: forget clients that no longer need an entry. */
 void replica_readers_sweep(struct core *core);
 
-/* The primary is about to answer `req`. The second after a write begins now. */
+/* Call it when the primary's reply to `req` is about to be delivered. If `req` is a write, the
+ * client's reads go to the primary for a second from now. */
 void replica_readers_on_reply(struct core *core, const struct request *req);
 
-/* `client`: its id, which is request.lane. */
+/* `client` is the client's id, request.lane. */
 void replica_readers_note_write(struct core *core, uint32_t client);
 void replica_readers_note_watch(struct core *core, uint32_t client, bool is_watching);
 
-/* A replica has answered `command`, because the primary has failed. The reply is passed on next. */
+/* Called when a replica has answered `command` because the primary has failed, just before the
+ * client gets that reply. */
 typedef void replica_answer_fn(struct core *core, uint32_t client, const struct server_pool *pool,
 			       struct slice command);
-/* The client begins a read that it may cache. NULL: the client no longer tracks keys. */
+/* Call it when a client with CLIENT TRACKING begins a read that it may cache. Pass NULL for `fn`
+ * when the client stops tracking. */
 void replica_readers_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn);
 
 struct reading_client {
@@ -37,7 +42,7 @@ struct reading_client {
 	UT_hash_handle hh;
 };
 
-/* NULL: nothing is known of the client. Only after replica_readers_begin(). */
+/* Returns NULL if the client has no entry. Call it only after replica_readers_begin(). */
 struct reading_client *replica_readers_find(const struct core *core, uint32_t id);
 /* True if the client's later reads must see what this request does. */
 bool replica_readers_must_see(const struct request *req);

@@ -1,3 +1,5 @@
+/* Sends reads to replicas: replica_reads.h. A "place" is an index into the order in which a read
+ * tries the instances (dest_at()). A read is "pinned" once only the primary may answer it. */
 #include "proxy/retry/replica_reads.h"
 
 #include "common/proto/redis/resp_commands.h"
@@ -10,13 +12,13 @@ struct read_entry {
 	struct retry_entry base;
 	const struct server_copy *copies; /* in the request's snapshot */
 	struct dest *primary;		  /* in the request's view */
-	uint32_t place;			  /* of the present try: dest_at() */
-	uint32_t preferred;		  /* replicas that are tried before the primary */
-	bool is_pinned;			  /* it has gone to the primary for good */
-	replica_answer_fn *on_fallback;	  /* or NULL */
+	uint32_t place;			  /* the place of the current try */
+	uint32_t preferred;		  /* how many replicas are tried before the primary */
+	bool is_pinned;
+	replica_answer_fn *on_fallback; /* or NULL */
 };
 
-/* One for each client, for all servers. */
+/* A client has one such queue, which serves all servers. */
 struct read_queue {
 	struct retry_queue base;
 	uint32_t unpinned_count;
@@ -24,8 +26,8 @@ struct read_queue {
 
 /* --- which requests ------------------------------------------------------------------------ */
 
-/* A replica in a Cluster does not know that a key has moved to another shard, and says that there
- * is none. So it gets only reads whose reply shows that, and the primary confirms a miss. */
+/* A Cluster's replica does not know that a key has moved to another shard, and reports a miss. So
+ * it gets only reads whose reply clearly shows a miss, which is then checked at the primary. */
 static bool reply_shows_misses(const struct request *req)
 {
 	const enum resp_miss miss = resp_command_of(req->info)->miss;
@@ -39,7 +41,8 @@ static bool replica_can_answer(const struct dest *d, const struct request *req)
 	    info->id >= RESP_NOT_KNOWN || resp_command_of(info)->rule == RULE_SCRIPT)
 		return false;
 	if (d->pool->slots != NULL && !reply_shows_misses(req)) return false;
-	/* A cursor fits one process only, and only the primary evicts keys by their last use. */
+	/* A cursor is valid only in one process. The other commands are about a key's last use,
+	 * which matters only at the primary, because only the primary evicts. */
 	return !info->has_cursor && info->id != RESP_TOUCH && info->id != RESP_OBJECT_IDLETIME &&
 	       info->id != RESP_OBJECT_FREQ;
 }
@@ -66,7 +69,7 @@ static struct dest *dest_at(const struct read_entry *e, uint32_t place)
 	return req->view->dests[e->copies->replica_dest_base + index];
 }
 
-/* Reads that a silent replica has got wait for it. Later ones do not. */
+/* New reads skip a replica that is down or silent. Reads already sent there keep waiting. */
 static bool replica_is_fit(const struct dest *d, const struct request *req)
 {
 	const struct conn *c = dest_conn(d, req->lane, req->via);
@@ -89,7 +92,7 @@ static void send_try(struct read_entry *e, uint32_t place)
 	e->place = place;
 	try->keeps_dest = true;
 	if (find_place(e, place + 1) != NO_PLACE) try->retry_mode = RETRY_MODE_ONE_TRY;
-	/* Only a primary is worth the whole wait. */
+	/* Only the primary gets the full `timeout_ms`, which allows for a failover. */
 	const uint32_t ms = e->primary->pool->plain_timeout_ms;
 	if (place != e->preferred && ms < e->primary->pool->spec->timeout_ms)
 		try->deadline_us = core_now(e->primary->core) + ms * UINT64_C(1000);
@@ -106,8 +109,9 @@ static void pin_to_primary(struct read_entry *e)
 	else send_try(e, e->preferred);
 }
 
-/* The client writes: its reads in flight must run before that. Other servers have other keys, but
- * in a Cluster they may get this one. */
+/* The client is about to write, and its reads in flight must run first, so move them to the
+ * primary. Reads for other servers are about other keys and can stay, except in a Cluster, where
+ * keys move between servers. */
 static void pin_before_write(const struct dest *d, const struct request *write)
 {
 	const struct retry_queue *q = retry_queue_find(d->core, key_of(write));
@@ -121,7 +125,7 @@ static void pin_before_write(const struct dest *d, const struct request *write)
 	}
 }
 
-/* The client's later reads of that slot must not pass this one. */
+/* Pin this read and the client's later reads of the same slot, which must not overtake it. */
 static void pin_slot(struct retry_entry *first)
 {
 	for (struct retry_entry *e = first; e != NULL; e = TAILQ_NEXT(e, link))
@@ -141,8 +145,9 @@ static bool copy_has_failed(const struct answer *a)
 	return a->kind == REPLY_ERROR && slice_begins(a->bytes, SLICE("-BUSY "));
 }
 
-/* In a Cluster a replica's miss does not count. If the last replica cannot be reached, the read
- * waits for a primary, as it would without replicas. */
+/* True if the read must go to the primary of its Cluster shard: a replica's miss is not trusted. If
+ * the last replica is unreachable, the read also waits for a primary, as it would without
+ * replicas. */
 static bool needs_primary(const struct read_entry *e, const struct request *try,
 			  const struct answer *a)
 {
@@ -212,7 +217,7 @@ bool replica_reads_take(struct dest *d, struct request *req)
 		pin_before_write(d, req);
 		return false;
 	}
-	/* An older view does not have the destinations of the replicas that `d` knows. */
+	/* The replicas that `d` knows have destinations only in the newest view (snapshot). */
 	if (req->view != core->view || d->last_snapshot != NULL || d->server->copy == NULL ||
 	    d->server->copy->replica_count == 0 || !replica_can_answer(d, req))
 		return false;

@@ -1,16 +1,18 @@
-/* replica_reads.h - the retry policy for `reads: near` and `reads: replicas`.
+/* replica_reads.h - the retry policy (queue.h) for `reads: near` and `reads: replicas`.
  *
- * Routes lead every request to the destination of the primary, which asks this module first. A read
- * tries the preferred replicas, then the primary, then the other replicas, until one answers. A
- * client keeps to one replica, so that its reads do not go back in time.
+ * Routes send every request to the primary's destination, which offers it to this module first. A
+ * read tries the preferred replicas, then the primary, then the other replicas, until one answers.
+ * A client always starts with the same replica, so that it does not see older data after newer
+ * data.
  *
- * The primary answers all reads of a client that has written within a second or watches keys. If a
- * client writes while a replica still owes it a reply, that read goes to the primary again, ahead
- * of the write: else it could see the later write.
+ * The primary answers all reads of a client that has written within the last second, or that
+ * watches keys. If a client writes while one of its reads is still in flight at a replica, that
+ * read is sent again to the primary, ahead of the write. Otherwise the read could see the later
+ * write.
  *
- * For a second after a tracked read, the reads of that client try the primary first.
+ * For a second after a read under CLIENT TRACKING, that client's reads try the primary first.
  *
- * In a Redis Cluster the primary confirms each miss of a replica, and a read that no replica can
+ * In a Redis Cluster, a miss at a replica is checked at the primary. A read that no replica can
  * answer waits for a primary.
  *
  * Threads:   the worker's own.
@@ -22,8 +24,8 @@
 
 #include "proxy/server/destination.h"
 
-/* `req` is about to be sent to the primary `d`. True: it is taken, and exactly one answer comes
- * later. */
+/* Call it before `req` is sent to the primary `d`. Returns true if this module takes the request,
+ * which then gets exactly one answer later. */
 bool replica_reads_take(struct dest *d, struct request *req);
 
 #endif

@@ -1,3 +1,4 @@
+/* Follows the redirections of a Redis Cluster. slot_policy.h explains a script's "check". */
 #include "proxy/retry/slot_policy.h"
 
 #include <stdlib.h>
@@ -7,30 +8,34 @@
 #include "proxy/server/base/redirection.h"
 
 enum {
-	HOPS_MAX = 5, /* redirections that are followed at once; nodes may disagree for a while */
-	/* A request that was told to ask another node goes to the owner again after this time. The
-	 * slot may be in another move by then, with the key at its source. */
+	/* Redirections that are followed without a pause; nodes may disagree for a while. */
+	HOPS_MAX = 5,
+	/* A redirected request goes to the slot's owner again after this time. By then the
+	 * redirection may be outdated: the slot may be in another move, with the key on the source
+	 * node. */
 	TARGET_US = 1000000,
 };
 
-/* A script has been redirected, or it has run and has returned the same words. */
+/* A script has got a redirection, and it is not known yet whether the node or the script made
+ * it. */
 struct doubt {
 	struct scratch reply, check;
-	uint64_t node; /* pool_server.id */
+	uint64_t node; /* pool_server.id of the node that sent it */
 };
 
 struct slot_entry {
 	struct retry_entry base;
-	uint64_t target; /* pool_server.id that a redirection has named; 0: the owner */
+	/* pool_server.id of the node that a redirection named; 0: use the slot's owner. */
+	uint64_t target;
 	uint64_t target_us;
-	struct doubt *doubt; /* not NULL: its next try is the check */
+	struct doubt *doubt; /* if not NULL, the next try is the check instead of the script */
 	uint8_t hops;
 };
 
 struct slot_queue {
 	struct retry_queue base;
-	const struct server_pool *pool; /* of the newest view; NULL: it is gone */
-	uint64_t refuser; /* the node that has last refused a try, and has not served since */
+	const struct server_pool *pool; /* in the newest snapshot; NULL: it has been removed */
+	uint64_t refuser; /* the last node that refused a try, until a request succeeds */
 	uint32_t doubt_count;
 };
 
@@ -49,7 +54,7 @@ static void count_in_pool(const struct retry_queue *q, enum pool_metric m)
 	metric_add(&q->dest->pool->stats->slots[q->core->index].m[m], 1);
 }
 
-/* --- life ---------------------------------------------------------------------------------- */
+/* --- setup and teardown -------------------------------------------------------------------- */
 
 const struct server_pool *slot_pool_now(const struct core *core, const struct server_pool *was)
 {
@@ -154,7 +159,7 @@ static enum err trouble_of(const struct request *try, const struct answer *a,
 	return outcome_of_node_refusal(try, a->bytes);
 }
 
-/* True: the request goes to the node that was named, without a pause. */
+/* Returns true if the request is to go to the redirection's target at once. */
 static bool entry_follow(struct slot_entry *e, const struct redirection *r)
 {
 	const struct slot_queue *q = queue_of(e);
@@ -173,7 +178,8 @@ static bool entry_follow(struct slot_entry *e, const struct redirection *r)
 	return true;
 }
 
-/* The node has really refused a try. So the waiting scripts need no check. */
+/* The node has really refused a try. So its redirections of the waiting scripts were real too, and
+ * they need no check. */
 static void queue_believe_node(struct slot_queue *q)
 {
 	q->refuser = q->base.dest->id;
@@ -189,10 +195,11 @@ static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struc
 	queue_believe_node(q);
 	if (trouble == ERR_CLUSTER_DOWN || trouble == ERR_LOADING)
 		q->base.dest->retries.is_refusing = true;
-	/* A write that only this primary may get: redis/blocking/put_back.c. */
+	/* Do not redirect a write that is meant only for this primary:
+	 * redis/blocking/put_back.c. */
 	e->base.is_over |= req->retry_mode == RETRY_MODE_NONE && req->info->access == OP_WRITE &&
 			   r->kind == REDIRECTION_MOVED;
-	/* No failover will bring the Cluster up again. */
+	/* Do not wait if a whole shard is lost, because no failover can repair the Cluster. */
 	e->base.is_over |=
 	    trouble == ERR_CLUSTER_DOWN && q->pool != NULL && q->pool->slots->has_lost_shard;
 	const bool is_followed = !e->base.is_over && entry_follow(e, r);
@@ -200,10 +207,12 @@ static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struc
 	retry_entry_again(&e->base, trouble, is_followed ? RETRY_AT_ONCE : RETRY_AFTER_PAUSE);
 }
 
-/* --- scripts that may have made a redirection up -------------------------------------------- */
+/* --- scripts that may have faked a redirection ---------------------------------------------- */
 
-/* A node that is known to refuse may begin to serve between a script and its check. That also holds
- * for the target of a move, and for two nodes that name each other. */
+/* True if a redirection from this node is expected, and is believed without a check. That applies
+ * to a node that is known to refuse, to the target of a slot's move, and to two nodes that redirect
+ * to each other. A check would mislead there, because the node may begin to serve between the
+ * script and its check. */
 static bool queue_expects_refusal(const struct slot_queue *q, const struct redirection *r)
 {
 	const struct dest *d = q->base.dest;
@@ -215,7 +224,8 @@ static bool queue_expects_refusal(const struct slot_queue *q, const struct redir
 	return named != NULL && named->id == q->refuser;
 }
 
-/* True: the same node gets a check before the script is sent again. */
+/* Returns true if the redirection is doubtful. The same node then gets a check before the script is
+ * sent again. */
 static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const struct redirection *r)
 {
 	struct slot_queue *q = queue_of(e);
@@ -253,7 +263,8 @@ static void entry_on_check(struct slot_entry *e, const struct answer *a)
 	doubt_free(doubt);
 }
 
-/* The node has run the write `e`, so it has served earlier scripts with the same keys too. */
+/* The node has run the write `e`. So it also served the earlier scripts with the same keys, and
+ * their redirections were not real. */
 static void entry_settle_doubts(struct slot_entry *e, const char *server)
 {
 	struct retry_entry *earlier = TAILQ_FIRST(&e->base.queue->entries), *next = NULL;
@@ -266,7 +277,7 @@ static void entry_settle_doubts(struct slot_entry *e, const char *server)
 
 /* --- answers ------------------------------------------------------------------------------- */
 
-/* The try has run, may have, or has failed for good. */
+/* The try has run, may have run, or has failed permanently. */
 static void entry_on_outcome(struct slot_entry *e, const struct answer *a)
 {
 	struct slot_queue *q = queue_of(e);

@@ -53,7 +53,7 @@ static void on_label(struct frame *f, struct request *req, const struct answer *
 /* False: the request has reached no connection. */
 static bool ask(struct dest *d, uint32_t lane, struct frame bottom, struct slice head)
 {
-	/* All replies are texts, as the label is. */
+	/* Each reply is a string, like a label, so RESP_LABEL describes all these requests. */
 	struct request *req =
 	    request_new_own(d->core, &resp_command_at(RESP_LABEL)->op, bottom, head);
 	request_enter_view(req, d->pool, d->core->view);
@@ -74,7 +74,7 @@ static void ask_position(struct write_check *q, struct dest *d, uint32_t lane)
 	scratch_fini(&get);
 }
 
-/* The requests are answered in their order, so the label ends the write check. */
+/* Replies come in order, so the reply with the label is the last, and ends the write check. */
 void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uint64_t connection)
 {
 	const struct frame last = { .reply = on_label, .owner = q };
@@ -99,8 +99,10 @@ void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uin
 	scratch_fini(&get);
 }
 
-/* Another primary in between would have taken a term, and the return one more. A process that was
- * only cut off, and is a master again, still names its old history as master_replid2. */
+/* True if no other instance has been primary since the write. Each promotion increments the term,
+ * so leaving and regaining the role takes at least two terms. After more terms, the replication id
+ * decides: a process that was only cut off still has its old id, as master_replid or
+ * master_replid2. */
 static bool has_stayed_primary(const struct write_findings *found, const struct write_origin *write)
 {
 	if (found->label.term <= write->term + 1) return true;
@@ -130,7 +132,8 @@ bool write_check_has_passed(const struct write_findings *found, struct write_pos
 	return knows(found, at) && found->reached.offset > at.offset;
 }
 
-/* The process that got the write may still run it, and its replicas may still receive it. */
+/* This requires a different primary in a later term. Until then, the process that got the write may
+ * still run it, and its replicas may still receive it. */
 bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,
 			   struct write_position at)
 {

@@ -1,17 +1,19 @@
-/* write_check.h - ask the primary whether it has a write whose check has failed.
+/* write_check.h - asks the current primary whether it has a write that could not be confirmed
+ * (server/conn/conn_confirm.h).
  *
- * The write check sends INFO replication and GET twinring:label, and a check confirms both replies
- * (conn_confirm.h). So all that this primary has is counted and on enough instances. It has the
- * write if it is
+ * A *write check* sends INFO replication and GET twinring:label. The label is a key in which the
+ * coordinator records the primary's process and term (common/model/pool/label.h). Both replies are
+ * confirmed as the reply to a write would be, which proves that all data of this primary is on
+ * enough instances. The primary has the write if it is
  *
- *   - the process that ran the write, and has followed no other primary since; or
- *   - the successor of that process, by a planned promotion: common/model/pool/label.h.
+ * - the process that ran the write, and has not been a replica of another primary since; or
+ * - the successor of that process by a planned promotion.
  *
- * With `distribution: single` it also reads how far a connection has come. That tells for any
- * primary whether it has a write of that connection: conn/conn_position.h.
+ * With `distribution: single`, the write check also reads how much of the write's connection the
+ * primary has run (server/conn/conn_position.h). That gives an answer for any primary.
  *
- * Only for pools with a coordinator. Where the server has no replica any more, the label may name
- * an earlier process, so the write check reads the run_id too.
+ * Write checks are used only in pools with a coordinator. If the server no longer has replicas, its
+ * label may name an earlier process, so the write check reads the run_id too.
  *
  * Threads:   the worker's own.
  * Ownership: the caller keeps the struct until `on_end` was called.
@@ -34,27 +36,28 @@ struct write_origin {
 struct write_findings {
 	struct label label;
 	struct slice replication;      /* the text of INFO */
-	bool has_run_id;	       /* in that text */
-	struct write_position reached; /* of the connection that was asked for */
+	bool has_run_id;	       /* `replication` includes the run_id */
+	struct write_position reached; /* how much of the write's connection this primary has run */
 };
 
 struct write_check {
-	/* `found` NULL: the write check has failed. */
+	/* `found` is NULL if the write check has failed. */
 	void (*on_end)(struct write_check *q, const struct write_findings *found);
 	bool is_open, asks_run_id;
-	struct buf *replication; /* the first reply; or NULL */
-	struct slice text;	 /* in it */
-	uint64_t connection;	 /* whose position it reads; 0: none */
+	struct buf *replication; /* the buffer with the reply to INFO; or NULL */
+	struct slice text;	 /* that reply */
+	uint64_t connection;	 /* the id of the connection whose position is read; 0: none */
 	struct write_position reached;
 };
 
 struct write_origin write_origin_of(const struct server_copy *primary);
 
-/* `d` is a primary in the newest view. `on_end` is called later, once. */
+/* `d` is a primary in the worker's newest snapshot. `on_end` is called later, once. */
 void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uint64_t connection);
-/* The write must have run before the write check began. */
+/* True if the primary has the write. The write must have run before the write check began. */
 bool write_check_proves(const struct write_findings *found, const struct write_origin *write);
-/* Like write_check_proves(), for a write that has a reply: decides by its position. */
+/* Like write_check_proves(), but decides by the write's position. The write must have had a
+ * reply. */
 bool write_check_has_passed(const struct write_findings *found, struct write_position at);
 /* True if the primary does not have the write, and can never get it. */
 bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,
