@@ -13,10 +13,10 @@
 /* As dest_send(), but bypassing the client's retry queue and the replicas. If `req->err` is set
  * afterwards, the request has reached no connection. */
 void dest_send_direct(struct dest *d, struct request *req);
-/* With a gutter. True: the request has failed, as the server is unavailable or may have a stale
- * value. */
+/* For a pool with a gutter. If the server is unavailable or may have a stale value, fails `req` and
+ * returns true. */
 bool dest_keeps_away(struct dest *d, struct request *req);
-/* The server is held after its ejection, and must get nothing. The gutter may take `req`. */
+/* Fail `req`, because the server is ejected and must get no requests. The gutter may take `req`. */
 void dest_fail_held(struct dest *d, struct request *req);
 
 #endif

@@ -1,13 +1,14 @@
-/* dest_health.h - feeds events to a server's health state machine, and carries out the results:
- * health/health.h.
+/* dest_health.h - feeds events to a server's health state machine (health/health.h), and carries
+ * out the results.
  *
- * It counts, logs, tells the other threads, and sends the probes. Connections of a server that goes
- * down take no new requests, but stay open while they owe replies (quarantine): what was sent on
- * them may still be executed. Each worker keeps its own state and sends its own probes, so requests
- * read nothing that is shared.
+ * This module updates the metrics, logs, tells the other threads, and sends the probes. When a
+ * server goes down, its connections go into *quarantine*: they take no new requests, but stay open
+ * while replies are outstanding, because the server may still run their requests. Each worker keeps
+ * its own state and sends its own probes, so requests read no shared memory.
  *
  * Threads:   its worker's own.
- * Ownership: views hold references to a destination; the last dest_unref() closes it.
+ * Ownership: the worker's snapshots (views) hold references to a destination; the last dest_unref()
+ *            closes it.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_SERVER_DEST_HEALTH_H
@@ -23,17 +24,18 @@ void dest_take_step(struct dest *d, struct health_step step);
 
 /* Handles every kind of server failure. */
 void dest_on_failure(struct dest *d, struct health_failure f);
-/* Some worker has marked this address down, for this reason; ERR_NONE: has found it up again. */
+/* Another worker has marked this address down, for the reason `why`. If `why` is ERR_NONE, it has
+ * found the server up again. */
 void dest_on_news(struct dest *d, enum err why);
 
 void dest_probe(struct dest *d);
-/* The request of a probe. `bottom` gets the answer. */
+/* Create the request for a probe. `bottom` gets the answer. */
 struct request *dest_probe_request(struct dest *d, struct frame bottom);
 /* The probe's connection has got a handshake reply, so the probe's timeout restarts. */
 void dest_renew_probe(struct dest *d);
-/* Open the first lane, if it is closed. */
+/* Open the server's first connection, if it is closed. */
 void dest_preconnect(struct dest *d);
-/* Like dest_preconnect(), but a moment later, when a broken connection is gone. */
+/* Like dest_preconnect(), but a moment later, after a broken connection has been removed. */
 void dest_reconnect_soon(struct dest *d);
 
 #endif

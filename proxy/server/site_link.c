@@ -1,3 +1,4 @@
+/* Forwards writes to other sites. site_link.h explains "link", "forwarder" and "straight". */
 #include "proxy/server/site_link.h"
 
 #include <stdio.h>
@@ -13,21 +14,24 @@
 #include "proxy/server/dest_lanes.h"
 
 enum {
-	LOOK_US = 2000,	     /* between two checks while the path changes */
-	CHANGE_US = 3000000, /* for the handshake, and for the answers to straight writes */
-	SETTLE_US = 200000,  /* for a forwarder that is lost to finish the writes that it has */
-	BUSY_US = 100000,    /* until the next try, if no node could be asked */
-	FAILED_US = 1000000, /* the same after a failure */
+	LOOK_US = 2000, /* between two checks while the path changes */
+	/* The limit for the handshake, and for the answers to straight writes. */
+	CHANGE_US = 3000000,
+	SETTLE_US = 200000,  /* lets a former forwarder finish the writes that it still has */
+	BUSY_US = 100000,    /* until the next attempt to forward, if no node could be asked */
+	FAILED_US = 1000000, /* the same, if the handshake failed */
 	REFUSED_US = 5000000,
-	STRAIGHT_US = 5000000, /* no forwarding for so long after site_mark_straight() */
-	LATE_US = 1000000,     /* no change begins behind a straight write of this age */
-	WENT_STRAIGHT = 1,     /* in via.own, which a shared lane does not need */
+	STRAIGHT_US = 5000000, /* no forwarding for this long after site_mark_straight() */
+	/* Forwarding does not start while a straight write is older than this. */
+	LATE_US = 1000000,
+	/* Marks a straight write in via.own, which shared lanes do not use. */
+	WENT_STRAIGHT = 1,
 };
 
 enum site_link_state {
 	LINK_STRAIGHT,
-	LINK_HANDSHAKE, /* holds writes until the forwarder agrees, and straight writes are answered
-			 */
+	/* Holds writes until the forwarder has agreed and all straight writes are answered. */
+	LINK_HANDSHAKE,
 	LINK_FORWARDS,
 	LINK_DRAINING, /* holds writes until the forwarded ones are answered */
 };
@@ -54,16 +58,19 @@ struct site_link {
 	enum site_link_state state;
 	enum consent consent;
 	struct dest *forwarder; /* one reference; NULL while LINK_STRAIGHT */
-	uint32_t skip;		/* nodes to skip, from the first forwarder on */
-	uint32_t forwarded;	/* writes without an answer */
-	uint64_t until_us;    /* LINK_STRAIGHT: the next try; LINK_HANDSHAKE: the end of this one */
+	uint32_t skip;		/* how many nodes to skip, counted from the preferred forwarder */
+	uint32_t forwarded;	/* forwarded writes that are not answered yet */
+	/* In LINK_STRAIGHT: when to try forwarding again. In LINK_HANDSHAKE: the handshake's
+	 * deadline. */
+	uint64_t until_us;
 	uint64_t lost_us;     /* when it last stopped forwarding */
 	uint64_t straight_us; /* no forwarding until then */
 	TAILQ_HEAD(, site_write) held;
 	uint64_t held_bytes;
 	uint32_t held_count;
 	bool holds_straight; /* a held request must not be forwarded */
-	/* The newest write: its number, and its record, unless it has gone straight or failed. */
+	/* The number of the newest write, and its record. The record is NULL if that write has gone
+	 * straight or has ended. */
 	uint32_t number;
 	struct site_write *newest;
 	struct io_timer timer;
@@ -93,7 +100,7 @@ static bool is_in_site(const struct site_link *l, const struct server_pool *pool
 	return pool->spec->site_digest != 0 && strcmp(pool->spec->site, l->site) == 0;
 }
 
-/* The next node from number *place on; NULL: there is no more. */
+/* Iterate over the site's nodes; `*place` is the cursor. Returns NULL at the end. */
 static struct dest *next_node(const struct site_link *l, uint32_t *place)
 {
 	struct dest *d = view_next_dest(l->core->view, place);
@@ -143,14 +150,16 @@ static uint64_t oldest_straight_us(const struct site_link *l)
 	return oldest_us;
 }
 
-/* A new connection in the same lane would lead to the node's local server alone. */
+/* True if the connection on which the forwarder agreed is still open. On a new connection, the node
+ * would write only to its own server. */
 static bool has_connection(const struct site_link *l)
 {
 	const struct conn *c = dest_own_conn(l->forwarder, link_lane());
 	return c != NULL && c->is_site_link && l->forwarder->last_snapshot == NULL;
 }
 
-/* With a reset, so that neither the kernel nor the forwarder delivers what has failed here. */
+/* Close with a TCP reset, so that neither the kernel nor the forwarder still delivers writes that
+ * we have reported as failed. */
 static void close_connection(struct conn *c)
 {
 	if (c == NULL || !c->is_site_link) return;
@@ -242,7 +251,7 @@ static void take_shared_lane(struct request *req)
 	req->via.own = WENT_STRAIGHT;
 }
 
-/* The first request has the bytes of a held write. */
+/* Send a held write to each rack. Only its first request has kept the bytes. */
 static void write_send_straight(struct site_write *w)
 {
 	struct request *first = w->racks[0].req;
@@ -263,7 +272,7 @@ static void write_send_straight(struct site_write *w)
 	write_free(w);
 }
 
-/* --- the way --------------------------------------------------------------------------------- */
+/* --- changing the path ----------------------------------------------------------------------- */
 
 static struct site_write *take_held(struct site_link *l)
 {
@@ -300,7 +309,7 @@ static void on_greeting(struct frame *f, struct request *req, const struct answe
 	request_drop(l->core, req);
 }
 
-/* False: no node can be asked now. */
+/* Ask a node to forward. Returns false if no node can be asked now. */
 static bool begin_greeting(struct site_link *l)
 {
 	char words[SITE_WORDS_MAX];
@@ -364,8 +373,9 @@ static void on_barrier(struct frame *f, struct request *req, const struct answer
 	request_drop(l->core, req);
 }
 
-/* The forwarder sends SCRIPT EXISTS to every node of its site, behind the writes that it still has
- * for them. memcached has no such command. */
+/* Send SCRIPT EXISTS as a barrier. The forwarder passes it to every node of its site, after the
+ * writes that it still has for them, so its reply shows that those writes have arrived. memcached
+ * has no such command. */
 static void send_barrier(struct site_link *l)
 {
 	if (l->forwarder->pool->codec->protocol != PROTOCOL_REDIS || !has_connection(l)) return;
@@ -395,7 +405,7 @@ static struct site_link *link_of(struct core *core, const char *site)
 	return l;
 }
 
-/* Before each new write. */
+/* Change the path if necessary. Called before each new write. */
 static void check_way(struct site_link *l, const struct server_pool *pool,
 		      const struct snapshot_view *view)
 {
@@ -453,7 +463,7 @@ static bool is_full(const struct site_link *l, const struct server_pool *pool)
 
 bool site_link_take(struct dest *d, struct request *req)
 {
-	/* A newer configuration has left the site one rack. */
+	/* After a reload the site may have only one rack, and then needs no link. */
 	if (d->pool->spec->site_digest == 0 || d->core->view == NULL) {
 		take_shared_lane(req);
 		return false;

@@ -1,16 +1,18 @@
-/* site_link.h - sends a write to another site once, and not once for each of its racks.
+/* site_link.h - sends a write to another site (a data center) once, and not once for each rack of
+ * that site.
  *
- * A route makes one request for each rack, and marks those for other sites with site_mark_write().
- * The link of a site sends one of them to the forwarder, a node of that site, on a connection of
- * its own. The forwarder writes to all racks of its site, and answers when one of them has the
- * write. All marked requests get that answer. From then on the forwarder is responsible for the
- * write.
+ * A route creates one request for each rack, and marks those for other sites with
+ * site_mark_write(). Each site has a *link*. The link sends one of the marked requests, on a
+ * separate connection, to a node of that site, the *forwarder*. The forwarder writes to all racks
+ * of its site, and answers when one of them has the write. All marked requests get that answer.
+ * From then on the forwarder is responsible for the write.
  *
- * If no node agrees to forward, the requests go straight to their racks. A node refuses if it is
- * too old, or if it knows other racks or tokens than we do.
+ * If no node agrees to forward, the requests go *straight*: each to its own rack. A node refuses if
+ * its version is too old, or if its racks or tokens differ from ours.
  *
- * Order:     all writes for a site take one path. Before the path changes, the link holds new
- *            writes until those on the old path are answered.
+ * To keep their order, all writes for a site take the same path. Before the path changes, the link
+ * holds new writes until those on the old path are answered.
+ *
  * Threads:   the worker's own.
  * Ownership: the links are in core.sites. A link holds requests as a connection does.
  * Errors:    if the forwarder fails, its writes fail for all racks, with an unknown outcome.
@@ -20,31 +22,34 @@
 
 #include "proxy/server/base/dest.h"
 
-enum { SITE_STRAIGHT = 0x4000 }; /* in via.own, above the numbers of writes */
+enum { SITE_STRAIGHT = 0x4000 }; /* a value of via.own that is above all numbers of writes */
 
-/* The requests of one write have the same number, and reach dest_send() one after the other. */
+/* The requests of one write must have the same number, and reach dest_send() consecutively. */
 static inline void site_mark_write(struct request *req, uint16_t write_number)
 {
 	req->via.kind = LANE_SITE;
 	req->via.own = write_number & (SITE_STRAIGHT - 1);
 }
 
-/* The request needs its own rack's answer, and must not overtake forwarded writes. So it waits for
- * them, and all writes for its site go straight for the next seconds. */
+/* Mark a request that needs its own rack's answer, and so cannot be forwarded. It must not overtake
+ * the forwarded writes, so it waits for them. All writes for its site then go straight for the next
+ * few seconds. */
 static inline void site_mark_straight(struct request *req)
 {
 	req->via.kind = LANE_SITE;
 	req->via.own = SITE_STRAIGHT;
 }
 
-/* For dest_send(). False: the request goes straight to `d`, and its `via` says so. */
+/* For dest_send(). Returns false if the request must go straight to `d`; its `via` is then reset to
+ * a shared connection. */
 bool site_link_take(struct dest *d, struct request *req);
 
 enum { SITE_WORDS_MAX = 32 };
 
-/* The first request of a link, for a site with this pool_spec.site_digest. */
+/* The first request on a link's connection, which asks the node to forward. `digest` is the site's
+ * pool_spec.site_digest. */
 struct slice site_link_words(uint32_t digest, char room[SITE_WORDS_MAX]);
-/* A command that has the same replies as those words. */
+/* A command whose replies have the same form as the replies to site_link_words(). */
 const struct op_info *site_link_op(const struct codec *codec);
 
 /* True if a write for the site has waited for its forwarder for more than a second. A request that
@@ -52,7 +57,7 @@ const struct op_info *site_link_op(const struct codec *codec);
 bool site_link_lags(struct core *core, const char *site);
 /* True while writes wait for a change of path. */
 bool site_links_hold_writes(const struct core *core);
-/* After conns_close(): fail those writes, and free the links. */
+/* Call it after conns_close(). Fails the held writes, and frees the links. */
 void site_links_close(struct core *core);
 
 #endif

@@ -4,7 +4,8 @@
 
 #include "common/base/memory.h"
 
-/* A group has a pair of lanes for each shared connection, and then one for the bypass. */
+/* A group has a pair of lanes (RESP2 and RESP3) for each shared connection, and one more pair for
+ * the bypass. */
 static uint32_t pairs_in_group(const struct dest *d)
 {
 	return d->pool->spec->server_connections + 1;
@@ -15,7 +16,7 @@ static uint32_t first_of_pair(const struct dest *d, uint32_t group, uint32_t pai
 	return dest_first_own_lane(d) + 4 * (group * pairs_in_group(d) + pair) + 2;
 }
 
-/* databases.count if the database has none. */
+/* Returns databases.count if the database has no group. */
 static uint32_t group_of(const struct dest *d, uint16_t database)
 {
 	uint32_t group = 0;

@@ -1,68 +1,78 @@
-/* dest_facts.h - what a server has reported about itself: its label, its version, and its dialects.
+/* dest_facts.h - what a server has reported about itself: its label, its version, and whether it
+ * supports RESP3 or meta commands.
  *
- * Each connection for RESP3 begins with HELLO 3. Its answer holds while that connection is open,
- * and at least for a second: another program may take the server's place.
+ * A label is a key in which the coordinator records which ring the server belongs to
+ * (common/model/pool/label.h). It lets a proxy detect that its own topology is outdated.
+ *
+ * Each RESP3 connection begins with HELLO 3. The answer is trusted while that connection is open,
+ * and for at least a second. After that the server is asked again, because another program may have
+ * taken its address.
  *
  * Threads:   a worker's own.
  * Ownership: the state is dest.told, dest.meta and dest.resp3.
- * Errors:    a server that cannot be asked keeps its last answer. Without one it speaks RESP3.
+ * Errors:    if a server cannot be asked, its last answer still applies. A server that has never
+ *            answered is assumed to speak RESP3.
  */
 #ifndef TWINRING_PROXY_SERVER_BASE_DEST_FACTS_H
 #define TWINRING_PROXY_SERVER_BASE_DEST_FACTS_H
 
 #include "proxy/server/base/dest.h"
 
-/* NULL: it has none, or has not been asked. */
+/* Returns NULL if the server has no label, or has not been asked for it. */
 const struct label *dest_label(const struct dest *d);
-/* Why the server must not be served by the newest topology, as far as its label is known:
- * ERR_OLD_RING or ERR_STALE. ERR_NONE: it may be. */
+/* ERR_OLD_RING or ERR_STALE if the server's known label forbids using it with our newest topology.
+ * Otherwise ERR_NONE. */
 enum err dest_label_verdict(const struct dest *d);
-/* The server has this label; empty: none. Returns the verdict. Main learns of a bad one. */
+/* Record the server's label; `text` is empty if it has none. Returns dest_label_verdict(). If that
+ * is an error, the main thread is told. */
 enum err dest_learn_label(struct dest *d, struct slice text);
-/* Tell main the label, so that it stops the whole pool, or allows it again. */
+/* Send the label to the main thread, which then blocks or unblocks the whole pool. */
 void dest_tell_label(const struct dest *d);
-/* True if the label is only one step of a transition ahead of the pool. */
+/* True if the label is ahead of the pool by only one step of a ring change. */
 bool label_is_of_next_step(const struct label *l, const struct server_pool *pool);
-/* Clients wait for its label until dest_on_label(). False: it is known, or awaited already. */
+/* Make clients wait for the server's label, until dest_on_label(). Returns false if the label is
+ * known, or is already awaited. */
 bool dest_await_label(struct dest *d);
 /* The server has reported its label, or cannot. */
 void dest_on_label(struct dest *d);
-/* Another server may have the address now. */
+/* Call it when another server may have taken over the address. */
 void dest_forget_label(struct dest *d);
 void dest_facts_fini(struct dest *d);
 
-/* It calls core.servers.on_meta. */
+/* Record whether the server supports meta commands, and call core.servers.on_meta. */
 void dest_set_meta(struct dest *d, enum dest_meta meta);
 /* memcached's reply to `version`. */
 void dest_on_version(struct dest *d, struct slice reply);
 
-/* In ascending order of precedence for a pool. */
+/* Whether a server speaks RESP3. For a pool, the highest value of its servers applies. */
 enum resp3_verdict {
 	RESP3_ABLE,
-	RESP3_ASKED, /* core.servers.on_resp3 is called when the answer is there */
+	RESP3_ASKED, /* not known yet; core.servers.on_resp3 is called when the answer arrives */
 	RESP3_LACKING,
 };
 
 enum resp3_verdict dest_resp3_known(const struct dest *d);
-/* True if there is no recent answer, and no open question. */
+/* True if the server must be asked: there is no recent answer, and no question in flight. */
 bool dest_resp3_is_due(const struct dest *d);
 void dest_resp3_begin_question(struct dest *d);
 void dest_resp3_end_question(struct dest *d);
-/* The server's reply to HELLO 3. True: it does not speak RESP3. */
+/* Record the server's reply to HELLO 3. Returns true if the server does not speak RESP3. */
 bool dest_resp3_on_hello(struct dest *d, struct slice reply);
 
-/* Redis: as in redis_version.h. The answer to HELLO 3 has it. */
+/* The version of a Redis server, encoded as in redis_version.h. It comes from the reply to HELLO
+ * 3. */
 uint32_t dest_redis_version(const struct dest *d);
-/* True if the server has refused HELLO 3, so that INFO must tell its version. The question is open
- * until dest_resp3_on_info(). */
+/* Returns true if the caller must send INFO to learn the version, because the server has refused
+ * HELLO 3. Pass the reply to dest_resp3_on_info(). */
 bool dest_resp3_begin_info(struct dest *d);
-/* `reply`: empty if there is none. */
+/* `reply` is empty if INFO got no reply. */
 void dest_resp3_on_info(struct dest *d, struct slice reply);
 
 enum { DEST_SCAN_TAG_MAX = 60000 };
 
-/* Redis: a number from 1 to DEST_SCAN_TAG_MAX for the process at this destination, the same at
- * every proxy. It comes from the run id of an instance, or else from the address. */
+/* A number from 1 to DEST_SCAN_TAG_MAX that identifies the Redis process at this destination, and
+ * is the same in every proxy. It is derived from the instance's run id if known, or else from its
+ * address. */
 uint16_t dest_scan_tag(const struct dest *d);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "proxy/server/base/dest.h"
 
-/* This request has got no reply. */
+/* Count a request that has got no reply. */
 void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result);
 /* Only for a pool with `counts_results`. */
 void dest_count_reply(struct dest *d, const struct request *req, struct slice bytes, uint32_t hits);

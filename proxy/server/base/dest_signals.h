@@ -9,16 +9,18 @@
 
 #include "proxy/server/base/dest.h"
 
-/* Count ALARM_LATE or ALARM_MARKED up and down. */
+/* Increment or decrement the server's count of ALARM_LATE or ALARM_MARKED, which all workers
+ * see. */
 void dest_begin_alarm(const struct dest *d, enum server_alarm alarm);
 void dest_end_alarm(const struct dest *d, enum server_alarm alarm);
-/* A connection was dead when it was needed. The same cause has probably killed the idle ones too,
- * so all workers call dest_doubt_idle(). */
+/* A connection turned out to be dead when it was used. The same cause has probably killed the idle
+ * connections too, so this makes all workers call dest_doubt_idle(). */
 void dest_on_dead_conn(const struct dest *d);
-/* A connection is lost, or the server is not the primary any more: look its name up again, or
- * search for its primary. */
+/* Call it when a connection is lost, or the server is no longer the primary. It starts a new DNS
+ * lookup, and a search for the current primary. */
 void dest_doubt_address(struct dest *d);
-/* Only search for the primary; in a Cluster, ask for the slots. */
+/* Like dest_doubt_address(), but without the lookup. In a Cluster, it has the slot map read
+ * again. */
 void dest_doubt_role(struct dest *d);
 
 #endif

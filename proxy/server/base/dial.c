@@ -6,8 +6,12 @@
 #include "common/base/memory.h"
 #include "proxy/server/base/host_name.h"
 
-/* Where no connection was lost, requests should not time out just because DNS is slow. */
-enum { SHORT_WAIT_MAX_US = 250000, SHORT_WAIT_SHARE = 4 /* of the connect timeout */ };
+/* Unless a connection was lost, the wait for DNS is short: requests should not time out just
+ * because DNS is slow. */
+enum {
+	SHORT_WAIT_MAX_US = 250000,
+	SHORT_WAIT_SHARE = 4 /* wait at most 1/4 of the connect timeout */
+};
 
 void dial_begin(struct dial *dial)
 {
@@ -58,8 +62,8 @@ bool dial_has_more(const struct dial *dial)
 
 void dial_on_failure(struct dial *dial, enum err e)
 {
-	/* ERR_CONNECT, as for a network that this host does not have, says less than any other
-	 * reason. */
+	/* Keep an earlier error in preference to ERR_CONNECT, which is the least informative. It
+	 * occurs, for example, for an address in a network that this host does not have. */
 	if (dial->tried == 0 || e != ERR_CONNECT) dial->error = e;
 	dial->has_timed_out |= e == ERR_CONNECT_TIMEOUT;
 	dial->tried++;

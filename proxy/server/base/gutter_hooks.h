@@ -1,7 +1,8 @@
-/* gutter_hooks.h - what destinations and connections ask the gutter, which lies above them.
+/* gutter_hooks.h - the callbacks through which destinations and connections reach the gutter, which
+ * is a higher layer. routes/gutter/gutter_gate.h explains the gutter and its pending deletes.
  *
- * The hooks are called only for servers with a list of pending deletes (`notes`), and for requests
- * with a view. The request's `head` and `body` are valid during the call.
+ * The hooks are called only for servers with a list of pending deletes (pool_server.notes), and for
+ * requests whose `view` is set. The request's `head` and `body` are valid during the call.
  *
  * Threads:   the worker's own.
  * Ownership: core.routes.gutter points to a constant table.
@@ -13,23 +14,24 @@
 #include "proxy/core/request.h"
 
 struct gutter_hooks {
-	/* The server is unavailable, or has pending deletes. True: `req` must fail, and not be sent
-	 * to it. */
+	/* Called if the server is unavailable, or has pending deletes. Returns true if `req` must
+	 * not be sent to the server, and must fail there. */
 	bool (*keeps_away)(struct dest *d, const struct request *req);
-	/* True if this request in flight has a better option than to wait for an unavailable
-	 * server. */
+	/* True if this request in flight should stop waiting for an unavailable server, because the
+	 * gutter or its route has an alternative. */
 	bool (*ends_early)(const struct dest *d, const struct request *req);
-	/* `req` has failed, and is in no queue. Its writes get pending deletes. True: the gutter
-	 * has taken it, and it is answered later. */
+	/* `req` has failed, and is in no queue. Records pending deletes for its writes. Returns
+	 * true if the gutter has taken the request, which is then answered later. */
 	bool (*on_failure)(struct dest *d, struct request *req, enum err e);
-	/* Only record pending deletes for the request's writes. With ERR_NONE the server has
-	 * answered with `error`. `server` is NULL if the request has failed above the servers of
-	 * the pool. */
+	/* Only records pending deletes for the request's writes. `e` is ERR_NONE if the server
+	 * itself has replied with `error`. `server` is NULL if the request failed before a server
+	 * was chosen. */
 	void (*on_missed)(const struct server_pool *pool, const struct pool_server *server,
 			  const struct request *req, enum err e, struct slice error);
 };
 
-/* For routes: `req`, which had this head, has failed in the pool above its servers. */
+/* For routes: record pending deletes for `req`, which has failed before it reached a server of the
+ * pool. `head` is the head that `req` had. */
 static inline void gutter_on_missed(const struct server_pool *pool, const struct request *req,
 				    struct slice head, enum err e)
 {
@@ -39,8 +41,8 @@ static inline void gutter_on_missed(const struct server_pool *pool, const struct
 	req->view->core->routes.gutter->on_missed(pool, NULL, &whole, e, SLICE(""));
 }
 
-/* Like gutter_on_missed(), for a request that has its bytes. It is answered with the error
- * later. */
+/* Like gutter_on_missed(), for a request that still has its bytes. Also fails the request with `e`,
+ * at the end of the loop iteration. */
 static inline void gutter_fail_later(const struct server_pool *pool, struct request *req,
 				     enum err e, const char *server)
 {

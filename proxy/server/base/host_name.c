@@ -10,16 +10,17 @@
 struct host_name {
 	struct mailbox *main;
 	uint32_t id;
-	uint32_t refs;	      /* main's */
+	uint32_t refs;	      /* only the main thread uses it */
 	pthread_mutex_t lock; /* guards all below */
 	struct address_list addresses;
-	uint64_t asked_us;   /* when the last finished lookup began */
-	uint64_t wanted_us;  /* workers want a lookup that begins then or later */
-	uint64_t waiting_us; /* since when they have had no answer; 0: they want none */
-	uint64_t lost_us;    /* when a connection was last lost */
-	bool is_posted;	     /* MAIN_LOOKUP is on its way */
-	bool is_silent;	     /* DNS did not answer the last lookup */
-	bool is_lost;	     /* the server has failed, and no connection has been opened since */
+	uint64_t asked_us;  /* when the last finished lookup began */
+	uint64_t wanted_us; /* workers want a lookup that begins at this time or later */
+	/* Since when workers have been waiting for a lookup; 0: they are not. */
+	uint64_t waiting_us;
+	uint64_t lost_us; /* when a connection was last lost */
+	bool is_posted;	  /* MAIN_LOOKUP was posted, and is not handled yet */
+	bool is_silent;	  /* DNS did not answer the last lookup */
+	bool is_lost;	  /* the server has failed, and no connection has been opened since */
 };
 
 struct host_name *host_name_new(struct mailbox *main, uint32_t id)
@@ -88,7 +89,7 @@ static void tell_main(struct host_name *name)
 	mailbox_post(name->main, &(struct mail){ .kind = MAIN_LOOKUP, .number = name->id });
 }
 
-/* With the lock held. False: that lookup has ended already. */
+/* Call it with the lock held. Returns false if a recent enough lookup has already finished. */
 static bool want_lookup(struct host_name *name, uint64_t since_us)
 {
 	if (name->asked_us >= since_us) return false;
@@ -136,7 +137,7 @@ bool host_name_on_connected(struct host_name *name, const struct net_addr *addr)
 	const bool was_first = net_addr_equal(&name->addresses.items[0], addr);
 	const bool is_valid = address_list_prefer(&name->addresses, addr);
 	if (is_valid) name->is_lost = false;
-	if (is_valid && !was_first) tell_main(name); /* it tells the other workers */
+	if (is_valid && !was_first) tell_main(name); /* the main thread tells the other workers */
 	pthread_mutex_unlock(&name->lock);
 	return is_valid;
 }

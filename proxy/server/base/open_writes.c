@@ -19,7 +19,7 @@ struct open_write {
 
 struct open_writes {
 	struct scratch queue; /* struct open_write, oldest first */
-	size_t settled;	      /* so many of them are over */
+	size_t settled;	      /* how many of them have ended */
 	struct parser parser;
 };
 
@@ -46,7 +46,7 @@ static void add_key(const struct new_write *w, struct slice key)
 		add_stamp(w, stamp_of_key(stamp_hash(key)));
 }
 
-/* False: it may also write other keys. */
+/* Returns false if the request may also write keys that it does not name. */
 static bool add_redis_keys(const struct new_write *w)
 {
 	struct command cmd;
@@ -63,7 +63,7 @@ static bool add_redis_keys(const struct new_write *w)
 	return true;
 }
 
-/* The first line of a memcached request, behind its verb. */
+/* The first line of a memcached request, after its command name. */
 static struct slice arguments_of(const struct request *req)
 {
 	const char *end = memchr(req->head.p, '\r', req->head.n);
@@ -88,7 +88,7 @@ static void mark_if_stale(const struct new_write *w, struct slice key, struct sl
 	else if (id == MC_SET || id == MC_MS) stale_mark_clear(stamp_hash(key));
 }
 
-/* False: it may write any key. */
+/* Returns false if the request may write any key. */
 static bool add_memcached_keys(struct new_write *w)
 {
 	const struct op_info *info = w->req->info;
@@ -117,8 +117,8 @@ bool request_may_write(const struct request *req, enum protocol protocol)
 {
 	const uint16_t id = req->info->id;
 	if (protocol == PROTOCOL_REDIS) {
-		/* The proxy's own commands are for its own keys, or for keys that move. The cache
-		 * has neither. */
+		/* The proxy's own commands write only its reserved keys, or keys that are moving.
+		 * The cache holds neither. */
 		return req->info->access == OP_WRITE && req->view && req->info->route != OP_REFUSED;
 	}
 	if (id != MC_MG) return req->info->access == OP_WRITE || id == MC_GAT || id == MC_GATS;
@@ -127,8 +127,9 @@ bool request_may_write(const struct request *req, enum protocol protocol)
 	return has_flag(rest, "TN");
 }
 
-/* In a Cluster a script may follow its slot to another node. The cache has the slot's keys from the
- * owner that the proxy knows, and that node does not report the script's writes. */
+/* For a write that may change any key of its server. In a Cluster, a redirection may have sent a
+ * script to a node that we do not know as the slot's owner yet. The cache has the slot's keys from
+ * the known owner, which will not report the script's writes. So mark the slot too. */
 static void add_unknown_keys(const struct new_write *w, uint64_t server_id)
 {
 	const struct server_pool *pool = w->pool;

@@ -124,7 +124,8 @@ static enum err refusal_of_command(struct slice reply)
 	return refusal_in((struct slice){ reply.p + skip, reply.n - skip });
 }
 
-/* If the server refuses MULTI itself, it runs the commands one by one. */
+/* True if the server has discarded the whole transaction. That is not so if it refuses MULTI
+ * itself, because it then runs the commands one by one. */
 static bool was_discarded(const struct request *req, struct slice reply)
 {
 	if (resp_is_error(reply)) return false;
@@ -144,8 +145,9 @@ static bool has_stopped_script(struct slice error)
 	       contains(error, "NOREPLICAS Not enough good");
 }
 
-/* Since Redis 7, only the first write of a script can be refused. The server then appends the
- * script's name, which an error that the script merely returns does not have. */
+/* Since Redis 7, only the first write of a script can be refused, so a refused script has changed
+ * nothing. The server appends the script's name to such an error. That distinguishes it from an
+ * error that the script merely returns. */
 static enum err refusal_of_script(struct slice error)
 {
 	if (slice_begins(
@@ -157,7 +159,7 @@ static enum err refusal_of_script(struct slice error)
 	return has_stopped_script(error) ? ERR_UNCONFIRMED_SCRIPT : ERR_NONE;
 }
 
-/* Redis refuses a function, or a script that begins with "#!", before it runs. */
+/* True for a function, or a script that begins with "#!". Redis refuses those before they run. */
 static bool declares_flags(const struct request *req, struct scripts *scripts)
 {
 	struct script_digest digest;
@@ -179,8 +181,9 @@ static bool is_bare_refusal(struct slice error)
 	       slice_eq(error, SLICE("-NOREPLICAS Not enough good replicas to write.\r\n"));
 }
 
-/* The reason stands in the reply to a queued command, or in the reply to EXEC. Scripts are queued
- * all the same. If one of them could not write, nothing else of the transaction could. */
+/* The refusal is in the reply to a queued command, or in the reply to EXEC. A server that refuses
+ * writes still queues scripts, so their refusal is among the results of EXEC. If one script could
+ * not write, no other command of the transaction could either. */
 static enum err refusal_of_transaction(const struct request *req, struct slice reply)
 {
 	enum err e = ERR_NONE;
@@ -218,7 +221,8 @@ enum err outcome_of_node_refusal(const struct request *req, struct slice reply)
 {
 	if (req->view == NULL) return ERR_NONE;
 	const enum err e = outcome_of_refusal(req, reply, req->view->core->scripts);
-	/* A replica redirects only requests with keys. */
+	/* These two are not redirections: a replica redirects only requests with keys, and refuses
+	 * other writes with READONLY. */
 	return e == ERR_LOADING || e == ERR_READONLY ? e : ERR_NONE;
 }
 

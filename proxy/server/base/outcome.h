@@ -1,8 +1,8 @@
 /* outcome.h - what a Redis request can change, and whether a request that failed has run.
  *
- * In a pool with replicas an error tells the client one of two things. -TRYAGAIN: the request has
- * changed nothing, and may be sent again. -UNCONFIRMED: it has run, or may have. In doubt the
- * answer is -UNCONFIRMED. err.h has both kinds of errors.
+ * In a pool with replicas, an error tells the client one of two things. -TRYAGAIN: the request has
+ * changed nothing, and may be sent again. -UNCONFIRMED: it has run, or may have. If the proxy is
+ * not sure, it answers -UNCONFIRMED. err.h has both kinds of errors.
  *
  * Threads:   any; the functions are pure.
  * Ownership: nothing is kept.
@@ -25,11 +25,11 @@ enum effect {
  * a connection, or have been queued. */
 enum effect outcome_effect(const struct request *req);
 
-/* True if the request needs little more time and memory than its own size. Unlike a script, a
- * module's command or SETBIT, it cannot be what has killed a server. */
+/* True if the time and memory that the request needs are roughly bounded by its own size. Unlike a
+ * script, a module's command or SETBIT, such a request cannot have crashed a server. */
 bool outcome_is_simple(const struct request *req);
 
-/* True for a command that takes elements from a key, and names them in its reply. */
+/* True for a command that removes elements from a key, and returns them in its reply. */
 bool outcome_is_pop(const struct op_info *info);
 
 /* The error for a request that failed with `cause` before any server got it. */
@@ -37,12 +37,12 @@ enum err outcome_of_unsent(enum err cause);
 /* The error for a request that failed with `cause`, and that the server may have got. */
 enum err outcome_of_unanswered(const struct request *req, enum err cause);
 
-/* False: outcome_of_refusal() would find nothing. */
+/* A cheap test. If it returns false, outcome_of_refusal() would return ERR_NONE. */
 bool outcome_may_be_refusal(const struct request *req, struct slice reply, enum reply_kind kind);
 /* The error that replaces `reply` if the server refused the request because of its role or its
  * replicas. ERR_NONE: `reply` is something else. */
 enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts);
-/* The same for the error of a Cluster's node that is not a redirection. */
+/* Like outcome_of_refusal(), for an error of a Cluster's node that is not a redirection. */
 enum err outcome_of_node_refusal(const struct request *req, struct slice reply);
 /* True if `reply` proves that the request has changed nothing: the error of a plain command, or a
  * transaction that was discarded. A script can write first and fail later. */

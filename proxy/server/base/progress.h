@@ -1,7 +1,9 @@
-/* progress.h - how a worker raises the progress counter of one primary: redis_progress.h.
+/* progress.h - how a worker increments the progress counter of one primary. That counter shows, in
+ * a failover, which instance has the newest data: redis_progress.h.
  *
- * After a refusal the next method is used for a while. Then INCR is tried again, because the server
- * may have free memory again, or its user may have been given the permission.
+ * The worker normally uses INCR. If the server refuses that, the worker falls back for a while to a
+ * script, or to not counting. Then it tries INCR again, because the server may have free memory
+ * again, or its user may have been given the permission.
  *
  * Threads:   the worker's own.
  * Ownership: the state is dest.counter.
@@ -14,9 +16,9 @@
 
 /* True if the server has a counter: it has replicas, and the coordinator manages them. */
 bool progress_is_kept(const struct dest *d);
-/* The way to count now. */
+/* The method to use for the next increment. */
 enum progress_way progress_way_now(struct dest *d);
-/* The server has answered a request that was made in this way. */
+/* Record the server's reply to an increment that used the method `way`. */
 enum progress_result progress_on_reply(struct dest *d, enum progress_way way, struct slice reply);
 
 #endif

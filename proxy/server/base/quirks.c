@@ -8,7 +8,7 @@
 #include "proxy/server/base/redirection.h"
 
 enum {
-	READONLY_PAUSE_US = 250000, /* a server that stays a replica gets few new connections */
+	READONLY_PAUSE_US = 250000, /* limits reconnects to a server that stays a replica */
 	READONLY_LOG_US = 60000000,
 };
 
@@ -40,7 +40,7 @@ bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 	return true;
 }
 
-/* The errors of a script and of a transaction hold the server's own error further in. */
+/* In the error of a script or a transaction, the server's own error is not at the start. */
 static bool contains(struct slice error, const char *text)
 {
 	return memmem(error.p, error.n, text, strlen(text)) != NULL;

@@ -53,7 +53,8 @@ static bool is_script(const struct request *req)
 	return req->info->id == RESP_LEARNT || resp_command_of(req->info)->rule == RULE_SCRIPT;
 }
 
-/* A script may write, and then return any error. So only the server's own words count. */
+/* True if a script must have made this reply itself. A script may write, and then return any error.
+ * So a redirection counts only if it is exactly what the server would have sent. */
 static bool may_be_of_script(const struct request *req, const struct redirection *r,
 			     struct slice reply)
 {
@@ -80,8 +81,8 @@ struct redirection redirection_of_request(const struct request *req, struct slic
 		const struct redirection r = redirection_read(reply);
 		return may_be_of_script(req, &r, reply) ? none : r;
 	}
-	/* The node turns a queued command away, or EXEC itself. If it refuses MULTI, it runs the
-	 * commands one by one. */
+	/* In a transaction, the node redirects a queued command or EXEC itself. If it refuses
+	 * MULTI, it runs the commands one by one, so some of them may have run. */
 	if (resp_is_error(reply) || !resp_is_error(resp_exec_result(req->sent, reply))) return none;
 	while (reply.n > 0) {
 		const struct redirection r = redirection_read(resp_next_value(&reply));

@@ -23,23 +23,26 @@ struct redirection {
 	enum redirection_kind kind;
 	/* MOVED and ASK: */
 	uint32_t slot;
-	struct slice host; /* empty: that of the node which has answered */
+	struct slice host; /* empty: the same host as the node that has answered */
 	uint16_t port;
 };
 
-/* Of one value. */
+/* Parse a single RESP value. */
 struct redirection redirection_read(struct slice reply);
-/* Of the whole reply to `req`, which has its bytes in `sent`. Unless the kind is REDIRECTION_NONE,
- * no part of the request has run. Only a script can fake one: redirection_put_check(). */
+/* Parse the whole reply to `req`, which must have its bytes in `sent`. If the result is not
+ * REDIRECTION_NONE, no part of the request has run. The exception is a script that fakes a
+ * redirection: see redirection_put_check(). */
 struct redirection redirection_of_request(const struct request *req, struct slice reply);
-/* `reply` is a redirection of `req`. True: a script may have run and returned these very words.
- * `out` then has an EXISTS, which the node redirects only if it has redirected the script. */
+/* `reply` is a redirection of `req`. Returns true if a script may have run and returned this text
+ * itself. `out` then has an EXISTS of the script's keys, which the node redirects only if the
+ * redirection was real. */
 bool redirection_put_check(const struct request *req, struct slice reply, struct scratch *out);
-/* The primary of the pool that `teller` redirects to; NULL: the pool has none at that address. */
+/* The pool's primary at the address in the redirection, or NULL if there is none. `teller` is the
+ * node that sent the redirection. */
 const struct pool_server *redirection_target(const struct redirection *r,
 					     const struct server_pool *pool,
 					     const struct pool_server *teller);
-/* The error for a request that gets no further than this. */
+/* The error for a request whose redirection cannot be followed. */
 enum err redirection_error(enum redirection_kind kind);
 
 #endif

@@ -1,4 +1,5 @@
-/* retry_hooks.h - what destinations and connections tell proxy/retry, which lies above them.
+/* retry_hooks.h - the callbacks through which destinations and connections reach the retry queues
+ * (retry/queue.h), which are a higher layer.
  *
  * The hooks are called only for servers with replicas and for the nodes of a Redis Cluster.
  *
@@ -13,44 +14,50 @@
 
 struct conn;
 
-/* Where a write was in the stream of its connection: conn/conn_position.h. */
+/* Where a write was in the byte stream of its connection: conn/conn_position.h. */
 struct write_position {
-	uint64_t connection; /* 0: not known */
-	uint64_t offset;     /* of the write; 0: it has no reply */
-	uint64_t marker;     /* the offset of the marker in front of it; 0: not known */
+	uint64_t connection; /* the connection's id; 0: not known */
+	uint64_t offset;     /* the write's offset; 0: the write has got no reply */
+	uint64_t marker;     /* the offset of the last marker before the write; 0: not known */
 };
 
-/* A reply that is known, but cannot be delivered yet. */
+/* A reply that has arrived, but cannot be delivered before it is confirmed
+ * (conn/conn_confirm.h). */
 struct early_reply {
 	struct slice bytes;
-	struct buf *buf; /* `bytes` lie in it; NULL: there is no reply */
+	struct buf *buf; /* the buffer that contains `bytes`; NULL: there is no reply */
 	struct write_position position;
 	enum reply_kind kind;
 	uint32_t hits;
 	uint16_t tag;
-	bool has_not_written; /* it waits only because of `reads: confirmed` */
-	bool lacks_copy;      /* it came late, or its primary has lived on without a confirmation */
+	bool has_not_written; /* the request wrote nothing, and waits only for `reads: confirmed` */
+	/* No replica may have the write: the reply came late, or the primary stayed up and still
+	 * got no confirmation. */
+	bool lacks_copy;
 };
 
-/* How far the server has come with the WAIT of a connection's check: conn_confirm.h. */
+/* The state of the WAIT with which a connection confirms writes: conn/conn_confirm.h. */
 enum wait_progress {
-	WAIT_NONE,    /* no WAIT is open */
-	WAIT_SENT,    /* the server may still have to run requests of clients */
-	WAIT_REACHED, /* it has run all of them */
+	WAIT_NONE,    /* no WAIT is in flight */
+	WAIT_SENT,    /* the server may still have to run clients' requests on this connection */
+	WAIT_REACHED, /* the server has run all of them, and only the WAIT is left */
 };
 
 struct retry_hooks {
-	/* `req` is about to be sent to `d`. True: it is taken, and is answered later. */
+	/* `req` is about to be sent to `d`. Returns true if the hook takes the request, which is
+	 * then answered later. */
 	bool (*take)(struct dest *d, struct request *req);
-	/* Requests in the queue of `c` may fail now. The hook may put others in their places. */
+	/* The requests in the queue of `c` may be about to fail. The hook may replace them with
+	 * copies, so that it can retry the originals. */
 	void (*on_trouble)(struct conn *c);
 	/* A node has redirected or refused `req`, which has just left the queue of `c`. Returns the
 	 * request that gets the reply; that may be `req`. */
 	struct request *(*on_refusal)(struct conn *c, struct request *req);
-	/* A WAIT at `d` has been reached, or has ended. */
+	/* The WAIT of a connection to `d` has become WAIT_REACHED, or has ended. */
 	void (*on_wait)(struct dest *d, enum wait_progress progress);
-	/* The reply to a request with `is_retry` has come, and is held for a check. Or none will
-	 * come, and `reply` has only a position. */
+	/* The reply to a request with `is_retry` has arrived, and is held until it is confirmed.
+	 * Also called if the connection is lost before the reply; `reply` then has only a
+	 * position. */
 	void (*on_held)(const struct request *try, const struct early_reply *reply);
 };
 
@@ -59,13 +66,13 @@ static inline void retry_dest_init(struct dest *d)
 	TAILQ_INIT(&d->retries.gated);
 }
 
-/* True if `on_wait` has something to do. */
+/* True if a retry queue is waiting for `on_wait`. */
 static inline bool retry_has_gated(const struct dest *d)
 {
 	return !TAILQ_EMPTY(&d->retries.gated);
 }
 
-/* True if a retry queue has ever sent it a request. */
+/* True if a retry queue has ever sent a request to `d`. */
 static inline bool retry_has_tried(const struct dest *d)
 {
 	return d->retries.has_had_try;

@@ -1,4 +1,5 @@
-/* conn_activity.h - which connections have bytes to send, which wait for something, and since when.
+/* conn_activity.h - tracks which connections have bytes to send (they are "dirty"), and which are
+ * waiting for their server (they are "active"), and since when.
  *
  * Threads:   a worker's own.
  * Ownership: the state is conn.activity, and the lists of core.conns.
@@ -11,7 +12,7 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-enum { SWEEP_US = 10000 }; /* how exact timeouts are */
+enum { SWEEP_US = 10000 }; /* how often timeouts are checked: conn_sweep.h */
 
 #define CONNS_FOREACH_ACTIVE(c, core, next) \
 	LIST_FOREACH_SAFE (c, &(core)->conns.active, activity.link, next)
@@ -26,7 +27,7 @@ static inline void conn_mark_dirty(struct conn *c)
 	c->core->conns.dirty_tail = &c->activity.dirty_next;
 }
 
-/* Takes the connection that was marked first; NULL: there is no more. */
+/* Remove and return the connection that became dirty first. NULL: none is dirty. */
 static inline struct conn *conns_take_dirty(struct core *core)
 {
 	struct conn *c = core->conns.dirty;
@@ -75,7 +76,8 @@ static inline uint64_t conn_silence_us(const struct conn *c, uint64_t now_us)
 	return c->activity.is_active && now_us > since_us ? now_us - since_us : 0;
 }
 
-/* For how long it has had no request, as far as the calls of this function show. */
+/* How long the connection has had no request. Idle time is measured from the first call of this
+ * function that finds the connection idle. */
 static inline uint64_t conn_look_for_idle_us(struct conn *c, uint64_t now_us)
 {
 	if (c->count > 0 || c->activity.idle_from != c->queued_bytes ||

@@ -1,4 +1,4 @@
-/* conn_close.h - the end of a connection, and of the requests that it has not answered.
+/* conn_close.h - closes a connection, and fails its unanswered requests.
  *
  * Threads:   a worker's own.
  * Ownership: a connection that closes is freed at the end of the loop iteration.
@@ -9,16 +9,17 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* Fail what is unanswered with `e` and close. The destination learns of it when `e` is a failure
- * of the server's. */
+/* Fail the unanswered requests with `e`, and close the connection. If `e` is the server's fault,
+ * the destination is told. */
 void conn_close(struct conn *c, enum err e);
 /* Take no more requests; stay open until all outstanding replies have come, or for `grace_us`. */
 void conn_retire(struct conn *c, uint64_t grace_us);
-/* Answers `req` with `e`, or with the error that tells whether it may have run. */
+/* Answers `req` with `e`, or with a more specific error that tells whether `req` may have run. */
 void conn_fail(const struct conn *c, struct request *req, enum err e);
-/* The connection closes because of a fault, so the server may have restarted. */
+/* Record that the connection is closing because of a fault, so that the server may have
+ * restarted. */
 void conn_count_break(struct conn *c);
-/* Close only its socket, and drop what has come of a reply or of the handshake. */
+/* Close only the socket, and drop any partial reply or handshake. */
 void conn_disconnect(struct conn *c);
 /* `g` is conn.garbage. */
 void conn_free(struct garbage *g);

@@ -1,3 +1,5 @@
+/* Confirms writes with WAIT. conn_confirm.h explains a "check", a "count" and "lagging". A poll is
+ * a pop that the proxy sends on behalf of a blocking command. */
 #include "proxy/server/conn/conn_confirm.h"
 
 #include <stdlib.h>
@@ -17,44 +19,51 @@
 #include "proxy/stats/faults.h"
 
 enum {
-	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
-	WAIT_PART_MS = 1000,	  /* then the proxy asks whether one copy has become enough */
-	WAIT_LAGGING_MS = 100,	  /* the same while the connection lags */
-	RECHECK_US = 10000000,	  /* far longer than a coordinator needs to give a replica up */
+	WAIT_DEFAULT_MS = 1000, /* the timeout of WAIT in a pool without `timeout_ms` */
+	/* A longer WAIT is split into parts of this length. Between them, the proxy asks whether
+	 * one instance has become enough. */
+	WAIT_PART_MS = 1000,
+	WAIT_LAGGING_MS = 100, /* the length of such a part while the connection lags */
+	/* How long a connection lags after a failed WAIT. A coordinator needs far less time to stop
+	 * requiring a dead replica. */
+	RECHECK_US = 10000000,
 	LARGE_REPLY_BYTES = 8192, /* smaller replies are held even when memory is short */
-	ALL_QUARTERS = 4,	  /* of `memory_max`: core_is_short() */
+	ALL_QUARTERS = 4,	  /* for core_is_short(): all four quarters of `memory_max` */
 	REFUSAL_LOG_US = 10000000,
 	REFUSAL_SHOWN_BYTES = 160,
 };
 
 struct held_reply {
 	struct slice bytes;
-	struct buf *buf; /* `bytes` lie in it; NULL: they were dropped */
+	struct buf *buf; /* the buffer that contains `bytes`; NULL: the bytes were dropped */
 	struct reply reply;
 	struct write_position position;
 	enum err err;	      /* what the request gets in place of the reply; or ERR_NONE */
 	bool needs_check;     /* if the check fails, the request fails too */
-	bool has_not_written; /* with `needs_check`: it waits only because of `reads: confirmed` */
+	bool has_not_written; /* the request wrote nothing, and waits only for `reads: confirmed` */
 	bool lacks_copy;      /* see early_reply */
 };
 
 struct conn_confirm {
 	conn_deliver_fn *deliver;
-	/* The replies to the oldest requests of the queue. All need a check. */
+	/* The held replies. They belong to the oldest requests of the queue, in order. */
 	struct held_reply *held;
 	uint32_t held_count, held_cap;
-	struct request *last_held; /* the request of the last of them; NULL: none is held */
+	struct request *last_held; /* the request of the last held reply; NULL: none is held */
 
-	uint32_t copies;	    /* how many were needed at the last check */
-	uint32_t check_replies;	    /* replies that the open check is owed; 0: none is open */
-	const struct request *wait; /* the open WAIT; or NULL */
+	uint32_t copies; /* how many instances must have a write, as of the last check */
+	/* Outstanding replies of the check in flight; 0: there is none. */
+	uint32_t check_replies;
+	const struct request *wait; /* the WAIT in flight; or NULL */
 	uint64_t wait_ms;	    /* its timeout */
-	bool has_work_behind_wait;  /* a request of a client was queued behind it */
-	bool is_lagging;	    /* it counts in pool_server.lag_count */
-	uint64_t recheck_until_us;  /* it keeps lagging after failed WAITs until then */
-	uint64_t wait_left_ms;	    /* how long the held replies may wait after the open WAIT */
-	bool waits_again;	    /* the next WAIT continues with that time */
-	bool has_unchecked_queue;   /* a request that needs a check was queued since the last one */
+	bool has_work_behind_wait;  /* a client's request was queued after that WAIT */
+	bool is_lagging;	    /* this connection is counted in pool_server.lag_count */
+	uint64_t recheck_until_us;  /* after a failed WAIT, the connection lags until this time */
+	/* How much longer held replies may wait after the current WAIT. */
+	uint64_t wait_left_ms;
+	bool waits_again; /* the next WAIT is a further part, and uses wait_left_ms */
+	/* A request that needs a check was queued after the last check. */
+	bool has_unchecked_queue;
 	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
 	 * connection for long, so the next check is sent only when a reply needs it. */
 	bool is_failing;
@@ -62,10 +71,13 @@ struct conn_confirm {
 
 	/* The progress counter. */
 	bool has_uncounted_queue; /* a write that needs a check was queued since the last count */
-	bool has_uncounted_held;  /* no count has succeeded behind a write whose reply is held */
-	bool has_uncounted_loose; /* a write that needs no check has come since the last count */
-	bool check_cannot_count;  /* the server refuses to count, so the open check does without */
-	bool check_is_void;	  /* its count was refused, so its WAIT may cover too little */
+	bool has_uncounted_held;  /* a held write has not been followed by a successful count yet */
+	bool has_uncounted_loose; /* a write that needs no check was queued since the last count */
+	/* The check in flight has no count, as the server refuses counts. */
+	bool check_cannot_count;
+	/* The count of the check in flight was refused, so its WAIT may not cover all held
+	 * replies. */
+	bool check_is_void;
 
 	struct conn_position position;
 };
@@ -184,8 +196,9 @@ bool conn_confirm_is_dismissed(const struct conn *c)
 
 /* --- which requests need a check ----------------------------------------------------------- */
 
-/* Every step counts. A source that loses its UNLINK would offer the stale value again, and the dump
- * may have found no key only because of such an UNLINK. */
+/* True for a command that moves keys between servers. All of them need confirmation, even the dump.
+ * If the source lost an UNLINK in a failover, it would offer the stale value again. And a dump may
+ * have found no key only because of such an unconfirmed UNLINK. */
 static bool is_import(const struct op_info *info)
 {
 	return (resp_command_of(info)->flags & RESP_IMPORTS) != 0;
@@ -196,7 +209,7 @@ static bool confirms_reads(const struct dest *d)
 	return d->pool->spec->reads == READS_CONFIRMED;
 }
 
-/* Requests without a view are the connection's own, such as probes and checks. */
+/* Requests without a `view` are the connection's own, such as probes and checks, and need none. */
 bool conn_confirm_needs_check(const struct dest *d, const struct request *req)
 {
 	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
@@ -213,8 +226,10 @@ static bool request_is_counted(const struct dest *d, const struct request *req)
 	       progress_is_kept(d);
 }
 
-/* The element of such a poll stays at the server, so its reply is delivered only with proof. The
- * marker that gives the proof must follow at once: a primary that shuts down takes no later one. */
+/* True for a poll that leaves its element on the server, such as LMOVE. Its reply is delivered only
+ * with proof that the next primary has run it. A marker (conn_position.h) gives that proof. The
+ * marker must be sent right after the poll, because a primary that is shutting down would not
+ * accept it later. */
 static bool needs_marker(const struct dest *d, const struct request *poll)
 {
 	const enum resp_id id = poll->info->id;
@@ -244,14 +259,15 @@ void conn_confirm_on_queue(struct conn *c, const struct request *req)
 
 /* --- sending a check ----------------------------------------------------------------------- */
 
-/* Marks the requests of a check. Their replies are read before they are delivered. */
+/* The address of this function identifies the requests of a check. conn_confirm_on_reply() has
+ * already handled their replies. */
 static void on_check_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	(void)a;
 	request_drop(f->owner, req);
 }
 
-/* Marks a count that belongs to no check. */
+/* The address of this function identifies a count that belongs to no check. */
 static void on_loose_count_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	on_check_answer(f, req, a);
@@ -272,7 +288,7 @@ static struct request *queue_check_request(struct conn *c, enum resp_id id, stru
 	return queue_own_request(c, (struct frame){ .reply = on_check_answer }, id, head);
 }
 
-/* False: the server refuses every way to count. */
+/* Returns false if the server refuses every method of counting. */
 static bool queue_count(struct conn *c, struct frame bottom)
 {
 	const enum progress_way way = progress_way_now(c->dest);
@@ -295,8 +311,9 @@ static void queue_get_copies(struct conn *c)
 	scratch_fini(&head);
 }
 
-/* Half of the time that the oldest request has left. It may have waited for an earlier WAIT, and
- * it must not time out: a silent replica would then count as a failure of the primary. */
+/* The timeout for a WAIT: half of the time that the oldest request has left, since that request may
+ * already have waited for an earlier WAIT. The request must not time out during the WAIT, because a
+ * silent replica would then count as a failure of the primary. */
 static uint64_t wait_ms(const struct conn *c)
 {
 	const uint64_t timeout_ms = c->dest->pool->spec->timeout_ms;
@@ -330,8 +347,8 @@ static void queue_wait(struct conn *c)
 	scratch_fini(&head);
 }
 
-/* False: the check has no count. A server that refuses writes would refuse the count too, and reads
- * must still be confirmed there. */
+/* Queue the check's count if it needs one, and return true if so. A check for reads alone has no
+ * count: a server that refuses writes would refuse the count too, but must still confirm reads. */
 static bool queue_check_count(struct conn *c)
 {
 	struct conn_confirm *state = c->confirm;
@@ -382,7 +399,8 @@ void conn_confirm_on_flush(struct conn *c)
 
 /* --- delivering ---------------------------------------------------------------------------- */
 
-/* A timeout has answered a request already, unless it wants the late reply too. */
+/* A request that has timed out already has its answer, so its reply is awaited only with
+ * `wants_late`. */
 static bool is_awaited(const struct request *req)
 {
 	return (req->flags & REQ_AWAITED) && (!(req->flags & REQ_EXPIRED) || req->wants_late);
@@ -399,7 +417,7 @@ static void replace_answer(struct frame *f, struct request *req, const struct an
 	request_reply(req, &failure);
 }
 
-/* `h` is the reply to the first request that has none held. */
+/* Deliver `h` to the oldest request that has no held reply. */
 static void deliver(struct conn *c, struct held_reply *h)
 {
 	if (h->err) conn_on_trouble(c);
@@ -412,7 +430,7 @@ static void deliver(struct conn *c, struct held_reply *h)
 		if (req->view && fault_of_error(h->err) == FAULT_UNCONFIRMED)
 			faults_count_server(c->dest->server->stats, c->core->index,
 					    FAULT_UNCONFIRMED);
-		/* A request that has timed out was counted then. */
+		/* A request that has timed out was already counted at its timeout. */
 		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) && !req->is_retry)
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
@@ -457,7 +475,8 @@ static void check_on_refusal(struct conn *c, const char *command, struct slice r
 	check_fail(c, ERR_UNCONFIRMED_REFUSED);
 }
 
-/* Enough copies have the held writes. If one of them is not counted yet, the next check counts. */
+/* Enough instances have the held writes, so deliver their replies. If one of the writes is not
+ * counted yet, they all wait for the next check, which has a count. */
 static void check_succeed(struct conn *c)
 {
 	c->confirm->is_failing = false;
@@ -477,7 +496,8 @@ static void check_on_copies(struct conn *c, struct slice reply)
 	}
 	state->copies = (text.p[0] == '2' || c->dest->pool->spec->write_copies_min > 1) ? 2 : 1;
 	if (state->check_cannot_count) state->has_uncounted_held = false;
-	if (state->copies == 1) check_succeed(c); /* else this check or the next one has a WAIT */
+	/* With 2, this check or the next one has a WAIT. */
+	if (state->copies == 1) check_succeed(c);
 }
 
 static enum progress_result count_result(struct conn *c, enum resp_id id, struct slice reply)
@@ -505,7 +525,8 @@ static void check_on_count(struct conn *c, enum resp_id id, struct slice reply)
 	}
 }
 
-/* No replica has the writes yet. If one copy has become enough meanwhile, nothing is held. */
+/* WAIT has returned 0: no replica has the writes yet. No reply is held any more if one instance has
+ * become enough meanwhile. */
 static void check_on_no_replica(struct conn *c)
 {
 	struct conn_confirm *state = c->confirm;
@@ -531,7 +552,8 @@ static void check_on_wait(struct conn *c, struct slice reply)
 	}
 	set_lagging(c, false);
 	if (!is_number) {
-		/* A master that becomes a replica ends a WAIT so, and closes the connection. */
+		/* A primary that becomes a replica ends a WAIT with this error, and then closes the
+		 * connection. */
 		c->confirm->is_dismissed |= slice_begins(
 		    reply,
 		    SLICE("-UNBLOCKED force unblock from blocking operation, instance state"));
@@ -541,8 +563,8 @@ static void check_on_wait(struct conn *c, struct slice reply)
 	}
 }
 
-/* The first failure releases all held replies. The rest of the check then decides nothing, as no
- * client's request lies between its requests. */
+/* The first command of a check that fails ends all held replies. The check's remaining replies then
+ * affect no client, because no client's request is queued between the commands of a check. */
 static void check_on_reply(struct conn *c, enum resp_id id, struct slice reply)
 {
 	c->confirm->check_replies--;
@@ -559,8 +581,10 @@ static void loose_count_on_reply(struct conn *c, enum resp_id id, struct slice r
 
 /* --- the replies to other requests --------------------------------------------------------- */
 
-/* PFCOUNT saves its result, and XREADGROUP makes its consumer also if it finds nothing. Without a
- * count the coordinator would see a writer that does not count. */
+/* True for a command that changes data although it needs no check. PFCOUNT caches its result in the
+ * key, and XREADGROUP creates its consumer even if it finds nothing. These need a count: otherwise
+ * the coordinator would see changes without a count, and suspect a writer that bypasses the
+ * proxy. */
 static bool may_have_changed(const struct dest *d, const struct request *req, enum reply_kind kind)
 {
 	const bool may = req->info->id == RESP_PFCOUNT || (req->info->id == RESP_XREADGROUP &&
@@ -589,15 +613,17 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 	h->has_not_written = (req->via.is_poll && kind == REPLY_MISS && !is_import(req->info)) ||
 			     outcome_is_unchanged(req, h->bytes, kind);
 	h->needs_check = !h->has_not_written || confirms_reads(d);
-	/* A write check needs a count, for the writes that it is to confirm. */
+	/* A write check (retry/write_check.h) only reads, but needs a count for the writes that it
+	 * is to confirm. */
 	h->has_not_written |=
 	    confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE && !req->is_write_check;
 	if (!h->has_not_written && !c->confirm->has_uncounted_held)
 		c->confirm->has_uncounted_held = progress_is_kept(d);
 }
 
-/* Keep the bytes of a reply that has to wait. The reply to a pop has an element that must not be
- * lost. Other large replies are dropped when memory is short, as they are for a slow client. */
+/* Keep the bytes of a reply that has to wait. When memory is short, a large reply is dropped, as it
+ * would be for a slow client. The reply to a pop is always kept, because its element must not be
+ * lost. */
 static void keep_bytes(struct conn *c, const struct request *req, struct held_reply *h)
 {
 	const bool is_large = h->bytes.n >= LARGE_REPLY_BYTES;

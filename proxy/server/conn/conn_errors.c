@@ -18,11 +18,12 @@ static void conn_count_refusal(const struct conn *c, const struct request *req, 
 	const struct dest *d = c->dest;
 	const enum fault f = faults_note_reply(d->server->stats, error);
 	if (!req->view || (req->flags & REQ_EXPIRED)) return;
-	/* While keys move the proxy tries EVALSHA, and does with EVAL if that is refused. */
+	/* This is no fault: while keys move, the proxy tries EVALSHA, and falls back to EVAL. */
 	if (req->pool->in_transition && redis_digest_read(error) == DIGEST_REFUSED) return;
 	faults_count_server(d->server->stats, c->core->index, f);
-	/* The client gets only the reply to EXEC, so its frame cannot tell who is to blame. With
-	 * replicas it gets an error of the proxy instead. */
+	/* Count the fault for the pool here. The client's side sees only the reply to EXEC, which
+	 * does not give the cause. In a pool with replicas, it gets an error of the proxy instead,
+	 * and counts that. */
 	if (!d->pool->has_replicas && memmem(error.p, error.n, no_reason, strlen(no_reason)))
 		faults_count_pool(req->pool->stats, c->core->index, f);
 }
@@ -39,7 +40,8 @@ static void conn_note_error(struct conn *c, const struct request *req, struct sl
 	if (c->state != CONN_READY || d->probe == c ||
 	    !quirks_close_for_readonly(&d->quirks, d->pool, d->server, error, c->dial.began_us))
 		return;
-	/* The next connection may reach the new primary, where our number is another client's. */
+	/* The next connection may reach the new primary, where this connection's CLIENT ID belongs
+	 * to another client. So it must not be used for CLIENT KILL. */
 	conn_drop_server_id(c);
 	d->address_skip = 1; /* another address of the name may be the primary */
 	dest_doubt_address(d);

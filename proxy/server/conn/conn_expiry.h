@@ -1,4 +1,4 @@
-/* conn_expiry.h - requests that are abandoned, but keep their place in the queue.
+/* conn_expiry.h - requests that have timed out, but keep their place in the connection's queue.
  *
  * Threads:   a worker's own.
  * Ownership: the reply to such a request may still come, and is dropped then.
@@ -11,9 +11,10 @@
 
 /* Count `req` as timed out. */
 void conn_time_out(struct conn *c, struct request *req);
-/* A request that had timed out can no longer be executed. */
+/* Count that a request that had timed out can no longer run at its server. */
 void conn_count_resolved(struct conn *c);
-/* `other` takes the place of the request at `link`, whose `dest_next` it has. */
+/* Put `other` in the place of the request at `link`. `other` must already have that request's
+ * `dest_next`. */
 void conn_replace(struct conn *c, struct request **link, struct request *other);
 
 #endif

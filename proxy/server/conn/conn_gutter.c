@@ -13,7 +13,7 @@
 #include "proxy/stats/faults.h"
 
 struct conn_gutter {
-	struct outq sent;	   /* what has left conn.out, until it is answered */
+	struct outq sent;	   /* the bytes that were sent, until they are answered */
 	uint64_t given_back_bytes; /* conn.queued_bytes at the last conn_give_back_open() */
 };
 
@@ -62,7 +62,7 @@ static void reader_advance(struct sent_reader *r)
 	r->seg_at += r->seg->len;
 	r->seg = r->seg->next;
 	if (r->seg) return;
-	assert(r->unsent); /* all bytes of an open request are kept */
+	assert(r->unsent); /* all bytes of an unanswered request are kept */
 	r->seg = r->unsent;
 	r->unsent = NULL;
 }
@@ -105,7 +105,7 @@ bool conn_offer(const struct conn *c, const struct request *req, enum err e)
 	return false;
 }
 
-/* The failure counts for the server, also if the gutter hides it from the client. */
+/* The failure is counted for the server, even if the gutter hides it from the client. */
 void conn_give_back(const struct conn *c, struct request *req, enum err e)
 {
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
@@ -145,7 +145,8 @@ void conn_give_back_open(struct conn *c)
 
 /* --- silence ------------------------------------------------------------------------------- */
 
-/* On some lanes a healthy server may take long: a list of keys, or a client's WAIT. */
+/* True for a connection on which a healthy server may take long to reply, as when it lists its keys
+ * or runs a client's WAIT. */
 static bool may_wait_long(const struct conn *c)
 {
 	const struct dest *d = c->dest;
@@ -154,7 +155,8 @@ static bool may_wait_long(const struct conn *c)
 							 : c->lane == d->pool->lanes - 1;
 }
 
-/* Without another server, a request gains nothing if it ends before its timeout. */
+/* True if another server can be the gutter. Otherwise it is pointless to end a request before its
+ * timeout. */
 static bool has_gutter_server(const struct pool_spec *spec)
 {
 	uint32_t serving = 0;
@@ -163,13 +165,15 @@ static bool has_gutter_server(const struct pool_spec *spec)
 	return serving == 2;
 }
 
-/* True if a client has hung up on this server, or a worker has it down or has a late write there. A
- * client that has only shut down its sending side counts too: TCP does not tell the two apart. */
+/* True if others have already given up on this server: a worker has marked it down, a write to it
+ * has timed out, or a waiting client has disconnected. A client that has only half-closed its
+ * connection counts too, because TCP does not tell the two apart. */
 static bool is_given_up(const struct conn *c)
 {
 	if (dest_alarms(c->dest) & ALARMS_DOWN) return true;
 	if (!c->core->departures) return false;
-	/* Clients wait for a handshake without a request in this queue, as after HELLO 3. */
+	/* A client may be waiting for the handshake without a request in this queue, as after HELLO
+	 * 3. */
 	if (c->state != CONN_READY) return true;
 	for (const struct request *req = c->head; req; req = req->dest_next)
 		if (req->view && departure_is_listed(c->core, req->lane)) return true;

@@ -1,8 +1,9 @@
-/* conn_gutter.h - a connection in a pool with a gutter: it notices silence, and can give its
- * unanswered requests back.
+/* conn_gutter.h - what a connection does in a pool with a gutter (routes/gutter/gutter_gate.h). It
+ * detects a silent server, and can give its unanswered requests back, so that the gutter answers
+ * them.
  *
- * For that it keeps what it has sent until the replies have come. That costs a few instructions
- * for each write to the socket, and nothing for each request.
+ * To do that, the connection keeps the bytes that it has sent until the replies have come. That
+ * costs a few instructions for each write to the socket, and nothing for each request.
  *
  * Threads:   the worker's own.
  * Ownership: the state is conn.gutter, which the connection frees.
@@ -14,19 +15,20 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* NULL: the pool has no gutter. */
+/* Returns NULL if the pool has no gutter. */
 struct conn_gutter *conn_gutter_new(const struct dest *d);
-/* The connection is closed, and its requests are answered. */
+/* Call it when the connection is closed, and its requests have been answered. */
 void conn_gutter_end(struct conn *c);
-/* This many bytes of conn.out were sent: move them out of it. */
+/* Move this many bytes, which were just sent, from conn.out to the kept bytes. */
 void conn_keep_sent(struct conn *c, size_t bytes);
 /* After a read: forget the bytes of the requests that are answered. */
 void conn_forget_answered(struct conn *c);
 
 /* Finds the bytes of a connection's requests, from older to newer ones. */
 struct sent_reader {
-	const struct seg *seg, *unsent; /* `unsent` follows the last segment that was sent */
-	uint64_t seg_at;		/* its place in what the connection sends */
+	/* `unsent` is the first segment of conn.out, which follows the sent segments. */
+	const struct seg *seg, *unsent;
+	uint64_t seg_at; /* the offset of `seg` in the connection's byte stream */
 	uint64_t end;
 	struct buf *joined;
 };
@@ -34,12 +36,13 @@ struct sent_reader {
 /* The connection must queue and send nothing until sent_reader_fini(). */
 struct sent_reader sent_reader_of(const struct conn *c);
 void sent_reader_fini(struct sent_reader *r);
-/* Give `req` its bytes in `head`, until the next call. False: the request cannot go to the
- * gutter. */
+/* Restore the bytes of `req` into its `head`, where they are valid until the next call. Returns
+ * false if the request cannot go to the gutter. */
 bool sent_reader_restore(struct sent_reader *r, const struct conn *c, struct request *req);
 
-/* `req` has its bytes, and fails with `e`. True: it is to leave the queue, and to be given to
- * conn_give_back(). False: it fails as without a gutter, and its writes get pending deletes. */
+/* Offer the gutter a request that is failing with `e`. Its bytes must be restored. If this returns
+ * true, the caller removes `req` from the queue and passes it to conn_give_back(). Otherwise
+ * pending deletes are recorded for its writes, and it fails as it would without a gutter. */
 bool conn_offer(const struct conn *c, const struct request *req, enum err e);
 void conn_give_back(const struct conn *c, struct request *req, enum err e);
 /* The server has answered `req` with this error. */

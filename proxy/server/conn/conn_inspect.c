@@ -8,7 +8,7 @@
 #include "proxy/server/conn/conn_own.h"
 #include "proxy/server/conn/conn_scripts.h"
 
-/* ASKING holds for one command, or for one transaction. So scripts have to be loaded before it. */
+/* ASKING applies only to the next command or transaction. So scripts must be loaded before it. */
 static void conn_queue_asking(struct conn *c, const struct request *req)
 {
 	if (req->info->scripts) conn_look_for_scripts(c, req);
@@ -16,7 +16,7 @@ static void conn_queue_asking(struct conn *c, const struct request *req)
 		       SLICE(RESP_REQUEST_ASKING), 0);
 }
 
-/* A retry queue may have to send the request again: it keeps all its bytes. */
+/* A request that a retry queue may have to send again keeps all its bytes. */
 void conn_queue_inspected(struct conn *c, struct request *req)
 {
 	if (c->owes_login) conn_login_before(c, req);

@@ -1,7 +1,8 @@
-/* conn_inspect.h - queues a request, with what some connections do before and after that.
+/* conn_inspect.h - queues a request, with the extra steps that some connections need.
  *
- * They log in again, reread a label, plan a check, send scripts or ASKING, keep the bytes for a
- * retry, or stamp a write for the local cache. Other connections test only `inspects_requests`.
+ * Such a connection may log in again, reread the server's label, plan a WAIT, send scripts or
+ * ASKING, keep the request's bytes for a retry, or record a write for the local cache. For other
+ * connections, the only cost is a test of `inspects_requests`.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept here.
@@ -21,8 +22,8 @@ static inline void conn_queue(struct conn *c, struct request *req)
 	else conn_queue_plain(c, req);
 }
 
-/* Like conn_queue(), for a request to a Cluster that is not a retry yet. It gets its bytes in
- * `sent`. */
+/* Like conn_queue(), for the first attempt of a request to a Cluster. Keeps the request's bytes in
+ * `sent`, for a retry. */
 void conn_queue_kept(struct conn *c, struct request *req);
 
 #endif

@@ -41,7 +41,8 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 void conn_login_before(struct conn *c, const struct request *req)
 {
 	struct dest *d = c->dest;
-	/* The connection's own requests come in groups that nothing may split. */
+	/* Send AUTH only before a client's request. The connection's own requests come in groups
+	 * that must not be split. */
 	if (req->view == NULL) return;
 	c->owes_login = false;
 	if (c->is_site_link || (d->quirks.greeting.left_out & HANDSHAKE_AUTH)) return;

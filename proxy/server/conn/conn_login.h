@@ -1,9 +1,9 @@
-/* conn_login.h - log in again on open Redis connections: a password has changed in its file, or the
- * server asks for it.
+/* conn_login.h - logs in again on open Redis connections, when a password has changed in its file
+ * or the server asks for a login.
  *
- * The connections stay, so requests keep their order, and a password that the server does not take
- * yet fails no request. Managed servers close a connection whose token has expired: the new login
- * prevents that.
+ * The connections stay open, so requests keep their order. And if the server does not accept the
+ * new password yet, no request fails. Managed Redis services close a connection whose token has
+ * expired; the new login prevents that.
  *
  * Threads:   the worker's own.
  * Ownership: the connection owns the request that logs in.
@@ -14,7 +14,8 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* Before `d` gets this pool and server: sets conn.owes_login if their password has changed. */
+/* Call it before `d` is updated to this pool and server. If the password has changed, it sets
+ * `owes_login` on all connections of `d`. */
 void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 			  const struct pool_server *server);
 /* Look at an error reply: if the server wants a login, `c` and all later connections send one. */

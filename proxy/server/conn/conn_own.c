@@ -6,7 +6,8 @@
 #include "proxy/server/base/open_writes.h"
 #include "proxy/server/conn/conn_queue.h"
 
-enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a storage pool that gets its first label */
+/* For a server without a label: a cache, or a server of a storage pool before its first label. */
+enum { NO_LABEL_REREAD_MS = 1000 };
 
 struct request *conn_queue_own(struct conn *c, const struct op_info *info, struct frame bottom,
 			       struct slice head, uint64_t deadline_us)
@@ -30,7 +31,8 @@ static void on_label_reread(struct frame *f, struct request *req, const struct a
 {
 	struct dest *d = f->owner;
 	struct label label;
-	if (req->flags & REQ_QUEUED) { /* a timeout: requests behind it may still be answered */
+	/* A timeout. Keep waiting for the label, because later requests may still be answered. */
+	if (req->flags & REQ_QUEUED) {
 		req->wants_late = true;
 		req->top = &req->bottom;
 		return;
@@ -42,7 +44,7 @@ static void on_label_reread(struct frame *f, struct request *req, const struct a
 		return;
 	const enum err e = dest_learn_label(d, text);
 	if (e == ERR_NONE) return;
-	dest_ref(d); /* the last request may be what keeps it */
+	dest_ref(d); /* closing the connections may drop the last other reference */
 	conn_report_failure(d, SIGN_OLD_TOPOLOGY, e, 0);
 	d->core->conns.events->close_old(d, 0, e);
 	d->core->conns.events->release(d);

@@ -13,7 +13,8 @@ static uint64_t timeout_us_of(const struct conn *c)
 	return c->dest->pool->spec->timeout_ms * UINT64_C(1000);
 }
 
-/* Bytes of requests that the server's kernel has acknowledged. TLS makes it a little too low. */
+/* How many bytes of requests the server's kernel has acknowledged. With TLS the result is a little
+ * too low. */
 static uint64_t delivered_bytes(const struct conn *c)
 {
 	const uint64_t open = io_unacknowledged(conn_fd(c));
@@ -54,7 +55,9 @@ static void witness_open(struct conn *c)
 
 /* --- what the kernel knows ------------------------------------------------------------------ */
 
-/* Writes to racks survive a network outage, and a ring change waits for what was sent. */
+/* True if the connection may be closed as dead. That is not so for writes to racks, which must
+ * survive a network outage, or during a ring change, which waits for all requests that were
+ * sent. */
 static bool may_be_given_up(const struct conn *c)
 {
 	return c->state == CONN_READY && c->head->deadline_us != 0 &&
@@ -62,8 +65,9 @@ static bool may_be_given_up(const struct conn *c)
 	       !c->dest->pool->in_transition;
 }
 
-/* TLS adds bytes, so a full window can hold more than all open requests have. But then the server's
- * kernel answers. */
+/* True if the server's kernel has acknowledged no byte of the oldest request. With TLS overhead,
+ * the unacknowledged bytes can exceed the size of all unanswered requests merely because the
+ * server's window is full. In that case its kernel still answers, which io_awaits_ack() detects. */
 static bool has_lost_oldest(const struct conn *c)
 {
 	if (c->sent_bytes <= c->head->queued_at) return false;
@@ -72,7 +76,8 @@ static bool has_lost_oldest(const struct conn *c)
 	return lost == open || (lost > open && io_awaits_ack(conn_fd(c)));
 }
 
-/* Only what arrives between two checks counts: even a stalled server takes what fits its buffer. */
+/* Record whether the server is still reading the current request. Only progress between two checks
+ * counts, because even a stalled server accepts what fits into its socket buffer. */
 static void follow_request(struct conn *c, uint64_t delivered, uint64_t now_us)
 {
 	const struct request *req = conn_next_answered(c);
@@ -109,7 +114,8 @@ const struct request *conn_moving_request(const struct conn *c, uint64_t now_us,
 	if (!req || (req->flags & (REQ_AWAITED | REQ_EXPIRED)) != REQ_AWAITED || !req->view ||
 	    req->unheard_bytes > 0)
 		return NULL;
-	/* Ejections and ring changes wait for the requests of an old topology. */
+	/* Limit the extra time of a request from an old topology, because ejections and ring
+	 * changes wait for it. */
 	if (req->view != c->core->view && now_us >= req->deadline_us + CONN_OWED_US) return NULL;
 	const bool is_taken = c->progress.taken_us && c->progress.taken_at == req->queued_at;
 	if (!c->in && !is_taken) return NULL;

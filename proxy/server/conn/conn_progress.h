@@ -1,11 +1,14 @@
 /* conn_progress.h - distinguishes slow, stalled and dead connections.
  *
- * The sweep asks here about connections whose oldest request has waited for a while.
+ * The periodic timeout check (conn_sweep.h) uses this for connections whose oldest request has
+ * waited for a while.
  *
- * - Slow: the bytes of one request, or of its reply, are still moving. That request may finish.
- * - Stalled: the server reads nothing, but its kernel answers. Our kernel must not give up.
- * - Dead: the server's kernel acknowledges nothing, but accepts a new connection. A firewall has
- *   forgotten this one.
+ * - Slow: the bytes of one request, or of its reply, are still moving. That request is allowed to
+ *   finish.
+ * - Stalled: the server reads nothing, but its kernel still answers. Our kernel must not drop the
+ *   connection.
+ * - Dead: the server's kernel acknowledges nothing on this connection, but accepts a new one. A
+ *   firewall has lost the state of this connection.
  *
  * Threads:   the worker's own.
  * Ownership: the state is conn.progress.
@@ -16,9 +19,10 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* In each sweep. It asks the kernel a few times in each timeout. */
+/* Call it at each timeout check. It asks the kernel only a few times per `timeout_ms`. */
 void conn_progress_look(struct conn *c, uint64_t now_us);
-/* The awaited request whose own bytes have moved within `pause_us`; or NULL. */
+/* The request that a client waits for, and whose bytes or reply have moved within the last
+ * `pause_us`; or NULL. */
 const struct request *conn_moving_request(const struct conn *c, uint64_t now_us, uint64_t pause_us);
 /* True if the oldest request is due to time out, and the connection is dead. */
 bool conn_is_dead(const struct conn *c, uint64_t now_us);

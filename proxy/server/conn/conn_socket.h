@@ -14,7 +14,7 @@ static inline void conn_socket_init(struct conn *c)
 	c->socket.fd = -1;
 }
 
-/* -1: it has no socket now. */
+/* Returns -1 if the connection has no socket now. */
 static inline int conn_fd(const struct conn *c)
 {
 	return c->socket.fd;
@@ -25,15 +25,17 @@ static inline void conn_watch(struct conn *c, short what)
 	io_watch_set(&c->socket.watch, what);
 }
 
-/* Connect to the next address that does not fail at once. Other than ERR_NONE: there is none. */
+/* Start connecting to the next address that does not fail at once. Returns an error if there is
+ * none. */
 enum err conn_socket_open(struct conn *c, io_fn on_event, bool *is_pending_out);
 void conn_socket_on_connected(struct conn *c);
-/* The address is the right one for the server's name: common/net/open_names.h. */
+/* Record that the connection's address is confirmed for the server's name:
+ * common/net/open_names.h. */
 void conn_socket_hold_name(struct conn *c);
 void conn_socket_doubt_name(const struct conn *c);
 void conn_socket_close(struct conn *c);
-/* The kernel must not end the connection while writes may wait on it. A reload can change that
- * time. */
+/* Set how long the kernel keeps the connection during a network outage: as long as writes may wait
+ * on it. Call it again after a reload, which can change that time. */
 void conn_outlast_breaks(struct conn *c);
 /* The kernel must also keep the connection while requests wait for a server that reads nothing. */
 void conn_outlast_full_window(const struct conn *c, bool is_awaited);

@@ -1,8 +1,8 @@
-/* conn_sweep.h - checks all connections that wait for something, and finds what is overdue.
+/* conn_sweep.h - the sweep: a timer that checks all waiting connections for timeouts.
  *
  * Threads:   a worker's own.
  * Ownership: the timer is in core.conns.
- * Errors:    requests time out here, and the owner learns of timeouts and silence.
+ * Errors:    requests time out here. The connection's destination is told of timeouts and silence.
  */
 #ifndef TWINRING_PROXY_SERVER_CONN_CONN_SWEEP_H
 #define TWINRING_PROXY_SERVER_CONN_CONN_SWEEP_H
@@ -16,7 +16,7 @@ void conns_fini(struct core *core);
 void conns_on_lookup(struct core *core);
 /* True if an asynchronous request is still in flight, and has not timed out. */
 bool conns_have_unheard(const struct core *core);
-/* Close all that wait for something; their requests fail. */
+/* Close all connections that are waiting for their server. Their requests fail. */
 void conns_close(struct core *core);
 
 #endif

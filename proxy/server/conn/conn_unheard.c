@@ -5,20 +5,23 @@
 #include "proxy/server/conn/conn_queue.h"
 
 enum {
-	/* Requests that no client waits for are dropped only when the oldest has waited so long. */
+	/* Asynchronous requests are dropped only once the oldest request has waited this long. */
 	UNHEARD_BURST_US = 10000,
-	UNHEARD_SPARED = 1024 * 1024, /* bytes of them that are kept even when memory is short */
-	UNHEARD_SLOW_FACTOR = 8,      /* so many times `unheard_max` may wait for a slow replica */
+	/* This many bytes of them are kept even when memory is short. */
+	UNHEARD_SPARED = 1024 * 1024,
+	/* A slow replica may be behind by this many times `unheard_max`. */
+	UNHEARD_SLOW_FACTOR = 8,
 	UNHEARD_LOG_US = 10000000,
-	/* Bytes of replies that nobody awaits, and that are read all the same: while all replies
-	 * come too late, and while they are in time. */
+	/* How many bytes of unwanted replies are read before the connection is closed instead.
+	 * LATE_MAX applies to a reply whose request has timed out, and UNWANTED_MAX to others. */
 	LATE_MAX = 4 * 1024 * 1024,
 	UNWANTED_MAX = 64 * 1024 * 1024,
 };
 
-/* In a rack a dropped write leaves the replica inconsistent. So there `unheard_max` counts what has
- * come since the server's last answer: it holds for a hung server, and spares a slow one. The
- * largest request does not count, because a good server needs a while to answer it, too. */
+/* In a rack, a dropped write leaves the replica inconsistent. So there `unheard_max` counts only
+ * the bytes queued since the server's last answer: a hung server reaches the limit, but a slow one
+ * does not. The largest request is left out, because even a healthy server needs a while to answer
+ * it. */
 static bool conn_is_at_unheard_max(const struct conn *c)
 {
 	const struct server_pool *pool = c->dest->pool;
@@ -28,7 +31,7 @@ static bool conn_is_at_unheard_max(const struct conn *c)
 	       c->unheard.bytes / UNHEARD_SLOW_FACTOR >= most;
 }
 
-/* NULL: there is room for `more` bytes. Else the setting that forbids them. */
+/* Returns NULL if there is room for `more` bytes, or else the name of the limit that is reached. */
 static const char *conn_unheard_limit(const struct conn *c, uint32_t more)
 {
 	if (conn_is_at_unheard_max(c)) return "unheard_max";
@@ -57,9 +60,9 @@ bool conn_takes_unheard(struct conn *c, const struct request *req)
 		c->unheard.sum = c->unheard.largest = 0;
 	}
 	const char *limit = conn_unheard_limit(c, req->unheard_bytes);
-	/* Replies do not count down, which would cost every request something. So the sum is
-	 * recomputed when it seems too large, unless the queue has not moved since the last
-	 * time. */
+	/* unheard.bytes is not decremented for replies, because that would slow down every request.
+	 * So it is recomputed when it reaches a limit, unless the queue has not moved since it was
+	 * last recomputed. */
 	if (limit && c->unheard.from != oldest_at) {
 		c->unheard.from = oldest_at;
 		c->unheard.bytes = 0;
@@ -80,8 +83,9 @@ bool conn_takes_unheard(struct conn *c, const struct request *req)
 	return true;
 }
 
-/* Not if a write on it could run after later writes on the next connection. With a server id it
- * cannot: the next connection has this one closed first. */
+/* The connection must stay open if one of its writes could run after later writes on the next
+ * connection. That cannot happen if its CLIENT ID is known, because the next connection then kills
+ * it first. */
 bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n)
 {
 	if (conn_is_awaited(req)) return false;

@@ -1,5 +1,5 @@
-/* conn_unheard.h - limits a connection's asynchronous requests and replies, for which no client
- * waits.
+/* conn_unheard.h - limits a connection's asynchronous requests and replies. These are the ones for
+ * which no client waits; the code calls them "unheard".
  *
  * Threads:   the worker's own.
  * Ownership: the state is conn.unheard.
@@ -10,11 +10,12 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
- * false means: the server is too far behind (`unheard_max`), and the request has to be dropped. */
+/* Call it before conn_queue() for a request with `unheard_bytes`. Returns false if the server is
+ * too far behind (`unheard_max`), so that the request must be dropped. There is no other
+ * backpressure, because no client waits. */
 bool conn_takes_unheard(struct conn *c, const struct request *req);
-/* `n` bytes of the large reply to `req` are here, and it holds up all replies behind it. True: the
- * connection should be closed. */
+/* Call it when `n` bytes of a large reply to `req` have arrived. Returns true if the connection
+ * should be closed, because nobody wants this reply and it delays all later ones. */
 bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n);
 
 static inline void conn_unheard_on_reply(struct conn *c, size_t bytes)

@@ -25,25 +25,28 @@
 #include "proxy/server/conn/conn_state.h"
 
 struct handshake *handshake_new(void);
-/* The socket has connected. The state becomes CONN_GREETING, and in the end CONN_READY. */
+/* Call it when the socket has connected. The state becomes CONN_GREETING, and CONN_READY when the
+ * handshake is complete. */
 void handshake_begin(struct conn *c);
-/* The socket is closed. Another one may follow. */
+/* Call it when the socket is closed. The connection may try another socket afterwards. */
 void handshake_reset(struct conn *c);
 
 /* In CONN_GREETING: the bytes to send, and the request that the next reply belongs to. */
 struct outq *handshake_output(const struct conn *c);
 const struct op_info *handshake_awaited(const struct conn *c);
 enum err handshake_on_reply(struct conn *c, struct slice bytes, const struct reply *reply);
-/* True until its first step is answered. */
+/* True until the handshake's first command is answered. */
 bool handshake_is_at_start(const struct conn *c);
-/* True if it pauses until conn.deadline_us for the next step of a transition. */
+/* True if the handshake is paused, until conn.deadline_us at most, to wait for the next step of a
+ * ring change. */
 bool handshake_pauses(const struct conn *c);
 void handshake_resume(struct conn *c);
 
-/* The server has closed a connection that has carried nothing, perhaps because it does not know a
- * step. True: connect again without that step, unless *err_out is set. */
+/* The server has closed a connection that has carried no request yet, perhaps because it does not
+ * know a handshake command. Returns true if the caller should connect again without that command,
+ * unless *err_out is set. */
 bool handshake_on_hangup(struct conn *c, enum err *err_out);
-/* Such a connection ends as a failure of the server. */
+/* Call it when a connection that has carried no request ends with a failure of the server. */
 void handshake_on_failure(const struct conn *c);
 
 #endif

@@ -5,11 +5,12 @@
 #include "proxy/server/conn/conn_socket.h"
 
 enum {
-	/* The kernel repeats dropped packets ever more slowly. A probe finds the server sooner. */
+	/* After this time a late write marks its server down. TCP retransmits ever more slowly, so
+	 * a probe on a new connection detects the server's return sooner. */
 	OVERDUE_US = 1000000,
 	/* How long a server must answer probes after a write was lost. */
-	WAKING_SERVER_US = 1000000, /* each of its threads has to catch up */
-	RUNNING_SERVER_US = 50000,  /* it only has to notice the reset */
+	WAKING_SERVER_US = 1000000, /* after a stall, each of its threads has to catch up */
+	RUNNING_SERVER_US = 50000,  /* a server that was running only has to notice the reset */
 };
 
 bool late_writes_are_watched(const struct dest *d)
@@ -75,7 +76,7 @@ bool late_writes_on_close(struct conn *c, enum err e)
 
 void late_writes_on_failed_probe(struct dest *d)
 {
-	/* The process that had the write has ended. */
+	/* A refused connection shows that the process that had the write has exited. */
 	if (health_last_error(&d->health) == ERR_REFUSED) late_writes_settle(d);
 	if (d->lost_write_wait_us) d->lost_write_wait_us = WAKING_SERVER_US;
 }

@@ -1,15 +1,16 @@
-/* late_writes.h - keeps an abandoned write from running after a newer one.
+/* late_writes.h - keeps a write that has timed out from running after a newer one.
  *
- * A write that has timed out is late: its server may still run it. A server keeps the order only
+ * A write that has timed out is *late*: its server may still run it. A server keeps the order only
  * within one connection. So while a connection has a late write, all other connections to that
- * server, of all workers, take no writes. Reads continue.
+ * server, in all workers, take no writes. Reads continue.
  *
- * A late write ends with its reply, or when the server closes the connection. If the proxy closes
- * it, the kernel drops what is unsent, but the server may have the write already. That write is
- * lost: the worker marks the server down, and no connection takes writes until the server has
- * answered probes for a while.
+ * A write stops being late when its reply arrives, or when the server closes the connection. If the
+ * proxy closes the connection, the kernel drops the unsent bytes, but the server may have the write
+ * already. Such a write is called *lost*, because no reply can tell when it has run. The worker
+ * then marks the server down, and no connection takes writes until the server has answered probes
+ * for a while.
  *
- * These rules hold for policies with `blocks_late_writes`: core/failure_policy.h.
+ * These rules apply to policies with `blocks_late_writes`: core/failure_policy.h.
  *
  * Threads:   the worker's own, except for the atomic pool_server.alarms.
  * Ownership: the state is part of struct conn and struct dest.
@@ -26,24 +27,25 @@ static inline bool conn_has_late_write(const struct conn *c)
 {
 	return c->late_write.since_us != 0;
 }
-/* The server cannot answer the write yet, so its timer restarts. */
+/* Restart the timer of the late write, because the server cannot have answered it yet. */
 void late_writes_renew(struct conn *c, uint64_t now_us);
-/* The queue moves to another connection. */
+/* Call it when the queue of requests moves to another connection. */
 void late_writes_move(struct conn *from, struct conn *to);
 /* True if `req` must not be sent on `c`. NULL stands for a new connection. */
 bool late_writes_forbid(const struct dest *d, const struct conn *c, const struct request *req);
-/* Call it before the request's client hears of the timeout. */
+/* Call it before the request's client gets the timeout error. */
 void late_writes_on_timeout(struct conn *c, const struct request *req);
 /* A request that had timed out has got its reply. */
 void late_writes_on_reply(struct conn *c, const struct request *req);
 /* True if `c` has held up the writes of other connections for too long. */
 bool late_writes_are_overdue(const struct conn *c, uint64_t now_us);
-/* The server in use will run nothing more of this connection. */
+/* Call it when the current server is known to run nothing more from this connection. */
 void late_writes_rule_out(struct conn *c);
-/* Call it before the socket is closed. True: a write is lost, so mark the server down. */
+/* Call it before the socket is closed. Returns true if a write is lost; the caller must then mark
+ * the server down. */
 bool late_writes_on_close(struct conn *c, enum err e);
 void late_writes_on_failed_probe(struct dest *d);
-/* The lost writes of this worker have run, or never will. */
+/* Call it when this worker's lost writes have either run, or never will. */
 void late_writes_settle(struct dest *d);
 
 #endif

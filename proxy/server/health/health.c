@@ -3,10 +3,14 @@
 #include <sys/param.h>
 
 enum {
-	FENCED_FIRST_MS = 1000, /* a newer topology ends the wait */
-	PROBE_AGAIN_MS = 50,	/* answered, but an old connection still owes replies */
-	TRY_AGAIN_US = 10000,	/* from a refused connection to the next */
-	FAR_PROBES = 8,		/* one in so many waits longer, for a server that may be far away */
+	/* Until a fenced server is probed; a newer topology ends the wait sooner. */
+	FENCED_FIRST_MS = 1000,
+	/* Between probes of a server that answers, but cannot be used yet. */
+	PROBE_AGAIN_MS = 50,
+	/* The least time between a refused connection and the next attempt. */
+	TRY_AGAIN_US = 10000,
+	/* Every 8th probe has the full connect timeout, in case the server is far away. */
+	FAR_PROBES = 8,
 };
 
 static struct health_step no_step(const struct health *h)
@@ -28,8 +32,9 @@ static struct health_step probe_after(const struct health *h, uint64_t us)
 	return (struct health_step){ .was = h->state, .probe_us = us };
 }
 
-/* Requests to a server that is marked down fail without counting. So after a refusal, probes must
- * reach the limit for an ejection as quickly as twemproxy's requests would. */
+/* True if the server refuses connections, but has not failed often enough to be ejected. Requests
+ * to a server that is marked down fail without being counted, so only probes can reach that limit.
+ * They must do so as quickly as twemproxy's requests would. */
 static bool awaits_ejection(const struct health *h, struct health_input in)
 {
 	return in.policy->ejects && h->last_error == ERR_REFUSED &&
@@ -55,7 +60,7 @@ static struct health_step enter(struct health *h, enum dest_state state, const c
 
 /* --- down ------------------------------------------------------------------------------------ */
 
-/* With a gutter, the worker that finds the server down first looks out for its return. */
+/* With a gutter, the worker that first finds the server down probes it often, for all workers. */
 static struct health_step mark_down(struct health *h, struct health_input in, const char *why)
 {
 	struct health_step step = enter(h, DEST_TKO, why);
@@ -70,7 +75,7 @@ static bool may_mark_down(struct health_input in)
 	return in.policy->marking->marks_down && !in.fails_open;
 }
 
-/* A worker that counts alone takes requests that fail together for one failure. */
+/* Requests that fail together count as one failure, unless the workers share their count. */
 static struct health_step count_failure(struct health *h, struct health_input in,
 					struct health_failure f)
 {
@@ -111,7 +116,7 @@ struct health_step health_on_failure(struct health *h, struct health_input in,
 	struct health_step step = no_step(h);
 	switch (f.sign) {
 	case SIGN_COUNTED: return count_failure(h, in, f);
-	case SIGN_SILENCE: /* one is enough */
+	case SIGN_SILENCE: /* a single failure marks the server down */
 		step = count_failure(h, in, f);
 		if (h->state != DEST_READY || h->failures == 0) return step;
 		return mark_down(h, in, err_text(f.err));
@@ -170,7 +175,7 @@ struct health_step health_on_new_policy(struct health *h, struct health_input in
 	return probe_after(h, first_probe_us(h, in));
 }
 
-/* It takes a probe of our own all the same: our old connections may still owe replies. */
+/* This worker still needs its own probe, because its old connections may still owe replies. */
 struct health_step health_on_up_elsewhere(struct health *h, struct health_input in)
 {
 	struct health_step step = no_step(h);
@@ -220,7 +225,8 @@ struct health_step health_plan_probe(struct health *h, struct health_input in)
 		return probe_after(h,
 				   waited_us < GUTTER_PROBE_US ? GUTTER_PROBE_US - waited_us : 0);
 	if (awaits_ejection(h, in)) return probe_after(h, 0);
-	/* Writes wait for the probes of all workers. A probe that times out is slow enough. */
+	/* After a late write, writes are blocked until the probes of all workers succeed. So do not
+	 * back off if probes time out: the timeout already spaces them. */
 	if (in.has_late_writes &&
 	    (h->last_error == ERR_TIMEOUT || h->last_error == ERR_CONNECT_TIMEOUT))
 		h->probe_delay_ms = MIN(h->probe_delay_ms, in.policy->probe_initial_ms);
@@ -232,7 +238,7 @@ struct health_step health_on_answered_probe(struct health *h, struct health_inpu
 {
 	struct health_step step = no_step(h);
 	h->failures = 0;
-	/* With a gutter the waits of the other workers begin now, too. */
+	/* With a gutter, tell the other workers now, so that their `wait_us` runs in parallel. */
 	step.tells_workers = in.policy->has_gutter && !h->heard_up;
 	h->heard_up |= step.tells_workers;
 	if (h->answered_us == 0) h->answered_us = in.now_us;
@@ -252,14 +258,15 @@ bool health_on_probing_request(struct health *h, struct health_input in, bool is
 {
 	if (in.is_probing || in.now_us < (is_unheard ? h->tried_us : h->failed_us) + TRY_AGAIN_US)
 		return false;
-	/* If this extra probe fails, the regular ones must not become rarer. */
+	/* A failed probe lengthens the delay. Compensate, so that this extra probe does not make
+	 * the regular ones rarer. */
 	if (h->probe_delay_ms > in.policy->probe_initial_ms) h->probe_delay_ms /= 2;
 	h->tried_us = in.now_us;
 	return true;
 }
 
 /* The server keeps stale values until it gets the deletes that it has missed. So while deletes
- * fail, the next probe comes as soon as the first one did. */
+ * fail, the delay between probes is reset to its initial value. */
 struct health_step health_on_refused_delete(struct health *h, struct health_input in)
 {
 	const uint32_t first_ms = in.policy->probe_initial_ms;

@@ -21,46 +21,48 @@ enum dest_state { DEST_READY, DEST_TKO, DEST_FENCED };
 
 struct health {
 	uint8_t state;	   /* enum dest_state */
-	bool takes_writes; /* TKO: in a short break */
-	bool heard_up;	   /* TKO: the other workers know that it answers again */
-	bool probes_often; /* TKO, with a gutter: this worker probes for all workers */
-	bool is_near;	   /* a connection has opened well within the time between such probes */
+	bool takes_writes; /* in DEST_TKO: writes are still accepted, as the outage may be short */
+	bool heard_up;	   /* in DEST_TKO: the other workers know that the server answers again */
+	bool probes_often; /* in DEST_TKO, with a gutter: this worker probes for all workers */
+	/* The server is close: a connection has opened within GUTTER_PROBE_US / 2. */
+	bool is_near;
 	enum err last_error;
 	uint32_t failures; /* in a row */
 	uint32_t probe_delay_ms;
 	uint64_t answered_us; /* when a probe was first answered; 0: not yet */
-	uint64_t failed_us;   /* the last time */
+	uint64_t failed_us;   /* when the server last failed */
 	uint64_t tried_us;    /* when the last early or frequent probe began */
 };
 
-/* What the owner knows at the time of an event. */
+/* What the caller knows at the time of an event. */
 struct health_input {
 	const struct failure_policy *policy;
 	uint64_t now_us, random;
 	bool is_probing;	  /* a connection for probes is open, or opening */
-	bool is_marked_elsewhere; /* with a gutter: by another worker */
+	bool is_marked_elsewhere; /* with a gutter: another worker has marked the server down */
 	bool has_late_writes;	  /* in any worker */
-	bool lets_writes_wait;	  /* `write_extra_ms` holds for this server */
+	bool lets_writes_wait;	  /* `write_extra_ms` applies to this server */
 	bool fails_open;	  /* `tko_upper` servers of the pool are down already */
 };
 
 #define HEALTH_KEEP_TIMER UINT64_MAX
 
-/* What the owner has to do after an event. */
+/* What the caller has to do after an event. */
 struct health_step {
 	enum dest_state was;
-	const char *why;     /* for the log; NULL: the state has not changed */
-	uint64_t probe_us;   /* probe after this time; or HEALTH_KEEP_TIMER */
-	bool tells_workers;  /* that the server is down because of ... */
-	enum err news;	     /* ... this; ERR_NONE: that it answers again */
-	bool reaches_limit;  /* it was down already, and has now failed `failure_limit` times */
+	const char *why;    /* for the log; NULL: the state has not changed */
+	uint64_t probe_us;  /* probe after this time; or HEALTH_KEEP_TIMER */
+	bool tells_workers; /* send `news` to the other workers */
+	enum err news;	    /* why the server is down; ERR_NONE: it answers again */
+	/* The server was down already, and has now failed `failure_limit` times. */
+	bool reaches_limit;
 	bool restarts_probe; /* abort a probe that is still connecting */
 };
 
 enum health_sign {
 	SIGN_COUNTED,	   /* a connection has failed, or requests have timed out together */
-	SIGN_SILENCE,	   /* with a gutter: it is silent, or a new connection has failed */
-	SIGN_OVERDUE,	   /* a write has outlasted `write_extra_ms`, or holds up others */
+	SIGN_SILENCE,	   /* with a gutter: the server is silent, or a new connection has failed */
+	SIGN_OVERDUE,	   /* a write has outlasted `write_extra_ms`, or blocks other writes */
 	SIGN_LOST_WRITE,   /* a connection has closed with a write that may still run */
 	SIGN_OTHER_WORKER, /* another worker has marked the server down */
 	SIGN_OLD_TOPOLOGY, /* the server's label is newer than our topology */
@@ -69,7 +71,8 @@ enum health_sign {
 struct health_failure {
 	enum health_sign sign;
 	enum err err;
-	uint32_t requests;	 /* that have failed together; 0: it does not count */
+	/* How many have failed together; with 0, the failure is not counted. */
+	uint32_t requests;
 	uint32_t of_all_workers; /* failed requests in a row, these included */
 };
 
@@ -86,42 +89,45 @@ static inline void health_on_reply(struct health *h)
 }
 /* The server may be used again, for this reason. */
 struct health_step health_on_recovery(struct health *h, const char *why);
-/* Its name has another address. */
+/* The server's DNS name now has another address. */
 struct health_step health_on_new_address(struct health *h, struct health_input in);
 /* in.policy has replaced `was`. */
 struct health_step health_on_new_policy(struct health *h, struct health_input in,
 					const struct failure_policy *was);
-/* Another worker has got an answer from it. */
+/* Another worker has got an answer from the server. */
 struct health_step health_on_up_elsewhere(struct health *h, struct health_input in);
-/* An old connection has got all its replies. */
+/* A connection from before the failure has got all its replies. */
 struct health_step health_on_drained(const struct health *h, struct health_input in);
-/* With a gutter: a connection has opened after this time. True: probes have a short time to
- * open. */
+/* With a gutter: a connection has opened, which took `took_us`. Returns true if probes use a short
+ * connect timeout. */
 bool health_on_connected(struct health *h, uint64_t took_us);
-/* The writes that waited in a short outage have failed. */
+/* Stop accepting writes for a server that is down: those that waited for it have failed. */
 void health_end_break(struct health *h);
 
-/* A probe begins. Returns how long its connection may take to open; 0: as long as any other. */
+/* A probe begins. Returns its connect timeout, or 0 for the usual one. */
 uint64_t health_on_probe(struct health *h, struct health_input in);
-/* It has failed. Report the failure next, and then call health_plan_probe(). */
+/* A probe has failed. Call health_on_failure() next, and then health_plan_probe(). */
 void health_on_failed_probe(struct health *h, struct health_input in);
 struct health_step health_plan_probe(struct health *h, struct health_input in);
-/* It is answered, and must stay so for `wait_us`. HEALTH_KEEP_TIMER: that time is over. */
+/* A probe was answered. The server must keep answering probes for `wait_us`. When that time is
+ * over, the result's `probe_us` is HEALTH_KEEP_TIMER. */
 struct health_step health_on_answered_probe(struct health *h, struct health_input in,
 					    uint64_t wait_us);
-/* After that. Unless `is_clear`, an old request may still run, and it checks again soon. */
+/* Call it when the server has answered probes for long enough. If `is_clear`, the server is up
+ * again. Otherwise an old request may still run there, so another probe follows soon. */
 struct health_step health_end_probes(struct health *h, struct health_input in, bool is_clear);
 
-/* True if a request may wait behind a probe. The server has refused a moment ago, so a try costs
- * next to nothing, and the first request after its return finds it. */
+/* True if a request may trigger a probe and wait for it, instead of failing at once. That is
+ * allowed if the server last refused a connection, because such a probe fails quickly and costs
+ * almost nothing. The first request after the server's return then succeeds. */
 static inline bool health_lets_requests_probe(const struct health *h,
 					      const struct failure_policy *p)
 {
 	return h->state == DEST_TKO && h->last_error == ERR_REFUSED && !p->ejects &&
 	       p->marking->probes_early;
 }
-/* For such a request. True: send a probe now. No client learns that an asynchronous (`is_unheard`)
- * request has failed, so it tries harder. */
+/* Call it for such a request. Returns true if a probe should be sent now. An asynchronous request
+ * (`is_unheard`) triggers probes more readily, because no client would learn of its failure. */
 bool health_on_probing_request(struct health *h, struct health_input in, bool is_unheard);
 /* A delete has failed at once, because the server is down. */
 struct health_step health_on_refused_delete(struct health *h, struct health_input in);

@@ -10,9 +10,10 @@
 enum {
 	TICK_US = 1000000,
 	GUARD_TICK_US = 250000,
-	UNUSED_US = 3000000, /* until the connection closes, or rests */
-	PING_US = 5000000,   /* without a word from the server, until it gets a PING */
-	ANSWER_US = 5000000, /* without an answer that is owed, until the connection is given up */
+	/* An unused link closes after this time, or stops its frequent PINGs. */
+	UNUSED_US = 3000000,
+	PING_US = 5000000,   /* an idle link sends a PING after this time */
+	ANSWER_US = 5000000, /* the connection is given up if an answer takes this long */
 	GUARD_HANDSHAKE_US = 2000000,
 	RETRY_MIN_US = 100000,
 	RETRY_MAX_US = 30000000,
@@ -31,7 +32,8 @@ static void link_on_unsent(void *ctx)
 	l->core->conns.dirty_links = l;
 }
 
-/* The link counts as fresh only by PINGs whose times it still has. So few may be in flight. */
+/* Only a few PINGs may be in flight, because fresh_us advances only for PINGs whose send time is
+ * still in ping_us. */
 static bool link_owes_ping(const struct report_link *l)
 {
 	return l->is_ready && l->awaited_ping > l->ping_count &&
@@ -53,7 +55,7 @@ void report_wait_cancel(struct report_wait *wait)
 	wait->ping = 0;
 }
 
-/* A callback may begin or cancel any wait. */
+/* Collect the finished waits first, because a callback may begin or cancel any wait. */
 static void link_end_waits(struct report_link *l)
 {
 	struct report_waits over = LIST_HEAD_INITIALIZER(over);
@@ -95,8 +97,8 @@ static bool is_lasting_refusal(struct slice why)
 	       slice_begins(why, SLICE("-NOPROTO"));
 }
 
-/* A connection that has worked may simply have been closed, as at each step of a ring change. The
- * log gets a line only if the next one fails, too. */
+/* A connection that has worked may have been closed for a harmless reason, as at each step of a
+ * ring change. So a failure is logged only if the next connection fails too. */
 static void link_fail(struct report_link *l, struct slice why, bool is_refusal)
 {
 	const struct dest *d = l->dest;
@@ -121,14 +123,14 @@ static void link_fail(struct report_link *l, struct slice why, bool is_refusal)
 	link_close(l);
 }
 
-/* The log has the cause without the step at which the connection failed. */
+/* `why` is "STEP: CAUSE". Only the cause is logged. */
 static void link_on_down(void *ctx, const char *why)
 {
 	struct report_link *l = ctx;
 	const char *colon = strstr(why, ": ");
 	const char *cause = colon ? colon + 2 : why;
 	if (!l->is_open) return;
-	/* twemproxy and Dynomite refuse a command in this way. */
+	/* twemproxy and Dynomite refuse a command by closing the connection. */
 	const bool hangs_up =
 	    strcmp(why, "hello: " SERVER_CLOSED) == 0 && (l->dest->quirks.greeting.left_out != 0);
 	if (server_conn_errno(l->conn) != 0) cause = strerror(server_conn_errno(l->conn));
@@ -161,7 +163,8 @@ void report_link_ask(struct report_link *l, server_answer_fn fn, const struct sl
 	server_conn_ask_words(l->conn, fn, l, words, count);
 }
 
-/* The time of the question counts, because the answer may have waited behind many reports. */
+/* fresh_us becomes the time when the PING was sent, not when it was answered, because the answer
+ * may have waited behind many reports. */
 static void link_on_pong(void *ctx, const struct server_answer *a)
 {
 	struct report_link *l = ctx;
@@ -235,7 +238,8 @@ static void link_on_push(void *ctx, struct slice push)
 
 /* --- the connection ------------------------------------------------------------------------ */
 
-/* Where the shared connections go. For a DNS name, they have confirmed this address. */
+/* The address of the server's shared connections. For a DNS name, they have already confirmed
+ * it. */
 static const struct net_addr *address_in_use(const struct dest *d)
 {
 	return d->server->name ? &d->addr : &d->server->addr;
@@ -249,7 +253,8 @@ static bool is_denied_by_dns(const struct dest *d)
 	return addresses.count == 0;
 }
 
-/* The keys of a fenced server may be changed at another one. */
+/* Our topology is outdated for a fenced server, so its keys may be changing on another server,
+ * unreported. */
 static bool link_is_fenced(const struct report_link *l)
 {
 	return l->guards_caches && dest_state(l->dest) == DEST_FENCED;
@@ -261,7 +266,7 @@ static bool link_is_misplaced(const struct report_link *l)
 	       !net_addr_equal(&l->addr, address_in_use(l->dest));
 }
 
-/* True while cached values may depend on it. */
+/* True while cached values may depend on the link. */
 static bool link_is_alert(const struct report_link *l)
 {
 	return l->guards_caches && l->unused_us < UNUSED_US;
@@ -291,7 +296,8 @@ static bool link_is_silent(const struct report_link *l)
 	return l->is_ready ? !report_link_is_fresh(l) : l->silent_us >= GUARD_HANDSHAKE_US;
 }
 
-/* After a silence the owner drops all keys. Keys that come later have missed no report. */
+/* After a silence, the owner drops all its keys. Keys that it adds later have missed no report, so
+ * the link counts as fresh again. */
 static void link_keep_fresh(struct report_link *l)
 {
 	if (!l->is_ready) return;
@@ -338,11 +344,12 @@ static void link_open(struct report_link *l)
 		.addresses = &addresses,
 		.endpoint.host = (char *)pool_server_host(d->server),
 		.protocol = PROTOCOL_REDIS,
-		/* The password is that of the snapshot: a worker reads no file. */
+		/* Use the password from the snapshot, because workers read no files. */
 		.login = { .user = login.user,
 			   .password = login.password,
 			   .db = d->pool->spec->redis_db },
-		.timeout_ms = 2 * ANSWER_US / 1000, /* the tick gives up first */
+		/* Longer than our own timeout in link_on_tick(). */
+		.timeout_ms = 2 * ANSWER_US / 1000,
 		.answer_max = l->core->reply_max,
 		.on_push = link_on_push,
 		.on_unsent = l->guards_caches ? link_on_unsent : NULL,
@@ -363,7 +370,8 @@ bool report_link_use(struct report_link *l)
 {
 	if (!l->is_open && core_now(l->core) >= l->retry_at_us) link_open(l);
 	if (l->unused_us >= UNUSED_US && l->is_open && l->guards_caches) {
-		l->fresh_us = core_now(l->core); /* it has rested, and so has no keys */
+		/* The link was unused, so no cached key can have missed a report. */
+		l->fresh_us = core_now(l->core);
 		io_timer_set(&l->tick, GUARD_TICK_US);
 	}
 	l->unused_us = 0;

@@ -22,8 +22,9 @@ struct tracker {
 	uint64_t server_id;
 
 	struct key_users *by_name;
-	TAILQ_HEAD(, tracked_key) asked;      /* in the order of their commands */
-	uint64_t command_count, answer_count; /* about keys, on this connection */
+	TAILQ_HEAD(, tracked_key) asked; /* in the order of their commands */
+	/* Commands about keys, and their answers, on this connection. */
+	uint64_t command_count, answer_count;
 	struct tracking_table table;
 };
 
@@ -83,17 +84,18 @@ static void users_tell(const struct key_users *users, enum track_event event)
 static void tracker_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct tracker *t = ctx;
-	/* The pool's user may be denied access to this key alone. */
+	/* The pool's user may be denied access to just this key, which must not close the link. */
 	const bool is_forbidden =
 	    t->link.guards_caches && t->link.is_open && slice_begins(a->bytes, SLICE("-NOPERM "));
-	/* Or a node of a Cluster does not serve this key. */
+	/* The same applies if a Cluster's node does not serve this key. */
 	const bool is_elsewhere = t->link.is_open && !a->why && t->link.dest->pool->slots &&
 				  redirection_read(a->bytes).kind != REDIRECTION_NONE;
 	if (is_elsewhere) dest_doubt_role(t->link.dest);
 	if (!is_forbidden && !is_elsewhere && !report_link_accepts(&t->link, a)) return;
 	t->answer_count++;
 	struct tracked_key *key = TAILQ_FIRST(&t->asked);
-	if (!key || key->command_number != t->answer_count) return; /* its user has left */
+	/* The key was forgotten meanwhile. */
+	if (!key || key->command_number != t->answer_count) return;
 	if (!resp_integer(a->bytes, &key->lifetime_ms)) {
 		tracked_key_forget(key);
 		key->on_event(key, TRACK_LOST);
@@ -106,7 +108,7 @@ static void tracker_on_answer(void *ctx, const struct server_answer *a)
 	key->on_event(key, slice_eq(a->bytes, missing) ? TRACK_FOUND_MISSING : TRACK_FOUND_PRESENT);
 }
 
-/* Commands leave together, after the pops that clients are waiting for. */
+/* The commands are sent in one batch, after the pops that clients are waiting for. */
 static void tracker_ask(struct tracker *t, struct tracked_key *key)
 {
 	const struct slice verb = t->link.guards_caches ? SLICE("PTTL") : SLICE("EXISTS");
@@ -115,8 +117,8 @@ static void tracker_ask(struct tracker *t, struct tracked_key *key)
 	report_link_ask(&t->link, tracker_on_answer, RESP_WORDS(verb, key->name));
 }
 
-/* The pool's user may be denied access to the key of this question, although the command is
- * allowed. */
+/* The answer to a PTTL that tests whether the command is allowed. Close the link only if the
+ * command itself is refused, not if the pool's user is merely denied the test's key. */
 static void tracker_on_trial(void *ctx, const struct server_answer *a)
 {
 	if (!a->why &&
@@ -168,7 +170,8 @@ static bool tracker_is_used(const struct report_link *l)
 
 /* --- all trackers of a worker -------------------------------------------------------------- */
 
-/* A tracker stays as long as its server, to remember that the server has refused. */
+/* A tracker lives as long as its server, so that it remembers if the server has refused
+ * tracking. */
 static struct tracker *tracker_of(struct trackers *all, struct dest *d)
 {
 	static const struct report_link_ops ops = { tracker_on_up, tracker_on_change,

@@ -1,12 +1,12 @@
-/* tracker.h - a Redis server tells the proxy when a key changes: CLIENT TRACKING.
+/* tracker.h - has a Redis server tell the proxy when a key changes, with CLIENT TRACKING.
  *
- * A tracker has a link to one server (report_link.h). It sends EXISTS, or PTTL for caches, for
- * each key that is to be tracked. The server then reports the next change of that key, once. It
- * also reports FLUSHALL, and a key that it drops from a full tracking table. It does not report
- * SWAPDB or changes of a stream's groups.
+ * A tracker has its own connection to one server, its link (report_link.h). To track a key, it
+ * reads that key: with PTTL for caches, and otherwise with EXISTS. The server then reports the next
+ * change of that key, once. The server also reports FLUSHALL, and a key that it drops from a full
+ * tracking table. It does not report SWAPDB, or changes of a stream's consumer groups.
  *
- * The connection opens for the first key. For blocking commands it closes a few seconds after the
- * last one has gone; for caches, see tracking_table.h.
+ * The link opens for the first key. For blocking commands, it closes a few seconds after the last
+ * key is forgotten. For caches, see tracking_table.h.
  *
  * Threads:   the worker's own.
  * Ownership: a struct tracked_key is part of its user, who calls tracked_key_forget() at the end.
@@ -34,8 +34,8 @@ enum track_event {
 };
 
 struct tracked_key {
-	/* The user sets these three, and zeroes the rest. on_event() may forget this key, but no
-	 * other key of its server, and must not add one. */
+	/* The user sets these three, and zeroes the rest. on_event() may call tracked_key_forget()
+	 * for this key, but for no other key of the same server. It must not add a key. */
 	struct slice name;
 	void (*on_event)(struct tracked_key *key, enum track_event event);
 	bool is_of_local_cache;
@@ -45,7 +45,7 @@ struct tracked_key {
 	LIST_ENTRY(tracked_key) by_name;
 	TAILQ_ENTRY(tracked_key) asked;
 	union {
-		uint64_t command_number; /* TRACK_ASKED: of its question */
+		uint64_t command_number; /* in TRACK_ASKED: the number of its EXISTS or PTTL */
 		int64_t lifetime_ms;	 /* TRACK_ON, with guard_caches: the reply to PTTL */
 	};
 };
@@ -59,22 +59,25 @@ struct trackers {
 	bool guard_caches; /* report_link.guards_caches */
 };
 
-/* The link to a server of the newest view. It stays valid as long as that server is in the view. */
+/* The link to a server of the worker's newest snapshot. It stays valid as long as that server is in
+ * the snapshot. */
 struct report_link *trackers_link(struct trackers *all, struct dest *d);
 
-/* Have the server `d` of the newest view report the next change of the key. Does nothing if that
- * server has been asked already. */
+/* Have the server report the next change of the key. `d` must be in the worker's newest snapshot.
+ * Does nothing if that server has been asked already. */
 void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *key);
-/* May the local cache add this key now? `l`: a result of trackers_link() that is ready. */
+/* True if the local cache may add this key now. `l` comes from trackers_link(), and must be
+ * ready. */
 bool tracker_takes_cached_key(struct report_link *l, struct slice key);
-/* Will the server `d` report the next change of the key? `d` may be NULL. */
+/* True if the server `d` will report the next change of the key. `d` may be NULL. */
 bool tracked_key_is_on(const struct tracked_key *key, const struct dest *d);
 /* The link that the key was last asked on; NULL: none, or it was lost. */
 struct report_link *tracked_key_link(const struct tracked_key *key);
-/* No event comes for the key any more. */
+/* Stop all events for the key. */
 void tracked_key_forget(struct tracked_key *key);
 
-/* The worker has a new view, and the old one still exists: drop the servers that have left. */
+/* Drop the trackers of servers that are not in the new snapshot `view`. Call it while the old
+ * snapshot still exists. */
 void trackers_adopt(struct trackers *all, const struct snapshot_view *view);
 void trackers_close(struct trackers *all);
 

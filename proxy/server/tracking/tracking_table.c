@@ -4,14 +4,18 @@
 #include "common/proto/redis/redis_replies.h"
 
 enum {
-	KEY_BYTES = 100, /* what Redis needs for a tracked key, and for each id with it */
+	/* The server's memory for a tracked key; ID_BYTES: for each id stored with it. */
+	KEY_BYTES = 100,
 	ID_BYTES = 50,
-	FREE_BYTES = 512 << 10, /* the table may take so much, and a share of the server's memory */
+	/* The table may use this much, plus 1/MEMORY_SHARE of the server's memory. */
+	FREE_BYTES = 512 << 10,
 	MEMORY_SHARE = 16,
-	ROOM_MIN = 256,	  /* keys between two questions ... */
-	ROOM_SHARE = 256, /* ... and a share of what is left, since other links add keys too */
+	ROOM_MIN = 256, /* keys that may be added between two INFO commands */
+	/* Plus this fraction (1/256) of the table's free room; other links add keys too. */
+	ROOM_SHARE = 256,
 	COUNT_US = 3000000,
-	SPARE_MESSAGE_US = 20000, /* beyond the hits, one message in this time does no harm */
+	/* One report in this time is tolerated in addition to one for each hit. */
+	SPARE_MESSAGE_US = 20000,
 	PAUSE_US = 60000000,
 };
 
@@ -119,7 +123,8 @@ static void begin_broadcast(struct tracking_table *t)
 	begin_count(t);
 }
 
-/* A message costs the server about as much as a read. */
+/* Pause the cache if BCAST brings more reports than hits. A report costs the server about as much
+ * as a read. */
 void tracking_table_on_report(struct tracking_table *t)
 {
 	const struct report_link *l = t->link;
