@@ -8,8 +8,8 @@ enum { READS_NEEDED = 3, READS_POSTPONED = 100 };
 
 struct read_count {
 	uint16_t fingerprint;
-	uint8_t period; /* of the last read; it wraps around */
-	uint8_t reads;	/* that are still needed */
+	uint8_t period; /* the period of the last read; it wraps around */
+	uint8_t reads;	/* how many more reads are needed for admission */
 };
 
 void admission_init(struct read_admission *a, size_t bytes, uint64_t period_us)

@@ -1,7 +1,8 @@
 /* admission.h - finds the reads that come often enough to be cached.
  *
- * A read is admitted when it comes for the third time, with no gap of two periods or more. Each
- * read has one counter by its hash, and takes that counter from any other read.
+ * A read is admitted to the cache when it comes for the third time. Its count restarts after a gap
+ * of two periods (`period_us`) or more. The counters are in a hash table without chaining, so a
+ * read overwrites the counter of any other read in the same slot.
  *
  * Threads:   the worker's own.
  * Ownership: part of a pool's cache.
@@ -20,7 +21,7 @@ struct read_admission {
 	uint64_t period_us;
 };
 
-/* `bytes`: a power of two. */
+/* `bytes` is the size of the table, and must be a power of two. */
 void admission_init(struct read_admission *a, size_t bytes, uint64_t period_us);
 void admission_fini(struct read_admission *a);
 /* Counts one read. True: it is admitted, and its count restarts. */

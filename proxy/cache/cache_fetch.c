@@ -21,7 +21,8 @@ static void pass_lease_on(struct cache_fetch *f, const struct request *req, cons
 				     item->cas);
 }
 
-/* False: each client must ask for this item itself. */
+/* Parse memcached's reply. Returns false if it cannot be shared, so that each waiting client must
+ * read the item itself. */
 static bool read_item(struct cache_fetch *f, const struct request *req, const struct answer *a,
 		      struct cached_reply *reply)
 {
@@ -39,7 +40,7 @@ static bool read_item(struct cache_fetch *f, const struct request *req, const st
 	    item.ttl < 0 ? UINT64_MAX : f->began_us + (uint64_t)(uint32_t)item.ttl * SECOND_US;
 	if (item.won) pass_lease_on(f, req, a, &item, reply);
 	if (item.won || item.leased || item.stale) return false;
-	/* memcached counts whole seconds, and the present one may be nearly over. */
+	/* memcached counts whole seconds, so the item may expire up to a second early. */
 	shorten(f->entry, item.ttl == 0 ? 0 : reply->expires_us - SECOND_US);
 	return true;
 }
@@ -115,7 +116,8 @@ static void on_event(struct tracked_key *key, enum track_event event)
 {
 	struct cache_entry *e =
 	    (struct cache_entry *)((char *)key - offsetof(struct cache_entry, tracked));
-	if (key->state == TRACK_ASKED) return; /* the read comes after this change */
+	/* The read is not sent yet, so it will see this change. */
+	if (key->state == TRACK_ASKED) return;
 	if (key->state == TRACK_OFF) {
 		cache_entry_invalidate(e);
 		return;
@@ -127,7 +129,8 @@ static void on_event(struct tracked_key *key, enum track_event event)
 	if (!f->fields) send_read(f);
 }
 
-/* A slow link for reports must not make reads time out. */
+/* The server is slow to start tracking the key. Drop the entry, so that the waiting reads go to the
+ * server instead of timing out. */
 static void on_slow_link(int fd, short what, void *owner)
 {
 	const struct cache_fetch *f = owner;

@@ -1,7 +1,8 @@
-/* cache_fetch.h - fetches the reply for a new entry from its server.
+/* cache_fetch.h - fetches the reply for a new cache entry from its server.
  *
- * Redis takes two steps. First the server tracks the key and returns its TTL; then it gets the
- * read. So it reports every change that is not in the reply. memcached gets one `mg`.
+ * With Redis that takes two steps. First the server starts tracking the key, and returns its TTL.
+ * Only then is the read sent, so the server reports every change that the reply does not include.
+ * With memcached it takes one `mg`.
  *
  * Threads:   the worker's own.
  * Ownership: a fetch frees itself when its reply has come.
@@ -12,8 +13,8 @@
 
 #include "proxy/cache/cache_table.h"
 
-/* Sets e->fetch, and lowers e->until_us. `lane`: of the client that has asked. `trackers`: NULL for
- * memcached; else their link to `d` is ready. */
+/* Sets e->fetch, and lowers e->until_us. `lane` identifies the client whose read causes the fetch.
+ * `trackers` is NULL for memcached. For Redis, its connection to `d` must be ready. */
 void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 		       struct waiting_reads *all, struct trackers *trackers);
 /* True if a fetch has sent this request. */

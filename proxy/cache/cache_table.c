@@ -3,10 +3,11 @@
 enum {
 	INDEX_SHARE = 32, /* the buckets take up to 1/32 of the memory, and so does admission */
 	INDEX_MAX_BYTES = 16 << 20,
-	LARGEST_SHARE = 4, /* one entry may take so much of the memory */
-	MALLOC_BYTES = 16, /* that the allocator adds to a block, on average */
-	NEW_SHARE = 8,	   /* new entries may be so many of all */
-	SWEPT_MAX = 20000, /* entries in one second, so that requests do not wait for long */
+	LARGEST_SHARE = 4, /* one entry may take up to 1/4 of the memory */
+	MALLOC_BYTES = 16, /* the allocator's average overhead for a block */
+	/* New entries are evicted first while they exceed 1/8 of the proven ones. */
+	NEW_SHARE = 8,
+	SWEPT_MAX = 20000, /* entries dropped in one sweep, so that requests do not wait for long */
 };
 
 static void add_bytes(struct cache_table *t, uint64_t bytes)
@@ -113,7 +114,7 @@ void cache_entry_drop(struct cache_entry *e)
 	tracked_key_forget(&e->tracked);
 	remove_bytes(t, entry_bytes(t, &e->read) + e->reply.bytes.n);
 	metric_sub(&t->metrics[POOL_local_cache_keys], 1);
-	/* An entry that had no hit is not worth the next fetch. */
+	/* Readmit the read at once, but only if the entry has had a hit. */
 	if (e->was_used) admission_favour(&t->admission, e->hash, core_now(t->core));
 	if (e->fetch) abandon_fetch(e->fetch);
 	free((char *)e->reply.bytes.p);
@@ -133,7 +134,8 @@ void cache_entry_invalidate(struct cache_entry *e)
 	cache_entry_drop(e);
 }
 
-/* Takes `bytes` more, for an entry that is not in by_age. */
+/* Evict entries until `bytes` more fit, and count those bytes. The entry that needs them must not
+ * be in by_age, or it could be evicted. */
 static void make_room(struct cache_table *t, size_t bytes)
 {
 	for (struct cache_entry *e; t->bytes + bytes > t->max_bytes && (e = next_to_go(t));) {

@@ -1,10 +1,12 @@
-/* cache_table.h - one worker's entries for one pool, within its share of the memory.
+/* cache_table.h - one worker's cache entries for one pool, within that worker's share of the
+ * memory.
  *
- * When the memory is full, new entries that have had no hit are evicted first. The others are
- * evicted only while few entries are new, and each hit gives them a second chance.
+ * When the memory is full, new entries that have had no hit are evicted first. An entry with a hit
+ * gets a second chance instead, and then counts as proven. Proven entries are evicted only while
+ * there are few new ones.
  *
  * Threads:   the worker's own.
- * Ownership: the table owns its entries. A fetch whose request has left outlives its entry.
+ * Ownership: the table owns its entries. A fetch whose request was sent outlives its entry.
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_CACHE_CACHE_TABLE_H
@@ -18,15 +20,17 @@
 struct cache_entry {
 	struct cache_entry *next; /* in its bucket */
 	uint64_t hash;
-	uint64_t stamp;	   /* the sum of its write stamps before it was fetched */
+	/* The sum of the key's write stamps (shared/write_stamps.h) before the fetch. */
+	uint64_t stamp;
 	uint64_t until_us; /* the reply may be served before this time */
-	/* Redis: the reply may be newer than the other entries until this PING is answered. */
+	/* Redis: the number of a PING on the connection for invalidations. Until it is answered,
+	 * this reply may be newer than other entries, whose invalidations are still in flight. */
 	uint64_t ping;
 	struct cached_read read;   /* its texts are stored after this struct */
 	struct cached_reply reply; /* owns its bytes; NULL: there is none yet */
-	bool is_used;		   /* in this round */
-	bool was_used;		   /* since it was fetched */
-	bool is_proven;		   /* it has survived an eviction round */
+	bool is_used;		   /* it has had a hit since its last second chance */
+	bool was_used;		   /* it has had a hit since it was fetched */
+	bool is_proven;		   /* it has had a second chance */
 	uint32_t serial;	   /* distinguishes it from a later entry for the same read */
 	struct cache_fetch *fetch; /* in flight; or NULL */
 	struct cache_table *table;
@@ -44,13 +48,13 @@ struct entry_name {
 /* Fetches the reply of an entry: cache_fetch.h. */
 struct cache_fetch {
 	struct read_group waiting;
-	/* NULL: it was dropped, and only the waiting reads get the reply. */
+	/* NULL if the entry was dropped; only the waiting reads then get the reply. */
 	struct cache_entry *entry;
 	uint64_t began_us;
 	uint32_t lane;
-	bool is_sent;		     /* else it waits until the server tracks the key */
+	bool is_sent;		     /* false: it waits until the server tracks the key */
 	struct ttl_question *fields; /* in flight; or NULL */
-	bool expects_miss;	     /* any other reply is not kept */
+	bool expects_miss;	     /* the reply is cached only if it is a miss */
 	struct io_timer timer;
 	size_t key_bytes;
 	char key[];
@@ -59,11 +63,11 @@ struct cache_fetch {
 struct cache_table {
 	struct core *core;
 	const struct server_pool *pool;
-	uint64_t *metrics; /* this worker's, of that pool */
+	uint64_t *metrics; /* this worker's metrics for the pool */
 	struct read_admission admission;
 	struct cache_entry **buckets;
 	size_t mask;
-	TAILQ_HEAD(, cache_entry) by_age[2]; /* by cache_entry.is_proven */
+	TAILQ_HEAD(, cache_entry) by_age[2]; /* indexed by cache_entry.is_proven */
 	uint64_t counts[2];
 	uint64_t bytes, max_bytes;
 	uint32_t last_serial;
@@ -79,10 +83,10 @@ struct cache_entry *cache_table_find(const struct cache_table *t, uint64_t hash,
 				     const struct cached_read *read);
 /* True if the entry is still there, and has not expired. */
 bool cache_table_has(const struct cache_table *t, struct entry_name name);
-/* An entry without a reply. NULL: it is too large. */
+/* Adds an entry that has no reply yet. Returns NULL if it would be too large. */
 struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
 				    const struct cached_read *read);
-/* Copies the reply, or drops the entry if that is too large. */
+/* Copies the reply into the entry. Drops the entry if the reply is too large. */
 void cache_entry_fill(struct cache_entry *e, const struct cached_reply *reply);
 void cache_entry_drop(struct cache_entry *e);
 /* Drops an entry whose reply cannot be kept. Its read is not fetched again soon. */

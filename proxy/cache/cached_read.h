@@ -1,7 +1,8 @@
 /* cached_read.h - which reads a local cache can answer, and their forms in both protocols.
  *
- * Redis: the cache keeps a reply as it is. MGET uses the replies to GET. memcached: the cache reads
- * an item with `mg`, to learn its TTL. It makes the replies to `get` and `mg` from that item.
+ * Redis: the cache keeps a reply as it is. MGET uses the cached replies to GET. memcached: the
+ * cache reads an item with `mg`, to learn its TTL. It builds the replies to `get` and `mg` from
+ * that item.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the arguments, which the codec has validated.
@@ -12,22 +13,23 @@
 
 #include "common/proto/codec.h"
 
-/* What makes two reads equal. */
+/* The cache key: two reads are equal if these fields are equal. */
 struct cached_read {
-	const struct op_info *info; /* of the request that fetches the reply */
+	const struct op_info *info; /* the command that fetches the reply */
 	struct slice key;
-	struct slice arguments; /* Redis: those behind the key, as they were sent */
+	struct slice arguments; /* Redis: the arguments after the key, as they were sent */
 	uint8_t dialect;
 };
 
 /* What a server has answered to such a read. */
 struct cached_reply {
-	struct slice bytes;    /* Redis: all; memcached: the value with its CRLF */
-	uint64_t expires_us;   /* memcached: when its TTL is 0; or UINT64_MAX */
+	struct slice bytes;    /* Redis: the whole reply; memcached: the value with its CRLF */
+	uint64_t expires_us;   /* memcached: when the item expires; or UINT64_MAX */
 	uint32_t client_flags; /* memcached */
 	uint32_t hits;
 	enum reply_kind kind;
-	bool has_lease; /* memcached: the item is stale, and the reader is to renew it */
+	/* Memcached: the item is stale, and this reader has won the right to recache it. */
+	bool has_lease;
 };
 
 enum read_form { READ_UNCACHED, READ_OF_ONE_KEY, READ_OF_MANY_KEYS };
@@ -39,7 +41,8 @@ enum read_form cached_read_form(enum protocol protocol, const struct op_info *in
 /* Append the request that fetches the reply. */
 void cached_read_put_fetch(enum protocol protocol, const struct cached_read *read,
 			   struct scratch *out);
-/* The reply to `head`, a READ_OF_ONE_KEY. It points into `reply` or in `room`. */
+/* Build the reply to the request `head`, which is a READ_OF_ONE_KEY. The result points into `reply`
+ * or `room`. */
 struct slice cached_read_answer(enum protocol protocol, const struct op_info *info,
 				struct slice head, const struct cached_reply *reply,
 				uint64_t now_us, struct scratch *room);

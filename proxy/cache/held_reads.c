@@ -1,3 +1,4 @@
+/* Delays cache hits to keep Redis' ordering. held_reads.h explains "held" and "released". */
 #include "proxy/cache/held_reads.h"
 
 #include "proxy/cache/waiting_reads.h"
@@ -7,11 +8,11 @@
 
 struct held_read {
 	struct retry_entry base;
-	uint64_t *metrics; /* of the request's pool, which its view keeps */
+	uint64_t *metrics; /* the metrics of the request's pool; its snapshot keeps them alive */
 	struct partial_read split;
-	uint64_t ping; /* this read's cached part, and all later ones, wait for it */
+	uint64_t ping; /* the PING that this read's cached values, and all later ones, wait for */
 	uint64_t cached_bytes;
-	uint64_t slot_stamp; /* in a Cluster: when the read came */
+	uint64_t slot_stamp; /* in a Cluster: the slot's write stamp when the read arrived */
 	struct entry_name *entries;
 	uint32_t entry_count;
 	bool is_released; /* the client gets the answer as soon as it comes */
@@ -22,8 +23,8 @@ struct held_queue {
 	struct retry_queue base;
 	struct report_wait wait;
 	const struct held_server *server; /* valid while there is a `first` */
-	struct held_read *first;	  /* that is not released; or NULL */
-	bool is_asking;			  /* its own try is on the way to the server */
+	struct held_read *first;	  /* the first read that is not released; or NULL */
+	bool is_asking;			  /* true while this queue is inside dest_send() */
 };
 
 /* --- one read ------------------------------------------------------------------------------ */
@@ -66,8 +67,9 @@ static bool read_is_current(const struct held_read *r, const struct cache_table 
 	return true;
 }
 
-/* A Cluster may have sent an earlier script of the client to a node whose reports do not come here.
- * That script still waits in the queue of its slot, or has changed the slot's stamp. */
+/* True if the cached values might overtake an earlier script of the client. In a Cluster, that
+ * script may have been redirected to a node whose invalidations do not come here. Such a script is
+ * either still in the retry queue of its slot, or has changed the slot's stamp. */
 static bool read_may_pass_script(const struct held_read *r, const struct dest *d)
 {
 	return r->entry_count > 0 &&
@@ -82,7 +84,8 @@ static struct retry_key key_of(const struct held_server *s, uint32_t lane)
 	return (struct retry_key){ .server = s->dest->id, .client = lane, .stage = STAGE_CACHE };
 }
 
-/* The server's replies to the first reads are good, if nothing before them is asked again. */
+/* Release all held reads. Reads at the front that use no cached value keep their request in flight,
+ * because no earlier read is sent again. All others are sent again. */
 static void queue_release(struct held_queue *q)
 {
 	struct held_read *r = q->first;
@@ -118,8 +121,8 @@ static void queue_answer_first(struct held_queue *q)
 	read_reply(r, &a);
 }
 
-/* Answers the reads whose turn has come. A reply may lead to new requests, which change the queue.
- */
+/* Answer the held reads in order, as far as they are ready. A reply may lead to new requests, which
+ * change the queue. */
 static void advance(struct held_queue *q)
 {
 	for (const struct held_read *r; (r = q->first) && !r->base.try;) {
@@ -140,7 +143,7 @@ static void on_reports(struct report_wait *wait)
 	advance((struct held_queue *)(void *)((char *)wait - offsetof(struct held_queue, wait)));
 }
 
-/* A slow link for reports must not make reads time out. */
+/* Release the reads if the PING is slow, so that they do not time out. */
 static void tend(struct retry_queue *base)
 {
 	struct held_queue *q = (struct held_queue *)base;
@@ -171,7 +174,7 @@ void held_reads_release_all(const struct cache_table *table)
 
 /* --- the server's part --------------------------------------------------------------------- */
 
-/* Adds the cached part to the server's answer. The result lies in `room`. */
+/* Merge the cached values into the server's answer. The result is stored in `room`. */
 static void merge(struct held_read *r, struct answer *a, struct scratch *room)
 {
 	if (a->kind != REPLY_ERROR && !partial_read_merge(&r->split, a->bytes, room))
@@ -222,7 +225,7 @@ static void ask_server(const struct held_server *s, struct held_read *r, struct 
 	try->head = head;
 	try->key_count = key_count;
 	try->prefers_primary = r->base.req->prefers_primary;
-	/* A replica's values do not fit those of the cache. */
+	/* Ask the primary: a replica's values may be older than the cached ones. */
 	try->keeps_dest = r->entry_count > 0 && s->table->pool->reads_replicas;
 	if (try->keeps_dest) try->retry_mode = RETRY_MODE_ONE_TRY;
 	queue_of(r)->is_asking = true;

@@ -1,21 +1,26 @@
-/* held_reads.h - the retry policy for reads whose cached part must be delayed.
+/* held_reads.h - the retry policy (retry/queue.h) for reads whose cached values must be delayed, or
+ * "held".
  *
  * A single Redis shows a client each write atomically: an MGET reads all keys at one moment, and no
- * read of a pipeline is older than the one before it. A cached value keeps that rule if it was
- * still current when the server answered the client's earlier reads, and the rest of the same MGET.
- * So the value waits for those replies, and then for a PING on the link for reports. If its entry
- * is still there after that, no report has come for it, and the client gets it.
+ * read of a pipeline sees older data than the one before it. The cache must keep that guarantee. So
+ * a cached value must still have been current when the server answered the client's earlier reads,
+ * and the other keys of the same MGET.
  *
- * If the entry has gone, the server is asked. Its new reply may be newer than those to the client's
- * later reads. So these wait in the same queue, one for each client and server, and are asked
- * again.
+ * To verify that, the read waits for those replies. Then it waits for a PING on the connection that
+ * carries the server's invalidations (server/tracking/report_link.h). If the cache entry still
+ * exists after the PING, it has not been invalidated, and the client gets it.
  *
- * memcached has no such rule. There only a read of many keys waits here, for its other keys.
+ * If the entry is gone, the read is *released*: it goes to the server. That reply may be newer than
+ * the replies to the client's later reads. So those later reads wait in the same queue, and are
+ * sent again too. There is one queue for each client and server.
+ *
+ * memcached gives no such guarantee. With memcached, only a multi-key read waits here, for its
+ * uncached keys.
  *
  * Threads:   the worker's own.
  * Ownership: a retry queue holds the requests.
- * Errors:    if the reports are late or lost, the server answers. If the request for the other keys
- *            fails, so does the client's.
+ * Errors:    if invalidations are late or lost, the server answers the read. If the request for the
+ *            uncached keys fails, so does the client's request.
  */
 #ifndef TWINRING_PROXY_CACHE_HELD_READS_H
 #define TWINRING_PROXY_CACHE_HELD_READS_H
@@ -23,7 +28,8 @@
 #include "proxy/cache/cache_table.h"
 #include "proxy/cache/partial_read.h"
 
-/* Where reads are held. It must stay until held_reads_release_all(). */
+/* The server for which reads are held. The struct must stay valid until
+ * held_reads_release_all(). */
 struct held_server {
 	const struct cache_table *table;
 	struct dest *dest;
@@ -34,26 +40,28 @@ struct held_server {
 struct cached_part {
 	const struct entry_name *entries;
 	uint32_t count;
-	uint64_t bytes; /* of their replies */
-	uint64_t ping;	/* must be answered before the client gets them */
+	uint64_t bytes; /* the total size of their replies */
+	uint64_t ping;	/* the PING that must be answered before the client gets them */
 };
 
-/* True: each further read of this client for the server must be held, or release the others. */
+/* True if the client `lane` has held reads for the server. Each further read of that client must
+ * then be held too, or release the others. */
 bool held_reads_exist(const struct held_server *s, uint32_t lane);
 
-/* The server answers all of the read. */
+/* Hold a read that the server answers completely. */
 void held_read_ask(const struct held_server *s, struct request *req);
-/* The cache answers all of it, with `reply`. For Redis, if the client has held reads, or if
- * part->ping is not answered yet. */
+/* Hold a read that the cache answers completely, with `reply`. Redis needs this if the client has
+ * held reads, or if part->ping is not answered yet. */
 void held_read_add(const struct held_server *s, struct request *req, const struct cached_part *part,
 		   const struct cached_reply *reply);
 /* Ask the server for the keys that are not cached. Takes over the memory of `split`. */
 void held_read_ask_rest(const struct held_server *s, struct request *req,
 			const struct cached_part *part, struct partial_read *split);
 
-/* Sends the held reads of the client to the server, since its next request must come after them. */
+/* Sends the client's held reads to the server, because the client's next request must run after
+ * them. */
 void held_reads_release(const struct held_server *s, uint32_t lane);
-/* Sends those of all clients for the servers of this table. */
+/* Sends the held reads of all clients to the servers of this table. */
 void held_reads_release_all(const struct cache_table *table);
 
 #endif

@@ -1,3 +1,6 @@
+/* Decides for each read whether the cache answers it. A "report" is an invalidation from Redis. The
+ * answer to a PING on the connection for reports proves that all earlier reports have arrived.
+ * shared/write_stamps.h explains "stamps", and held_reads.h "held" reads. */
 #include "proxy/cache/local_cache.h"
 
 #include "proxy/cache/cache_fetch.h"
@@ -13,7 +16,8 @@
 
 enum {
 	KEPT_BYTES = 65536,
-	FETCHES_PER_READ = 32, /* of many keys; each fetch takes a place in the server's queue */
+	/* For a multi-key read; each fetch takes a place in the server's queue. */
+	FETCHES_PER_READ = 32,
 };
 
 struct server_cache {
@@ -21,9 +25,10 @@ struct server_cache {
 	struct pool_cache *cache;
 	struct held_server at;
 	/* Redis */
-	uint64_t script_stamp; /* the reports up to this value of the server's stamp are in ... */
-	uint64_t script_ping;  /* ... when this PING is answered */
-	/* The last client that got a value which may be newer than other entries. */
+	uint64_t script_stamp; /* the server's stamp at the last check for scripts */
+	uint64_t script_ping;  /* the PING after which the reports of those scripts have arrived */
+	/* The last client that got a value which may be newer than other entries. Its further hits
+	 * in that loop iteration wait for the entry's PING. */
 	struct {
 		uint32_t lane;
 		uint64_t turn_us;
@@ -35,18 +40,19 @@ struct pool_cache {
 	struct pool_cache *next;
 	struct local_caches *all;
 	struct cache_table table;
-	struct scratch room;	      /* for a reply */
-	struct scratch names;	      /* struct entry_name: for a read of many keys */
+	struct scratch room; /* for a reply */
+	/* The struct entry_name of each cached key of a multi-key read. */
+	struct scratch names;
 	struct server_cache *servers; /* one for each server of the pool */
 };
 
-/* One read on its way through the cache. */
+/* The state of one read while the cache handles it. */
 struct cache_visit {
 	struct server_cache *server;
 	struct cached_read read;
 	uint32_t lane;
 	uint32_t slot;	      /* request.slot */
-	uint32_t fetch_count; /* that it has begun */
+	uint32_t fetch_count; /* fetches that this read has started */
 	bool is_held;	      /* the client has held reads for the server */
 	struct cached_part part;
 };
@@ -60,8 +66,9 @@ static bool is_in_force(const struct pool_cache *cache)
 	       __atomic_load_n(&progress->drained, __ATOMIC_ACQUIRE) >= cache->table.pool->serial;
 }
 
-/* `keeps_dest` marks the questions of blocking commands. A retry queue has writes without a stamp.
- */
+/* True if the cache may handle this request. It leaves out those with `keeps_dest`, such as the
+ * reads of blocking commands. It also leaves out a client with a retry queue, because queued writes
+ * have not changed any stamp yet. */
 static bool may_take(const struct server_cache *s, struct request *req)
 {
 	const struct dest *d = s->at.dest;
@@ -92,8 +99,9 @@ static uint64_t stamps_of(const struct cache_visit *v, uint64_t key_hash)
 
 /* --- Redis: when may the cache answer? ----------------------------------------------------- */
 
-/* A script may write any key. Its reports come before the answer to a PING that follows it. While
- * one runs, another client may have seen its writes, so each read needs a new PING. */
+/* Returns the PING after which the reports of this proxy's scripts have arrived. A script may write
+ * any key, so no cached value is safe before that. While a script is in flight, another client may
+ * already have seen its writes, so each read needs a new PING. */
 static uint64_t ping_after_scripts(struct server_cache *s)
 {
 	const uint64_t stamp = stamp_read(stamp_of_server(s->at.dest->id));
@@ -113,8 +121,8 @@ static uint64_t ping_of_client(const struct cache_visit *v)
 	return is_ahead && s->ahead.ping > ping ? s->ahead.ping : ping;
 }
 
-/* True if the client waits for replies of the server that are not held, besides that of `except`.
- */
+/* True if the client is waiting for other replies from this server. Held reads do not count, nor do
+ * the reads in `except`. */
 static bool is_behind_requests(const struct cache_visit *v, const struct request *req,
 			       const struct read_group *except)
 {
@@ -124,7 +132,8 @@ static bool is_behind_requests(const struct cache_visit *v, const struct request
 	       waiting_reads_exist(all->waiting, s->at.dest, v->lane, except);
 }
 
-/* A fetch reads at a moment of its own, which has no order with the client's other reads. */
+/* True if the read may wait for the reply of this fetch. With Redis that is restricted, because a
+ * fetch is not ordered with the client's other reads. */
 static bool may_wait_for(const struct cache_visit *v, const struct request *req,
 			 const struct cache_fetch *f)
 {
@@ -134,12 +143,14 @@ static bool may_wait_for(const struct cache_visit *v, const struct request *req,
 	return !f->is_sent || ping_of_client(v) <= link->pong_count;
 }
 
-/* The cache has all of the read. False: the client may have `reply` at once. */
+/* For a read that the cache can answer completely. Returns true if it must be held, and false if
+ * the client may get `reply` at once. */
 static bool hold_hit(struct cache_visit *v, struct request *req, const struct cached_reply *reply)
 {
 	struct server_cache *s = v->server;
 	if (!v->is_held && is_behind_requests(v, req, NULL)) {
-		/* The reply to this read shows that the server has run those requests. */
+		/* Ask the server: its reply to this read shows that it has run the client's earlier
+		 * requests. */
 		metric_add(&s->cache->table.metrics[POOL_local_cache_misses], v->part.count);
 		held_read_ask(&s->at, req);
 		return true;
@@ -161,7 +172,7 @@ static bool hold_hit(struct cache_visit *v, struct request *req, const struct ca
 
 /* --- a read -------------------------------------------------------------------------------- */
 
-/* The server counts, because a ring may choose it by chance. */
+/* The server is part of the hash, because a ring may choose it at random. */
 static uint64_t hash_of(const struct cache_visit *v, uint64_t key_hash)
 {
 	const uint64_t kind =
@@ -209,14 +220,14 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 	return e;
 }
 
-/* The server answers. As take_read(). */
+/* Leave the read to the server. Returns true if it is held, as take_read() does. */
 static bool pass_on(const struct cache_visit *v, struct request *req)
 {
 	if (v->is_held) held_read_ask(&v->server->at, req);
 	return v->is_held;
 }
 
-/* The cache has all of the read. */
+/* Answer a read that is completely cached. */
 static void give_hit(struct cache_visit *v, struct request *req, const struct cached_reply *reply)
 {
 	const struct cache_table *t = &v->server->cache->table;
@@ -304,13 +315,14 @@ static bool take_read(struct dest_cache *base, struct request *req)
 	v.is_held = s->at.link && held_reads_exist(&s->at, req->lane);
 	if (!is_covered) return v.is_held && may_take(s, req) && pass_on(&v, req);
 
-	/* A replica may be missing a write that the cache has shown already. */
+	/* Prefer the primary: a replica may not have a write that the cache has already shown. */
 	req->prefers_primary = true;
 	if (!may_take(s, req)) return false;
 	return form == READ_OF_ONE_KEY ? take_one_key(&v, req) : take_many_keys(&v, req);
 }
 
-/* With memcached, reads keep their order only against writes. */
+/* Send the client's waiting reads before `req`, to keep their order. With memcached that is needed
+ * only if `req` is a write. */
 static void keep_order(struct dest_cache *base, const struct request *req)
 {
 	const struct server_cache *s = (struct server_cache *)base;
@@ -341,7 +353,7 @@ static void cache_attach(struct pool_cache *cache, const struct snapshot_view *v
 	}
 }
 
-/* The reads that wait in the cache go to their servers. */
+/* Detach the cache from its servers. The reads that wait in the cache go to those servers. */
 static void cache_detach(struct pool_cache *cache)
 {
 	for (uint32_t i = 0; i < cache->table.pool->spec->server_count; i++)

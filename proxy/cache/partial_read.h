@@ -1,7 +1,7 @@
-/* partial_read.h - a read of many keys of one server, of which the cache has some.
+/* partial_read.h - a multi-key read for one server, of whose keys the cache has only some.
  *
- * It splits an MGET or a `get` into the values that the cache has and a request for the other keys.
- * The merged reply has all in the client's order.
+ * It splits an MGET or a `get` into the cached values and a request for the other keys. The merged
+ * reply has all values in the client's order.
  *
  * Threads:   any.
  * Ownership: a struct partial_read has copies of all that it needs.
@@ -16,8 +16,9 @@
 struct partial_read {
 	enum protocol protocol;
 	struct scratch cached; /* the reply without the values that are not cached */
-	struct scratch gaps;   /* size_t: where in `cached` each of those belongs */
-	struct scratch asked;  /* their keys, in the form of a request */
+	/* An array of size_t: where in `cached` each missing value belongs. */
+	struct scratch gaps;
+	struct scratch asked; /* the missing keys, in the form that a request needs */
 	uint32_t lacking_count;
 	uint32_t hits; /* cached keys that exist */
 };
@@ -33,7 +34,7 @@ void partial_read_init(struct partial_read *p, enum protocol protocol, const str
 void partial_read_fini(struct partial_read *p);
 /* Append the request for the keys that are not cached. */
 void partial_read_put_request(const struct partial_read *p, struct scratch *out);
-/* Append the whole reply. `reply` is the server's. False: it has too few values. */
+/* Append the merged reply. `reply` is the server's. Returns false if it has too few values. */
 bool partial_read_merge(const struct partial_read *p, struct slice reply, struct scratch *out);
 
 #endif

@@ -1,6 +1,6 @@
 #include "proxy/cache/sent_requests.h"
 
-/* The factor spreads the servers over the places. */
+/* The factor spreads the servers over the slots. */
 static uint64_t pair_of(const struct dest *d, const struct request *req)
 {
 	return d->id * UINT64_C(0x9e3779b97f4a7c15) + req->lane;

@@ -1,7 +1,8 @@
 /* sent_requests.h - tells whether a client may have a request in flight at a server.
  *
- * A connection answers in the order of its requests. So a client has none there if it sent its last
- * one before the oldest unanswered request began. No reply has to be counted for that.
+ * A connection answers in the order of its requests. So a client has no request in flight if it
+ * sent its last one before the connection's oldest unanswered request began. This needs no work for
+ * each reply.
  *
  * Threads:   the worker's own.
  * Ownership: part of the worker's caches.
@@ -17,8 +18,9 @@ enum { SENDER_PLACES = 4096 };
 /* Pairs of a client and a server are hashed to slots, and may share one. */
 struct last_sender {
 	uint64_t pair;
-	uint64_t sent_us;	 /* of that pair; 0: all its requests are answered */
-	uint64_t others_sent_us; /* of the pairs that used the slot before */
+	/* When that pair last sent a request; 0: all its requests are answered. */
+	uint64_t sent_us;
+	uint64_t others_sent_us; /* the same for the pairs that used the slot before */
 };
 
 /* Zero it to start. */

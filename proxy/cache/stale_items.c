@@ -46,7 +46,7 @@ bool stale_item_check(struct dest *d, uint32_t lane, struct slice key, uint64_t 
 	return true;
 }
 
-/* Like every `md` with `I`, this one sets the key's mark. */
+/* Like every `md` with `I` that passes the proxy, this one sets the key's stale mark. */
 void stale_item_give_back(struct dest *d, const struct request *fetched, struct slice key,
 			  uint64_t token)
 {

@@ -1,24 +1,28 @@
-/* stale_items.h - stops the local cache from fetching memcached's stale items.
+/* stale_items.h - stops the local cache from fetching memcached's stale items (those invalidated
+ * with the flag I).
  *
- * The first `mg` of a stale item gets its lease, and that must be a client's. Only `mg` tells that
- * an item is stale, and only `mg` tells its TTL for certain: up to 1.6.18 at least, `me` says -1
- * both for no TTL and for the last second. So the cache fetches with `mg`, but not the items that
- * it knows to be stale. If a fetch gets a lease even so, a waiting `mg` gets it. Without one, the
- * lease goes back to the server, which changes the cas token.
+ * The first `mg` of a stale item wins its lease, the right to recache it. A client must get that
+ * lease, not the cache. But the cache has to fetch with `mg`: only `mg` tells that an item is
+ * stale, and only `mg` gives a reliable TTL. (Up to 1.6.18 at least, `me` says -1 both for no TTL
+ * and for an item's last second.) So the cache does not fetch the items that it knows to be stale
+ * (shared/stale_marks.h).
+ *
+ * If a fetch wins a lease anyway, it passes the lease to a waiting client's `mg`. If there is none,
+ * it returns the lease to the server, which changes the item's cas token.
  *
  * Threads:   the worker's own.
  * Ownership: the requests free themselves.
- * Errors:    are ignored; a mark expires.
+ * Errors:    are ignored, because an item's stale mark expires by itself.
  */
 #ifndef TWINRING_PROXY_CACHE_STALE_ITEMS_H
 #define TWINRING_PROXY_CACHE_STALE_ITEMS_H
 
 #include "proxy/server/destination.h"
 
-/* True: do not fetch the item. It then asks `d` whether the item has changed, for later reads.
- * `lane`: of the client that reads. */
+/* Returns true if the item is known to be stale, and must not be fetched. In that case it also asks
+ * `d` whether the item has changed, for later reads. `lane` identifies the reading client. */
 bool stale_item_check(struct dest *d, uint32_t lane, struct slice key, uint64_t key_hash);
-/* The request `fetched` has got the item's lease, and no client takes it. */
+/* Return the lease that the request `fetched` has won, because no client takes it. */
 void stale_item_give_back(struct dest *d, const struct request *fetched, struct slice key,
 			  uint64_t token);
 

@@ -1,7 +1,8 @@
-/* turn_budget.h - limits what the cache answers to one client in one loop iteration.
+/* turn_budget.h - limits how many bytes the cache gives one client in one loop iteration.
  *
- * A server's replies come bit by bit, while the client reads. The cache would copy those of a whole
- * pipeline at once. So the reads beyond the limit go to the server.
+ * A server's replies arrive gradually, while the client reads them. The cache would copy the
+ * replies to a whole pipeline at once, which could take much memory. So the reads beyond the limit
+ * go to the server.
  *
  * Threads:   the worker's own.
  */
@@ -14,7 +15,7 @@
 
 enum { TURN_BUDGET_BYTES = 1 << 20, TURN_BUDGETS = 128 };
 
-/* Clients share budgets by their numbers. Zero it to start. */
+/* Clients whose ids are equal modulo TURN_BUDGETS share a budget. Zero it to start. */
 struct turn_budgets {
 	struct {
 		uint64_t turn_us;

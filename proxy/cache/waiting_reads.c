@@ -74,7 +74,8 @@ bool waiting_reads_exist(const struct waiting_reads *all, const struct dest *d, 
 
 void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint32_t lane)
 {
-	/* The client's other reads must not overtake the one that is leaving. */
+	/* Sending a read calls this function again. The client's later reads must not overtake that
+	 * read. */
 	if (all->leaving && all->leaving->lane == lane) return;
 	struct waiting_read *r = NULL, *next = NULL;
 	TAILQ_FOREACH_SAFE (r, &all->by_client[lane % WAITING_LISTS], by_client, next) {

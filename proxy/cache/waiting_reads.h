@@ -1,4 +1,5 @@
-/* waiting_reads.h - clients' reads that wait for the reply to an equal read.
+/* waiting_reads.h - clients' reads that wait for the reply to an equal read, which the cache is
+ * fetching.
  *
  * Threads:   the worker's own.
  * Ownership: a waiting read holds its request, as a connection would.
@@ -18,8 +19,8 @@ TAILQ_HEAD(read_queue, waiting_read);
 /* All waiting reads of a worker, by their clients. */
 struct waiting_reads {
 	struct read_queue by_client[WAITING_LISTS];
-	struct turn_budgets budgets;   /* for these, and for hits */
-	const struct request *leaving; /* a read that is being sent after all; or NULL */
+	struct turn_budgets budgets;   /* for these reads, and for cache hits */
+	const struct request *leaving; /* the read that is just being sent to its server; or NULL */
 };
 
 /* The reads that wait for one reply. */
@@ -31,20 +32,22 @@ struct read_group {
 };
 
 void waiting_reads_init(struct waiting_reads *all);
-/* Sends a read that has been waiting since request_keep_bytes(). */
+/* Sends a read whose bytes were kept with request_keep_bytes(). */
 void kept_read_send(struct dest *d, struct request *req);
-/* Redis, where all waiting reads of a client for `d` are in one group. `except` may be NULL. */
+/* True if the client `lane` has waiting reads for `d` outside the group `except`, which may be
+ * NULL. Only for Redis, where all such reads of a client are in one group. */
 bool waiting_reads_exist(const struct waiting_reads *all, const struct dest *d, uint32_t lane,
 			 const struct read_group *except);
-/* Sends the reads that the client `lane` has for `d`, since its next request must come after them.
- */
+/* Sends the waiting reads of the client `lane` to `d`, because the client's next request must run
+ * after them. */
 void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint32_t lane);
 /* Sends all reads for the servers of this pool. */
 void waiting_reads_release_pool(struct waiting_reads *all, const struct server_pool *pool);
 
 /* `is_first`: this read causes the fetch, so it does not count as a hit. */
 void read_group_add(struct read_group *g, struct request *req, bool is_first);
-/* memcached: answers the first `mg` of the group. False: there is none. */
+/* memcached: give the lease of a stale item (stale_items.h) to the group's first `mg`. Returns
+ * false if there is none. */
 bool read_group_give_lease(struct read_group *g, const struct cached_reply *reply,
 			   const struct answer *fetched);
 /* Each of these three empties the group. */

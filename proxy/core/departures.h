@@ -1,13 +1,17 @@
-/* departures.h - the clients whose stream has ended while they had requests in flight.
+/* departures.h - the clients that have closed or half-closed their connection while they had
+ * requests in flight.
  *
  * TCP does not distinguish a client that has closed from one that has only shut down its sending
- * side, as `nc` does, so the proxy decides by time. A client has *given up* if it had waited for
- * GAVE_UP_AFTER_US when its stream ended. Any other client still gets its answers while they keep
- * coming, and counts as having given up after HALF_CLOSED_US without progress.
+ * side, as `nc` does. So the proxy decides by time. A client has *given up* if it had already
+ * waited GAVE_UP_AFTER_US for a reply when it closed. Any other client still gets its answers while
+ * they keep coming. It counts as having given up after HALF_CLOSED_US without progress.
+ *
+ * In all functions, `client` is the client's id, which is request.lane.
  *
  * Threads:   the worker's own.
- * Ownership: a record lives while it has references: of the client, and of what outlives the
- * client. Errors:    none. `client` is the client's id, which is request.lane.
+ * Ownership: a client's record is reference counted. The client holds a reference, and so does
+ *            anything that outlives the client.
+ * Errors:    none.
  */
 #ifndef TWINRING_PROXY_CORE_DEPARTURES_H
 #define TWINRING_PROXY_CORE_DEPARTURES_H
@@ -16,11 +20,10 @@
 
 enum { GAVE_UP_AFTER_US = 200000, HALF_CLOSED_US = 1000000 };
 
-/* Makes the record, with one reference. `waited_us`: the age of the client's oldest unanswered
- * request.
- */
+/* Creates the client's record, with one reference. `waited_us` is the age of the client's oldest
+ * unanswered request. */
 void departure_begin(struct core *core, uint32_t client, uint64_t waited_us);
-/* These four need the record. */
+/* The next four functions require that the client has a record. */
 void departure_ref(struct core *core, uint32_t client);
 void departure_unref(struct core *core, uint32_t client);
 /* The proxy resumes reading the client's input: HALF_CLOSED_US restarts, unless it has expired. */

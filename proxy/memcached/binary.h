@@ -1,8 +1,8 @@
 /* binary.h - clients that speak memcached's binary protocol.
  *
- * Each of their requests goes to servers as one of the text protocol, or is answered by the proxy
- * as such. The client's own frame of the request then writes the binary reply. What it needs for
- * that lies in the request's `out`, which is empty until there is a reply.
+ * Each binary request is translated into a text request, which a server or the proxy itself
+ * answers. The client's reply handler then translates the reply back. The data that it needs for
+ * that is kept in the request's `out`, which is otherwise unused until there is a reply.
  *
  * Threads:   the worker's own.
  */

@@ -1,10 +1,11 @@
-/* long_read.h - a memcached read of very many keys is served in batches.
+/* long_read.h - serves a memcached read of very many keys in batches.
  *
- * The proxy holds each reply as a whole, and the reply to such a read may have gigabytes. So
- * it asks for the next keys only when the socket has taken the values of the last ones. The client
- * is paused meanwhile, and sees one reply: all batches but the last lose their END.
+ * The proxy holds each reply in memory as a whole, and the reply to such a read may have gigabytes.
+ * So it asks for the next keys only when the client's socket has taken the previous values. The
+ * client's further requests are paused meanwhile. The client sees a single reply, because the proxy
+ * removes the END of all batches but the last.
  *
- * A long `gat` is also batched, for another reason: memcached takes long lines only for `get` and
+ * A long `gat` is also batched, for another reason: memcached accepts long lines only for `get` and
  * `gets`, and would close the connection that all clients share.
  *
  * Threads:   the worker's own.

@@ -10,7 +10,7 @@
 
 /* `stats GROUP` as mcrouter answers it; `ctx`: the client. */
 void client_put_mcrouter_stats(void *ctx, struct slice group, struct scratch *out);
-/* For the rates among them: once a second, on the main thread. */
+/* Call it once a second on the main thread, to compute the rates. */
 void client_sample_mcrouter_stats(const struct worker_shared *shared, const struct snapshot *s);
 /* The lines of `stats all`, for the files of --stats-root; on the main thread. */
 void mcrouter_stats_put_all(const struct worker_shared *shared, const struct snapshot *s,

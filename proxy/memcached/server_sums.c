@@ -33,14 +33,14 @@ static enum join_rule how_to_join(const char *name)
 		{ "bytes_read", HOW_OWN },
 		{ "bytes_written", HOW_OWN },
 		{ "threads", HOW_OWN },
-		/* These are states. */
+		/* These are states, which cannot be summed. */
 		{ "accepting_conns", HOW_LEAST },
 		{ "hash_power_level", HOW_MOST },
 		{ "hash_is_expanding", HOW_MOST },
 		{ "slab_reassign_running", HOW_MOST },
 		{ "lru_crawler_running", HOW_MOST },
 	};
-	/* The server may be another proxy. */
+	/* The server may be another Twinring proxy, whose own figures are left out. */
 	if (slice_begins(slice_of(name), SLICE("twinring_"))) return HOW_OWN;
 	for (size_t i = 0; i < sizeof(exceptions) / sizeof(exceptions[0]); i++)
 		if (strcmp(name, exceptions[i].name) == 0) return exceptions[i].how;
@@ -90,7 +90,7 @@ void server_sums_add_reply(json_t *sums, struct slice reply)
 
 static void on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
-	struct server_sums *sums = f->owner; /* the request's view keeps it */
+	struct server_sums *sums = f->owner; /* the request's snapshot keeps it alive */
 	struct core *core = req->view->core;
 	if (req->start_us == sums->asked_us) {
 		if (!a->err && a->kind != REPLY_ERROR)

@@ -1,20 +1,21 @@
 /* server_sums.h - the figures of `stats` that the servers count, summed over a pool.
  *
- * A worker asks the servers when a client sends `stats`, and keeps the sums for two seconds.
- * Sums are an object from names to integers, so counters of newer servers need no table here.
+ * A worker asks the servers when a client sends `stats`, and keeps the sums for two seconds. The
+ * sums are a JSON object from names to integers, so new counters of newer servers need no change
+ * here.
  *
  * Threads:   the worker's own.
  * Ownership: the sums of a pool are pool_slot.sums.
- * Errors:    a server that is down or late is left out. Without any answer there are no figures,
- *            because a client would take 0 for the truth.
+ * Errors:    a server that is down or late is left out. If no server answers, the figures are
+ *            omitted, because a client would take 0 for a real value.
  */
 #ifndef TWINRING_PROXY_MEMCACHED_SERVER_SUMS_H
 #define TWINRING_PROXY_MEMCACHED_SERVER_SUMS_H
 
 #include "proxy/session/client_state.h"
 
-/* For any command: true if it is `stats`, and the servers are being asked. The client resumes when
- * they have answered. `entry` may be NULL. */
+/* Call it for any command. Returns true if the command is `stats` and must wait for the servers'
+ * answers. The client resumes when they have answered. `entry` may be NULL. */
 bool server_sums_must_wait(struct client_conn *c, const struct route *entry,
 			   const struct command *cmd);
 /* The sums of all pools behind `entry`. Returns a new reference. */

@@ -1,8 +1,8 @@
 /* guesses.h - slows down clients that guess passwords.
  *
- * Each wrong password counts for a second. While many do, the next ones are answered only when a
- * second is over: each connection can try one a second. A client with the right password never
- * waits.
+ * The worker counts the wrong passwords of the last second. If there are many, it delays the reply
+ * to each further wrong password until the second is over. So each connection can try only one
+ * password a second. A client with the right password never waits.
  *
  * Threads:   the worker's own.
  */

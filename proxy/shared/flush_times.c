@@ -7,15 +7,16 @@
 
 enum {
 	SECOND_US = 1000000,
-	RELATIVE_MAX_S = 30 * 24 * 3600, /* memcached takes a larger number for a Unix time */
-	/* memcached takes a second off the delay, and its present second may be nearly over. A Unix
-	 * time is rounded once more. */
+	RELATIVE_MAX_S = 30 * 24 * 3600, /* memcached reads a larger number as a Unix time */
+	/* How early a flush can happen. memcached subtracts a second from the delay, and its
+	 * current second may be nearly over. A Unix time is rounded once more. */
 	EARLY_S = 3,
 	LATE_S = 1, /* its clock may tick late */
-	SPANS = 4,  /* of one server; further flushes widen the last span */
+	SPANS = 4,  /* for each server; further flushes widen the last span */
 };
 
-/* Atomic. A reader can see half of a change only while the server's stamp changes, too. */
+/* Each field is atomic. A reader may see only one of two changes, but then the server's stamp is
+ * changing too, which invalidates what it caches. */
 struct flush_span {
 	uint64_t from_us, until_us;
 };

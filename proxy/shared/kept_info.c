@@ -10,7 +10,7 @@ struct kept_section {
 	LIST_ENTRY(kept_section) link;
 	uint64_t key;
 	uint64_t until_us;
-	bool has_text; /* false: a client asks the servers */
+	bool has_text; /* false: a client is still asking the servers */
 	struct scratch text;
 };
 

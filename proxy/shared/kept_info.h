@@ -1,7 +1,8 @@
-/* kept_info.h - what several Redis servers have answered to INFO, kept for a second.
+/* kept_info.h - caches the answers of a pool's Redis servers to INFO for a second.
  *
- * Some applications send INFO for each page. Without this table every server of a pool would get
- * all of these. One client asks the servers, and the clients of all workers use the result.
+ * Some applications send INFO for each page that they serve. Without this table, every server of
+ * the pool would get each of those commands. Instead one client asks the servers, and the clients
+ * of all workers use the result.
  *
  * Threads:   any. Each call takes the table's lock.
  * Ownership: texts are copied in and out.
@@ -12,8 +13,8 @@
 
 #include "common/base/scratch.h"
 
-/* An answer is kept for this long. A client that asks the servers delays other clients for at most
- * as long. */
+/* An answer is kept for this long. Other clients wait at most this long for the client that is
+ * asking the servers. */
 enum { KEPT_INFO_US = 1000000 };
 
 struct kept_info;
@@ -38,11 +39,11 @@ enum kept_info_result kept_info_find(struct kept_info *table, struct info_claim 
 				     uint64_t now_us, struct scratch *out);
 void kept_info_put(struct kept_info *table, const struct info_claim *claim, uint64_t now_us,
 		   struct slice text);
-/* The client has left, so the next one asks the servers. */
+/* The asking client has disconnected, so let the next client ask the servers. */
 void kept_info_give_up(struct kept_info *table, const struct info_claim *claim);
 
-/* A client has changed the servers. Drop all answers, also those that are still in flight. This
- * covers all pools, because pools can share servers. */
+/* A client has run a command that changes the servers. Drop all answers, including those still in
+ * flight. This covers all pools, because pools can share servers. */
 void kept_info_forget(struct kept_info *table);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "common/base/clock.h"
 
-/* The low bits of a ticket choose a set, and its cursor takes any entry of that set. */
+/* The low bits of a ticket choose a set. The cursor can be in any entry of that set. */
 enum { SET_ENTRIES = 16, SETS = LARGE_CURSORS_MAX / SET_ENTRIES };
 
 struct kept_cursor {
@@ -13,7 +13,8 @@ struct kept_cursor {
 	uint64_t rank; /* the lowest of a set is forgotten first; 0: the entry is free */
 };
 
-/* A rank counts the calls, and has this bit until a client has sent the ticket back. */
+/* A rank is the value of call_count at the entry's last use. It also has this bit until a client
+ * has sent the ticket back. */
 static const uint64_t RANK_AWAITED = UINT64_C(1) << 63;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

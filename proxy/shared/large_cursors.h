@@ -1,10 +1,12 @@
-/* large_cursors.h - cursors of servers that leave no room for what the proxy has to add.
+/* large_cursors.h - stores SCAN cursors that are too large for the proxy to add its own bits to
+ * them.
  *
- * Kvrocks and ElastiCache Serverless give cursors of up to 64 bits. The proxy keeps such a cursor
- * in this table, and the client gets a short random number for it: a ticket.
+ * Kvrocks and ElastiCache Serverless return cursors of up to 64 bits. The proxy keeps such a cursor
+ * in this table, and gives the client a short random number instead: a ticket.
  *
- * The table has a fixed size. It first forgets cursors that clients have sent back already, so a
- * fast scan does not displace a slow one. A client can still repeat a recent step.
+ * The table has a fixed size. It first forgets cursors that clients have already sent back, so a
+ * fast scan does not displace a slow one. Recent cursors remain, so a client can still repeat a
+ * recent step.
  *
  * Threads:   any. Each call takes the table's lock. There is one table in the process.
  * Ownership: cursors are copied in and out.
@@ -25,12 +27,12 @@ enum { LARGE_CURSORS_MAX = 65536, LARGE_CURSOR_TICKET_BITS = 38 };
 
 struct large_cursor {
 	uint64_t place;	  /* the server's cursor */
-	uint64_t context; /* what the caller adds */
+	uint64_t context; /* any data of the caller */
 };
 
 /* Returns its ticket. */
 uint64_t large_cursor_keep(struct large_cursor cursor);
-/* False: the ticket is of another process, or its cursor is forgotten. */
+/* Returns false if the ticket comes from another process, or its cursor has been forgotten. */
 bool large_cursor_find(uint64_t ticket, struct large_cursor *out);
 
 #endif

@@ -17,7 +17,7 @@ struct owed_key {
 	struct slice name;
 };
 
-/* The names of the keys lie behind `keys`. */
+/* The names of the keys are stored after `keys`. */
 struct owed_pop {
 	uint32_t key_count;
 	struct owed_key keys[];

@@ -1,7 +1,7 @@
 /* owed_pops.h - the keys of pops that have timed out, and that their server may still run.
  *
- * Each further pop that a stalled server gets can take one more element that no client receives.
- * So no worker sends a pop for such a key: redis/blocking/blocking.c.
+ * Each further pop that a stalled server gets can remove one more element that no client receives.
+ * So blocking commands, in all workers, send no pop for such a key: redis/blocking/blocking.c.
  *
  * Threads:   any, by a lock. owed_pops_exist() takes no lock.
  * Ownership: the caller of owed_pop_new() frees the entry. Keys are copied.

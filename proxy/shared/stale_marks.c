@@ -4,8 +4,8 @@
 
 enum { MARKS = 1 << 14, LIFETIME_S = 60, SECOND_US = 1000000 };
 
-/* From the top: 16 bits of the key's hash, 16 of the second in which the mark was set, and 32 of
- * the cas token, which are 0 until it is known. */
+/* A mark has, from the highest bit: 16 bits of the key's hash, 16 bits of the second in which it
+ * was set, and 32 bits of the cas token (0 until that is known). */
 static uint64_t marks[MARKS];
 
 /* Never 0. */

@@ -1,9 +1,9 @@
 /* write_stamps.h - how the local caches of all workers learn of this proxy's own writes.
  *
- * A stamp counts the writes that have begun in its upper half, and those that are in flight in its
- * lower half. A reply may be kept if its key's stamp had no write in flight before the read, and
- * may be served while the stamp is the same. Keys share stamps by their hash, which only costs a
- * few more misses.
+ * Each key has a *stamp*, a 64-bit counter. Its upper half counts the writes that have begun, and
+ * its lower half the writes that are in flight. A reply may be cached if its key's stamp showed no
+ * write in flight before the read. It may be served as long as the stamp is unchanged. Keys share
+ * stamps by their hash, which only costs a few more misses.
  *
  * Threads:   any; stamps are atomic.
  * Ownership: static memory, 2 MiB. It is not touched until a pool has a local cache.
@@ -20,7 +20,7 @@
 enum {
 	KEY_STAMPS = 1 << 18,
 	SERVER_STAMPS = 1 << 10,
-	STAMP_OF_ALL = KEY_STAMPS + SERVER_STAMPS, /* counts for every key */
+	STAMP_OF_ALL = KEY_STAMPS + SERVER_STAMPS, /* applies to every key */
 };
 
 extern uint64_t write_stamps[STAMP_OF_ALL + 1];
@@ -38,7 +38,7 @@ static inline uint32_t stamp_of_server(uint64_t server_id)
 	return KEY_STAMPS + (uint32_t)(server_id % SERVER_STAMPS);
 }
 
-/* Counts for every key of a Cluster's slot. `slot`: as in struct request. */
+/* Applies to every key of a Cluster's slot. `slot` is as in struct request. */
 static inline uint32_t stamp_of_slot(uint32_t slot)
 {
 	return stamp_of_key(slot);
@@ -49,7 +49,7 @@ static inline uint64_t stamp_read(uint32_t stamp)
 	return __atomic_load_n(&write_stamps[stamp], __ATOMIC_ACQUIRE);
 }
 
-/* Also for a sum of several values. */
+/* True if no write is in flight. `value` may also be the sum of several stamps. */
 static inline bool stamp_is_at_rest(uint64_t value)
 {
 	return (uint32_t)value == 0;
@@ -57,7 +57,7 @@ static inline bool stamp_is_at_rest(uint64_t value)
 
 void stamp_begin_write(uint32_t stamp);
 void stamp_end_write(uint32_t stamp);
-/* For a write that is over already. */
+/* Record a write that has already ended. */
 void stamp_change(uint32_t stamp);
 
 #endif

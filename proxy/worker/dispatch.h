@@ -10,11 +10,11 @@
 /* A command that the proxy answers itself: OP_LOCAL. */
 void client_answer_local(struct client_conn *c, const struct route *entry,
 			 const struct command *cmd);
-/* Redis: behind MULTI, SUBSCRIBE, SELECT or CLIENT REPLY. False: the command takes the usual
- * path. */
+/* For a Redis client after MULTI, SUBSCRIBE, SELECT or CLIENT REPLY. Returns false if the command
+ * takes the usual path. */
 bool client_answer_in_state(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
-/* The listener's pool does not exist: an error for each request, until it does. */
+/* Answer with an error, because the listener's pool does not exist yet. */
 void client_answer_nowhere(struct client_conn *c, const struct codec *codec,
 			   const struct command *cmd);
 

@@ -14,12 +14,13 @@ struct moved_client {
 	uint64_t move_token; /* of a subscriber: redis/pubsub/subscriber_move.h; else 0 */
 	struct session session;
 	char *user; /* the name of session.user, or NULL                */
-	uint32_t n; /* bytes of its next request that have come already */
+	uint32_t n; /* how many bytes of its next request have already arrived */
 	char bytes[];
 };
 
-/* For the end of a loop iteration: every client that can go is closed here and posted to main
- * (MAIN_MOVED). From the others no new requests are read. */
+/* Call it at the end of a loop iteration. Each client that can be handed over is closed in this
+ * worker, and posted to the main thread (MAIN_MOVED). No new requests are read from the other
+ * clients. */
 void clients_leave(struct worker *w);
 /* Resume a client from the old process. Takes ownership of `m`. */
 void client_arrive(struct worker *w, struct moved_client *m);

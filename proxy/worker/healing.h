@@ -1,4 +1,4 @@
-/* healing.h - tell routes/heal which racks the worker's newest view has.
+/* healing.h - tells routes/heal which racks the worker's newest view (snapshot) has.
  *
  * Threads:   the worker's own.
  * Ownership: none.
@@ -10,9 +10,9 @@
 #include "proxy/session/worker_state.h"
 #include "proxy/spool/spool.h"
 
-/* For each new view, while the one before still exists. */
+/* Call it for each new view, while the previous one still exists. */
 void healing_adopt(struct worker *w);
-/* Send queued deletes. They skip keys that are equal in the other replicas. */
+/* Send a batch of spooled deletes. A key is not deleted if it is equal in the other replicas. */
 void healing_replay(struct worker *w, struct spool_batch *b);
 
 #endif

@@ -1,7 +1,7 @@
 /* login.h - who a client is, and whether it may do what it asks for.
  *
- * session.user points into the newest snapshot. When another one comes, the client stays the same
- * user, with the new snapshot's permissions.
+ * session.user points into the newest snapshot. After a new snapshot, the client stays logged in as
+ * the same user, with the new snapshot's permissions.
  *
  * Threads:   the worker's own.
  */
@@ -10,12 +10,12 @@
 
 #include "proxy/session/client_state.h"
 
-/* May the client do this? If not, it is told so. */
+/* True if the client may run the command. Otherwise the client gets an error. */
 bool client_may(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* Keep the client logged in as the user `name` of its pool. False: that user no longer exists. */
 bool client_stay_user(struct client_conn *c, struct slice name);
-/* The snapshot has changed, and `old` is still there. Closes clients whose user is gone, and those
- * whose listener leads to another pool now that has a password. */
+/* Call it after a new snapshot, while `old` still exists. Closes the clients whose user is gone.
+ * Also closes those whose listener now leads to a different pool that has a password. */
 void clients_stay_users(struct worker *w, const struct snapshot *old);
 /* True if `is` has a password, and is not the pool named `was`. */
 bool pool_needs_new_login(const struct pool_spec *is, const char *was);

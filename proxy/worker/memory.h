@@ -1,17 +1,17 @@
-/* memory.h - decides which clients are read while memory_max is reached.
+/* memory.h - decides which clients are read when the buffers approach `memory_max`.
  *
- * Small requests that are complete pass as long as a quarter of memory_max is free; those of a
- * client with nothing else in flight, even when memory_max is exceeded by a quarter. A large
- * request that is still coming in must not use the last quarter: its client is paused. While a
- * client is paused for this reason, shortage_watch() checks every 10 ms, and
+ * Small, complete requests are accepted as long as a quarter of `memory_max` is free. If their
+ * client has nothing else in flight, they are accepted until `memory_max` is exceeded by a quarter.
+ * A large request that is still arriving must not use the last quarter, so its client is paused.
+ * While any client is paused for this reason, shortage_watch() checks every 10 ms. It
  *
- *   - resumes clients whose requests fit into the free memory; a request that has begun goes
- *     first;
- *   - resumes one client if no request fits, so that each is served in the end (CLIENT_GRANTED);
- *   - pauses that client again if it sends nothing;
- *   - closes the client that holds the most unread replies if no memory is free at all.
+ * - resumes the clients whose requests fit into the free memory, partly read requests first;
+ * - resumes one client if no request fits, so that each is served eventually (CLIENT_GRANTED);
+ * - pauses that client again if it sends nothing;
+ * - closes the client that holds the most unread replies, if no memory is free at all.
  *
- * A request larger than memory_max itself is refused by the codec: codec_limits.request_max_bytes.
+ * The codec refuses a request that is larger than `memory_max` itself:
+ * codec_limits.request_max_bytes.
  *
  * Threads:   the worker's own.
  */

@@ -31,7 +31,7 @@ static void echo_on_pong(struct frame *f, struct request *req, const struct answ
 bool own_store_ping(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	const struct route *store = store_of(c->worker);
-	/* Other nodes probe this node, and not its local server. */
+	/* A PING from another node is about this node, not about its local server. */
 	if (store == NULL || store == entry || cmd->argc > 2) return false;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->head = SLICE(RESP_REQUEST_PING);
@@ -63,7 +63,7 @@ void own_store_probe(struct worker *w)
 	if (store == NULL || w->core.index != 0 || w->own_store.is_asked) return;
 	struct dest *d = w->core.view->dests[store->pool->dest_base];
 	if (dest_state(d) != DEST_READY) {
-		set_away(w, true); /* it has probes of its own */
+		set_away(w, true); /* a server that is marked down is probed anyway */
 		return;
 	}
 	struct scratch head = { 0 };

@@ -14,7 +14,8 @@ static const struct snapshot *snapshot_of(const struct client_conn *c)
 	return c->worker->core.view->snapshot;
 }
 
-/* The listener for other nodes leads to the local server alone. */
+/* True if the client is another node. The listener for other nodes leads only to the local
+ * server. */
 static bool is_peer(const struct client_conn *c)
 {
 	return snapshot_of(c)->named_pools[c->listener] != NULL;
@@ -23,7 +24,7 @@ static bool is_peer(const struct client_conn *c)
 static void choose(struct client_conn *c, unsigned side)
 {
 	c->session.side_route = (uint8_t)side;
-	/* What it has sent already is for the new route: parse it again. */
+	/* The client's remaining input is for the new route, so parse it again. */
 	client_pause(c);
 	client_mark_dirty(c);
 }

@@ -38,7 +38,7 @@ static bool must_wait(void)
 	return errno == EAGAIN || errno == EINTR;
 }
 
-/* Reads once, if there is room, and writes once. False: the pipe is over. */
+/* Reads once, if there is room, and writes once. Returns false if the pipe must be closed. */
 static bool pipe_carry(const struct pipe_end *from, struct pipe_end *to)
 {
 	if (to->held == 0) {
@@ -72,8 +72,8 @@ static void pipe_on_event(int fd, short what, void *owner)
 	pipe_watch(&p->server, &p->client);
 }
 
-/* A pipe leads around all of the proxy's checks, so only a client that may do everything gets one.
- * It logs nobody in at the server. */
+/* A pipe bypasses all of the proxy's checks, so only a client with all permissions gets one. A pipe
+ * sends no login to the server. */
 static bool may_have_pipe(const struct client_conn *c, const struct server_pool *pool)
 {
 	const struct pool_spec *p = pool->spec;
@@ -104,7 +104,7 @@ static void pipe_new(struct client_conn *c, int server_fd, struct slice answer)
 	struct worker *w = c->worker;
 	struct store_pipe *p = xcalloc(1, sizeof(*p));
 	LIST_INSERT_HEAD(&w->pipes, p, link);
-	/* io_watch_init() would begin the time of a TLS handshake again, so the watch is copied. */
+	/* Copy the watch, because io_watch_init() would restart the timeout of a TLS handshake. */
 	io_watch_stop(&c->watch);
 	p->client.watch = c->watch;
 	p->client.watch.fn = pipe_on_event;

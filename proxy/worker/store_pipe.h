@@ -1,8 +1,9 @@
-/* store_pipe.h - a client connection that leads straight to the only server of its pool.
+/* store_pipe.h - a pipe: a client connection whose bytes pass unchanged to and from the only server
+ * of its pool.
  *
  * `twinringctl copies` needs commands that the proxy does not forward, such as memcached's list of
- * keys, and it needs them while the node answers no reads. common/proto/store_access.h has the
- * words that open a pipe.
+ * keys. It needs them even while the node answers no reads. common/proto/store_access.h has the
+ * commands that open a pipe.
  *
  * Threads:   its worker's own.
  * Ownership: the worker's list. A pipe ends when either side closes.
@@ -13,8 +14,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* `input`: all that the client has sent and that is not parsed yet. True: it asks for a pipe, and
- * may have one. Then `c` is closed, and the pipe has its socket. */
+/* `input` is all that the client has sent and that is not parsed yet. Returns true if the client
+ * asks for a pipe, and may have one. `c` is then closed, and the pipe owns its socket. */
 bool store_pipe_begin(struct client_conn *c, struct slice input);
 void store_pipes_close(struct worker *w);
 

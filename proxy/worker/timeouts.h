@@ -7,7 +7,7 @@
 
 #include "proxy/session/client_state.h"
 
-/* True: the caller is to close it, and the log says why. */
+/* Returns true if the caller must close the client. The reason is logged. */
 bool client_is_overdue(struct client_conn *c, uint32_t now_s);
 
 #endif

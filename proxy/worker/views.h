@@ -1,7 +1,8 @@
-/* views.h - makes a worker's view of a snapshot. Servers that stay keep their connections.
+/* views.h - creates a worker's view of a snapshot: the snapshot, together with that worker's
+ * destination (struct dest) for each server. Servers that stay keep their connections.
  *
- * Views share the destinations of a pool that their snapshots share, so a new view visits only the
- * servers of pools that have changed.
+ * If two snapshots share a pool, their views share that pool's destinations. So creating a view
+ * visits only the servers of pools that have changed.
  *
  * Threads:   the worker's own.
  */
@@ -12,7 +13,7 @@
 
 /* Takes the caller's reference to `s`. The view has one reference: view_unref(). */
 struct snapshot_view *worker_new_view(struct worker *w, struct snapshot *s);
-/* dest_depose() each primary and replica of `old` that has lost this role in `newest`. */
+/* Call dest_depose() for each primary and replica of `old` that has lost its role in `newest`. */
 void view_depose_old_copies(const struct snapshot_view *old, const struct snapshot *newest);
 /* The worker exits: drop its reference to its newest view. */
 void view_close(struct snapshot_view *v);
