@@ -1,7 +1,7 @@
-/* admin.h - the topmost handle of a listener when the program is called mcrouter.
+/* admin.h - the topmost route of a listener when the program is called mcrouter.
  *
- * It answers `get __mcrouter__.NAME`, where an error is a value too: "ERROR: ...". All requests
- * pass dialect.h on their way.
+ * It answers `get __mcrouter__.NAME`. An error is returned as a value too: "ERROR: ...". It also
+ * passes every request through dialect.h.
  *
  * Threads:   any; the handle never changes once it is built.
  * Ownership: part of a snapshot.
@@ -12,8 +12,8 @@
 
 #include "proxy/core/route.h"
 
-/* Takes `below`, where all other requests go. `about` has an answer for each name; it is borrowed,
- * and lasts as long as the snapshot. */
+/* Takes ownership of `below`, the route for all other requests. `about` has the answer for each
+ * NAME. It is borrowed, and must live as long as the snapshot. */
 struct route *route_admin_new(struct route *below, const json_t *about);
 
 #endif

@@ -10,7 +10,8 @@
 
 struct cluster_route {
 	struct route base;
-	bool is_plain;	      /* the slots are known, and neither a cache nor a replica is read */
+	/* The slots are known, and there is no local cache and no replica read. */
+	bool is_plain;
 	struct route *slots;  /* [SLOT_COUNT] */
 	struct route *shards; /* [server_count]: for keys in any slots of one primary */
 	struct route nodes[]; /* [server_count]: for requests without keys */
@@ -23,14 +24,15 @@ static const struct cluster_route *cluster_of(const struct route *r)
 
 /* --- one slot, or one node ----------------------------------------------------------------- */
 
-/* The owner of a moving slot does not report a key that a client creates at the target. So the
- * cache keeps no key of that slot. */
+/* While a slot moves, its owner sends no invalidation for a key that a client creates at the target
+ * node. So reads of that slot bypass the cache. */
 static __attribute__((noinline)) void send_with_care(struct dest *d, struct request *req)
 {
 	if (d->cache == NULL || req->info->access != OP_READ) {
 		dest_send(d, req);
 	} else if (pool_slot_is_moving(d->pool->slots, req->slot - 1U)) {
-		/* A replica may not have what the cache has returned. */
+		/* Prefer the primary: a replica may not have a value that the cache has already
+		 * returned. */
 		req->prefers_primary = true;
 		dest_send(d, req);
 	} else if (!d->cache->take_read(d->cache, req)) {
@@ -69,8 +71,9 @@ static bool is_for_shard(const struct op_info *info)
 	return resp_is_broadcast(info);
 }
 
-/* A request for a whole shard waits for its failover as those for its last slot do. Others, such
- * as INFO, are about the node itself. */
+/* A request for a whole shard, such as DBSIZE, gets the shard's last slot, so that it waits for a
+ * failover like any request for that slot. Other requests, such as INFO, are about the node
+ * itself. */
 static void node_send(const struct route *r, struct request *req)
 {
 	struct dest *d = req->view->dests[r->leaf];
@@ -139,8 +142,8 @@ bool route_is_cluster_leaf(const struct route *r)
 
 /* --- the pool ------------------------------------------------------------------------------ */
 
-/* A transaction without keys goes to the node of the channels. The plan picks one that has not
- * failed. */
+/* A transaction without keys goes to the node that serves pub/sub channels. snapshot/cluster_plan.h
+ * chooses one that has not failed. */
 static void cluster_send(const struct route *r, struct request *req)
 {
 	const bool has_key = req->key.n > 0 || req->key_count > 0;
@@ -164,7 +167,8 @@ const struct route *route_cluster_shard(const struct route *root, struct slice k
 	return &cluster_of(root)->shards[root->pool->slots->owners[slot_of_key(key)]];
 }
 
-/* Seeds are no whole pool: a sum over them would be wrong. */
+/* Until the slots are known, the pool's servers are only seed nodes. Visit none, because a sum over
+ * them would be wrong. */
 static void cluster_each(const struct route *r, void (*fn)(const struct route *, void *), void *ctx)
 {
 	for (uint32_t i = 0; r->pool->slots->are_known && i < r->pool->spec->server_count; i++)

@@ -1,6 +1,6 @@
 /* dialect.h - counts requests and formats their errors as mcrouter does.
  *
- * Some errors become misses. The others get the texts of mcrouter of July 2023.
+ * Some errors become misses. The others get the texts that mcrouter used in July 2023.
  *
  * Threads:   the worker's own.
  * Ownership: none.
@@ -19,8 +19,8 @@ static inline void dialect_count(const struct request *req, uint32_t what)
 	metric_add(&req->view->core->stats->mcrouter[what], req->key_count ? req->key_count : 1);
 }
 
-/* Count a request that has just come from a client, and see its answer. A second call for the same
- * request does nothing. */
+/* Count a request that has just come from a client, and intercept its answer. A second call for the
+ * same request does nothing. */
 static inline void dialect_watch(struct request *req)
 {
 	if (req->top != &req->bottom) return;

@@ -34,7 +34,8 @@ uint32_t late_parts_find(const struct request *req, const struct command *cmd,
 	}
 	parser_fini(&p);
 
-	/* Some routes take each command as a part of its own. None may overtake a late one. */
+	/* Some routes take each command as a separate part. Such a part must not overtake an
+	 * earlier one that is late. */
 	uint32_t count = 0;
 	bool is_behind = false;
 	for (uint32_t part = 0; part < part_count; part++) {

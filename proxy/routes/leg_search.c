@@ -1,3 +1,4 @@
+/* Finds the path (the "way") of each key through a route tree. legs.h explains "legs". */
 #include "proxy/routes/leg_search.h"
 
 #include <stdlib.h>
@@ -12,10 +13,11 @@ struct key_set {
 	const struct slice *keys;
 	uint32_t step, count;
 	const struct route **out;
-	bool is_in_leg; /* a handle above sees these keys server by server */
+	bool is_in_leg; /* a handle above wants these keys grouped by server */
 };
 
-/* What a handle does with a key: a child's index, that index with IN_LEG, or STAYS. */
+/* A handle's choice for a key: a child's index; that index with IN_LEG, if the handle must see the
+ * keys for each server there; or STAYS, if the handle takes the key itself. */
 enum { IN_LEG = 1 << 16, STAYS = 2 << 16 };
 
 static void search(const struct route *r, struct ask *ask, const struct key_set *set);
@@ -30,7 +32,7 @@ static void give_all(const struct key_set *set, const struct route *to)
 	for (uint32_t i = 0; i < set->count; i++) set->out[i] = to;
 }
 
-/* Sets ask->key to the name that the child knows the key by. */
+/* Sets ask->key to the key as the child will see it. */
 static inline uint32_t choose(const struct tree_route *t, struct ask *ask, bool takes_legs)
 {
 	const uint32_t child = t->choose(t, ask);
@@ -65,7 +67,7 @@ static void search_pool(const struct route *pool, const struct ask *ask, const s
 
 /* --- handles that see the keys of each server together --------------------------------------- */
 
-/* Most keys share their way with many others, so a handle remembers what it has made of each. */
+/* Many keys have the same result below a handle, so the handle's own result is cached for each. */
 enum { KNOWN_WAYS = 64 };
 
 struct known_way {
@@ -77,7 +79,7 @@ static struct known_way *known_way_of(struct known_way *known, const struct rout
 	return &known[(uintptr_t)below / sizeof(void *) % KNOWN_WAYS];
 }
 
-/* The results so far are those behind this child. */
+/* Wrap each result so far, which was found below this child, in a leg through `t`. */
 static void put_into_legs(const struct tree_route *t, uint32_t child, const struct ask *ask,
 			  const struct key_set *set)
 {
@@ -91,8 +93,8 @@ static void put_into_legs(const struct tree_route *t, uint32_t child, const stru
 	}
 }
 
-/* The way of all keys that have `below` as their result behind the first child, as ask->key has;
- * NULL: they may take different ways. */
+/* The common result of all keys that have the result `below` under the first child, as ask->key
+ * does. Returns NULL if those keys may take different paths. */
 static const struct route *shared_way(const struct tree_route *t, struct ask *ask,
 				      const struct route *below)
 {
@@ -102,8 +104,8 @@ static const struct route *shared_way(const struct tree_route *t, struct ask *as
 	return choice == IN_LEG ? legs_through(ask->view->core, t, 0, below) : NULL;
 }
 
-/* Keys that share a living server behind the first child share their way, so the handle is asked
- * about only one of them. The other keys take their ways one by one. */
+/* Keys that have the same healthy server under the first child take the same path, so the handle is
+ * asked about only one of them. For other keys it is asked one by one. */
 static void search_first_child(const struct tree_route *t, struct ask *ask,
 			       const struct key_set *set)
 {
@@ -142,7 +144,7 @@ static void follow(const struct tree_route *t, uint32_t choice, struct ask *ask,
 	}
 }
 
-/* Choices as numbers from 0 to 2 * t->count. */
+/* Maps a choice to a number from 0 to 2 * t->count. */
 static uint32_t rank_of(const struct tree_route *t, uint32_t choice)
 {
 	return choice / IN_LEG * t->count + choice % IN_LEG;
@@ -154,7 +156,7 @@ static void follow_each(const struct tree_route *t, const uint32_t *choices, str
 {
 	const uint32_t count = set->count, ranks = 2 * t->count + 1;
 	uint32_t *starts = xcalloc(ranks + 1 + (size_t)count, sizeof(*starts));
-	uint32_t *places = starts + ranks + 1; /* of each sorted key in `set` */
+	uint32_t *places = starts + ranks + 1; /* the index in `set` of each sorted key */
 	struct slice *keys = xreallocarray(NULL, count, sizeof(*keys));
 	const struct route **out = xreallocarray(NULL, count, sizeof(const struct route *));
 	for (uint32_t i = 0; i < count; i++) starts[rank_of(t, choices[i]) + 1]++;
@@ -164,7 +166,7 @@ static void follow_each(const struct tree_route *t, const uint32_t *choices, str
 		places[at] = i;
 		keys[at] = set->keys[i];
 	}
-	/* Each start has moved to the end of its keys. */
+	/* starts[rank] now points to the end of that rank's keys. */
 	for (uint32_t at = 0, end; at < count; at = end) {
 		const uint32_t choice = choices[places[at]];
 		end = starts[rank_of(t, choice)];

@@ -1,8 +1,10 @@
-/* leg_search.h - finds the legs for all keys of a request in one pass through a tree.
+/* leg_search.h - finds the legs (legs.h) for all keys of a request in one pass through a route
+ * tree.
  *
- * The keys descend the tree together. A handle that does not look at keys is asked once. Where a
- * handle chooses by the key, the keys are sorted by its children. Each pool then locates its keys
- * in one call. The result for each key is what legs_find() gives.
+ * The keys descend the tree together. A handle (a node of the tree) that does not look at keys is
+ * asked once. Where a handle chooses by the key, the keys are grouped by the chosen child. Each
+ * pool then locates its keys in one call. The result for each key is the same as that of
+ * legs_find().
  *
  * Threads:   the worker's own.
  * Ownership: see legs.h.

@@ -12,7 +12,7 @@
 /* --- what a command does ------------------------------------------------------------------- */
 
 enum all_effect {
-	EFFECT_NONE, /* it only asks, or the proxy repeats it for a server that has missed it */
+	EFFECT_NONE, /* it only reads, or the proxy repeats it for a server that has missed it */
 	EFFECT_COUNTS_KEYS,
 	EFFECT_DELETES_KEYS,
 	EFFECT_DELETES_SCRIPTS,
@@ -32,8 +32,9 @@ static enum all_effect effect_of(const struct server_pool *pool, const struct op
 	case RESP_DBSIZE: return EFFECT_COUNTS_KEYS;
 	case RESP_FLUSHALL:
 	case RESP_FLUSHDB: return EFFECT_DELETES_KEYS;
-	/* Clients send these two after NOSCRIPT, so they have to work while a server is out. That
-	 * server gets the script before the first EVALSHA that needs it: see conn_scripts.c. */
+	/* Clients send SCRIPT EXISTS and SCRIPT LOAD after NOSCRIPT, so they must work while a
+	 * server is down. That server gets the script before the first EVALSHA that needs it: see
+	 * conn_scripts.c. */
 	case RESP_SCRIPT_EXISTS:
 	case RESP_FUNCTION_LIST:
 	case RESP_SCRIPT_LOAD: return EFFECT_NONE;
@@ -155,9 +156,10 @@ static bool share_a_server(const struct server_pool *a, const struct server_pool
 	return false;
 }
 
-/* Would the command, sent to `pool`, delete what `other` protects? All databases of a server have
- * the same functions. Two pools in one database have the same keys: they may differ in allow_flush
- * on purpose, so there only a storage pool is protected. */
+/* True if the command, sent to `pool`, would delete data of the pool `other`, which forbids
+ * flushes. All databases of a server share their functions. Two pools in the same database share
+ * their keys, and may differ in allow_flush on purpose. So in that case only a storage pool is
+ * protected. */
 static bool harms(const struct server_pool *pool, const struct server_pool *other,
 		  enum all_effect effect)
 {
@@ -217,16 +219,16 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 		plan->err = ERR_SLOT_UNSERVED;
 		return;
 	}
-	/* A key could move from a node that is not flushed yet to one that is. Between two slots of
-	 * a rebalance, none is seen to move. */
+	/* A key could move from a node that is not flushed yet to one that is. So refuse during the
+	 * whole rebalance, even between two slots, when no slot is seen to move. */
 	if (pool->slots && pool->slots->is_rebalancing && may_delete_keys(effect))
 		plan->err = ERR_SLOT_MOVING;
 	const char *out =
 	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
 	if (!out) return;
 	plan->ejected = out;
-	/* It is better for a cache to lose the stale values on the other servers than to keep them.
-	 * In all other cases nothing is changed, so that the servers stay alike. */
+	/* A cache is flushed on the other servers anyway, because losing stale values is better
+	 * than keeping them. In all other cases nothing is sent, so that the servers stay alike. */
 	const bool may_be_store =
 	    pool->codec->protocol == PROTOCOL_REDIS && pool->spec->failover == FAILOVER_ERROR;
 	if (!may_delete_keys(effect) || may_be_store) plan->err = ERR_TKO;
@@ -246,7 +248,7 @@ struct leaf_finder {
 	bool counts_keys;
 	uint32_t room;
 	struct pool_set done;		   /* leave out the addresses of these pools */
-	const struct server_pool *unready; /* leave out the servers of this next ring */
+	const struct server_pool *unready; /* leave out the servers of this future ring */
 };
 
 static void add_leaf(const struct route *leaf, void *ctx)
@@ -266,8 +268,8 @@ static void add_leaf(const struct route *leaf, void *ctx)
 	plan->leaves[plan->leaf_count++] = leaf;
 }
 
-/* During PREPARE the coordinator checks new servers, cleans them, and gives them the pool's
- * functions. */
+/* True if the new servers of a ring change do not get the command. During the phase PREPARE, the
+ * coordinator is still checking and cleaning them, and loading the pool's functions. */
 static bool leaves_new_servers_out(const struct server_pool *pool, const struct op_info *info)
 {
 	const bool is_redis = pool->codec->protocol == PROTOCOL_REDIS;
@@ -347,10 +349,12 @@ static void put_random_key(struct scratch *out)
 static void put_flush(const struct server_pool *pool, enum resp_id id, struct slice mode,
 		      struct scratch *out)
 {
-	/* In other pools, the server's other databases are not the clients'. */
+	/* Except with `distribution: single`, the server's other databases do not belong to the
+	 * clients. */
 	const bool is_all = id == RESP_FLUSHALL && pool_is_single(pool->spec);
-	/* Only storage pools have labels, and they always have `failover: error`. The servers of
-	 * other pools need not allow scripts for a flush. */
+	/* A script flushes while keeping the label. Only storage pools have labels, and they always
+	 * have `failover: error`. Other pools get a plain flush, so that their servers need not
+	 * allow scripts. */
 	if (all_has_own_keys(pool) && pool->spec->failover == FAILOVER_ERROR) {
 		resp_put_head(out, '*', mode.n > 0 ? 5 : 4);
 		resp_put_bulk(out, SLICE("EVAL"));
@@ -374,7 +378,8 @@ static void put_count(const struct server_pool *pool, struct scratch *out)
 	resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
 	redis_import_put_number(out, (int64_t)spec->ring_epoch);
-	/* UINT32_MAX: a later epoch has begun, and only the server's mark tells the step. */
+	/* UINT32_MAX means that a later epoch has begun. The script then takes the step from the
+	 * server. */
 	redis_import_put_number(out, spec->ring_step < UINT32_MAX ? (int64_t)spec->ring_step : 0);
 }
 
@@ -432,7 +437,7 @@ bool all_find_noscript(struct merge_part *parts, uint32_t count)
 	return false;
 }
 
-/* An error that the client has caused is an answer. */
+/* An error that the client has caused does not count as a failure. */
 static bool part_has_failed(const struct codec *codec, const struct merge_part *p)
 {
 	return p->err || (resp_is_error(p->reply) && codec->is_servers_fault(p->reply));
@@ -447,7 +452,8 @@ bool all_ignore_failures(const struct request *req, struct merge_part *parts, ui
 	    (id != RESP_SCRIPT_LOAD && id != RESP_SCRIPT_EXISTS))
 		return false;
 	for (const struct merge_part *p = parts; p < parts + count; p++) {
-		/* The merge must copy the reply, because it lies in the buffer of another part. */
+		/* Use only a reply that the merge will copy, not reference, because it is in the
+		 * buffer of another part. */
 		const bool is_copied = p->reply.n < BUF_REF_MIN ||
 				       (id == RESP_SCRIPT_EXISTS && !resp_is_error(p->reply));
 		if (is_copied && !part_has_failed(codec, p)) good = p;

@@ -1,4 +1,5 @@
-/* shortcuts.h - finds the commands that can go from a handle straight to a pool.
+/* shortcuts.h - finds the commands that can skip a route tree, and go from a handle (handle.h)
+ * straight to a pool.
  *
  * Threads:   the main thread fills the table while it builds a snapshot.
  * Ownership: the handle owns its table.
@@ -9,7 +10,7 @@
 
 #include "proxy/routes/handle.h"
 
-/* Set t->shortcuts. `t` and all handles below it have their state. */
+/* Set t->shortcuts. `t` and all handles below it must already have their state. */
 void tree_fill_shortcuts(struct tree_route *t);
 
 /* A key that may have a routing prefix takes no shortcut. */

@@ -9,12 +9,13 @@
 
 #include "proxy/routes/handle.h"
 
-/* The handles and servers that such a request for *key could come to, each as describe() of
- * route_ops makes it, with `children`: a new reference. `r` is a tree, or part of one. */
+/* Returns a tree of the handles and servers that such a request for *key could reach. Each is
+ * described as by route_ops.describe(), with an added member `children`. `r` is a route tree, or
+ * part of one. */
 json_t *route_tree_trace(const struct route *r, const struct op_info *info, const struct slice *key,
 			 const struct snapshot_view *view);
 
-/* For handle_type.trace: append the trace of one child, which knows the key as `key`. */
+/* For handle_type.trace: append the trace of one child, which sees the key as `key`. */
 void trace_child(const struct tree_route *t, uint32_t child, const struct ask *ask,
 		 struct slice key, json_t *children);
 /* A handle_type.trace that lists every child. */

@@ -1,4 +1,5 @@
-/* dual_mc_acts.h - the single actions of a memcached request whose key moves.
+/* dual_mc_acts.h - the individual steps of a memcached request whose key is moving. A flow (flow.h)
+ * runs them in sequence.
  *
  * Threads:   the worker's own.
  * Ownership: the flow owns what an action sends.

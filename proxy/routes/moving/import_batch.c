@@ -1,3 +1,4 @@
+/* Imports keys in batches: dump, restore, unlink. redis_flow.h defines the terms. */
 #include "proxy/routes/moving/import_batch.h"
 
 #include "common/proto/redis/redis_batch.h"
@@ -13,7 +14,7 @@ struct flow_list {
 	uint32_t count;
 };
 
-/* The flows of a batch, by what they do after an answer. */
+/* The flows of a batch, grouped by what they do after an answer. */
 struct batch_parts {
 	struct flow_list next_step, alone, ended, unknown;
 };
@@ -64,7 +65,8 @@ static void fail_all(struct redis_flow *flows, const struct answer *a)
 	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) imports_fail(&f->key.turn, a);
 }
 
-/* True: `*results_out` has the answers of the first keys. Else the batch is over. */
+/* Returns true if `*results_out` has results for at least the first key. Otherwise the batch is
+ * dissolved: its flows fail, or continue alone. */
 static bool has_results(struct redis_flow *flows, const struct answer *a,
 			struct resp_cursor *results_out)
 {
@@ -146,7 +148,7 @@ static void on_time(struct flow *flow, const struct answer *a)
 	dump(flows);
 }
 
-/* `values`: the name and the value of each key. */
+/* `values` has the name and the value of each key. */
 static void restore(const struct flow_list *keys, struct scratch *values)
 {
 	if (keys->count > 0) {
@@ -174,7 +176,8 @@ static bool has_lifetimes(struct resp_cursor results)
 	return false;
 }
 
-/* The owner records an absent key before a write, as in import_key.c. */
+/* If a write needs a key that the source does not have, the owner must still get a record of it:
+ * see tells_absence() in import_key.c. */
 static void on_dump(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *flows = (struct redis_flow *)flow;
@@ -204,7 +207,7 @@ static void on_dump(struct flow *flow, const struct answer *a)
 		}
 	}
 	restore(&parts.next_step, &values);
-	if (flows != NULL) dump(flows); /* the script has left them out */
+	if (flows != NULL) dump(flows); /* the script's reply did not cover these keys */
 	go_alone(parts.alone.first);
 	end_all(parts.ended.first, (struct import_end){ .how = IMPORT_MOVED, .unrecorded = true });
 	end_all(parts.unknown.first, (struct import_end){ .how = IMPORT_MOVED });
@@ -265,7 +268,7 @@ static void read_texts(struct redis_flow *flows)
 		  scratch_slice(out), (struct slice){ 0 }, NULL, on_texts);
 }
 
-/* After a short string, a source's next key is most likely one, too. */
+/* If the source's last key was a short string, its next key probably is too. */
 static void dump(struct redis_flow *flows)
 {
 	for (struct redis_flow *f = flows; f != NULL; f = f->batch_next)

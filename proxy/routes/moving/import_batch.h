@@ -1,11 +1,13 @@
-/* import_batch.h - bring several Redis keys to their owner with the mover's scripts.
+/* import_batch.h - moves several Redis keys to their owner at once, with the same scripts as the
+ * agent's mover. redis_flow.h defines the terms.
  *
- * The steps are those of import_key.h. A key with any answer but the usual one leaves its batch,
- * and starts again alone: each step may be repeated. Short strings need no script for their dump,
- * and form a batch also when there is only one: redis_text_read.h.
+ * The steps are those of import_key.h. A key that gets an unusual answer leaves its batch, and
+ * starts again alone; that is safe because each step may be repeated. Short strings are read
+ * without a script (redis_text_read.h), and take this path even if there is only one.
  *
  * Threads:   the worker's own.
- * Ownership: the flows lead their imports. The first of a batch sends its requests.
+ * Ownership: each flow leads the import of its key. The first flow of a batch sends the batch's
+ *            requests.
  * Errors:    struct import_end.
  */
 #ifndef TWINRING_PROXY_ROUTES_MOVING_IMPORT_BATCH_H
@@ -13,8 +15,8 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* `flows`: a list by `batch_next`, or NULL. They have shared a question of import_record.h on the
- * way forward, and the owner has no record of their keys. */
+/* `flows` is a list linked by `batch_next`, or NULL. The flows have just asked their common owner
+ * for their keys' records (import_record.h), and it has none. Not used in a rollback. */
 void import_batch(struct redis_flow *flows);
 
 #endif

@@ -24,7 +24,7 @@ bool import_clock_read(struct redis_flow *f, flow_answer_fn on_asked)
 {
 	struct dest *owner = f->base.owner;
 	const uint64_t now_us = clock_now_us(); /* core_now() may be from before the read */
-	if (owner->imports.clock_breaks != owner->breaks) { /* it may be another process now */
+	if (owner->imports.clock_breaks != owner->breaks) { /* the owner may have restarted */
 		owner->imports.clock = (struct redis_clock){ 0 };
 		owner->imports.clock_breaks = owner->breaks;
 	}

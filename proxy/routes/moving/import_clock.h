@@ -1,4 +1,5 @@
-/* import_clock.h - tell the owner of a key when its TTL was read: see redis_clock.h.
+/* import_clock.h - finds out when a key's TTL was read, by the clock of the key's new owner. The
+ * owner needs that to restore the right expiry: see redis_clock.h. redis_flow.h defines the terms.
  *
  * Threads:   the worker's own.
  * Ownership: the owner's `struct dest` has the clock.
@@ -9,13 +10,13 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* `turn` leads an import, and has just read a value with a TTL. True: the value may go to the
- * owner, with the flow's `read_ms`. False: the owner is asked for its time, and then `read_again`
- * is called. */
+/* Call it when `turn`, the leader of an import, has just read a value with a TTL. Returns true if
+ * the value may go to the owner; the flow's `read_ms` is then set. Otherwise the owner is first
+ * asked for its time, and then `read_again` is called. */
 bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redis_flow *f));
 
-/* import_clock_stamp() in two steps, for a batch: `on_asked` passes the owner's answer to the
- * second. */
+/* import_clock_stamp() in two steps, for a batch. `on_asked` must pass the owner's answer to
+ * import_clock_learn(). */
 bool import_clock_read(struct redis_flow *f, flow_answer_fn on_asked);
 void import_clock_learn(struct redis_flow *f, const struct answer *a);
 

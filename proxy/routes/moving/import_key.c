@@ -1,3 +1,4 @@
+/* Imports one key. redis_flow.h defines the terms. */
 #include "proxy/routes/moving/import_key.h"
 
 #include "common/proto/redis/redis_batch.h"
@@ -59,7 +60,7 @@ static void unlink_key(struct redis_flow *f)
 
 static void restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from);
 
-/* Give the value up: take the steps of a move, but send the owner no value. */
+/* Discard the value: run the steps of an import, but send the owner no value. */
 static void drop(struct redis_flow *f)
 {
 	struct redis_dump none = redis_dump_none();
@@ -68,7 +69,8 @@ static void drop(struct redis_flow *f)
 	restore(f, &none, NULL);
 }
 
-/* Others see that a value is given up. So that has to wait for the command's turn. */
+/* Other clients can see that a value is discarded. So a flow that has begun early must wait for its
+ * turn to do that. */
 static void drop_in_turn(struct redis_flow *f)
 {
 	if (f->base.is_early)
@@ -76,7 +78,7 @@ static void drop_in_turn(struct redis_flow *f)
 	else drop(f);
 }
 
-/* The owner has no record of the key, and does not take it. `a` says why. */
+/* The owner has no record of the key, and cannot store it. `a` has the reason. */
 static void leave_at_source(struct redis_flow *f, const struct answer *a)
 {
 	const bool cache_write = !f->transition->rules.storage && f->info->access != OP_READ;
@@ -84,7 +86,8 @@ static void leave_at_source(struct redis_flow *f, const struct answer *a)
 	else imports_refuse(&f->key.turn, IMPORT_STAYS, "the key cannot be moved", a);
 }
 
-/* Only an error of the script itself proves that the owner has no record of the key. */
+/* True if the script itself failed with OOM. Only such an error proves that the owner has no record
+ * of the key. */
 static bool is_full(const struct answer *a)
 {
 	return resp_is_error(a->bytes) && memmem(a->bytes.p, a->bytes.n, "OOM ", 4);
@@ -95,7 +98,7 @@ static bool is_full(const struct answer *a)
 static void dump(struct redis_flow *f);
 static void on_piece_written(struct flow *flow, const struct answer *a);
 
-/* `from`: whose bytes the piece is, or NULL. */
+/* `from` is the buffer that contains the piece, or NULL. */
 static void write_piece(struct redis_flow *f, const struct redis_texts *piece, struct buf *from)
 {
 	const struct redis_import im = redis_flow_import_value(f, key_of(f));
@@ -121,7 +124,8 @@ static void on_piece_read(struct flow *flow, const struct answer *a)
 	const bool is_timed = result == PIECE_MORE && redis_pieces_has_ttl(&piece);
 	if (is_timed && !import_clock_stamp(&f->key.turn, ask_cursor)) return;
 	if (result == PIECE_MORE) write_piece(f, &piece, a->buf);
-	else if (result == PIECE_OVER) dump(f); /* it has expired, or somebody else has moved it */
+	/* The key has expired, or another process has moved it. */
+	else if (result == PIECE_OVER) dump(f);
 	else imports_fail_by_server(&f->key.turn, a);
 }
 
@@ -154,8 +158,8 @@ static void on_piece_written(struct flow *flow, const struct answer *a)
 	else imports_fail_by_server(&f->key.turn, a);
 }
 
-/* First ask the owner how far the copy is. A read needs that, too: if the owner has recorded the
- * key, the value at the source is from an old snapshot. */
+/* First ask the owner how far the copy has got. Even a read must ask: if the owner has a record of
+ * the key, the value at the source is from an old snapshot. */
 static void begin_pieces(struct redis_flow *f, enum redis_import_result why)
 {
 	f->key.large = why == IMPORT_BIG;
@@ -180,7 +184,7 @@ static void on_restore(struct flow *flow, const struct answer *a)
 	}
 	const enum redis_import_result result = redis_import_read(IMPORT_RESTORE, a->bytes, NULL);
 	if (result == IMPORT_OK && f->key.only_recalls && imports_has_writer(&f->key.turn)) {
-		dump(f); /* a write has joined since, and needs a record */
+		dump(f); /* a write has joined this import meanwhile, and needs a record */
 	} else if (result == IMPORT_OK && f->key.absent) {
 		end_absent(f, !f->key.only_recalls);
 	} else if (result == IMPORT_OK) {
@@ -192,14 +196,15 @@ static void on_restore(struct flow *flow, const struct answer *a)
 		leave_at_source(f, a);
 	} else if (result == IMPORT_FAILED && f->key.absent && !imports_has_writer(&f->key.turn) &&
 		   !redis_import_read_records_id(a->bytes, &flow->owner->imports.records_id)) {
-		/* A full owner cannot record that there is no such key: for reads it need not. */
+		/* A full owner cannot record that the key does not exist, but reads need no
+		 * record. */
 		end_absent(f, false);
 	} else {
 		imports_fail_by_server(&f->key.turn, a);
 	}
 }
 
-/* Bring what the source said to the owner; `from`: whose bytes that are, or NULL. */
+/* Send the source's dump to the owner. `from` is the buffer that contains it, or NULL. */
 static void restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from)
 {
 	const struct redis_import im = redis_flow_import_value(f, key_of(f));
@@ -208,20 +213,23 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
 	import_script_run(f, f->base.owner, IMPORT_RESTORE, dump->value, from, on_restore);
 }
 
-/* The source does not have the key: must the owner be told so? In a storage pool, a source that
- * crashes may load an old snapshot, and so get a deleted key back. Any source may have evicted the
- * key while its dump is in flight. So before such a key is written at the owner, the owner records
- * it as moved. Otherwise the stale value would return once the key is deleted there. In a forward
- * move, reads need no record. In a rollback, the owner may have a stale value, or a copy of what
- * the source has lost. Only those cases get a record for a read, because records of all keys that
- * never moved would fill the owner. */
+/* For a key that the source does not have: true if the owner must record the key anyway.
+ *
+ * A write always needs the record. The source may get a stale value back, if it crashes and loads
+ * an old snapshot. Or it may have evicted the key while a dump of it is still in flight. Without
+ * the record, that stale value would return once the key is deleted at the owner.
+ *
+ * A read needs the record only in a rollback, where the owner may have a stale value, or a kept
+ * copy of a key that the source has lost. Other reads get none, because records of all keys that
+ * never existed would fill the owner. */
 static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
 {
 	return dump->given || import_key_recalls(f, key_of(f)) || imports_has_writer(&f->key.turn);
 }
 
-/* A release only saves later commands the import, so a read may go on without it. But the owner may
- * have lost the record in a crash, and the key with it. */
+/* A release only saves later commands the import, so a read may continue if it fails. But if the
+ * owner has no record any more, it may have lost the record and the key in a crash, so start
+ * again. */
 static void on_release(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
@@ -232,7 +240,8 @@ static void on_release(struct flow *flow, const struct answer *a)
 	else end_absent(f, released);
 }
 
-/* A proxy has moved the key, or the mover of an earlier release has. */
+/* Release a key that a proxy, or the mover of an earlier version, has moved without releasing
+ * it. */
 static void release(struct redis_flow *f)
 {
 	const struct redis_import im = redis_flow_import(f, key_of(f));

@@ -1,17 +1,18 @@
-/* import_key.h - bring one Redis key from its source to its owner: dump, restore, unlink.
+/* import_key.h - moves one Redis key from its source to its owner: dump, restore, unlink.
+ * redis_flow.h defines the terms.
  *
- * The order is what makes it safe (common/proto/redis/redis_import.h,
- * tests/model/transition_storage.pml): the source keeps the key until the owner has it and its
- * record, and the client's command waits until the source has deleted the key. Should any step
- * fail, the command fails as well; the next one that touches the key resumes the import.
+ * The order makes it safe (common/proto/redis/redis_import.h, tests/model/transition_storage.pml).
+ * The source keeps the key until the owner has both the key and its record. The client's command
+ * waits until the source has deleted the key. If any step fails, the command fails too, and the
+ * next command for that key resumes the import.
  *
- * First of all the owner is asked whether the key is released: then nothing is left to do, and
+ * The owner is first asked whether the key is released. If it is, nothing is left to do, and
  * neither the source nor a script is needed.
  *
- * A key that is large, or whose dump the owner cannot read, goes in pieces
- * (common/proto/redis/redis_pieces.h). Two commands need not wait for a large key: a read, which
- * runs at the source, and DEL, which discards the value. A key that the owner cannot take stays at
- * the source, readable; in a cache any write discards it.
+ * A key that is large, or whose dump the owner cannot read, is copied in pieces
+ * (common/proto/redis/redis_pieces.h). Two kinds of command need not wait for a large key: a read
+ * runs at the source, and DEL discards the value. A key that the owner cannot store stays at the
+ * source, where it can be read. In a cache, any write discards such a key.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flow.
@@ -22,13 +23,12 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* Bring `key` to f->base.owner, or wait for the flow that is already moving it. `done` is called
- * later, once; `key` must last until then. */
+/* Move `key` to f->base.owner, or wait for the flow that is already moving it. `done` is called
+ * later, once. `key` must stay valid until then. */
 void import_key(struct redis_flow *f, const struct redis_key *key, import_done_fn done);
 
-/* A key of a storage pool is moving back. The owner may have kept a copy, in case the source has
- * lost the key.
- */
+/* True if a key of a storage pool is moving back in a rollback. The owner may then still have the
+ * copy that it kept when the key left, which is needed if the source has lost the key. */
 static inline bool import_key_recalls(const struct redis_flow *f, const struct redis_key *key)
 {
 	return f->transition->rules.storage && key->back;

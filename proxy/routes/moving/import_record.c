@@ -16,7 +16,7 @@ static void on_records(struct flow *flow, const struct answer *a)
 	for (; f != NULL; f = next) {
 		const enum redis_record record =
 		    fits ? redis_import_read_record(resp_next(&rest), &im) : RECORD_NONE;
-		next = f->record.next; /* `f` may end */
+		next = f->record.next; /* `f` may be freed below */
 		if (a->err) {
 			imports_fail(&f->key.turn, a);
 		} else if (record != RECORD_NONE || im.back) {
@@ -45,7 +45,7 @@ static void send_records(struct flow *flow)
 		  (struct slice){ 0 }, NULL, on_records);
 }
 
-/* A connection of one client's own may be closed for that client's sake. */
+/* Private connections do not share a request, because one may be closed when its client leaves. */
 static bool may_share(const struct redis_flow *first, const struct redis_flow *f)
 {
 	const struct request *a = first->base.parent, *b = f->base.parent;

@@ -1,8 +1,8 @@
-/* import_record.h - ask a key's owner for its record of the key.
+/* import_record.h - asks a key's owner for its record of the key. redis_flow.h defines the terms.
  *
- * Flows that start in the same loop iteration and have the same owner share one HMGET. The question
- * changes nothing, and each flow waits for its answer, so it does not matter whose connection
- * carries it.
+ * Flows that start in the same loop iteration and have the same owner share one HMGET. The HMGET
+ * changes nothing, and each flow waits for its answer, so it does not matter which client's
+ * connection carries it.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flows.

@@ -5,7 +5,8 @@
 
 static void on_digest_answer(struct flow *flow, const struct answer *a)
 {
-	const struct script_call call = ((struct redis_flow *)flow)->script; /* `fn` may end it */
+	/* A copy, as `fn` may free the flow. */
+	const struct script_call call = ((struct redis_flow *)flow)->script;
 	const enum redis_digest_answer how = a->err ? DIGEST_RAN : redis_digest_read(a->bytes);
 	if (how == DIGEST_REFUSED) call.dest->quirks.refuses_digests = true;
 	if (how == DIGEST_RAN) call.fn(flow, a);

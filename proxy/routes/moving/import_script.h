@@ -1,4 +1,4 @@
-/* import_script.h - run one script of an import at a server, by its digest if the server knows it.
+/* import_script.h - runs one script of an import on a server, by its digest if the server has it.
  *
  * Threads:   the worker's own.
  * Ownership: the flow keeps the request until it is answered.
@@ -9,8 +9,8 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* As flow_call(). The request is the EVAL in core.text, followed by `tail`, which lies in `from` or
- * elsewhere (NULL). `f` leads an import. */
+/* Like flow_call(). The request is the EVAL in core.text, followed by `tail`. `from` is the buffer
+ * that contains `tail`, or NULL. `f` must be the leader of an import. */
 void import_script_run(struct redis_flow *f, struct dest *d, enum redis_import_step step,
 		       struct slice tail, struct buf *from, flow_answer_fn fn);
 

@@ -1,3 +1,4 @@
+/* Imports all keys of a hash tag. redis_flow.h defines the terms. */
 #include "proxy/routes/moving/import_tag.h"
 
 #include "common/proto/redis/redis_tags.h"
@@ -18,7 +19,7 @@ static void end(struct redis_flow *f, enum import_how how)
 
 static void on_step(struct flow *flow, const struct answer *a);
 
-/* `from`: whose bytes `last` is, or NULL. */
+/* `from` is the buffer that contains `last`, or NULL. */
 static void run_step(struct redis_flow *f, enum redis_tags_step step,
 		     const struct redis_texts *last, struct buf *from)
 {
@@ -116,7 +117,8 @@ static void scan(struct redis_flow *f)
 		  (struct slice){ 0 }, NULL, on_scan);
 }
 
-/* Only if both rings cut keys alike do all keys of the tag at the source go the same way. */
+/* A scan works only if both rings hash the same part of a key. Only then do all keys of the tag at
+ * the source have the same owner. */
 static bool may_scan(const struct redis_flow *f)
 {
 	const struct server_pool *pool = f->base.pool;
@@ -161,7 +163,7 @@ static void on_step(struct flow *flow, const struct answer *a)
 	} else if (step == TAGS_TAKE) {
 		on_taken(f, &texts, a->buf);
 	} else if (texts.count == 0) {
-		next_key(f); /* no key of the batch can go as a dump */
+		next_key(f); /* no key of the batch can be moved as a dump */
 	} else if (step != TAGS_DUMP || !redis_tags_have_ttl(&texts) ||
 		   import_clock_stamp(&f->tag.turn, take)) {
 		run_step(f, step == TAGS_UNLINK ? TAGS_TAKE : step + 1, &texts, a->buf);

@@ -1,3 +1,4 @@
+/* Tracks a worker's imports. redis_flow.h defines the terms. */
 #include "proxy/routes/moving/imports.h"
 
 #include <stdio.h>
@@ -13,21 +14,22 @@ enum {
 	OPEN_QUESTIONS = 64,
 	MOVED_SLOTS = 32768, /* 2.5 MiB, of which only the pages in use take memory */
 	MOVED_KEY_MAX = 46,
-	STINT_US = 1000000, /* well below FLOW_MAX_US */
+	STINT_US = 1000000, /* an import yields after this time; well below FLOW_MAX_US */
 };
 
 enum moved_kind {
-	MOVED_UNRECORDED, /* the owner does not count the key as moved: enough for reads */
+	MOVED_UNRECORDED, /* the owner has no record of the key, which is enough for reads */
 	MOVED_RECORDED,
-	MOVED_TAG, /* + its slice */
+	MOVED_TAG, /* plus the tag's slice */
 };
 
-/* A key that the source was found not to have. Under one mark that stays so: nobody writes to the
- * source, and what could still reach it is refused. Only a new epoch may bring keys there.
- * But an owner that crashes may lose the key, so the entry ends when a connection to it breaks. */
+/* A key that the source was found not to have. That stays true as long as the mark is the same: no
+ * proxy writes to the source, and the source refuses late requests. Only a new epoch may bring keys
+ * there. But an owner that crashes may lose the key, so the entry becomes invalid when a connection
+ * to the owner breaks. */
 struct moved {
 	uint64_t key_hash, mark_hash;
-	uint64_t owner, source; /* dest.id: never used again for another server */
+	uint64_t owner, source; /* dest.id, which is never reused for another server */
 	uint8_t kind;		/* enum moved_kind */
 	uint8_t n;
 	char key[MOVED_KEY_MAX];
@@ -38,7 +40,7 @@ struct key_imports {
 	LIST_HEAD(, import_turn) leaders[IMPORT_BUCKETS];
 	struct redis_digests digests;
 	struct redis_flow *open_questions[OPEN_QUESTIONS];
-	struct moved *moved; /* [MOVED_SLOTS], mapped; NULL: no key is known */
+	struct moved *moved; /* MOVED_SLOTS entries, from mmap(); NULL: no key is known */
 };
 
 static uint64_t hash_of(const struct redis_key *key)
@@ -52,7 +54,8 @@ static struct moved moved_entry(const struct transition *t, const struct redis_k
 				const struct dest *owner, uint32_t owner_breaks)
 {
 	const char *mark = t->rules.mark ? t->rules.mark : "";
-	/* In a cache the source stands in for an owner that is ejected for some steps. */
+	/* In a cache, an entry is valid for only one step of the transition, because the source may
+	 * get writes during a step in which the owner is ejected. */
 	const uint64_t step = t->rules.storage ? 0 : t->next->ring_step;
 	struct moved m = { .key_hash = hash_of(key),
 			   .mark_hash =
@@ -107,7 +110,7 @@ void imports_remember(const struct redis_flow *f, const struct redis_key *key, b
 
 /* --- in flight ----------------------------------------------------------------------------- */
 
-/* Do both bring the same key the same way under the same mark? */
+/* True if both move the same key between the same servers, under the same mark. */
 static bool is_same_import(const struct import_turn *a, const struct import_turn *b)
 {
 	const struct redis_key *x = a->key, *y = b->key;
@@ -146,7 +149,8 @@ bool imports_has_writer(const struct import_turn *turn)
 	return false;
 }
 
-/* A follower may be able to do what the leader could not: it tries by itself. */
+/* If the key stays at the source, a follower that cannot read there tries again by itself. It may
+ * be able to do what the leader could not. */
 static void tell_follower(struct import_turn *turn, const struct import_end *end)
 {
 	static const struct import_end again = { .how = IMPORT_UNFINISHED };
@@ -210,7 +214,7 @@ void imports_refuse(struct import_turn *turn, enum import_how how, const char *w
 			 why, a->server ? a->server : "", (int)said.n, said.p,
 			 (int)(key.n < 80 ? key.n : 80), key.p);
 	if (n > (int)sizeof(text) - 3) n = sizeof(text) - 3; /* the server has a long name */
-	/* One line, whatever it said. */
+	/* Replace control characters, so that the error is a single line. */
 	for (int i = 0; i < n; i++)
 		if ((unsigned char)text[i] < ' ') text[i] = ' ';
 	memcpy(text + n, "\r\n", 2);
@@ -226,7 +230,7 @@ void imports_fail_by_server(struct import_turn *turn, const struct answer *a)
 		imports_end(turn, &(struct import_end){ .how = IMPORT_UNFINISHED });
 		return;
 	}
-	/* A DEL that has taken effect must not be routed again. */
+	/* A DEL that has already discarded the value must not be retried. */
 	if (is_cache && !f->deleted && redis_import_lacks_mark(a->bytes)) {
 		imports_refuse(turn, IMPORT_UNMARKED, "the key cannot be moved", a);
 		return;

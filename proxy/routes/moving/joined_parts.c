@@ -2,7 +2,8 @@
 
 #include "common/proto/redis/codec_resp.h"
 
-/* `out`: memory for the share. *rest: the elements of an array that are left. */
+/* Take this part's elements from `*rest`, the remainder of an array reply. The result is stored in
+ * `out`. */
 static struct answer share_of_array(const struct redis_flow *f, const struct answer *a,
 				    struct slice *rest, struct scratch *out)
 {
@@ -43,9 +44,9 @@ static void on_reply(struct flow *flow, const struct answer *a)
 	for (struct redis_flow *f = first; f != NULL; f = next) {
 		const struct answer share =
 		    is_array ? share_of_array(f, a, &values.bytes, &out) : whole;
-		next = f->joined.next; /* `f` ends */
+		next = f->joined.next; /* `done` frees `f` */
 		done(&f->base, &share);
-		/* The first part has got the whole sum. */
+		/* The first part has got the whole sum, so the other parts get 0. */
 		if (is_sum)
 			whole = (struct answer){ .bytes = SLICE(":0\r\n"),
 						 .kind = REPLY_MISS,
@@ -64,7 +65,7 @@ static uint64_t put_arguments(struct scratch *out, const struct redis_flow *f)
 	return rest.left;
 }
 
-/* It stops at a part that is not ready: a later one may name the same key. */
+/* Stop at a part that is not ready, because a later part may name the same key. */
 static void gather(struct redis_flow *first, bool (*is_ready)(const struct redis_flow *f))
 {
 	struct redis_flow *last = first;

@@ -24,7 +24,7 @@ static void put_question(struct scratch *out, struct slice digests)
 		resp_put_bulk(out, (struct slice){ digests.p + at, SCRIPT_DIGITS });
 }
 
-/* A connection loads the scripts that a client's SCRIPT EXISTS names: see conn_scripts.h. */
+/* Send SCRIPT EXISTS as a client would. The connection then loads those scripts: conn_scripts.h. */
 static void load(struct dest *d, const struct request *asked, struct slice digests)
 {
 	struct core *core = asked->view->core;
@@ -52,7 +52,7 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 	request_drop(req->view->core, req);
 }
 
-/* As a step of a move, for which the connection loads nothing. */
+/* Send SCRIPT EXISTS as a step of an import, so that the connection does not load the scripts. */
 static void ask(struct snapshot_view *view, const struct server_pool *pool, struct dest *d,
 		struct slice digests)
 {
@@ -90,8 +90,8 @@ void new_scripts_offer(struct snapshot_view *view, const struct server_pool *poo
 	if (!pool->next || spec->protocol != PROTOCOL_REDIS || !spec->allow_scripts) return;
 	const bool goes_back = has_slice_in(&spec->transition->rules, PHASE_HOLD_R);
 	if (!goes_back && !has_slice_in(&spec->transition->rules, PHASE_HOLD)) return;
-	/* On the way back, any old server may be missing a script that EVAL has given to a new
-	 * one. */
+	/* In a rollback, ask all old servers: any of them may be missing a script that EVAL has
+	 * given to a new server. */
 	const struct server_pool *ring = goes_back ? pool : pool->next;
 	struct scratch digests = { 0 };
 	scripts_list_named(view->core->scripts, &digests);

@@ -1,8 +1,9 @@
 /* new_scripts.h - gives the new servers of a ring change the scripts that this proxy knows.
  *
- * A client may load a script at one proxy and run it by its digest at another, which has never seen
- * the text. Redis does not give the text back. So in HOLD each proxy asks the new servers which of
- * its scripts they are missing, and sends those. In HOLD-R it asks the old servers.
+ * A client may load a script through one proxy, and run it by its digest through another that has
+ * never seen the text. Redis cannot return a script's text. So in the phase HOLD, each proxy asks
+ * the new servers which of its scripts they are missing, and sends those. In HOLD-R, the same phase
+ * of a rollback, it asks the old servers.
  *
  * Threads:   a worker's own; one worker does it for all.
  * Ownership: a question keeps its view until it is answered.
@@ -13,7 +14,7 @@
 
 #include "proxy/core/server_pool.h"
 
-/* `pool` is new in `view`. */
+/* Call it for each pool that has changed in `view`. */
 void new_scripts_offer(struct snapshot_view *view, const struct server_pool *pool);
 
 #endif

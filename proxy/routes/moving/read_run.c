@@ -1,3 +1,5 @@
+/* Answers reads without moving their keys. read_run.h explains "run", "trip" and "group", and
+ * redis_flow.h the other terms. The flows of a run are its members. */
 #include "proxy/routes/moving/read_run.h"
 
 #include "proxy/routes/moving/imports.h"
@@ -5,17 +7,18 @@
 
 enum {
 	RUN_READS_MAX = 256, /* but the parts of one MGET stay together */
-	/* Runs go one after the other, and imports side by side. So a read behind so many runs
-	 * imports its key. */
+	/* A client's runs are sequential, whereas imports run in parallel. So a read that would
+	 * wait behind this many runs imports its key instead. */
 	RUNS_AHEAD_MAX = 4,
-	/* Hot keys leave their source soon. An import costs as much as dozens of reads. */
+	/* One read in this many imports its key, so that hot keys soon leave their source. An
+	 * import costs as much as dozens of reads. */
 	READS_PER_IMPORT = 256,
 };
 
 enum run_trip { TRIP_BACK, TRIP_OWNERS, TRIP_SOURCES, TRIP_ABSENT, TRIP_NONE };
 
 enum member_state {
-	MEMBER_BACK, /* these four are the trip that it needs */
+	MEMBER_BACK, /* the first four states equal the trip that the member needs next */
 	MEMBER_AT_OWNER,
 	MEMBER_AT_SOURCE,
 	MEMBER_ABSENT,
@@ -39,7 +42,7 @@ static bool is_mget(const struct redis_flow *f)
 	return f->info->id == RESP_MGET;
 }
 
-/* Its reply is nil just if the server has no such string. */
+/* True if the reply is nil exactly when the server has no such string. */
 static bool reads_strings(const struct redis_flow *f)
 {
 	return is_mget(f) || f->info->id == RESP_GET;
@@ -57,13 +60,14 @@ static uint32_t open_count(const struct redis_flow *f)
 	return count;
 }
 
-/* Tracked reads and those behind WATCH have a connection of their own. */
+/* Tracked reads, and reads after WATCH, have their own connection. */
 static bool may_share_request(const struct server_pool *pool, const struct request *req)
 {
 	return req->via.kind == LANE_SHARED && pool->spec->reads != READS_CONFIRMED;
 }
 
-/* The parts of another split command must run as one. */
+/* A part of a split command other than MGET does not qualify, because such parts must run
+ * together. */
 static bool is_plain_read(const struct redis_flow *f)
 {
 	const struct request *req = f->base.parent;
@@ -103,7 +107,7 @@ bool read_run_takes_groups(const struct server_pool *pool, const struct request 
 	return last == NULL || last->run.is_open;
 }
 
-/* The parts of an MGET all do the same. */
+/* True if the read need not import its key. All parts of an MGET get the same result. */
 static bool is_spared_import(struct redis_flow *f, uint32_t runs_ahead)
 {
 	struct core_flows *flows = &f->base.core->flows;
@@ -139,7 +143,7 @@ static bool may_join(const struct redis_flow *head, const struct redis_flow *f)
 			       : redis_flow_is_ready(f) && is_plain_read(f);
 }
 
-/* A single read in HOLD has a shorter way, and so has a head whose key is at its owner. */
+/* A single read in HOLD is cheaper without a run. So is a read whose key is at its owner. */
 static bool needs_run(const struct redis_flow *head)
 {
 	const struct flow *f = head->base.behind;
@@ -156,7 +160,9 @@ bool read_run_begin(struct redis_flow *head)
 {
 	if (!needs_run(head)) return false;
 	struct redis_flow *f = head;
-	const struct redis_flow *reader = NULL; /* slices turn back in turn: a run goes one way */
+	/* Slices start their rollback one by one, but all keys of a run must move in the same
+	 * direction. */
+	const struct redis_flow *reader = NULL;
 	head->run.trip = TRIP_BACK;
 	for (uint32_t count = 1;; f = f->run.next, count++) {
 		struct redis_flow *next = (struct redis_flow *)f->base.behind;
@@ -185,7 +191,8 @@ bool read_run_begin(struct redis_flow *head)
 
 /* --- one request ----------------------------------------------------------------------------- */
 
-/* The members of a request: those from `first` on that are in this trip, and have its server. */
+/* The members that share one request: those from `first` on that take part in this trip, and have
+ * the same server as `first`. */
 struct run_call {
 	struct redis_flow *first;
 	bool is_for_source;
@@ -219,7 +226,7 @@ static void put_exists(struct scratch *out, const struct redis_flow *f)
 	resp_put_bulk(out, f->keys->name);
 }
 
-/* -1: the server has refused. */
+/* Returns -1 if the server has replied with an error. */
 static int64_t next_count(struct slice *replies)
 {
 	int64_t count;
@@ -233,7 +240,7 @@ static void keep(struct redis_flow *f, const struct answer *a, struct slice valu
 	f->held.buf = buf_hold(&f->base.core->bufs, a->buf, value, &f->held.bytes);
 }
 
-/* The same for values of an MGET, which get their head. */
+/* Like keep(), for values of an MGET. Adds the array header. */
 static void keep_values(struct redis_flow *f, const struct answer *a, struct slice values)
 {
 	struct scratch *out = &f->base.core->text;
@@ -260,7 +267,8 @@ static bool has_failed(struct run_call call, const struct answer *a)
 					   .err = a->err,
 					   .was_down = a->was_down,
 					   .server = a->server };
-		/* A key that is back needs no source. */
+		/* In a rollback, still ask the owner: a key that is already back needs no
+		 * source. */
 		f->run.is_from_source = f->run.state == MEMBER_BACK;
 		f->run.state = f->run.is_from_source ? MEMBER_AT_OWNER : MEMBER_ANSWERED;
 	}
@@ -282,7 +290,7 @@ static void end_call(struct run_call call, struct request *req)
 
 /* --- at the owner ---------------------------------------------------------------------------- */
 
-/* Parts of MGETs that follow each other go as one command. Returns the last of them. */
+/* Append consecutive MGET parts as one command. Returns the last of those parts. */
 static struct redis_flow *put_mget(struct scratch *out, struct run_call call, struct redis_flow *f)
 {
 	struct redis_flow *last = f, *end = f;
@@ -322,7 +330,7 @@ static void put_for_owner(struct scratch *out, struct run_call call)
 	}
 }
 
-/* `found`: the owner has the key; -1: that is not known. */
+/* `found` is positive if the owner has the key, 0 if not, and -1 if that is not known. */
 static enum member_state judge_at_owner(struct redis_flow *f, const struct redis_key *key,
 					enum redis_record record, int64_t found)
 {
@@ -335,8 +343,8 @@ static enum member_state judge_at_owner(struct redis_flow *f, const struct redis
 	return is_first ? MEMBER_AT_SOURCE : MEMBER_ABSENT;
 }
 
-/* For a key without a record. `sources`: the source's answer, or its error; it may change places
- * with the owner's. */
+/* For a key without a record, in a rollback. `sources` is the source's answer or error. It is
+ * swapped with the owner's answer if the source's answer counts. */
 static enum member_state judge_on_way_back(struct redis_flow *f, int64_t found,
 					   struct answer *sources)
 {
@@ -352,12 +360,12 @@ static enum member_state judge_on_way_back(struct redis_flow *f, int64_t found,
 /* What is left of an owner's replies. */
 struct owner_replies {
 	struct slice rest;
-	bool is_one_mget;	   /* `rest` is one reply, so nobody has to look for its end */
+	bool is_one_mget;	   /* `rest` is a single reply, so its end need not be searched */
 	struct slice mget;	   /* the reply to the MGET that is being read, or empty */
 	struct resp_cursor values; /* what is left of it */
 };
 
-/* Keeps the member's reply. For a member with one key it returns `found` of judge_at_owner(). */
+/* Keeps the member's reply. For a member with one key, returns `found` for judge_at_owner(). */
 static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 				 struct owner_replies *r)
 {
@@ -400,7 +408,7 @@ static enum redis_record next_record(const struct redis_flow *f, struct resp_cur
 	return RECORD_NONE;
 }
 
-/* The group needs what the worst of its keys needs. */
+/* The group's state is the worst state of any of its keys. */
 static void judge_group_at_owner(struct redis_flow *f, struct resp_cursor *records)
 {
 	struct resp_cursor values;
@@ -438,7 +446,8 @@ static void take_member(struct redis_flow *f, const struct answer *a, struct own
 	if (is_group(f)) judge_group_at_owner(f, records);
 	else if (f->moves_no_key) judge_key_at_owner(f, found, records, &before);
 	else f->run.state = MEMBER_ANSWERED;
-	/* The last trip only confirms what a group has from the first two. */
+	/* For a group, the last trip only confirms the answer from the first two, so keep that
+	 * answer. */
 	if (is_group(f) && f->run.leader->run.trip == TRIP_ABSENT) swap_held(f, &before);
 	if (before.buf) buf_unref(before.buf);
 }
@@ -468,7 +477,8 @@ static bool goes_with_mark(const struct redis_flow *f)
 	return f->rule == REDIS_IMPORT && reads_strings(f);
 }
 
-/* Keys only leave a source. So it had those during their reads that it has afterwards. */
+/* EXISTS follows each read. Keys only leave a source, so a key that exists after the read also
+ * existed during it. */
 static void put_for_source(struct scratch *out, struct run_call call)
 {
 	uint64_t count = 0;
@@ -505,7 +515,7 @@ static void judge_at_source(struct redis_flow *f, int64_t found)
 	}
 }
 
-/* The source's values take the places of the open keys in the owner's reply. */
+/* Replace the unanswered keys in the owner's reply by the source's values. */
 static void fill_group(struct redis_flow *f, const struct answer *a, struct resp_cursor *values)
 {
 	struct scratch *out = &f->base.core->text;
@@ -564,7 +574,7 @@ static void on_source(struct frame *frame, struct request *req, const struct ans
 	end_call(call, req);
 }
 
-/* --- at the source, on the way back ---------------------------------------------------------- */
+/* --- at the source, in a rollback ------------------------------------------------------------ */
 
 static void put_for_way_back(struct scratch *out, struct run_call call)
 {
@@ -590,10 +600,10 @@ static void on_way_back(struct frame *frame, struct request *req, const struct a
 	end_call(call, req);
 }
 
-/* --- keys that the source seems to lack ------------------------------------------------------ */
+/* --- keys that the source does not seem to have ---------------------------------------------- */
 
-/* It may have another type than a string. A storage pool may keep a copy that the owner has
- * lost. */
+/* The key may exist with another type than string. Or the source of a storage pool may have a kept
+ * copy of a key that the owner has lost. */
 static void put_for_absent(struct scratch *out, struct run_call call)
 {
 	const struct redis_import im = redis_flow_import(call.first, call.first->keys);
@@ -621,7 +631,7 @@ static void put_for_absent(struct scratch *out, struct run_call call)
 	scratch_fini(&name);
 }
 
-/* `reply`: the marks under which the source has kept copies. */
+/* `reply` lists the marks under which the source has kept copies. */
 static bool has_other_marks(const struct transition *t, struct slice reply)
 {
 	struct slice marks = resp_contents(reply);
@@ -666,7 +676,7 @@ static void ask_servers(struct redis_flow *leader, bool is_source, put_fn *put, 
 	}
 }
 
-/* Which server each key needed: that says how warm the new one is. */
+/* Count which server answered each key. That shows how warm the new server is. */
 static void count_hits(const struct redis_flow *f, uint32_t hits)
 {
 	if (!is_group(f)) {

@@ -1,26 +1,31 @@
-/* read_run.h - plain Redis reads of keys that move: they go together, and move no key.
+/* read_run.h - answers plain Redis reads of moving keys together, without moving the keys.
+ * redis_flow.h defines the terms.
  *
- * A *run* is the reads that follow each other in one client's chain. In DUAL it takes up to three
- * trips, each with one request for each server (tests/model/transition_storage.pml, PEEKS):
+ * A *run* is a sequence of consecutive reads of one client. In the phase DUAL it takes up to three
+ * *trips*, each with one request for each server (tests/model/transition_storage.pml, PEEKS):
  *
- *   1. The owners get the reads, after a check of their records. A key that is there, or is
- *      released, has its answer.
- *   2. Keys with neither value nor record are read at their sources, and then the source's mark.
- *      Nobody writes there, so such a value was current in the first trip.
- *   3. Keys that the source does not have are read at the owners again, and the sources are asked
- *      for kept copies. If nothing is found, the key was absent in the first trip.
+ * - Trip 1: the owners are asked for the keys' records, and then get the reads. If the owner has a
+ *   key, or the key is released, the owner's reply is the answer.
+ * - Trip 2: keys with neither a value nor a record are read at their sources, followed by the
+ *   source's mark. No proxy writes to a source, so a value found there was already current during
+ *   trip 1.
+ * - Trip 3: keys that the source does not have are read at the owners again, and the sources are
+ *   asked for kept copies. If nothing is found, the key was absent during trip 1.
  *
- * In DUAL-R an owner may have loaded stale values. So the sources are asked first, also whether
- * they were given the keys. The owners' trip follows as above. A key without a record has its
- * answer if just one server has it, unless that is the owner and the source was given the key.
+ * So all answers show the state at the time of trip 1, in the client's order. A read that gets no
+ * answer in this way imports its key, or is repeated. The later reads of the run are then repeated
+ * too, and so are all parts of the same MGET.
  *
- * So all answers are of the owners' first trip, in the client's order. A read that gets no answer
- * in this way imports its key, or is repeated. The reads behind it are then repeated, too, and so
- * are all parts of its MGET. In HOLD the sources are asked without consulting the owners, and
- * without a mark.
+ * In DUAL-R, the phase of a rollback, an owner may have loaded stale values from a snapshot. So the
+ * sources are read first, and are also asked whether the keys had been moved to them. Trip 1
+ * follows. A key without a record is answered if exactly one of the two servers has it. The
+ * exception is a key that only the owner has, although it had been moved to the source.
  *
- * An MGET has a flow for each moving key. In DUAL its keys with the same source and owner form a
- * *group* instead, which is one flow. A group never imports: it is routed again, key by key.
+ * In the phase HOLD, only the sources are asked, and their mark is not checked.
+ *
+ * An MGET normally has one flow for each moving key. In DUAL, its keys with the same source and
+ * owner instead share one flow, a *group*. A group never imports: if necessary, it is routed again,
+ * key by key.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flows.
@@ -31,14 +36,16 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* May the moving keys of `req` form groups, as far as the request and its client go? */
+/* True if the request and its client allow the moving keys of `req` to form groups. */
 bool read_run_takes_groups(const struct server_pool *pool, const struct request *req);
 
-/* For each new flow. Sets `moves_no_key`: such a flow does not begin early. */
+/* Call it for each new flow. Sets `moves_no_key` if the flow will be part of a run; such a flow
+ * does not begin early. */
 void read_run_enter(struct redis_flow *f);
 
-/* `head` has its turn. True: a run has begun, which answers each of its flows or starts it again.
- * False: the head needs none. In DUAL a head that moves no key always gets one. */
+/* Call it when `head` has its turn. Returns true if a run has begun, which will answer or restart
+ * each of its flows. Returns false if `head` needs no run. In DUAL, a flow with `moves_no_key`
+ * always gets one. */
 bool read_run_begin(struct redis_flow *head);
 
 #endif

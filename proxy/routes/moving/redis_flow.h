@@ -1,5 +1,20 @@
-/* redis_flow.h - one Redis command whose keys move: what dual_redis.c, import_key.c and
- * import_tag.c share.
+/* redis_flow.h - the state of one Redis command whose keys are moving. The files of this folder
+ * share it.
+ *
+ * Their terms (common/proto/redis/redis_import.h has the details):
+ * - A flow handles one client request that takes several steps (flow.h). A client's flows run in
+ *   order; the first of them "has its turn".
+ * - A key moves from its source to its owner, the server that is to have it. In a rollback ("the
+ *   way back") the two servers swap these roles.
+ * - An import moves a key because a command needs it. If several flows need the same import, the
+ *   first is its leader, and the others are followers.
+ * - A record, on the owner, says that a key has been moved there.
+ * - A key is released once its record also says that the source no longer has it.
+ * - A mark is a value on each server that identifies the current stage of the ring change. The
+ *   scripts of an import refuse to run under another mark.
+ * - A kept copy is a backup that the source of a storage pool keeps of a key that has moved, until
+ *   the owner has saved its data.
+ * - A slice is a fixed share of the keys. Slices can be in different phases.
  *
  * Threads:   the worker's own.
  * Ownership: as flow.h.
@@ -12,51 +27,53 @@
 #include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/flow.h"
 
-/* A key that moves; or all keys of a hash tag. */
+/* A moving key, or all keys of a hash tag. */
 struct redis_key {
 	struct slice name;
-	struct dest *source; /* where it may still be */
-	bool lost;	     /* the source is lost for good, and is not asked */
-	bool back;	     /* a rollback, after an abort */
+	struct dest *source; /* the server that may still have it */
+	bool lost;	     /* the source is permanently lost, and is not asked */
+	bool back;	     /* it is moving back, in a rollback */
 	bool is_tag;
 	uint8_t slice;	  /* of a tag: transition_slice() */
 	bool has_arrived; /* in a group of read_run.h: the owner's answer counts */
-	bool is_open;	  /* in a run: it has no answer yet */
+	bool is_open;	  /* in a run of read_run.h: it has no answer yet */
 };
 
 /* How an import ended. Valid only during the call. */
 struct import_end {
 	enum import_how {
 		IMPORT_MOVED,	   /* the source does not have the key (any more)              */
-		IMPORT_STAYS,	   /* the key is at the source, and its value there counts     */
-		IMPORT_UNFINISHED, /* this takes long: restart the flow, and continue */
+		IMPORT_STAYS,	   /* the key stays at the source, and its value there is valid */
+		IMPORT_UNFINISHED, /* the import takes long: restart the flow to continue it */
 		IMPORT_UNLISTED,   /* the keys of the tag are not known yet: ask again soon    */
 		IMPORT_UNMARKED,   /* a cache has evicted its mark: ask again soon             */
 		IMPORT_OTHER_MARK, /* a server has the mark of another step: wait for that step */
-		IMPORT_UNSURE,	   /* it may be at the source, at the owner, or both: nothing may
-				      be done */
+		/* The key may be on either server or both, so the command must not run. */
+		IMPORT_UNSURE,
 	} how;
-	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
-	const char *server; /* ... and the ring name of its server */
-	bool brought;	    /* MOVED: the source had the key until now                        */
-	bool unrecorded;    /* MOVED: the owner is missing the record that a write would need */
-	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
+	enum err err;	    /* IMPORT_UNSURE: the error of a request that failed in the proxy */
+	const char *server; /* the ring name of that request's server */
+	bool brought;	    /* IMPORT_MOVED: the source had the key until now */
+	bool unrecorded;    /* IMPORT_MOVED: the owner has no record, which a write would need */
+	/* The client's error, for IMPORT_STAYS, IMPORT_UNMARKED, IMPORT_OTHER_MARK, and
+	 * IMPORT_UNSURE without `err`. */
+	struct slice text;
 };
 
 enum redis_rule {
-	REDIS_AT_A,   /* the authority has it                                        */
-	REDIS_HELD,   /* a read while writes are paused: at the source, then at the owner */
-	REDIS_PARK,   /* a write while writes are paused */
-	REDIS_IMPORT, /* first bring it to the owner                                         */
-	REDIS_REFUSE, /* this proxy has lost touch                                   */
+	REDIS_AT_A,   /* the command goes straight to the server that is responsible for the key */
+	REDIS_HELD,   /* a read while writes are paused: try the source, then the owner */
+	REDIS_PARK,   /* a write while writes are paused: it waits */
+	REDIS_IMPORT, /* first move the key to the owner */
+	REDIS_REFUSE, /* this proxy's topology may be outdated, so the command fails */
 	REDIS_RULES
 };
 
 struct redis_flow;
 typedef void (*import_done_fn)(struct redis_flow *f, const struct import_end *end);
 
-/* A flow's part in an import. Of the flows that need the same one, the first leads it, and the
- * others follow: they get the leader's end, in the order in which they came. */
+/* A flow's part in an import. The followers get the leader's result, in the order in which they
+ * joined. */
 struct import_turn {
 	struct redis_flow *flow;
 	const struct redis_key *key;
@@ -71,24 +88,26 @@ struct import_turn {
 /* The state of import_key.c. */
 struct key_import {
 	struct import_turn turn;
-	bool drops;	   /* the owner only records the key as moved: the value is discarded */
-	bool absent;	   /* the owner only records the key as moved: it has no value       */
-	bool large;	   /* it goes in pieces because of its size                          */
-	bool is_recorded;  /* the owner had a record of the key that is not released */
-	bool only_recalls; /* for reads of an absent key: the owner only looks for a kept copy */
+	bool drops;	   /* the value is discarded, and the owner only records the key as moved */
+	bool absent;	   /* there is no value, and the owner only records the key as moved */
+	bool large;	   /* it is copied in pieces because of its size */
+	bool is_recorded;  /* the owner had a record of the key, but the key was not released */
+	bool only_recalls; /* a read of an absent key: the owner only looks for a kept copy */
 };
 
-/* The state of import_tag.c. It lasts from one start of the flow to the next. */
+/* The state of import_tag.c. It survives a restart of the flow. */
 struct tag_import {
 	struct import_turn turn;
-	uint8_t step;	      /* enum redis_tags_step: in flight */
-	struct scratch names; /* of the batch, as bulk strings                          */
+	uint8_t step;	      /* the enum redis_tags_step in flight */
+	struct scratch names; /* the keys of the batch, as bulk strings */
 	uint64_t name_count;
-	bool one_by_one;	       /* the batch goes key by key ...                          */
-	size_t names_done;	       /* ... and is done up to this byte                        */
-	struct redis_key one;	       /* ... and this key is being moved */
-	bool scans_records;	       /* on the way back, after the scan of the keys            */
-	char cursor[REDIS_CURSOR_MAX]; /* no list of keys exists, so we scan the source; else "" */
+	bool one_by_one;      /* the batch is being moved key by key */
+	size_t names_done;    /* how many bytes of `names` are done */
+	struct redis_key one; /* the key that is being moved */
+	/* In a rollback: the keys are scanned, and now the records are. */
+	bool scans_records;
+	/* The cursor, if we scan the source because there is no list; else "". */
+	char cursor[REDIS_CURSOR_MAX];
 };
 
 typedef void (*record_done_fn)(struct redis_flow *f, enum redis_record record);
@@ -96,9 +115,9 @@ typedef void (*record_done_fn)(struct redis_flow *f, enum redis_record record);
 /* The state of import_record.c. */
 struct record_question {
 	record_done_fn done;
-	struct redis_flow *next; /* that shares the request */
-	struct redis_flow *last; /* only of the first flow, which sends it */
-	uint32_t count;		 /* the same */
+	struct redis_flow *next; /* the next flow that shares the request */
+	struct redis_flow *last; /* set only in the first flow, which sends the request */
+	uint32_t count;		 /* likewise */
 };
 
 /* The state of import_script.c: a script that was sent by its digest, and may need its text. */
@@ -107,7 +126,7 @@ struct script_call {
 	const struct op_info *info;
 	flow_answer_fn fn;
 	struct slice eval, tail;
-	struct buf *eval_buf, *tail_buf; /* references; without a tail NULL */
+	struct buf *eval_buf, *tail_buf; /* references; tail_buf is NULL if there is no tail */
 };
 
 /* The state of import_clock.c. */
@@ -119,48 +138,54 @@ struct clock_question {
 
 /* The state of joined_parts.c. */
 struct joined_parts {
-	struct redis_flow *next; /* that shares the command */
-	flow_answer_fn done;	 /* only of the first flow, which sends it */
+	struct redis_flow *next; /* the next flow that shares the command */
+	flow_answer_fn done;	 /* set only in the first flow, which sends the command */
 };
 
 /* The state of read_run.c. */
 struct run_member {
 	struct redis_flow *leader, *next;
-	uint64_t trip_us;		      /* the leader's: when the trip began ... */
-	uint32_t open_calls;		      /* ... and its requests that are not answered */
+	uint64_t trip_us;		      /* in the leader: when the trip began */
+	uint32_t open_calls;		      /* in the leader: the trip's unanswered requests */
 	uint32_t owner_breaks, source_breaks; /* dest.breaks when the run began */
-	uint32_t number;		      /* of the runs in its chain, up to itself */
-	uint32_t source_hits;		      /* a group's keys that the source has answered */
-	uint8_t state;			      /* enum member_state */
-	uint8_t trip;			      /* the leader's: enum run_trip */
-	bool is_asked, is_sent;		      /* this trip is for it; a request has it */
-	bool is_open;			      /* a read behind it would be in the same run */
-	bool is_from_source;		      /* its answer */
-	bool is_given;			      /* on the way back: see struct redis_dump */
+	/* How many runs the client's flows have, up to this one. */
+	uint32_t number;
+	uint32_t source_hits; /* how many keys of a group the source has answered */
+	uint8_t state;	      /* enum member_state */
+	uint8_t trip;	      /* in the leader: enum run_trip */
+	/* It takes part in this trip; its request has been sent. */
+	bool is_asked, is_sent;
+	bool is_open;	     /* the client's next read could join the same run */
+	bool is_from_source; /* its answer is the source's */
+	/* In a rollback: the key had been moved to the source. */
+	bool is_given;
 };
 
 struct redis_flow {
 	struct flow base;
 	const struct transition *transition;
 	const struct op_info *info; /* the client's command */
-	struct redis_key *keys;	    /* those that move, then tags: &one, or in `memory` */
+	/* The moving keys, then the tags; points to `one` or into `memory`. */
+	struct redis_key *keys;
 	struct redis_key one;
 	struct buf *memory;
-	uint64_t records_id; /* of the owner, as known when the last import began */
-	uint64_t read_ms;    /* for the value that was read last: see struct redis_import */
+	uint64_t records_id; /* the id of the owner's records when the last import began */
+	uint64_t read_ms;    /* when the last value was read: see struct redis_import */
 	uint32_t key_count;
-	uint32_t imported;     /* of these, so far */
-	uint32_t owner_breaks; /* dest.breaks when it began to wait for its turn */
+	uint32_t imported;     /* how many of the keys are imported so far */
+	uint32_t owner_breaks; /* dest.breaks when the flow began to wait for its turn */
 	bool awaits_turn;
 	uint8_t rule;	   /* enum redis_rule */
-	bool whole;	   /* `keys` are all that the command names, and all end up at the owner */
+	bool whole;	   /* `keys` has all keys of the command, and all go to the same owner */
 	bool moves_no_key; /* a plain read: read_run.h */
-	bool may_read_at_source; /* if the first key stays there */
-	bool brought;		 /* some of the keys were at the source until now */
-	bool unrecorded;	 /* the owner does not know that some keys count as moved */
-	bool deleted;		 /* DEL has discarded the value: it does not run at the owner */
-	bool has_dropped;	 /* an import has discarded a value, or has tried to */
-	struct answer held;	 /* a read's answer, until it is known to count */
+	/* The command may run at the source if its first key stays there. */
+	bool may_read_at_source;
+	bool brought;	 /* some of the keys were at the source until now */
+	bool unrecorded; /* the owner has no record of some of the keys */
+	/* A DEL has discarded the value, and so need not run at the owner. */
+	bool deleted;
+	bool has_dropped;   /* an import has discarded a value, or has tried to */
+	struct answer held; /* a read's answer, until it is known to be valid */
 
 	struct key_import key;
 	struct tag_import tag;
@@ -172,7 +197,7 @@ struct redis_flow {
 	struct redis_flow *batch_next; /* import_batch.c */
 };
 
-/* Of a flow that waits for its turn: will it have nothing to do but send its command? */
+/* For a flow that waits for its turn: true if it will only have to send its command. */
 static inline bool redis_flow_is_ready(const struct redis_flow *f)
 {
 	if (f->rule == REDIS_AT_A) return true;
@@ -196,7 +221,7 @@ static inline struct redis_import redis_flow_import(const struct redis_flow *f,
 				      .records_id = f->records_id };
 }
 
-/* For the step that brings what was just read to the owner. It uses `read_ms` up. */
+/* Like redis_flow_import(), for the step that sends a value to the owner. Consumes `read_ms`. */
 static inline struct redis_import redis_flow_import_value(struct redis_flow *f,
 							  const struct redis_key *key)
 {

@@ -10,11 +10,12 @@
 #include "common/model/routes/route_spec.h"
 #include "proxy/core/route.h"
 
-/* Where requests of a pool enter; `ctx` is the caller's. */
+/* Returns the route at which requests enter the named pool. `ctx` is the caller's. */
 typedef const struct route *tree_pool_fn(void *ctx, const char *pool);
 
-/* Takes `spec`, which topology_read_routes() has checked and which is no ROUTE_POOL. Its first pool
- * says what clients may do, and counts their requests; if it has no pool, `otherwise` does. */
+/* Takes ownership of `spec`, which topology_read_routes() has checked, and which is not a
+ * ROUTE_POOL. The tree's first pool decides what clients may do, and counts their requests. If the
+ * tree has no pool, `otherwise` is used for that. */
 struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx,
 			     const struct server_pool *otherwise);
 

@@ -7,8 +7,8 @@
 
 struct first_read {
 	struct first_read_rule rule;
-	bool is_sorted; /* the first child has answered, and some keys have gone on */
-	uint32_t hits;	/* among the other keys */
+	bool is_sorted; /* the first child has answered, and some keys need more work */
+	uint32_t hits;	/* hits among the keys that are done */
 };
 
 /* What the first child has said of one key. */
@@ -17,8 +17,9 @@ struct key_answer {
 	bool is_hit, needs_more;
 };
 
-/* A route that gives each key the first child's answer again. It exists only while the request is
- * split: the keys that are done become one part, and each other key becomes a part by itself. */
+/* A temporary route that replays the first child's answer for each key. It exists only while the
+ * request is split. The keys that are done become one part, and each other key becomes a part by
+ * itself. */
 struct sorter {
 	struct route root, done, more;
 	struct fan *fan;
@@ -79,7 +80,7 @@ static uint32_t read_keys(struct fan *f, const struct answer *a, struct key_answ
 
 /* --- the sorter ------------------------------------------------------------------------------ */
 
-/* Answer `req` with those of these keys that need more, or with those that do not. */
+/* Answer `req` with the values of those keys whose `needs_more` equals the argument. */
 static void say_keys(struct request *req, const struct key_answer *keys, uint32_t count,
 		     bool needs_more)
 {

@@ -1,8 +1,9 @@
 /* first_read.h - reads many keys together from a route's first child.
  *
  * Some routes have more to do for a key only if the first child does not have it, or has a special
- * value. Their keys go to that child in one request for each server. Each key that needs more then
- * gets a fan of its own, whose on_answer() sees the first child's answer for that key.
+ * value. Such a route sends its keys to that child in one request for each server. Each key that
+ * needs more work then gets its own fan (../fan.h), whose on_answer() sees the first child's answer
+ * for that key.
  *
  * Threads:   the worker's own.
  * Ownership: as for any fan.
@@ -19,7 +20,7 @@ struct first_read_rule {
 	uint32_t value_flags; /* memcached: those whose value has one of these flags */
 };
 
-/* A handle_type.leg_child. The type's begin() must do no more for a read than fan_ask_first(). */
+/* A handle_type.leg_child. For a read, the type's begin() must do no more than fan_ask_first(). */
 uint32_t first_read_leg_child(const struct tree_route *t, const struct ask *ask,
 			      struct slice *key_out);
 /* For handle_type.send_leg. */

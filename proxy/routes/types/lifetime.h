@@ -19,7 +19,7 @@ struct lifetime {
 
 /* True if such a command has a TTL that a route can change. */
 bool lifetime_applies(const struct tree_route *t, const struct op_info *info);
-/* memcached: `head` with this TTL. The result lies in `out`. */
+/* memcached: returns `head` with this TTL. The result is stored in `out`. */
 struct slice lifetime_put(struct lifetime l, const struct op_info *info, struct slice head,
 			  struct scratch *out);
 /* Like fan_ask(), with this TTL if the command has one. */

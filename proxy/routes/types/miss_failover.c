@@ -2,7 +2,7 @@
 #include "proxy/routes/types/first_read.h"
 
 struct miss_request {
-	uint32_t child; /* that was asked last */
+	uint32_t child; /* the child that was asked last */
 };
 
 static uint32_t miss_failover_choose(const struct tree_route *t, const struct ask *ask)

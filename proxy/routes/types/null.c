@@ -29,12 +29,13 @@ static void error_send(const struct tree_route *t, struct request *req)
 
 const struct handle_type error_handle = { .send = error_send };
 
-/* A PoolRoute becomes a handle only if the agent has not named its pool, or no longer does. */
+/* A PoolRoute becomes a handle only if its pool does not exist, because the agent has not published
+ * it yet or has removed it. */
 struct no_pool_state {
 	struct route_spec as_error;
 };
 
-/* People are shown an ErrorRoute in its place. */
+/* Descriptions of the tree show an ErrorRoute in its place. */
 static void no_pool_init(struct tree_route *t)
 {
 	struct no_pool_state *state = t->state;

@@ -9,7 +9,7 @@ enum { CAUSE_BYTES_MAX = 200, MISSED_LOG_US = 10000000 };
 
 struct rack_error_tally {
 	uint32_t good, failed, in_doubt;
-	uint32_t first_failed; /* if there is one */
+	uint32_t first_failed; /* valid if `failed` is not 0 */
 };
 
 static struct rack_error_tally tally_of(const struct rack_votes *v)
@@ -25,7 +25,7 @@ static struct rack_error_tally tally_of(const struct rack_votes *v)
 	return t;
 }
 
-/* Append as much of a server's error as is printable, without the word that each error has. */
+/* Append the printable start of a server's error, without its prefix such as "-ERR ". */
 static void put_error_text(struct slice error, struct scratch *out)
 {
 	static const char *const starts[] = { "-ERR ", "-", "SERVER_ERROR " };
@@ -59,8 +59,8 @@ static void put_cause(const struct fan *f, const struct rack_votes *v, uint32_t 
 
 /* --- for the client -------------------------------------------------------------------------- */
 
-/* Has every server refused the request in the same words? Clients know some of those, such as
- * "-OOM" or "object too large for cache". */
+/* True if every server has refused the request with the same error. That error is passed on
+ * unchanged, because clients recognize some, such as "-OOM" or "object too large for cache". */
 static bool all_refuse_alike(const struct rack_votes *v, const struct rack_error_tally *t)
 {
 	if (t->failed < v->copy_count || t->in_doubt > 0) return false;
@@ -99,8 +99,8 @@ void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_out
 	const struct rack_error_tally t = tally_of(v);
 	const bool is_write = f->info->access != OP_READ;
 	const bool may_have_run = is_write && (t.good + t.in_doubt > 0 || multi_parent(f->parent));
-	/* A FailoverRoute above tries its next child after ERR_NO_SERVER, but not after the other
-	 * error. */
+	/* A FailoverRoute above tries its next child after ERR_NO_SERVER, but not after
+	 * ERR_UNCONFIRMED_PART. */
 	struct answer a = { .kind = REPLY_ERROR,
 			    .part_err = may_have_run ? ERR_UNCONFIRMED_PART : ERR_NO_SERVER };
 	struct scratch text = { 0 };
@@ -124,7 +124,7 @@ void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_out
 
 /* --- for the operator ------------------------------------------------------------------------ */
 
-/* Of all workers, one may write a line in each interval. */
+/* Only one worker may log a line in each interval. */
 static bool may_log(uint64_t *after_us, uint64_t now_us)
 {
 	uint64_t after = __atomic_load_n(after_us, __ATOMIC_RELAXED);

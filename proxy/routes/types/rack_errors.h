@@ -14,8 +14,8 @@
 void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_outcome outcome);
 
 /* Count and log the replicas that have missed a write which another replica has, or may have. Call
- * it once, with the view of the handle. log_after_us[replica]: when the next line may be written.
- */
+ * it once for each request. `view` is the snapshot that contains the handle. log_after_us[replica]
+ * is when the next line may be logged. */
 void rack_errors_count_missed(const struct fan *f, const struct rack_votes *v,
 			      const struct snapshot_view *view, uint64_t *log_after_us);
 

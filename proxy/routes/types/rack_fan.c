@@ -1,11 +1,13 @@
-/* A request goes to all replicas at once, and the plan says when their answers are enough.
+/* A request goes to all replicas at once, and the plan (rack_plan.h) says when their answers are
+ * enough. The "winner" of a key is the replica whose answer the client gets. ../heal/healer.h
+ * defines the terms of healing.
  *
- * Each replica may divide the keys among its servers in another way. So a request with several keys
- * is first split into groups of keys that share a server in every replica. A server that fails then
- * fails for all keys of a group, and the replicas are counted for each group.
+ * Each replica may divide the keys among its servers differently. So a multi-key request is first
+ * split into groups of keys that share a server in every replica. A failing server then affects all
+ * keys of a group alike, and the replicas are counted for each group.
  *
  * A memcached request with a cas token goes to one replica after the other, until one has the key.
- * If the token fits there, the other replicas get the request without it. */
+ * If the token matches there, the other replicas get the request without the token. */
 #include "proxy/routes/types/rack_fan.h"
 
 #include <stdlib.h>
@@ -22,7 +24,7 @@
 #include "proxy/routes/types/rack_scripts.h"
 #include "proxy/server/site_link.h"
 
-/* With this bit set, a cas token fits no value. */
+/* With this bit set, a cas token matches no value. */
 enum { SPOILT_TOKEN_TAG = 0x8000 };
 
 struct rack_fan_state {
@@ -31,17 +33,17 @@ struct rack_fan_state {
 	uint64_t *log_after_us; /* [copy_count], atomic */
 };
 
-/* The memory of the votes follows it. */
+/* The memory for the votes follows this struct. */
 struct rack_fan_request {
 	struct rack_votes votes;
-	/* One reference; it keeps the handle and its plan. A replica's request does not, because it
-	 * continues in a newer view if it has waited for a key that moves. */
+	/* A reference that keeps the handle and its plan alive. The requests to the replicas do
+	 * not, because they switch to a newer snapshot if they have waited for a moving key. */
 	struct snapshot_view *view;
-	uint32_t *winners;   /* [votes.key_count]: the replica whose answer counts ... */
-	uint32_t judged;     /* ... for so many keys so far */
+	uint32_t *winners;   /* for each key, the replica whose answer counts */
+	uint32_t judged;     /* how many keys have a winner so far */
 	uint32_t open;	     /* replicas that were asked, and have not answered */
-	uint32_t yielding;   /* a bit for each replica that has missed a write of the keys ... */
-	uint32_t stand_in;   /* ... and the replica that answers for them */
+	uint32_t yielding;   /* a bit for each replica that has missed a write of the keys */
+	uint32_t stand_in;   /* the replica that answers in their place */
 	uint32_t abstaining; /* see rack_ballot */
 	uint32_t stand_ins;  /* see rack_ballot */
 	uint32_t adders;     /* a bit for each replica that has stored an `add` */
@@ -49,8 +51,10 @@ struct rack_fan_request {
 	uint16_t write_number; /* for site_mark_write() */
 	bool may_side;	       /* see rack_ballot */
 	bool keeps_order;      /* see rack_ballot */
-	bool awaits_stand_in;  /* the client would have waited for a replica that has a stand-in */
-	bool seeks_token_copy; /* the request has a cas token, and no replica has judged that yet */
+	/* The client waits for the stand-in instead of one of those replicas. */
+	bool awaits_stand_in;
+	/* The request has a cas token that no replica has accepted or rejected. */
+	bool seeks_token_copy;
 };
 
 static const struct rack_plan *plan_of(const struct tree_route *t)
@@ -79,12 +83,12 @@ static uint32_t rack_fan_leg_group(const struct tree_route *t, const struct ask 
 {
 	/* A sum, as of DEL or EXISTS, does not say which of the keys a replica has. */
 	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
-	/* A SpoolRoute keeps one key of a request. */
+	/* A SpoolRoute can spool only one key of a request. */
 	if (t->keeps && mc_reads_and_writes(ask->info, SLICE(""))) return LEG_ALONE;
 	return tree_group_of(owners_of(plan_of(t), ask));
 }
 
-/* --- what is refused before any replica has it ----------------------------------------------- */
+/* --- requests that are refused before they reach a replica ----------------------------------- */
 
 static bool share_servers(const struct tree_route *t, const struct request *req)
 {
@@ -135,7 +139,7 @@ static bool refuse_redis(const struct tree_route *t, struct request *req)
 	       refuse_differing(req);
 }
 
-/* --- the way down ---------------------------------------------------------------------------- */
+/* --- sending --------------------------------------------------------------------------------- */
 
 static void on_copy(struct frame *frame, struct request *req, const struct answer *a);
 
@@ -150,9 +154,11 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	struct frame *frame = &r->votes.answers[i].frame;
 	*frame = (struct frame){ .next = req->top, .reply = on_copy, .owner = f };
 	req->top = frame;
-	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
-	req->retry_mode = RETRY_MODE_NONE; /* the other replicas answer for this one */
-	/* A forwarder writes to all racks of its site, so no rack there may get the write apart. */
+	/* So that connections share a long head instead of copying it. */
+	if (!req->in) req->in = f->memory;
+	req->retry_mode = RETRY_MODE_NONE; /* no retries: other replicas can answer */
+	/* A forwarder (server/site_link.h) writes to all racks of its site. So if one rack there
+	 * must get the write directly, all of them must. */
 	const bool stand_in_is_remote =
 	    r->awaits_stand_in && r->votes.plan->copies[r->stand_in].is_remote;
 	if (copy->is_remote && (is_awaited || copy->is_compared || stand_in_is_remote))
@@ -160,9 +166,8 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	else if (copy->is_remote) site_mark_write(req, r->write_number);
 	r->open++;
 	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
-	/* A SpoolRoute keeps each write that its replica misses, also when the client hears of
-	 * that.
-	 */
+	/* Enter a SpoolRoute directly, so that it spools each write that its replica misses, even
+	 * if the client gets an error for that write. */
 	const struct tree_route *below = tree_of(copy->route);
 	if (below && below->type->keeps &&
 	    (info->access == OP_WRITE || mc_reads_and_writes(info, head)))
@@ -219,7 +224,8 @@ static void rack_fan_send(const struct tree_route *t, struct request *req)
 					       : NULL;
 	if (copies) begin_healing(f, copies);
 	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
-	/* A token fits only one replica. That one would leave the value out, and seem to differ. */
+	/* Remove the token from a conditional read. A token matches in only one replica, which
+	 * would leave the value out, and so seem to differ. */
 	struct scratch plain = { 0 };
 	if (!is_redis && mc_reads_if_changed(f->info, f->head))
 		mc_put_without_token(f->info, f->head, &plain);
@@ -237,8 +243,8 @@ static void rack_fan_send_leg(const struct tree_route *t, struct request *req, u
 
 /* --- the client's answer --------------------------------------------------------------------- */
 
-/* Has an earlier replica another value of this key? The client's `cas` will go there, and the
- * winner's token may fit there by chance. */
+/* True if an earlier replica than the winner has a different value of this key. The client's `cas`
+ * will go to that replica, where the winner's token could match by chance. */
 static bool is_token_misleading(const struct rack_votes *v, uint32_t key, uint32_t winner)
 {
 	for (uint32_t i = 0; i < winner; i++) {
@@ -275,7 +281,7 @@ static void answer_as_copy(struct fan *f, uint32_t copy, bool spoils)
 	scratch_fini(&text);
 }
 
-/* Each key has the value of its own winner. */
+/* Build the reply from the value of each key's own winner. */
 static void answer_by_keys(struct fan *f)
 {
 	const struct rack_fan_request *r = request_of(f);
@@ -316,7 +322,7 @@ static void answer_client(struct fan *f, uint32_t latest, const struct answer *a
 }
 
 /* A replica that has missed a write of the key votes with its stand-in's answer. If the stand-in is
- * down, it votes with its own. */
+ * down, the replica votes with its own answer. */
 static __attribute__((noinline)) struct rack_verdict
 judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 {
@@ -334,7 +340,7 @@ judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 	return verdict;
 }
 
-/* Judge the keys that have no winner yet, up to the first one that gets none. */
+/* Find the winners of the remaining keys, and stop at the first key that has none yet. */
 static enum rack_outcome judge_keys(struct fan *f)
 {
 	struct rack_fan_request *r = request_of(f);
@@ -364,7 +370,7 @@ static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer
 						     ? a->bytes
 						     : r->votes.answers[r->winners[0]].bytes);
 	if (outcome == RACK_ANSWERS) answer_client(f, latest, a);
-	/* The error of a write counts the replicas that have it, so it waits for all of them. */
+	/* A write's error says how many replicas have the write, so it waits for all of them. */
 	else if (outcome != RACK_OPEN && (f->info->access == OP_READ || r->open == 0))
 		rack_errors_answer(f, &r->votes, outcome);
 }
@@ -385,7 +391,8 @@ static void ask_others_without_token(struct fan *f, uint32_t fitting)
 	scratch_fini(&head);
 }
 
-/* No replica has judged the token. Those that lack the key have not been written to. */
+/* No replica has accepted or rejected the token. Those that answered do not have the key, so they
+ * do not count as written. */
 static void fail_token(struct fan *f)
 {
 	struct rack_votes *v = &request_of(f)->votes;
@@ -410,7 +417,7 @@ static void on_token_answer(struct fan *f, uint32_t copy, const struct answer *a
 		return;
 	}
 	const enum rack_outcome outcome = judge_keys(f);
-	/* If the token may have fitted in this replica, the next one must not judge it again. */
+	/* If the token may have matched in this replica, it must not be tried in the next one. */
 	const bool may_go_on =
 	    !v->answers[copy].is_in_doubt && copy + 1 < v->copy_count && a->err != ERR_SHUTDOWN;
 	if (outcome == RACK_ANSWERS) answer_client(f, copy, a);
@@ -418,15 +425,15 @@ static void on_token_answer(struct fan *f, uint32_t copy, const struct answer *a
 	else fail_token(f);
 }
 
-/* --- the way back ---------------------------------------------------------------------------- */
+/* --- the replicas' answers ------------------------------------------------------------------- */
 
-/* Of the first key with a minority. */
+/* Tell healing about the first key for which a majority has outvoted some replicas. */
 static __attribute__((noinline)) void tell_outvoted(struct fan *f)
 {
 	const struct rack_fan_request *r = request_of(f);
 	const struct heal_copies *copies = heal_copies_of(f->core, f->by);
 	if (!copies || f->info->access != OP_READ) return;
-	/* Keys that are judged together do not tell which of them differs. */
+	/* If the reply is compared as a whole, it does not show which key differs. */
 	if (r->votes.key_count != f->key_count) return;
 	for (uint32_t key = 0; key < r->judged; key++) {
 		const struct rack_vote *votes = rack_votes_of_key(&r->votes, key);
@@ -444,7 +451,7 @@ static __attribute__((noinline)) void tell_outvoted(struct fan *f)
 	}
 }
 
-/* `last` has got the last answer. */
+/* `last` is the request that was answered last. */
 static void count_outcome(struct fan *f, const struct request *last)
 {
 	const struct rack_fan_request *r = request_of(f);
@@ -458,8 +465,8 @@ static void count_outcome(struct fan *f, const struct request *last)
 		rack_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
 }
 
-/* A replica whose reply to `add` differs from the client's now has another value than the one that
- * counts. Delete the key there. */
+/* A replica whose reply to `add` differs from the client's reply now has a different value than the
+ * winner. Delete the key there. */
 static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struct request *last)
 {
 	const struct rack_fan_request *r = request_of(f);
@@ -521,7 +528,8 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	if (r->open == 0) count_outcome(f, req);
 	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal);
 	else if (r->heal.failed != 0 && !f->parent) heal_write_hint(&r->heal);
-	request_reply(req, &whole); /* the fan drops the request, and goes with the last one */
+	/* This drops the request, and frees the fan after the last one. */
+	request_reply(req, &whole);
 	if (joined) buf_unref(joined);
 }
 
@@ -541,7 +549,7 @@ static void rack_fan_fini(struct tree_route *t)
 	free(state->log_after_us);
 }
 
-/* What neither reads nor writes keys, such as OBJECT HELP, needs one replica only. */
+/* A command that neither reads nor writes keys, such as OBJECT HELP, needs only one replica. */
 static uint32_t rack_fan_choose(const struct tree_route *t, const struct ask *ask)
 {
 	(void)t;
@@ -554,7 +562,7 @@ static void rack_fan_request_fini(struct fan *f)
 	view_unref(request_of(f)->view);
 }
 
-/* False: some replica is more than a pool, or is there twice. */
+/* Returns false if some replica is not a plain pool, or appears twice. */
 static bool list_pools(const struct tree_route *t, struct heal_route *route_out)
 {
 	const struct rack_plan *plan = plan_of(t);
@@ -610,7 +618,8 @@ void rack_fan_list_others(const struct route *entry, const char *name, struct sc
 	}
 	for (uint32_t i = 0; own && i < plan->copy_count; i++) {
 		const struct server_pool *pool = spooled_pool(&plan->copies[i]);
-		/* What a remote rack has missed may be known only to a node of its site. */
+		/* The writes that a remote rack has missed may be known only to a node of its
+		 * site. */
 		if (pool && pool != own && !plan->copies[i].is_remote) list_once(pool, pools);
 	}
 }

@@ -9,13 +9,15 @@
 
 #include "proxy/routes/handle.h"
 
-/* For each route for which route_has_copies() is true, in place of its type's own. */
+/* Replaces the type's own handle in each route for which route_has_copies() is true. */
 extern const struct handle_type rack_fan_handle;
 
-/* Append a struct heal_route for each such route from `entry` on that can be healed. */
+/* Append a struct heal_route for each route at or below `entry` that uses this handle and can be
+ * healed. */
 void rack_fan_list_routes(const struct route *entry, struct scratch *routes);
-/* Append a `const struct server_pool *` for each other replica of the memcached pool `name` whose
- * missed writes this proxy keeps as deletes, unless `pools` has it. */
+/* Append a `const struct server_pool *` for each other replica of the memcached pool `name`, unless
+ * `pools` already has it. Only replicas whose missed writes this proxy spools as deletes are
+ * listed. */
 void rack_fan_list_others(const struct route *entry, const char *name, struct scratch *pools);
 /* The route that the writes from `entry` take, if they need a quorum there; else NULL. */
 const struct tree_route *rack_fan_quorum_of_writes(const struct route *entry,

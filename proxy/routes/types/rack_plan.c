@@ -4,18 +4,19 @@
 
 #include "common/base/memory.h"
 
-/* TTLs that are so close agree at once. Others agree only when no closer ones can come. */
+/* TTLs that differ by at most this much agree at once. Larger differences are accepted only after
+ * all replicas have answered. */
 enum { TTL_SLACK_MS = 2000 };
 
 enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_ANY, RULE_OF_EACH, RULE_OF_MAJORITY };
 
-/* The rules of its children follow it. */
+/* In rack_plan.rules, the rules of its children follow it. */
 struct plan_rule {
 	enum rule_kind kind;
 	enum on_mismatch on_mismatch;
-	uint32_t copy;	      /* RULE_OF_COPY */
-	uint32_t child_count; /* the others */
-	uint32_t size;	      /* of its part of the tree, in rules */
+	uint32_t copy;	      /* for RULE_OF_COPY: the replica */
+	uint32_t child_count; /* for the other kinds */
+	uint32_t size;	      /* the number of rules in its subtree */
 };
 
 #define RULE_FOREACH_CHILD(child, rule)                                                 \
@@ -157,10 +158,11 @@ static bool abstains(const struct plan_rule *child, const struct rack_ballot *b)
 /* How the children of a majority count. */
 struct electorate {
 	uint32_t needed;
-	/* Too few with a vote are up, or they may tie. The others then count where they agree with
-	 * one of these, so that a majority is still one of all. */
+	/* Too few voting replicas are up, or they may tie. An abstaining replica then counts where
+	 * it agrees with a voting one, so that a majority is still a majority of all replicas. */
 	bool is_short;
-	bool has_few_voters; /* too few have a vote at all, so a read takes the first answer */
+	/* Too few replicas have a vote at all, so a read takes the first answer. */
+	bool has_few_voters;
 };
 
 static bool counts(const struct plan_rule *child, const struct rack_ballot *b, struct electorate e)
@@ -240,7 +242,8 @@ static struct rack_verdict judge_majority(const struct plan_rule *rule, const st
 		e.is_short = voters - failed < e.needed || b->may_side;
 		of_all = *b;
 		of_all.abstaining = 0;
-		if (failed == voters) b = &of_all; /* nobody is left who could fill the others */
+		/* No voter is up, so let the abstaining replicas vote. */
+		if (failed == voters) b = &of_all;
 	}
 	return judge_votes(rule, b, e);
 }

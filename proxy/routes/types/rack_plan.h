@@ -1,9 +1,9 @@
 /* rack_plan.h - the replicas below a route, and which of their answers counts.
  *
- * AllInitialRoute, AllFastestRoute and AllSyncRoute with `copies`, and AllMajorityRoute with
- * `compare: bytes`, may stand below each other. The topmost asks all replicas itself, so that it
- * can count them. Its plan has the replicas in the order of the configuration, and the routes in
- * between as rules.
+ * These routes treat their children as replicas: AllInitialRoute, AllFastestRoute and AllSyncRoute
+ * with `copies`, and AllMajorityRoute with `compare: bytes`. They may be nested. The topmost one
+ * sends to all replicas itself, so that it can count them. Its *plan* lists the replicas in the
+ * order of the configuration, and has a rule for each of the nested routes.
  *
  * Threads:   any; a plan never changes once it is made.
  * Ownership: part of a handle. The routes of the replicas are borrowed.
@@ -17,8 +17,9 @@
 struct rack_plan_place {
 	const struct route *route;
 	bool is_needed;	  /* the client always waits for its answer to a write */
-	bool is_compared; /* it stands below a majority */
-	bool is_remote;	  /* its site may get a write once for all racks: server/site_link.h */
+	bool is_compared; /* it is below an AllMajorityRoute */
+	/* It is in another site, whose writes can be forwarded: server/site_link.h. */
+	bool is_remote;
 };
 
 struct rack_plan {
@@ -45,20 +46,24 @@ enum vote_state {
 struct rack_vote {
 	uint64_t digest;    /* equal for answers that agree */
 	int64_t ms;	    /* the answer, if it is a TTL; else 0 */
-	uint32_t at, bytes; /* where the key's value lies in the replica's reply */
+	uint32_t at, bytes; /* the position of the key's value in the replica's reply */
 	enum vote_state state;
-	/* With VOTE_FAILED: the replica has refused this write, but will answer the next read or
-	 * pop without it. So no other replica may acknowledge the write in its place. */
+	/* With VOTE_FAILED: the replica has refused this write, but still answers reads and pops,
+	 * which would miss the write. So no other replica may acknowledge the write in its
+	 * place. */
 	bool still_serves;
 };
 
 struct rack_ballot {
 	const struct rack_vote *votes; /* [copy_count] */
-	bool is_read;	     /* AllInitialRoute tries the next child when its first fails */
-	uint32_t stand_ins;  /* ... and for a write to these replicas: a bit for each */
+	/* For a read, AllInitialRoute uses any next child if its first fails. */
+	bool is_read;
+	uint32_t stand_ins;  /* for a write, it uses only these replicas (a bit for each) */
 	uint32_t abstaining; /* a bit for each replica that has no vote in a majority */
-	bool may_side;	     /* those replicas count where they agree with one that has a vote */
-	bool keeps_order; /* the answer has a token or a cursor, so earlier replicas are awaited */
+	/* The abstaining replicas count where they agree with one that has a vote. */
+	bool may_side;
+	/* The answer has a cas token or a cursor, so the earliest possible replica must give it. */
+	bool keeps_order;
 };
 
 enum rack_outcome { RACK_OPEN, RACK_ANSWERS, RACK_TOO_FEW, RACK_MISMATCH };

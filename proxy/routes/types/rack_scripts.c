@@ -11,13 +11,13 @@
 #define NO_SCRIPT SLICE("-NOSCRIPT No matching script. Please use EVAL.\r\n")
 
 struct script_check {
-	struct snapshot_view *view; /* one reference; it keeps the handle */
-	uint64_t *place;	    /* in the handle */
+	struct snapshot_view *view; /* a reference that keeps the handle alive */
+	uint64_t *place;	    /* the slot in rack_scripts.found */
 	uint64_t hash;
 	bool is_found, is_sent;
 };
 
-/* A replica that fails has no say: it misses the write, with or without the script. */
+/* A replica that fails is ignored: it would miss the write with or without the script. */
 static void check_on_answer(struct fan *f, const struct answer *a)
 {
 	struct script_check *check = fan_state(f);
@@ -50,7 +50,7 @@ static bool is_checked(const struct request *req)
 	       ((const struct fan *)req->bottom.owner)->type == &check_type;
 }
 
-/* Another hash after each SCRIPT FLUSH, and whenever a server was missing a script. */
+/* The hash changes after each SCRIPT FLUSH, and whenever a server was missing a script. */
 static uint64_t hash_of(const struct rack_plan *plan, const struct request *req,
 			const struct script_digest *digest)
 {
@@ -75,7 +75,7 @@ static void ask_copies(struct fan *f, const struct rack_plan *plan, struct slice
 		const struct route *pool = tree_descend(plan->copies[i].route, &ask);
 		req->key_count = 1;
 		req->retry_mode = RETRY_MODE_NONE;
-		/* A pool whose keys move has no one server for a key. */
+		/* A pool whose keys are moving has no single server for a key. */
 		if (tree_of(pool) != NULL || pool->pool->in_transition)
 			request_say_later(f->core, req, REPLY_HIT, SLICE(RESP_SCRIPT_MISSING));
 		else route_send(pool, req);

@@ -1,8 +1,9 @@
 /* rack_scripts.h - lets EVALSHA run only if every replica has the script.
  *
- * The proxy loads a script that it knows on each server that needs it. Another script may be in
- * some replicas only; they would run it twice when the client tries again with EVAL. So the proxy
- * first asks the key's server in each replica, and remembers when all of them have the script.
+ * If the proxy knows a script's text, it loads the script on each server that needs it. An unknown
+ * script may be in only some replicas. The client would then get -NOSCRIPT and retry with EVAL, and
+ * those replicas would run the script twice. So the proxy first asks the key's server in each
+ * replica, and remembers when all of them have the script.
  *
  * Threads:   any; what is remembered is atomic.
  * Ownership: part of a handle.
@@ -17,11 +18,12 @@ enum { RACK_SCRIPTS_PLACES = 1024 };
 
 /* Zero it to start. */
 struct rack_scripts {
-	uint64_t found[RACK_SCRIPTS_PLACES]; /* hashes of a digest and the servers that have it */
+	/* Each is a hash of a script's digest and of the servers that have it. */
+	uint64_t found[RACK_SCRIPTS_PLACES];
 };
 
-/* For an EVALSHA at the handle `t`. False: it may run now. True: this module has taken the request,
- * and sends it to `t` again if it may run. */
+/* Call it for an EVALSHA at the handle `t`. Returns false if the EVALSHA may run now. Returns true
+ * if this module has taken the request; it sends it to `t` again if it may run. */
 bool rack_scripts_take(const struct tree_route *t, struct rack_scripts *scripts,
 		       const struct rack_plan *plan, struct request *req);
 

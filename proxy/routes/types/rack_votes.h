@@ -14,8 +14,8 @@
 /* One replica's answer as a whole. */
 struct rack_answer {
 	struct frame frame; /* must be first; its owner is the fan */
-	struct slice bytes; /* the reply; of a failed replica only its error, or nothing */
-	struct buf *buf;    /* the reply lies in it; NULL: it is borrowed, or gone */
+	struct slice bytes; /* the reply; for a failed replica, only its error or nothing */
+	struct buf *buf;    /* the buffer that contains the reply; NULL: borrowed, or dropped */
 	enum reply_kind kind;
 	enum err err;
 	uint16_t tag;
@@ -24,16 +24,17 @@ struct rack_answer {
 };
 
 struct rack_votes {
-	const struct rack_plan *plan; /* valid as long as a request to a replica is not dropped */
+	const struct rack_plan *plan; /* valid until the last request to a replica is dropped */
 	uint32_t copy_count;
-	uint32_t key_count;	     /* that are judged apart; 1: the reply is judged as a whole */
+	/* How many keys are compared separately; 1: the reply as a whole. */
+	uint32_t key_count;
 	struct rack_answer *answers; /* [copy_count] */
 	struct rack_vote *votes;     /* [key_count][copy_count] */
 };
 
 /* How much memory rack_votes_init() needs for this request. */
 size_t rack_votes_bytes(const struct rack_plan *plan, const struct request *req);
-/* `memory` is zeroed. */
+/* `memory` must be zeroed. */
 void rack_votes_init(struct rack_votes *v, const struct rack_plan *plan, const struct request *req,
 		     void *memory);
 /* Release all replies, or only those that are not errors. */
@@ -45,14 +46,14 @@ static inline struct rack_vote *rack_votes_of_key(const struct rack_votes *v, ui
 	return &v->votes[(size_t)key * v->copy_count];
 }
 
-/* The same for all keys. */
+/* A replica's state, which is the same for all keys. */
 static inline enum vote_state rack_votes_state(const struct rack_votes *v, uint32_t copy)
 {
 	return v->votes[copy].state;
 }
 
-/* Take the answer of a replica to `req`, which is in one piece. An error is kept. Any other reply
- * is only borrowed until rack_votes_keep(). */
+/* Record a replica's answer to `req`. The answer must be contiguous (answer_join()). An error reply
+ * is kept. Any other reply is only borrowed until rack_votes_keep(). */
 void rack_votes_take(struct rack_votes *v, const struct fan *f, uint32_t copy,
 		     const struct request *req, const struct answer *a);
 void rack_votes_keep(struct rack_votes *v, const struct fan *f, uint32_t copy,

@@ -1,12 +1,12 @@
-/* rate_limit.c - RateLimitRoute: so many requests a second, for all workers together. */
+/* rate_limit.c - RateLimitRoute: limits the requests per second, for all workers together. */
 #include "proxy/routes/handle.h"
 
 struct rate_state {
 	uint64_t taken_until_ns[ROUTE_KINDS]; /* atomic */
 };
 
-/* Each request takes its share of a second, `step`. The state says until when all shares so far
- * last: at most a burst ahead of now. */
+/* Each request uses up `step`, 1/rate of a second. taken_until_ns is the time up to which earlier
+ * requests have used the rate. It may be at most one burst ahead of now. */
 static bool rate_allows(const struct tree_route *t, const struct op_info *info, uint64_t now_us)
 {
 	struct rate_state *state = t->state;

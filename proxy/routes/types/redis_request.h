@@ -1,4 +1,4 @@
-/* redis_request.h - lets a handle above Redis send a command of its own.
+/* redis_request.h - lets a handle in a Redis tree send a command of its own.
  *
  * Threads:   the worker's own.
  * Ownership: the words are copied.

@@ -65,8 +65,8 @@ struct prefix_choice {
 };
 
 struct prefix_state {
-	struct prefix_choice *choices; /* by their first bytes, and then the longest first */
-	uint16_t starts[257];	       /* of the choices that begin with each byte */
+	struct prefix_choice *choices; /* sorted by first byte, and then longest first */
+	uint16_t starts[257];	       /* for each first byte, the index of its first choice */
 	uint32_t otherwise;
 };
 
@@ -209,7 +209,7 @@ static uint32_t operation_choose(const struct tree_route *t, const struct ask *a
 
 static uint32_t operation_shortcut(const struct tree_route *t, const struct ask *ask)
 {
-	/* What these meta commands stand for depends on their flags. */
+	/* The operation that these meta commands stand for depends on their flags. */
 	const bool has_modes =
 	    !tree_is_redis(t) && (ask->info->id == MC_MS || ask->info->id == MC_MA);
 	return has_modes ? t->count : operation_choose(t, ask);

@@ -1,4 +1,4 @@
-/* slow_warm_up.c - SlowWarmUpRoute: a server with a low hit rate is spared most reads. */
+/* slow_warm_up.c - SlowWarmUpRoute: most reads skip a server while its hit rate is low. */
 #include <stdlib.h>
 
 #include "common/base/memory.h"
@@ -16,13 +16,15 @@ struct slow_state {
 };
 
 struct slow_read {
-	struct server_warmth *server; /* that was asked; NULL: the answer says nothing about one */
+	/* The server that was asked; NULL: the answer is not counted. */
+	struct server_warmth *server;
 };
 
-static const double SHARE_MIN = 0.01; /* else nobody would learn that a server is warm */
+/* Without any reads, nobody would learn that a server is warm. */
+static const double SHARE_MIN = 0.01;
 
-/* Only the last reads count, so that a restart shows. Workers that write at the same time lose a
- * few of them, which does not matter. */
+/* Halve the counts regularly, so that only recent reads count and a restart shows. Concurrent
+ * workers may lose a few counts, which does not matter. */
 static void warmth_add(const struct fan *f, struct server_warmth *w, bool is_hit)
 {
 	const uint64_t reads = __atomic_add_fetch(&w->reads, 1, __ATOMIC_RELAXED);
@@ -32,7 +34,8 @@ static void warmth_add(const struct fan *f, struct server_warmth *w, bool is_hit
 	__atomic_store_n(&w->hits, hits / 2, __ATOMIC_RELAXED);
 }
 
-/* Is the server cold, and does this read not belong to those that it gets meanwhile? */
+/* True if the server is cold, and this read is not among the share that a cold server still
+ * gets. */
 static bool is_spared(const struct fan *f, struct server_warmth *w)
 {
 	const struct route_warmth *s = &f->by->spec->options.slow_warm_up.warmth;
@@ -47,7 +50,7 @@ static bool is_spared(const struct fan *f, struct server_warmth *w)
 			      (share > SHARE_MIN ? share : SHARE_MIN);
 }
 
-/* `cas` needs a token of the server that it goes to. */
+/* Reads with a cas token stay, because `cas` needs a token from the server that it goes to. */
 static bool may_read_elsewhere(const struct tree_route *t, const struct op_info *info)
 {
 	if (tree_is_redis(t)) return route_kind_of(t, info) == ROUTE_GETS;
@@ -64,7 +67,7 @@ static void slow_begin(struct fan *f)
 	const struct slow_state *state = f->by->state;
 	struct slow_read *request = fan_state(f);
 	const struct ask ask = fan_question(f);
-	/* While keys move, it is open which server has the key. */
+	/* While keys move, it is not known which server has the key. */
 	const uint32_t server = tree_server(f->by->to[0], &ask);
 	struct server_warmth *w = server < state->count ? &state->servers[server] : NULL;
 	const bool spares = w && is_spared(f, w);
