@@ -1,7 +1,8 @@
-/* about.h - COMMAND and HELP: what clients ask about commands before they begin.
+/* about.h - COMMAND and HELP: what clients ask about commands when they connect.
  *
- * The answers come from our table and from the catalog of the servers: catalogs.h. For what neither
- * has, they set `ask_servers`, and stand only if no server answers.
+ * The answers come from our command table, and from the servers' list of commands (catalogs.h). If
+ * neither has the command, these functions set `ask_servers`. Their own answer is then used only if
+ * no server answers.
  *
  * Threads:   the worker's own.
  */

@@ -11,8 +11,8 @@
 #include "proxy/session/worker_state.h"
 #include "proxy/stats/since_reset.h"
 
-/* FLUSHALL promises to empty every database that the client can SELECT, but no command may reach
- * beyond its own pool. */
+/* Refuse FLUSHALL if some databases are other pools. FLUSHALL promises to empty every database that
+ * the client can SELECT, but no command may affect another pool. */
 static bool refuse_flushall(struct client_conn *c, const struct command *cmd)
 {
 	const struct route *home = worker_entry(c->worker, c->home);
@@ -34,8 +34,8 @@ static bool changes_info(const struct op_info *info)
 	       info->id == RESP_CONFIG_SET || info->id == RESP_CONFIG_RESETSTAT;
 }
 
-/* After an error, too, some servers may have changed. The proxy's own figures are reset after those
- * of the servers. */
+/* Forget the cached INFO even after an error, because some servers may have changed. The proxy's
+ * own figures are reset only once the servers' are. */
 static void on_info_changed(struct frame *f, struct request *req, const struct answer *a)
 {
 	if (req->info->id == RESP_CONFIG_RESETSTAT && !a->err && a->kind != REPLY_ERROR)
@@ -48,7 +48,7 @@ static void change_info(struct client_conn *c, const struct route *entry, const 
 {
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = on_info_changed;
-	c->holds |= HOLD_STEPS; /* its next commands count, and its next INFO shows the change */
+	c->holds |= HOLD_STEPS; /* hold the client's next commands, so that they see the change */
 	multi_send(&c->worker->core, entry, req, cmd);
 }
 

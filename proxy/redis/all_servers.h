@@ -11,10 +11,11 @@
 
 struct client_conn;
 
-/* Answer a command whose route is OP_ALL, if it cannot simply go to the servers. False: it can. */
+/* Handle a command whose route is OP_ALL, if it needs more than being sent to all servers. Returns
+ * false if it does not. */
 bool client_all_answer(struct client_conn *c, const struct route *entry, const struct command *cmd);
-/* Refuse such a command in a transaction, as it would be refused outside of one. False: it may be
- * queued. */
+/* Refuse such a command in a transaction, if it would be refused outside of one. Returns false if
+ * it may be queued. */
 bool client_all_refuse_queued(struct client_conn *c, const struct route *entry,
 			      const struct command *cmd);
 /* Append the commands of a transaction as the server gets them: see all_put_command(). */

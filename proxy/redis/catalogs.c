@@ -8,8 +8,10 @@ enum { KEEP_US = 1000000, KEEP_PER_SERVER_US = 100000, UNUSED_US = 60000000 };
 
 enum catalog_step {
 	CATALOG_IDLE,
-	CATALOG_ASKS_ALL,     /* COMMAND INFO without names: a user may have only that subcommand */
-	CATALOG_ASKS_ALL_OLD, /* COMMAND: before Redis 7, the question above lists nothing */
+	/* COMMAND INFO without names; a user may be allowed only that subcommand. */
+	CATALOG_ASKS_ALL,
+	/* COMMAND, because before Redis 7 a bare COMMAND INFO lists nothing. */
+	CATALOG_ASKS_ALL_OLD,
 	CATALOG_ASKS_NAMES,
 };
 
@@ -18,7 +20,7 @@ struct kept_catalog {
 	struct worker *worker;
 	uint16_t listener;
 	enum catalog_step step;
-	uint64_t servers; /* a digest of those that were asked */
+	uint64_t servers; /* a digest of the servers that were asked */
 	uint64_t keep_us, until_us;
 	struct resp_catalog *catalog; /* or NULL */
 	/* While servers are asked: */

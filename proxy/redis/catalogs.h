@@ -1,7 +1,8 @@
-/* catalogs.h - asks a listener's servers which commands they have, when a client sends COMMAND.
+/* catalogs.h - a catalog: the list of commands that a listener's servers have. It is fetched when a
+ * client sends COMMAND.
  *
- * A worker keeps the answer for a second. Each server's list has some 100 KB, so with more than ten
- * servers it keeps the answer for 0.1 s for each.
+ * A worker keeps a catalog for a second. Each server's list has about 100 KB, so with more than ten
+ * servers the catalog is kept longer: 0.1 s for each server.
  *
  * Threads:   the worker's own.
  * Ownership: the state is worker.catalogs. A catalog that nobody uses is freed after a minute.
@@ -13,10 +14,10 @@
 #include "common/proto/redis/resp_catalog.h"
 #include "proxy/session/client_state.h"
 
-/* For any command that is about to start. True: it needs the catalog, and servers are being asked.
- * Pause the client; it resumes later. */
+/* Call it before any command starts. Returns true if the command needs the catalog, and the servers
+ * are being asked. The caller then pauses the client, which resumes later. */
 bool catalog_must_wait(struct client_conn *c, const struct command *cmd);
-/* Of the client's listener. NULL: no server has returned its commands. */
+/* The catalog of the client's listener. NULL: no server has returned its commands. */
 const struct resp_catalog *catalog_of(const struct client_conn *c);
 
 void catalogs_on_second(struct worker *w);

@@ -9,7 +9,8 @@
 
 typedef unsigned long long ull;
 
-/* The row that counts the same command of a client besides `id`; or `id`. */
+/* Some commands are counted in two rows of our table. Returns the other row, or `id` if there is
+ * none. */
 static uint32_t other_row(uint32_t id)
 {
 	switch (id) {
@@ -40,11 +41,11 @@ static void put_command(const struct stats_pool *pool, uint32_t id, struct scrat
 
 void command_stats_put(const struct stats_pool *pool, struct scratch *out)
 {
-	/* The rows from RESP_NOT_KNOWN on have no names of Redis. */
+	/* The rows from RESP_NOT_KNOWN on are internal, and have no name in Redis. */
 	for (uint32_t id = 0; id < RESP_NOT_KNOWN; id++) put_command(pool, id, out);
 }
 
-/* `name`: "cmdstat_get" */
+/* `name` is a field name such as "cmdstat_get". */
 static double mean_us(struct slice name, struct slice servers)
 {
 	const struct slice value = redis_info_field(servers, name);

@@ -7,11 +7,11 @@
 
 struct resp3_survey {
 	const struct snapshot_view *view;
-	const struct server_pool *last; /* that a route has led to */
+	const struct server_pool *last; /* the pool that was surveyed last */
 	enum resp3_verdict verdict;
 };
 
-/* Keys may also go to the servers that the pool is changing to, or that stand in for it. */
+/* Keys may also go to the pool's future ring, or to its failover pool. */
 static void survey_pool(struct resp3_survey *s, const struct server_pool *pool)
 {
 	for (; pool; pool = pool->failover ? pool->failover->pool : NULL) {
@@ -32,7 +32,8 @@ static void survey_leaf(const struct route *leaf, void *ctx)
 	s->last = leaf->pool;
 }
 
-/* Of the client's listener: its pool, the pools below its route, and those that SELECT leads to. */
+/* Check all pools that the client's listener can reach: its own, those below its route, and those
+ * that SELECT leads to. */
 static enum resp3_verdict survey(const struct client_conn *c, const struct command *cmd)
 {
 	const struct route *home = worker_entry(c->worker, c->home);
@@ -112,7 +113,7 @@ bool client_hello_must_wait(struct client_conn *c, const struct command *cmd)
 bool client_refuses_hello(struct client_conn *c, const struct command *cmd)
 {
 	if (survey(c, cmd) != RESP3_LACKING) return false;
-	/* It begins as the error of Redis 5 does: clients look for these words. */
+	/* The error begins like that of Redis 5, because clients look for these words. */
 	client_say(c, cmd->info,
 		   SLICE("-ERR unknown command 'HELLO': a server behind this proxy does not speak "
 			 "RESP3\r\n"));

@@ -1,4 +1,5 @@
-/* info.h - INFO and CONFIG GET: the proxy's part, and how the servers' replies join it.
+/* info.h - INFO and CONFIG GET: the proxy's part of the reply, and how the servers' replies are
+ * merged into it.
  *
  * Threads:   the worker's own.
  */
@@ -14,24 +15,25 @@ void answer_info(struct local_reply *a);
 struct local_told {
 	const struct op_info *info;
 	const struct pool_spec *pool;
-	struct slice own; /* of local_redis()           */
-	/* Concatenated. An integer after a reply is the number of that server's keys without our
-	 * own. */
+	struct slice own; /* the reply of local_redis() */
+	/* The servers' replies, concatenated. An integer after a reply is the number of that
+	 * server's keys, not counting our reserved keys. */
 	struct slice replies;
 	uint8_t resp;	    /* 2 or 3; of all the replies */
-	uint32_t database;  /* as the client calls it     */
+	uint32_t database;  /* the database's number as the client knows it */
 	bool has_databases; /* client_has_databases() */
 };
 
-/* Write both as one reply: sums, the oldest version, and what is the same on all servers. */
+/* Merge our answer and the servers' into one reply. It has sums, the oldest version, and the values
+ * on which all servers agree. */
 void local_redis_complete(const struct local_told *t, struct scratch *out);
 
 /* What several servers are asked for a client's INFO. */
 struct info_question {
-	/* The one section that the client wants of them. For several it is "all", or "" for the
-	 * default ones: Redis 6 takes only one. */
+	/* The section that the client wants from the servers. Redis 6 takes only one, so for
+	 * several sections this is "all", or "" for the default ones. */
 	const char *section;
-	bool has_keyspace; /* the client wants that section */
+	bool has_keyspace; /* the client wants the section Keyspace */
 };
 
 struct info_question info_question_of(const struct command *cmd);

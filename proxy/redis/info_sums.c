@@ -12,7 +12,7 @@ typedef unsigned long long ull;
 
 struct server_info {
 	struct slice text;
-	int64_t keys;	      /* without ours; negative: not counted */
+	int64_t keys;	      /* not counting our reserved keys; negative: not counted */
 	struct slice section; /* the one that is being joined */
 	struct slice next;    /* in `section`: where the last search ended */
 };
@@ -27,17 +27,17 @@ struct server_infos {
 
 /* How the values of several servers become one. */
 enum how {
-	HOW_SAME, /* the value that all have; the field is left out if they differ */
+	HOW_SAME, /* the value that all servers have; the field is left out if they differ */
 	HOW_SUM,
-	HOW_LIMIT, /* a sum; 0, which means none, if any server has none */
+	HOW_LIMIT, /* a sum, but 0 (no limit) if any server has 0 */
 	HOW_MOST,
 	HOW_LEAST,
-	HOW_OLDEST, /* clients choose by the version what they use */
+	HOW_OLDEST, /* the oldest version, because clients choose features by it */
 	HOW_STATUS, /* "ok" only if all say so */
 };
 
-/* The first pattern that matches counts. Tools divide these fields by each other. So an amount
- * needs a row even if it is the same on all servers: Sentry divides used_memory by
+/* The first pattern that matches applies. Tools divide these fields by each other, so an amount
+ * must be summed even if it is the same on all servers. For example, Sentry divides used_memory by
  * total_system_memory. */
 static const struct {
 	const char *pattern;
@@ -173,7 +173,7 @@ static bool join_value(enum how how, struct joined *all, struct joined one)
 	return true;
 }
 
-/* False: there is no value for all servers. */
+/* Returns false if the servers' values cannot be joined. */
 static bool join_field(const struct server_infos *servers, struct slice name, enum how how,
 		       struct joined *out)
 {
@@ -213,7 +213,7 @@ static void put_human(double bytes, struct scratch *out)
 	scratch_printf(out, "%.*f%c", unit == 0 ? 0 : 2, bytes, units[unit]);
 }
 
-/* False: there is no value for all servers. */
+/* Returns false if the servers' values cannot be joined. */
 static bool put_value(const struct server_infos *servers, struct slice name, struct scratch *out)
 {
 	for (size_t i = 0; i < sizeof(ratios) / sizeof(ratios[0]); i++)
@@ -324,7 +324,7 @@ static bool enter_section(const struct server_infos *servers, const char *title)
 	bool is_there = false;
 	for (uint32_t i = 0; i < servers->count; i++) {
 		struct slice section = redis_info_section(servers->at[i].text, title);
-		/* The time that joining takes grows with the square of the size. */
+		/* Truncate the section, because joining takes time quadratic in its size. */
 		if (section.n > SECTION_BYTES_MAX) {
 			const char *last = memrchr(section.p, '\n', SECTION_BYTES_MAX);
 			section.n = last != NULL ? (size_t)(last + 1 - section.p) : 0;

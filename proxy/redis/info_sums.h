@@ -11,11 +11,12 @@
 
 #include "common/base/scratch.h"
 
-#define INFO_ALL_DATABASES UINT32_MAX /* for one server: each under its own name */
+/* For a single server: list each database under its own name. */
+#define INFO_ALL_DATABASES UINT32_MAX
 
-/* `replies`: complete and valid, concatenated. An integer after a reply is the number of that
- * server's keys without our own. The section Keyspace gets the servers' database number `db`, under
- * the name db0. Appends nothing without a reply. */
+/* `replies` are complete, valid and concatenated. An integer after a reply is the number of that
+ * server's keys, not counting our reserved keys. The section Keyspace shows the servers' database
+ * `db` under the name db0. Appends nothing if there is no reply. */
 void info_sums_put(struct slice replies, uint32_t db, struct scratch *out);
 
 #endif

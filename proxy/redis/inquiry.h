@@ -11,7 +11,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* `own`: the proxy's part of the reply. False: no server is up, and `own` is the whole reply. */
+/* `own` is the proxy's part of the reply. Returns false if no server is up; `own` is then the whole
+ * reply. */
 bool inquiry_begin(struct client_conn *c, const struct route *entry, const struct command *cmd,
 		   struct scratch *own);
 /* A client's command has changed the servers, so the next INFO asks them again. */

@@ -23,7 +23,7 @@ enum { TAG_SHIFT = PLACE_BITS + RESTART_BITS, RESTARTS_MAX = (1 << RESTART_BITS)
 #define OURS_FIRST (UINT64_C(1) << 45)
 #define OURS_END   (UINT64_C(1) << 47)
 
-enum { SCAN_TAG_UNSURE = DEST_SCAN_TAG_MAX + 1 }; /* fits no server */
+enum { SCAN_TAG_UNSURE = DEST_SCAN_TAG_MAX + 1 }; /* matches no server */
 static const uint64_t TICKETS_FIRST = OURS_FIRST + ((uint64_t)(SCAN_TAG_UNSURE + 1) << TAG_SHIFT);
 
 enum cursor_form {
@@ -103,7 +103,7 @@ static void put_page(uint64_t cursor, struct slice elements, uint64_t count, str
 	scratch_fini(&digits);
 }
 
-/* `sent`: the client's cursor. `tag`: of the server that has given `reply`. */
+/* `sent` is the client's cursor. `tag` is that of the server that sent `reply`. */
 static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, struct scratch *out)
 {
 	struct scan_page page;
@@ -119,7 +119,7 @@ static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, 
 		next = (struct key_cursor){ .restarts = sent.restarts + 1 };
 		put_page(tagged_number(next), SLICE(""), 0, out);
 	} else {
-		/* Such as a route that chooses at random: the scan would never end. */
+		/* With a route that chooses at random, for example, the scan would never end. */
 		scratch_puts(out, SLICE("-ERR the scan cannot continue: its steps keep reaching "
 					"different servers\r\n"));
 	}
@@ -178,7 +178,8 @@ void key_cursor_send(struct client_conn *c, const struct route *entry, const str
 	case CURSOR_UNKNOWN: client_say(c, cmd->info, SLICE(LARGE_CURSOR_UNKNOWN)); return;
 	case CURSOR_OURS: break;
 	}
-	/* Routes expect the key and the arguments to lie in the request's text. */
+	/* Parse the edited command again: routes expect the key and the arguments to point into the
+	 * request's text. */
 	struct scratch text = { 0 };
 	struct parser p = { 0 };
 	struct command edited;
@@ -196,7 +197,7 @@ void key_cursor_put_request(const struct command *cmd, struct scratch *out)
 	switch (read_cursor(cmd, &cursor)) {
 	case CURSOR_PLAIN: scratch_puts(out, cmd->head); break;
 	case CURSOR_OURS: put_with_place(cmd, cursor.place, out); break;
-	/* The server then has the error in the result of EXEC. */
+	/* Send an invalid cursor, so that the server puts an error into the result of EXEC. */
 	case CURSOR_UNKNOWN: put_with_cursor(cmd, SLICE("x"), out); break;
 	}
 }
@@ -210,8 +211,9 @@ static uint16_t owner_tag(const struct route *entry, struct snapshot_view *view,
 	return dest_scan_tag(view->dests[leaf->leaf]);
 }
 
-/* The reply to EXEC may come from several servers, so it has no tag. A request that waits for the
- * next primary keeps its view: the newest view must name the same server. */
+/* The reply to EXEC may come from several servers, so it has no tag, and the tag is looked up by
+ * the key. The request may have waited for a new primary, and still has its old snapshot. So the
+ * tag counts only if the newest snapshot has the same server. */
 void key_cursor_put_result(const struct request *exec, const struct command *cmd,
 			   struct slice result, struct scratch *out)
 {

@@ -1,16 +1,18 @@
-/* key_cursor.h - cursors of HSCAN, SSCAN and ZSCAN that know their server.
+/* key_cursor.h - cursors of HSCAN, SSCAN and ZSCAN that identify their server.
  *
- * A cursor is a place in the hash table of one process. At another one it skips elements. So the
- * cursor that a client gets also has the tag of the server that answered: dest_scan_tag(). If the
- * next answer comes from another server, the client gets no elements, and a cursor that restarts
- * the scan. It may see an element twice, but misses none that was there all the time.
+ * A cursor is a position in the hash table of one process. At another process it would skip
+ * elements. So the cursor that a client gets includes a tag of the server that answered:
+ * dest_scan_tag(). If the next answer comes from another server, the client gets no elements, and a
+ * cursor that restarts the scan. The client may then see an element twice, but misses none that
+ * existed all the time.
  *
- * The proxy keeps nothing, so any proxy can continue a scan. Cursors stay below 10^14: they are
- * exact as doubles, also when Lua or PHP print them. The server's cursor is in the low bits, and
- * Redis ignores the others, so they also work in a script or at a proxy of release 0.2.0.
+ * The proxy keeps no state, so any proxy can continue a scan. Cursors stay below 10^14, so they are
+ * exact as doubles, even when Lua or PHP print them. The server's cursor is in the low bits, and
+ * Redis ignores the other bits. So these cursors also work in a script, or at a proxy of release
+ * 0.2.0.
  *
- * A server's cursor from 2^27 on leaves no room for the tag, and passes without one. Only the very
- * largest ones do not fit even so, and stay in the proxy: shared/large_cursors.h.
+ * A server's cursor of 2^27 or more leaves no room for the tag, and is passed on without one. A
+ * cursor near 2^64 cannot be encoded at all, and is stored in the proxy: shared/large_cursors.h.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept; texts are appended to the caller's buffer.
@@ -27,7 +29,8 @@ void key_cursor_send(struct client_conn *c, const struct route *entry, const str
 
 /* Appends the command with the server's own cursor. */
 void key_cursor_put_request(const struct command *cmd, struct scratch *out);
-/* Appends what the client gets for a `result` of EXEC. `cmd`: as the client has queued it. */
+/* Appends what the client gets for one `result` of EXEC. `cmd` is the command as the client has
+ * queued it. */
 void key_cursor_put_result(const struct request *exec, const struct command *cmd,
 			   struct slice result, struct scratch *out);
 

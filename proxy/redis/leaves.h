@@ -1,4 +1,5 @@
-/* leaves.h - walks through the servers of one pool, for commands that ask one after the other.
+/* leaves.h - iterates over the servers of one pool, for commands that ask them one after the other.
+ * A leaf is the route of one server.
  *
  * Threads:   the worker's own.
  */
@@ -17,8 +18,8 @@ struct scan_leaves {
 
 void scan_leaf(const struct route *leaf, void *ctx);
 
-/* The server `leaf` has listed `key` for `req`. True if that is a leftover of a moved key, which
- * the sweep will delete. */
+/* The server `leaf` has listed `key` for `req`. Returns true if that is the leftover of a key that
+ * has moved away, which the coordinator will delete. */
 bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key);
 
 /* True if the server is up, and can have keys. */
@@ -28,17 +29,18 @@ bool leaf_is_up(const struct route *leaf, const struct snapshot_view *view);
  * them. */
 bool leaf_makes_wait(const struct route *leaf, const struct snapshot_view *view);
 
-/* The first server from number *next on that is up or makes them wait; NULL: there is none.
- * Advances *next. */
+/* Returns the first server from index *next on for which leaf_is_up() or leaf_makes_wait() is true,
+ * or NULL. Advances *next. */
 const struct route *leaf_next_up(const struct route *entry, const struct snapshot_view *view,
 				 uint32_t *next);
 
-/* Where a command enters that asks the servers of a pool in turn, such as KEYS or INFO. A route may
- * name a pool for it. For all other commands, and without such a route, this is `entry`. */
+/* The route for a command that asks the servers of a pool in turn, such as KEYS or INFO. A route
+ * tree may name a pool for such a command. Otherwise, and for all other commands, this is
+ * `entry`. */
 const struct route *leaves_entry(const struct route *entry, const struct op_info *info);
 
-/* Some commands cover all keys of one pool, or need a dedicated server. On a route with several
- * pools, this answers them with an error. False: it is not such a command. */
+/* Some commands cover all keys of one pool, or need a dedicated server. If the listener's route has
+ * several pools, this answers such a command with an error. Returns false otherwise. */
 bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,
 				 const struct command *cmd);
 

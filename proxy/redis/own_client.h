@@ -25,7 +25,7 @@ void answer_client_caching(struct local_reply *a);
 bool check_client_name(struct local_reply *a, struct slice name);
 /* An empty name clears the name. */
 void session_set_name(struct session *s, struct slice name);
-/* A line of CLIENT LIST. `command`: its last one. */
+/* Append the client's line for CLIENT LIST. `command` is its last command. */
 void session_describe(const struct local_env *env, const char *command, struct scratch *line);
 
 #endif

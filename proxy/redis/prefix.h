@@ -1,8 +1,8 @@
 /* prefix.h - clients whose database is a key prefix: the option `databases`.
  *
- * Their requests have got the prefix when they come here: resp_prefix.h. What is left to do is to
- * take it out of replies. A client may SELECT another database while a reply is in flight, so the
- * request remembers how long the prefix is.
+ * The parser has already added the prefix to their requests: resp_prefix.h. This module removes it
+ * from the replies. A client may SELECT another database while a reply is in flight, so each
+ * request remembers the length of its prefix.
  *
  * Threads:   the worker's own.
  */
@@ -11,7 +11,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Its requests are read with these limits, and by codec_resp_prefixed. `limits`: the pool's. */
+/* The limits with which codec_resp_prefixed parses this client's requests. `limits` are the
+ * pool's. */
 struct codec_limits client_prefix_limits(const struct client_conn *c,
 					 const struct codec_limits *limits);
 /* Answer a command that must be rewritten for such a database, or whose reply may contain keys.

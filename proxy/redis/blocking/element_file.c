@@ -64,7 +64,7 @@ void element_list_add(json_t *list, const struct kept_elements *kept)
 	json_array_append_new(list, entry);
 }
 
-/* False: it is not a command that pop_undo.c makes. */
+/* Returns false if the command is not one that pop_undo.c creates. */
 static bool undo_find_keys(const char *command, struct wait_question *undo)
 {
 	const struct resp_command *row = resp_command_find(slice_of(command));

@@ -77,8 +77,8 @@ static enum resp_id push_of(const struct pop *pop)
 	return RESP_ZADD;
 }
 
-/* The texts go back in the reverse order. So a list gets its order back, and ZADD gets each score
- * in front of its member. */
+/* The reply's strings become arguments in reverse order. That restores a list's order, and puts
+ * each score before its member for ZADD. */
 bool pop_undo_init(struct pop_undo *undo, const struct pop *pop, struct slice reply)
 {
 	struct slice key = pop->key, text = { 0 };

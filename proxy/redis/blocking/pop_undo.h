@@ -10,8 +10,8 @@
 #include "proxy/redis/blocking/wait_command.h"
 
 struct pop {
-	enum resp_id id;  /* one for which outcome_is_pop() is true */
-	struct slice key; /* LMPOP and ZMPOP name theirs in the reply */
+	enum resp_id id;  /* a command for which outcome_is_pop() is true */
+	struct slice key; /* unused for LMPOP and ZMPOP, whose reply names the key */
 	bool is_right;	  /* LMPOP, LMOVE: it takes from the right end */
 	/* LMOVE, RPOPLPUSH: */
 	struct slice destination;
@@ -23,7 +23,7 @@ struct pop_undo {
 	struct slice *argv;
 };
 
-/* `command`: a pop as a server has got it. */
+/* Parse a pop as it was sent to a server. */
 struct pop pop_read(struct slice command);
 
 /* False: nothing has to be undone, and pop_undo_fini() is not needed. */

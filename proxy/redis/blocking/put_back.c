@@ -30,14 +30,14 @@ struct put_back {
 	struct wait_sender by;
 	struct io_timer timer;
 	struct wait_question q;
-	const char *pool; /* its listener may lead to another one later */
-	/* Only this server (pool_server.id) may get the elements; 0: any may. Its replica may have
-	 * missed the pop, and would have the elements twice. */
+	const char *pool; /* the pool's name; the listener may lead to another pool later */
+	/* Only this server (pool_server.id) may get the elements; 0: any server may. A replica may
+	 * have missed the pop, and would have the elements twice after its promotion. */
 	uint64_t primary_id;
-	char *unproven_at; /* this server must first prove that it has the pop; or NULL */
+	char *unproven_at; /* the server that must first prove that it has run the pop; or NULL */
 	struct write_origin origin;
 	uint32_t tries;
-	bool is_stray; /* no listener is known, so the name of its pool counts */
+	bool is_stray; /* no listener is known, so the pool is found by its name */
 	bool is_new;   /* it has not been sent yet */
 	struct slice argv[];
 };
@@ -64,8 +64,8 @@ static void put_back_lose(struct put_back *b, const char *why)
 	put_back_free(b);
 }
 
-/* Has it not been done, and can a later try succeed? With `was_down` it may have left right behind
- * a probe, and be done twice: better than not at all. */
+/* True if the push has not run, and a later attempt can succeed. With `was_down`, the push may have
+ * been sent right after a probe, and so may run twice. That is better than losing the element. */
 static bool was_not_done(const struct request *req, const struct answer *a)
 {
 	if (slice_begins(a->bytes, SLICE("-WRONGTYPE ")) ||
@@ -75,7 +75,8 @@ static bool was_not_done(const struct request *req, const struct answer *a)
 	return a->was_down || !wait_request_in_doubt(req, a);
 }
 
-/* An operator can end these troubles, however long that takes. */
+/* True for failures that an operator can fix, so that the push is retried for as long as that
+ * takes. */
 static bool waits_without_limit(const struct put_back *b, const struct request *req,
 				const struct answer *a)
 {
@@ -101,7 +102,7 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 		put_back_free(b);
 	} else if (was_not_done(req, a) &&
 		   (waits_without_limit(b, req, a) || ++b->tries < PUT_BACK_TRIES)) {
-		w->waits.takes++; /* until it is sent again */
+		w->waits.takes++; /* keeps the worker from exiting until the push is sent again */
 		io_timer_set(&b->timer, PUT_BACK_US);
 	} else {
 		put_back_lose(b, doubt ? "its server did not confirm that it took it back"
@@ -157,7 +158,7 @@ static void put_back_ask_proof(struct put_back *b)
 		put_back_lose(b, "its server is gone");
 		return;
 	}
-	w->waits.takes++; /* until the write check has findings */
+	w->waits.takes++; /* until the write check has a result */
 	b->check.on_end = put_back_on_write_check;
 	if (d->server->addr.len > 0) write_check_begin(&b->check, d, b->by.lane, 0);
 	else io_timer_set(&b->timer, WRITE_CHECK_US);
@@ -175,7 +176,7 @@ static void put_back_send(struct put_back *b)
 		put_back_lose(b, b->primary_id ? "its pool is gone" : "so has its pool");
 }
 
-/* It has waited for its timer, or for the end of the loop iteration. */
+/* Send the push, after its timer or at the end of the loop iteration. */
 static void put_back_resume(struct put_back *b)
 {
 	struct worker *w = b->by.worker;
@@ -204,8 +205,8 @@ void put_backs_send(struct worker *w)
 	}
 }
 
-/* The file has the oldest first. Elements that only one primary may get cannot be kept: the next
- * process does not know `primary_id`. */
+/* The file lists the oldest elements first. Elements that only one primary may get cannot be saved,
+ * because `primary_id` means nothing to the next process. */
 static bool put_backs_save(const struct worker *w)
 {
 	char name[NAME_MAX];

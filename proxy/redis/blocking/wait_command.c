@@ -50,14 +50,14 @@ static const char *read_milliseconds(struct slice s, double *seconds_out)
 	return NULL;
 }
 
-/* Where cmd->argv says how long to wait. For streams, the word BLOCK stands there. */
+/* The index of the timeout in cmd->argv. For streams, the index of the word BLOCK. */
 static uint32_t find_timeout(const struct wait_kind *kind, const struct command *cmd)
 {
 	if (kind->form == WAIT_STREAMS) return resp_find_block(cmd);
 	return kind->form == WAIT_MPOP ? 1 : cmd->argc - 1;
 }
 
-/* Each argument gets room in which '$' can become an id. */
+/* Each argument gets extra room, so that '$' can be replaced by an id. */
 static struct wait_command *copy_arguments(const struct command *cmd, uint32_t timeout_at,
 					   uint32_t timeout_args)
 {
@@ -96,7 +96,7 @@ struct wait_command *wait_command_new(const struct command *cmd, const char **er
 
 /* --- questions ----------------------------------------------------------------------------- */
 
-/* Where the arguments behind the keys begin. */
+/* The index of the first argument after the keys. */
 static uint32_t behind_keys(const struct wait_command *c)
 {
 	return c->first_key + c->key_count;
@@ -151,7 +151,8 @@ bool wait_commands_ask_alike(const struct wait_command *a, const struct wait_com
 	return same;
 }
 
-/* Reads the options in front of STREAMS. False: there is another one than GROUP, COUNT or NOACK. */
+/* Reads the options before STREAMS. Returns false if there is one other than GROUP, COUNT or
+ * NOACK. */
 static bool read_stream_options(const struct wait_command *c, struct slice *group_out)
 {
 	for (uint32_t i = 0; i + 1 < c->first_key; i++) {

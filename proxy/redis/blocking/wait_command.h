@@ -21,31 +21,32 @@ enum wait_form {
 struct wait_kind {
 	uint16_t id;	 /* the client's command */
 	uint16_t takes;	 /* what servers get instead */
-	uint16_t counts; /* the command that counts the elements */
+	uint16_t counts; /* the command that counts the key's elements */
 	uint8_t form;	 /* enum wait_form */
 };
 
 struct wait_command {
 	const struct wait_kind *kind;
-	uint64_t timeout_us;	       /* 0: for ever */
-	uint32_t first_key, key_count; /* argv[first_key] and those behind it */
+	uint64_t timeout_us; /* 0: for ever */
+	/* The keys are `key_count` arguments from argv[first_key] on. */
+	uint32_t first_key, key_count;
 	/* XREAD: one key has changed its type, so each stream is read separately. */
 	bool reads_singly;
 	uint32_t argc;
 	struct slice argv[]; /* without the name and the timeout */
 };
 
-/* A command for a server: its name, and the arguments behind the name. */
+/* A command for a server: its name, and the arguments after the name. */
 struct wait_question {
 	enum resp_id id;
 	const struct slice *argv;
 	uint32_t argc, first_key, key_count;
 	uint32_t popped_count; /* it pops from this many of its first keys */
-	bool ends_with_client; /* it is dropped if its client leaves while it waits */
+	bool ends_with_client; /* it is dropped if its client disconnects while it is queued */
 	uint8_t retry_mode;    /* enum retry_mode */
 };
 
-/* NULL: the timeout is wrong, and *error_out is the reply. */
+/* Returns NULL if the timeout is invalid; *error_out is then the reply. */
 struct wait_command *wait_command_new(const struct command *cmd, const char **error_out);
 
 static inline struct slice wait_command_key(const struct wait_command *c, uint32_t i)
@@ -60,7 +61,8 @@ static inline uint32_t wait_command_awaited_count(const struct wait_command *c)
 	return c->kind->form == WAIT_MOVE ? 1 : c->key_count;
 }
 
-/* Does one request name all its keys? What such a request takes cannot be put back. */
+/* True if the command is sent with all its keys in one request. What such a request takes cannot
+ * simply be pushed back. */
 static inline bool wait_command_is_whole(const struct wait_command *c)
 {
 	return c->kind->form == WAIT_MOVE || c->kind->form == WAIT_STREAMS;
@@ -77,13 +79,14 @@ struct wait_question wait_command_question(const struct wait_command *c, uint32_
 					   struct scratch *room);
 /* True if both commands would send the same request for a key that they share. */
 bool wait_commands_ask_alike(const struct wait_command *a, const struct wait_command *b);
-/* Append a text for key `i`. If two commands have the same text, then the key is empty for both or
- * for neither. */
+/* Append a text that identifies what the command waits for in key `i`. If two commands have the
+ * same text, the key is empty either for both or for neither. */
 void wait_command_put_interest(const struct wait_command *c, uint32_t i, struct scratch *out);
-/* Can it find something although no key has changed, as XREADGROUP with CLAIM can? */
+/* True if the command can find something although no key has changed, as XREADGROUP with CLAIM
+ * can. */
 bool wait_command_needs_polls(const struct wait_command *c);
 
-/* Is it an XREAD whose id for key `i` is still '$'? */
+/* True for an XREAD whose id for key `i` is still '$'. */
 bool wait_command_lacks_id(const struct wait_command *c, uint32_t i);
 /* Replace that '$'. False: `id` is not an id. */
 bool wait_command_set_id(struct wait_command *c, uint32_t i, struct slice id);

@@ -1,3 +1,4 @@
+/* Decides when a key's server is asked again. wait_line.h explains "line", "quiet" and "count". */
 #include "proxy/redis/blocking/wait_line.h"
 
 #include <stdlib.h>
@@ -8,10 +9,11 @@
 enum {
 	POLL_MIN_US = 5000,
 	POLL_MAX_US = 100000,
-	CHECK_ROUND_US = 1000000, /* a quiet line is checked so often at most ... */
-	CHECK_STEP_US = 10000,	  /* ... and all workers together check one line in this time */
-	/* A full tracking table drops keys as fast as they are added. So a worker tracks keys that
-	 * were reported in vain at most 500 times a second, and polls them beyond that. */
+	CHECK_ROUND_US = 1000000, /* a quiet line is checked at most once in this time */
+	CHECK_STEP_US = 10000,	  /* all workers together check at most one line in this time */
+	/* A full tracking table drops keys as fast as they are added, and reports each as changed.
+	 * So after a report that brought no element, a worker tracks keys again at most 500 times a
+	 * second. It polls the rest. */
 	VAIN_STEP_US = 2000,
 	VAIN_BURST_US = 1000000,
 	UNUSED_US = 1000000,
@@ -49,7 +51,8 @@ static void lines_on_turn_end(struct frame *f, struct request *req, const struct
 	all->is_running = false;
 }
 
-/* A deferred request is the hook, so that turns without waiting clients test nothing more. */
+/* The callback is a dummy request that fails later, so the event loop needs no extra test for
+ * waiting clients. */
 void wait_lines_schedule(struct wait_lines *all)
 {
 	struct core *core = &all->worker->core;
@@ -120,7 +123,8 @@ bool wait_answer_is_nothing(const struct answer *a)
 	       slice_eq(a->bytes, SLICE(RESP_EMPTY_ARRAY));
 }
 
-/* The server that says "empty" is the one that gets the next push, also while the key moves. */
+/* Learn the key's server from an answer. The server that says "empty" is the one that gets the next
+ * push, even while the key is moving. */
 static void line_learn_dest(struct wait_line *l, const struct request *req, const struct answer *a)
 {
 	if (!req || req->view != core_of(l)->view || req->pool->spec->distribution == RING_RANDOM)
@@ -142,7 +146,8 @@ void wait_line_on_nothing(struct wait_line *l, uint64_t sent_at, const struct re
 	l->server = NULL;
 	const bool is_large =
 	    !a->err && slice_begins(a->bytes, SLICE("-TRYAGAIN " REDIS_STILL_MOVING));
-	l->has_new_failure |= l->is_large && !is_large; /* their later keys are free again */
+	/* Its clients may take from their later keys again. */
+	l->has_new_failure |= l->is_large && !is_large;
 	l->is_large = is_large;
 	if (must_try_again(a)) {
 		l->finding = LINE_DELAYED;
@@ -167,7 +172,7 @@ static void line_on_count(struct frame *f, struct request *req, const struct ans
 	int64_t elements = 0;
 	l->counts--;
 	if (a->err == ERR_CLOSED) {
-		/* The server may have closed just this connection: a pop on a new one decides. */
+		/* The server may have closed only this connection, so try a pop on a new one. */
 		line_on_change_now(l);
 	} else if (a->err || must_try_again(a) || is_other_type(a) ||
 		   slice_eq(a->bytes, SLICE(":0\r\n"))) {
@@ -229,9 +234,10 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 	case TRACK_FOUND_PRESENT:
 		l->is_polled = false;
 		if (l->poll_us >= 2 * POLL_MIN_US) l->poll_us /= 2;
-		/* The key may have changed between the last answer and now. If a group's stream is
-		 * missing, its clients get an error. A server reports a name in any database, but
-		 * the tracker has looked into database 0. */
+		/* Check the key again if it exists, because it may have changed since the last
+		 * answer. Also check it for XREADGROUP, whose clients get an error if the stream is
+		 * missing. And check a key outside database 0: the server reports its changes, but
+		 * the tracker has looked only into database 0. */
 		if (event == TRACK_FOUND_PRESENT || l->kind->takes == RESP_XREADGROUP ||
 		    l->sender.database != 0)
 			line_on_change_now(l);
@@ -243,11 +249,11 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 		line_on_change_now(l);
 		break;
 	case TRACK_LOST:
-		/* The shared connection may have been closed too, unnoticed so far. A pop on it
-		 * would have an unknown outcome, so the line waits for its poll. */
+		/* The shared connection may have been closed too, without us noticing yet. A pop on
+		 * it would have an unknown outcome, so wait for the next poll instead. */
 		l->poll_us = POLL_MIN_US;
-		/* While a slot moves, its nodes refuse to track a key as often as they are asked.
-		 */
+		/* Forget the server: while a slot moves, its nodes would refuse each new attempt to
+		 * track the key. */
 		if (l->dest && l->dest->pool->slots) l->dest = NULL;
 		break;
 	}
@@ -369,7 +375,8 @@ void wait_line_unref(struct wait_line *l)
 {
 	struct wait_lines *all = l->all;
 	if (--l->refs > 0) return;
-	/* An XREAD that has got entries comes back with another id. */
+	/* An XREAD that has got entries comes back with another id, so its line would not be
+	 * reused. */
 	if ((l->kind->takes == RESP_XREAD && l->last_pop_hit) ||
 	    l->key.name.n > UNUSED_KEY_MAX_BYTES) {
 		line_free(l);
@@ -414,7 +421,7 @@ void wait_line_leave(struct wait_place *place)
 	struct wait_line *l = place->line;
 	TAILQ_REMOVE(&l->places, place, entry);
 	if (!TAILQ_EMPTY(&l->places)) {
-		/* The clients behind may have waited for this one to be served first. */
+		/* The later clients may have been waiting for this one to be served first. */
 		if (wait_line_may_have(l)) wait_line_mark_due(l);
 		return;
 	}

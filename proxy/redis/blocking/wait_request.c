@@ -3,8 +3,8 @@
 #include "proxy/routes/multi.h"
 #include "proxy/shared/owed_pops.h"
 
-/* The server of this pool that owes the answer to an earlier pop of these keys, or NULL. A server
- * that has left the pool does not count: it gets no further pop in any case. */
+/* The name of the pool's server that has not answered an earlier pop of these keys, or NULL. A
+ * server that has left the pool does not count, because it gets no further pop anyway. */
 static const char *server_owing_pop(const struct server_pool *pool, const struct slice *keys,
 				    uint32_t key_count)
 {
@@ -89,7 +89,7 @@ void wait_request_await_late(struct worker *w, struct request *req, struct reque
 	if (doubt != req) request_drop(&w->core, req);
 }
 
-/* The pointers are compared: servers of other pools may have the same name. */
+/* Compare pointers, not strings: servers of other pools may have the same name. */
 static struct dest *pool_find_dest(const struct snapshot_view *view, const struct server_pool *pool,
 				   const char *server)
 {

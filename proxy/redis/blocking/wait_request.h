@@ -1,6 +1,6 @@
 /* wait_request.h - requests that the proxy sends on behalf of waiting clients.
  *
- * They take the pool's route and the shared connections like a client's own requests, so they
+ * They use the pool's route and the shared connections, like a client's own requests. So they
  * follow keys that move, and replicas confirm them.
  *
  * Threads:   the worker's own.
@@ -14,7 +14,7 @@
 #include "proxy/redis/blocking/wait_command.h"
 #include "proxy/session/worker_state.h"
 
-/* On whose behalf servers are asked. */
+/* The client on whose behalf a request is sent. */
 struct wait_sender {
 	struct worker *worker;
 	uint16_t listener;
@@ -31,14 +31,16 @@ bool wait_request_send_to(const struct wait_sender *by, const struct route *entr
 			  const struct wait_question *q, struct frame bottom);
 void wait_request_drop(struct worker *w, struct request *req);
 
-/* The request for the server, if the server may have run it without an answer; else NULL. While
- * keys move it is a flow's copy of `req`. A failure to move the key leaves no unknown outcome. */
+/* If a server may have run the request without answering, returns the request that this server got;
+ * else NULL. While keys move, that is a copy of `req`. A failure to move the key does not count,
+ * because the pop was then never sent. */
 struct request *wait_request_in_doubt(const struct request *req, const struct answer *a);
 /* True if this request, whose outcome is unknown, has timed out while its connection is still open.
  * Accepts NULL. */
 bool wait_request_may_come_late(const struct request *doubt);
-/* `frame` gets the reply to `doubt`, or an error when its connection closes, and calls
- * wait_request_drop(). Ends the caller's hold on `req`. */
+/* Keep waiting for the reply to `doubt`, which has timed out. `frame` gets that reply, or an error
+ * when the connection closes, and must call wait_request_drop(). The caller must not use `req`
+ * afterwards. */
 void wait_request_await_late(struct worker *w, struct request *req, struct request *doubt,
 			     struct frame frame);
 

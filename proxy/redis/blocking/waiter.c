@@ -1,3 +1,4 @@
+/* Sends the pops of waiting clients. waiter.h and wait_line.h define the terms. */
 #include "proxy/redis/blocking/waiter.h"
 
 #include <stdlib.h>
@@ -26,7 +27,7 @@ struct waiter_request {
 	struct waiter *waiter;
 	uint32_t key;
 	uint64_t sent_at;
-	struct owed_pop *owed; /* it has timed out, and the answer may still come; or NULL */
+	struct owed_pop *owed; /* set if the pop has timed out, and its answer may still come */
 };
 
 /* --- a waiter's state ---------------------------------------------------------------------- */
@@ -107,12 +108,13 @@ static void waiter_answer(struct waiter *x, const struct request *by, const stru
 	waiter_end(x);
 	if (!by && (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS)) {
 		client_close(
-		    c); /* the pool was removed, or its listener now has one of memcached */
+		    c); /* the pool was removed, or the listener now leads to a memcached pool */
 	} else {
 		req->pool = by ? by->pool : entry->pool;
 		req->view = by ? by->view : core->view;
 		req->view->refs++;
-		req->start_us = core_now(core); /* waiting is not slow */
+		/* So that the wait does not count as a slow request. */
+		req->start_us = core_now(core);
 		client_tell_keys(req, by ? by->info->id : req->info->id, a);
 	}
 	waiter_unref(x);
@@ -129,7 +131,7 @@ void waiter_give_up(struct waiter *x)
 	waiter_tell(x, &(struct answer){ .bytes = nil, .kind = REPLY_MISS });
 }
 
-/* The reply to BLPOP has the key in front of what LPOP has brought. */
+/* The reply to BLPOP is the key, followed by what LPOP has returned. */
 static void waiter_give(struct waiter *x, const struct request *by, const struct answer *a)
 {
 	struct core *core = &x->sender.worker->core;
@@ -154,13 +156,14 @@ static void waiter_give(struct waiter *x, const struct request *by, const struct
 
 /* --- which key comes next ------------------------------------------------------------------ */
 
-/* A client that has just asked gets the server's error for a key of another type. */
+/* A client that has not waited yet must get the server's error for a key of another type, so it
+ * needs its own pop. */
 static bool place_needs_own_pop(const struct wait_place *p)
 {
 	return p->needs_own_pop || (p->line->finding == LINE_OTHER_TYPE && !p->waiter->has_waited);
 }
 
-/* Has the key been found without an element for this waiter? */
+/* True if the key has been found empty recently enough for this waiter. */
 static bool place_is_done(const struct wait_place *p)
 {
 	const struct waiter *x = p->waiter;
@@ -168,7 +171,8 @@ static bool place_is_done(const struct wait_place *p)
 	return x->is_overdue || !wait_line_may_have(p->line);
 }
 
-/* A key in front of `p` has elements that cannot be taken yet. They go first. */
+/* True if an earlier key of the waiter has elements that cannot be taken yet. They have
+ * priority. */
 static bool place_is_behind_large_key(const struct wait_place *p)
 {
 	for (const struct wait_place *q = p->waiter->places; q < p; q++)
@@ -176,8 +180,8 @@ static bool place_is_behind_large_key(const struct wait_place *p)
 	return false;
 }
 
-/* The key to take from next; NULL: there is none. Each waiter gets at least one pop, so that the
- * server checks its command. */
+/* The key to pop from next, or NULL if there is none. Each waiter gets at least one pop, so that
+ * the server validates its command. */
 static struct wait_place *waiter_choose(struct waiter *x)
 {
 	struct wait_place *end = x->places + x->place_count;
@@ -185,7 +189,7 @@ static struct wait_place *waiter_choose(struct waiter *x)
 	while (first < end && place_is_done(first)) first++;
 	if (first == end || place_is_behind_large_key(first))
 		return x->has_popped ? NULL : x->places;
-	/* While a later key has a backlog, the keys in front of it need no round trip if their
+	/* If a later key is known to have elements, skip the round trips for earlier keys whose
 	 * servers have reported no change. */
 	struct wait_place *p = first;
 	while (p < end &&
@@ -224,8 +228,8 @@ static struct wait_line *line_of(const struct waiter_request *pop)
 	return pop->waiter->places[pop->key].line;
 }
 
-/* The oldest waiter that the reply to this pop fits; or NULL. Entries that XREAD has found may be
- * too few for a client that came later. */
+/* The oldest waiter that can use the reply to this pop, or NULL. A client that began to wait after
+ * an XREAD was sent cannot use its reply, which may lack newer entries. */
 static struct waiter *pop_find_taker(const struct waiter_request *pop)
 {
 	const struct waiter *asker = pop->waiter;
@@ -257,7 +261,7 @@ static void pop_on_element(const struct waiter_request *pop, const struct reques
 	}
 }
 
-/* A read of streams has asked for all of them. */
+/* A read of streams covers all the waiter's keys, so its result applies to all of them. */
 static void pop_on_nothing(const struct waiter_request *pop, const struct request *req,
 			   const struct answer *a)
 {
@@ -275,7 +279,7 @@ static void pop_undo(const struct waiter_request *pop, const struct request *req
 	wait_lines_schedule(&pop->waiter->all->lines);
 }
 
-/* The server has stood still, and may have found an element since. */
+/* The late answer of a server that had stalled. It may have an element. */
 static void pop_on_late(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct waiter_request *pop = f->owner;
@@ -291,7 +295,8 @@ static void pop_on_late(struct frame *f, struct request *req, const struct answe
 	waiter_request_free(pop);
 }
 
-/* The pop may have taken an element. Ends the caller's hold on `pop` and `req`. */
+/* Handle a pop that may have taken an element without answering. The caller must not use `pop` and
+ * `req` afterwards. */
 static void pop_on_doubt(struct waiter_request *pop, struct request *req, const struct answer *a)
 {
 	struct waiter *x = pop->waiter;
@@ -316,8 +321,8 @@ static void pop_on_doubt(struct waiter_request *pop, struct request *req, const 
 				(struct frame){ .reply = pop_on_late, .owner = pop });
 }
 
-/* An error reply is for the client whose command has caused it. But a client that has waited keeps
- * waiting when its key gets another type. */
+/* An error reply goes to the client whose command has caused it. But a client that is already
+ * blocked keeps waiting when its key gets another type. */
 static void pop_on_error_reply(const struct waiter_request *pop, const struct request *req,
 			       const struct answer *a)
 {
@@ -325,7 +330,8 @@ static void pop_on_error_reply(const struct waiter_request *pop, const struct re
 	struct wait_command *c = x->command;
 	const bool is_wrong_type = slice_begins(a->bytes, SLICE("-WRONGTYPE "));
 	if (is_wrong_type && x->has_waited && !wait_command_takes(c) && !c->reads_singly) {
-		/* The error does not say which key it is, and the others may have entries. */
+		/* The error does not say which key is wrong, and the other keys may have
+		 * entries. */
 		c->reads_singly = true;
 		return;
 	}
@@ -342,7 +348,7 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 	x->under_way--;
 	l->pops--;
 	wait_line_mark_due(l);
-	req->key = l->key.name; /* a flow may have put its own there */
+	req->key = l->key.name; /* a ring change may have replaced the key by a copy */
 	if (wait_command_takes(x->command) && wait_request_in_doubt(req, a)) {
 		pop_on_doubt(pop, req, a);
 		return;
@@ -378,7 +384,8 @@ static void place_pop(struct wait_place *p)
 	struct waiter_request *pop = waiter_request_new(x, (uint32_t)(p - x->places));
 	struct scratch room = { 0 };
 	struct wait_question q = wait_command_question(x->command, pop->key, &room);
-	/* The line asks again by itself, and other keys may have an element meanwhile. */
+	/* Do not wait for a primary: the line retries by itself, and other keys may get an element
+	 * meanwhile. */
 	q.retry_mode = x->is_at_last_try ? RETRY_MODE_WAIT : RETRY_MODE_ONE_TRY;
 	const bool is_sent = wait_request_send(
 	    &x->sender, &q, (struct frame){ .reply = pop_on_answer, .owner = pop });
@@ -398,8 +405,9 @@ static void place_pop(struct wait_place *p)
 	else if (!x->is_blocked && !l->last_pop_hit) waiter_count_keys(x, p + 1);
 }
 
-/* Without tracking, each key is polled at its own time. A key in front of `p` may have got an
- * element first, and goes first. True: such a key is being counted. */
+/* Without tracking, each key is polled at a different time. So an earlier key of the waiter may
+ * have got an element before `p` did, and has priority. Returns true if such a key is being
+ * counted. */
 static bool place_awaits_earlier_keys(const struct wait_place *p)
 {
 	bool awaits = false;
@@ -412,8 +420,8 @@ static bool place_awaits_earlier_keys(const struct wait_place *p)
 	return awaits;
 }
 
-/* Send as many pops as there seem to be elements, and one if that is not known. A client's first
- * pop is sent in any case, once the clients in front of it have theirs. */
+/* Send as many pops as there seem to be elements, or one if that number is not known. A client's
+ * first pop is always sent, once the clients ahead of it have theirs. */
 static void line_serve(struct wait_line *l)
 {
 	bool has_idle_waiters = false;
@@ -441,7 +449,7 @@ static void line_serve(struct wait_line *l)
 
 /* --- the end of the loop iteration --------------------------------------------------------- */
 
-/* None of its keys has an element. */
+/* Handle a waiter none of whose keys has an element. */
 static void waiter_settle(struct waiter *x)
 {
 	const struct wait_line *failed = NULL;
@@ -523,8 +531,8 @@ static void waiter_join_lines(struct waiter *x)
 	for (uint32_t i = 0; i < x->place_count; i++) {
 		struct wait_place *p = &x->places[i];
 		p->waiter = x;
-		/* Requests for other clients may use other connections, and overtake a push that
-		 * this client has sent just before. */
+		/* Requests for other clients may use other connections, and so overtake a push that
+		 * this client has just sent. The client then needs its own pop. */
 		p->needs_own_pop =
 		    x->follows_requests && (i == 0 || !wait_command_is_whole(x->command));
 		wait_line_join(&x->all->lines, &x->sender, x->command, i, p);
@@ -534,8 +542,8 @@ static void waiter_join_lines(struct waiter *x)
 	waiter_set_pending(x, true);
 }
 
-/* XREVRANGE answers [[id, [field, value, ...]]]. A key of another type gets its error from XREAD.
- */
+/* XREVRANGE answers [[id, [field, value, ...]]]. An error is ignored here, because the XREAD gets
+ * it too. */
 static struct slice newest_id(const struct answer *a)
 {
 	struct resp_cursor entries;
@@ -565,7 +573,7 @@ static void waiter_on_newest(struct frame *f, struct request *req, const struct 
 	waiter_request_free(r);
 }
 
-/* '$' means the newest entry of the moment when the client asked, so that id is read first. */
+/* '$' means the newest entry at the moment when the client asked, so read that id first. */
 static void waiter_begin(struct waiter *x)
 {
 	x->id_delay = ERR_NONE;
@@ -631,7 +639,7 @@ void waiter_new(struct client_conn *c, const struct route *entry, const struct c
 	io_timer_init(&x->timer, &core->loop, waiter_on_timer, x);
 	x->req = client_request(c, entry, cmd, NULL);
 	x->req->prefix_bytes = c->session.prefix_bytes;
-	request_leave_view(x->req); /* an old topology must not stay in use as long as it waits */
+	request_leave_view(x->req); /* a long wait must not keep an old topology in use */
 	c->waiter = x;
 	c->holds |= HOLD_BLOCKED;
 	waiter_begin(x);

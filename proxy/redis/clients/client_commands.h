@@ -15,7 +15,7 @@ struct tour; /* a command about the clients of all workers */
 
 /* CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE. */
 void client_begin_tour(struct client_conn *c, const struct route *entry, const struct command *cmd);
-/* For WORKER_TOUR. Takes it. */
+/* For WORKER_TOUR. Takes ownership of `r`. */
 void worker_on_tour(struct worker *w, struct tour *r);
 void tour_free(struct tour **r);
 

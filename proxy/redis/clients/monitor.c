@@ -8,7 +8,8 @@
 
 enum {
 	ARGUMENT_SHOWN_BYTES = 4096,
-	MAILED_BYTES_MAX = 64 * 1024 * 1024, /* that wait for one worker */
+	/* The most bytes of lines that may wait for one worker. */
+	MAILED_BYTES_MAX = 64 * 1024 * 1024,
 };
 
 struct monitor_line {
@@ -76,7 +77,7 @@ void monitors_on_line(struct worker *w, struct monitor_line *line)
 
 /* --- lines --------------------------------------------------------------------------------- */
 
-/* With the escapes of Redis. */
+/* Append a quoted argument, escaped as Redis does. */
 static void put_argument(struct slice text, struct scratch *out)
 {
 	static const char special[] = "\\\"\n\r\t\a\b", letters[] = "\\\"nrtab";
@@ -93,7 +94,8 @@ static void put_argument(struct slice text, struct scratch *out)
 	scratch_puts(out, SLICE("\""));
 }
 
-/* Of HELLO, only the version is shown: a client may have put its password anywhere behind it. */
+/* For HELLO only the version is shown, because a client may have put its password anywhere after
+ * it. */
 static void put_arguments(const struct command *cmd, struct scratch *out)
 {
 	struct resp_cursor rest;

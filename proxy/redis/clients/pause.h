@@ -7,15 +7,15 @@
 
 #include "proxy/session/client_state.h"
 
-/* `for_all`: reads wait as well as writes. `end_us`: monotonic. */
+/* With `for_all`, reads wait as well as writes. `end_us` is by the monotonic clock. */
 void pause_begin(struct worker *w, const char *pool, bool for_all, uint64_t end_us);
 void pause_cancel(struct worker *w, const char *pool);
 void pauses_free(struct worker *w);
 /* For a new client: pause it if the clients of its pool are paused. */
 void client_join_pause(struct client_conn *c);
-/* HOLD_WRITES: must this command wait? */
+/* For a client with HOLD_WRITES: true if this command must wait. */
 bool client_pause_stops(const struct command *cmd);
-/* True if the listener that the client came by leads to this pool. */
+/* True if the listener through which the client connected leads to this pool. */
 bool client_is_of_pool(const struct client_conn *c, const char *pool);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "proxy/session/client_state.h"
 
-/* SELECT. NULL: done; or why not, as a reply. */
+/* Run SELECT. Returns NULL on success, or else the error reply. */
 const char *client_select(struct client_conn *c, int64_t number);
 void answer_select(struct client_conn *c, const struct route *entry, const struct command *cmd);
 

@@ -1,13 +1,13 @@
 /* channel_home.h - which node of a Redis Cluster gives us the messages of a channel.
  *
  * A Cluster passes each PUBLISH on to all its nodes, so a subscription at every node would bring
- * each message many times. All proxies subscribe and publish at one node instead, the owner of the
- * last slot that is served; so the numbers of PUBLISH and PUBSUB are right. A shard channel is at
- * the owner of its own slot. Keyspace notifications do not leave their node, and come from all of
- * them.
+ * each message many times. Instead, all proxies subscribe and publish at one node, the owner of the
+ * highest slot that is served. That also makes the subscriber counts of PUBLISH and PUBSUB correct.
+ * A shard channel is at the owner of its own slot. Keyspace notifications do not leave their node,
+ * so they are subscribed to at every node.
  *
- * When the last slot moves, the old owner keeps delivering the messages of the channels that it
- * has.
+ * When the highest slot moves, its old owner keeps delivering the messages of its existing
+ * subscriptions.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the pool.
@@ -24,7 +24,7 @@ static inline uint32_t channel_slot(const struct pool_slots *slots, struct slice
 	return is_shard_channel ? slot_of_key(name) : slots->channels_slot;
 }
 
-/* The id of no server: the Cluster has not reported its slots yet. */
+/* Matches no server. Used until the Cluster has reported its slots. */
 #define CHANNEL_HOME_UNKNOWN UINT64_MAX
 
 /* Returns the node's pool_server.id. 0: the pool is not a Cluster, so every server has messages. */

@@ -22,7 +22,7 @@ bool channel_may_notify(struct slice name, bool is_pattern)
 	return is_pattern && at < name.n && memchr("*?[\\", name.p[at], 4) != NULL;
 }
 
-/* A script may be the first to notice that a TTL has ended. */
+/* An expiry is not hidden even during such a script, which may merely be the first to notice it. */
 static bool is_expiry(struct slice event)
 {
 	return slice_begins(event, SLICE("expired")) || slice_begins(event, SLICE("hexpired"));

@@ -1,4 +1,4 @@
-/* hidden_channel.h - keep our own channels, our own keys and the moves of keys from subscribers.
+/* hidden_channel.h - hides our own channels, our own keys and the moves of keys from subscribers.
  *
  * Proxies publish on "twinring:copies" before they send WAIT (server/conn/conn_confirm.h,
  * wait_replicas.c). Scripts that move keys publish on "twinring:quiet" when they begin and end. No
@@ -21,11 +21,11 @@ bool channel_is_hidden(struct slice name);
  * subscribe to REDIS_QUIET_CHANNEL first. */
 bool channel_may_notify(struct slice name, bool is_pattern);
 
-/* Call this for each whole message of a connection, in their order. It keeps in *is_quiet whether a
- * script that moves keys is running. */
+/* Returns true if clients must not get the message. Call it for each whole message of a connection,
+ * in order. It keeps in *is_quiet whether a script that moves keys is running. */
 bool channel_hides_message(struct slice message, bool *is_quiet);
 
-/* The bottom frame's function for a client's PUBSUB CHANNELS and PUBSUB NUMSUB. */
+/* The reply callback for a client's PUBSUB CHANNELS and PUBSUB NUMSUB. */
 void channel_hide_in_answer(struct frame *f, struct request *req, const struct answer *a);
 
 #endif

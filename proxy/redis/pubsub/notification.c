@@ -35,7 +35,7 @@ bool notification_read(struct slice channel, struct slice text, struct notificat
 	return slice_number(out->digits, &out->database);
 }
 
-/* Append `text` without the first `skipped` bytes of `key`, if that lies in it. */
+/* Append `text`. If `key` points into it, leave out the first `skipped` bytes of the key. */
 static void put_without(struct slice text, struct slice key, size_t skipped, struct scratch *out)
 {
 	const size_t before = (uintptr_t)key.p - (uintptr_t)text.p;
@@ -65,9 +65,11 @@ struct notification_forms notification_forms_new(const struct notification *n,
 						 const struct pool_spec *home, uint32_t number)
 {
 	struct notification_forms forms = { 0 };
-	/* The text of this one begins with the length of the whole key. */
+	/* The text of a __subkeyevent begins with the length of the whole key, so its prefix cannot
+	 * be removed. */
 	const bool may_cut = number == 0 && !slice_begins(n->channel, SLICE("__subkeyevent@"));
-	bool is_taken = n->database == 0; /* the server's number means something else to clients */
+	/* True if clients use the server's number for another database. */
+	bool is_taken = n->database == 0;
 	for (uint32_t i = 0; i < home->database_count; i++) {
 		const struct database_spec *d = &home->databases[i];
 		is_taken |= d->number == n->database;

@@ -1,7 +1,8 @@
-/* notification.h - keyspace notifications, as servers send them and as clients know them.
+/* notification.h - translates keyspace notifications from the server's form to the clients'.
  *
- * A server names its own number of the pool's database, and whole keys. Clients know that database
- * by another number, and the keys of a prefix as a database of their own.
+ * A server's notification has its own number for the pool's database, and the whole key. Clients
+ * may know that database by another number. And with the option `databases`, they see the keys of a
+ * prefix as a separate database, without the prefix.
  *
  * Threads:   any.
  * Ownership: a struct notification borrows from the message.
@@ -18,8 +19,9 @@
 
 struct notification {
 	struct slice channel, text;
-	struct slice key, event; /* inside those two; both may continue after the name */
-	struct slice digits;	 /* of the database, inside the channel */
+	/* Point into `channel` or `text`; both may extend beyond the name. */
+	struct slice key, event;
+	struct slice digits; /* the database's number, inside the channel */
 	uint64_t database;
 };
 
@@ -42,8 +44,8 @@ struct notification_forms {
 	uint32_t count;
 };
 
-/* All forms in which clients of `home` may ask for `n`, which a server of database `number` has
- * sent: 0 for a server of `home` itself. */
+/* All forms in which clients of the pool `home` may subscribe to `n`. `number` is the clients'
+ * number for the database of the server that sent `n`; it is 0 for a server of `home` itself. */
 struct notification_forms notification_forms_new(const struct notification *n,
 						 const struct pool_spec *home, uint32_t number);
 void notification_forms_free(struct notification_forms *forms);

@@ -1,10 +1,10 @@
 /* shard_census.h - PUBSUB SHARDCHANNELS and SHARDNUMSUB in a Redis Cluster.
  *
  * Each node knows only the shard channels of its own slots. So all primaries are asked at once, and
- * their answers are put together.
+ * their answers are merged.
  *
  * Threads:   the worker's own.
- * Ownership: the state goes with the last answer.
+ * Ownership: the state is freed with the last answer.
  * Errors:    if a node fails, the client gets that error.
  */
 #ifndef TWINRING_PROXY_REDIS_PUBSUB_SHARD_CENSUS_H
