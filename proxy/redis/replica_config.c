@@ -31,7 +31,8 @@ struct config_change {
 	struct request_state base;
 	struct request *req;
 	struct frame frame;
-	struct io_timer step; /* callbacks of a connection must not free it */
+	/* Runs on_step(), because a connection's callbacks must not free that connection. */
+	struct io_timer step;
 	struct target_list targets;
 	uint32_t asked, done;
 	struct scratch command, refusal;
@@ -68,8 +69,8 @@ static void list_add(struct target_list *list, const struct pool_spec *pool,
 	    (struct config_target){ .pool = pool, .server = server, .endpoint = endpoint };
 }
 
-/* The primary is among them: it takes the command a second time without harm. So a promotion in
- * between leaves out no instance. */
+/* Add all instances of the server, including its primary, which can take the command twice without
+ * harm. So no instance is left out if a promotion happens in between. */
 static void add_copies(struct target_list *list, const struct pool_spec *pool,
 		       const struct server_spec *server)
 {
@@ -194,7 +195,7 @@ bool client_configure_replicas(struct client_conn *c, const struct route *entry,
 	if (targets.count == 0) return false;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct config_change *change = request_new_state(req, sizeof(*change), change_fini);
-	c->holds |= HOLD_STEPS; /* the replicas get a client's changes in its order */
+	c->holds |= HOLD_STEPS; /* hold the client, so that the replicas get its changes in order */
 	change->req = req;
 	change->targets = targets;
 	change->frame = (struct frame){ .next = req->top, .reply = on_primaries, .owner = change };

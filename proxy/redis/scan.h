@@ -9,12 +9,13 @@
 
 void answer_scan(struct client_conn *c, const struct route *entry, const struct command *cmd);
 
-/* Appends an array of the `keys` that a server has listed, without our own, and without a prefix.
- */
+/* Appends an array of the `keys` that a server has listed. Leaves out our reserved keys, and
+ * removes the first `prefix_bytes` of each key. */
 void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out);
 
-/* SCAN in a transaction, in a pool of one server: append what the server gets, and what the client
- * gets for its result. False: nothing was appended. */
+/* For SCAN in a transaction, in a pool of one server. The first function appends the command for
+ * the server, and the second the result for the client. Both return false if they have appended
+ * nothing. */
 bool scan_put_queued(const struct client_conn *c, const struct route *entry,
 		     const struct command *cmd, struct scratch *out);
 bool scan_put_queued_result(const struct request *exec, struct slice result, struct scratch *out);

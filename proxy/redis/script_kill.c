@@ -8,13 +8,14 @@
 #include "proxy/session/replies.h"
 
 enum {
-	AT_ONCE = 32, /* connections */
-	/* Redis reads no request before its `busy-reply-threshold` is over, 5 s by default. */
+	AT_ONCE = 32, /* the most connections that are open at once */
+	/* A busy Redis reads no request until its `busy-reply-threshold` has passed, 5 s by
+	 * default. */
 	ANSWER_MS = 7000,
 	ANSWER_BYTES_MAX = 4096,
 };
 
-/* What a server has answered. The client gets the highest. */
+/* What a server has answered. The client gets the reply with the highest verdict. */
 enum kill_verdict {
 	VERDICT_NONE,
 	VERDICT_NOT_BUSY,
@@ -34,7 +35,8 @@ struct kill_target {
 struct kill_search {
 	struct request_state base;
 	struct request *req;
-	struct io_timer step; /* callbacks of a connection must not free it */
+	/* Runs on_step(), because a connection's callbacks must not free that connection. */
+	struct io_timer step;
 	struct kill_target *targets;
 	uint32_t count, asked, done;
 	enum kill_verdict verdict;
@@ -153,7 +155,7 @@ void client_kill_script(struct client_conn *c, const struct route *entry, const 
 {
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct kill_search *s = request_new_state(req, sizeof(*s), search_fini);
-	c->holds |= HOLD_STEPS; /* it must not kill the client's next script */
+	c->holds |= HOLD_STEPS; /* hold the client, or this could kill its next script */
 	s->req = req;
 	if (entry->type->each_pool) entry->type->each_pool(entry, add_pool, s);
 	else add_pool(entry->pool, s);

@@ -1,8 +1,9 @@
-/* script_kill.h - SCRIPT KILL and FUNCTION KILL: finds the server that is busy, and stops it.
+/* script_kill.h - SCRIPT KILL and FUNCTION KILL: finds the server that is busy, and stops its
+ * script.
  *
- * The connections that clients share wait behind the script, and a busy server counts as down. So
- * the proxy opens a new connection to each server of the pool, also to ejected ones, and sends
- * nothing there but its password and the command.
+ * The shared connections are stuck behind the script, and a busy server counts as down. So the
+ * proxy opens a new connection to each server of the pool, including ejected ones, and sends only
+ * its password and the command.
  *
  * Threads:   the worker's own.
  * Ownership: the connections belong to the request's state, and close with it.

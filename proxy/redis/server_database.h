@@ -12,13 +12,15 @@
 
 enum { SERVER_DATABASE_MAX = UINT16_MAX };
 
-/* False behind a route, and for NULL. */
+/* True if clients of this route select the server's own databases. False for a route tree, and for
+ * NULL. */
 static inline bool entry_has_databases(const struct route *entry)
 {
 	return entry != NULL && entry == entry->pool->root && pool_is_single(entry->pool->spec);
 }
 
-/* False also if `databases` of another pool has led the client to such a pool. */
+/* The same for the client's listener. So it is false if the option `databases` of another pool has
+ * led the client to such a pool. */
 static inline bool client_has_databases(const struct client_conn *c)
 {
 	return entry_has_databases(worker_entry(c->worker, c->home));

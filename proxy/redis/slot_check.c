@@ -38,9 +38,10 @@ bool slot_check_passes(const struct route *leaf, const struct request *req, stru
 	struct dest *d = req->view->dests[leaf->leaf];
 	struct cluster_map *told =
 	    cluster_map_read(redis_info_text(reply), d->server->spec->endpoint.host, NODES_BY_IP);
-	/* The main thread could not read it either, so no newer slots would ever come. */
 	const uint32_t server = leaf->leaf - leaf->pool->dest_base;
-	/* After a failover the new primary answers, and has read the old one's cursor. */
+	/* A reply that cannot be parsed passes: the main thread could not parse it either, so no
+	 * newer slot map would ever come. The node's id must match, because after a failover the
+	 * new primary answers, and has misread the old primary's cursor. */
 	const bool passes =
 	    told == NULL || (strcmp(told->nodes[told->reporter].id,
 				    leaf->pool->servers[server].copy->process) == 0 &&

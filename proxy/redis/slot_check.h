@@ -1,8 +1,10 @@
-/* slot_check.h - asks a node of a Redis Cluster whether it still has all its slots.
+/* slot_check.h - after SCAN or KEYS, asks a node of a Redis Cluster whether it still has all its
+ * slots.
  *
  * A node answers SCAN and KEYS without a redirection, so the proxy may not know that slots have
- * begun to move. A key could then go to a node that is listed already. But if a node has all its
- * slots after its last page, and moves none, then it has listed all their keys.
+ * begun to move. A key could then move to a node that has already been listed, and be missed. But
+ * if a node still has all its slots after its last page, and is moving none, then it has listed all
+ * their keys.
  *
  * Threads:   the worker's own.
  * Ownership: none.
@@ -13,11 +15,13 @@
 
 #include "proxy/core/route.h"
 
-/* False for other pools, and while slots are known to move: a listing has two rounds then. */
+/* False if the pool is not a Cluster. Also false while slots are known to move, because a listing
+ * then visits each node twice instead. */
 bool slot_check_is_needed(const struct route *leaf);
-/* Sends `req` again, to the node `leaf`. The answer comes to `req->bottom`. */
+/* Reuses `req` to send CLUSTER NODES to the node `leaf`. The answer goes to `req->bottom`. */
 void slot_check_send(const struct route *leaf, struct request *req);
-/* False: the node may have left out keys. The main thread then asks for the slots. */
+/* Returns false if the node may have left out keys. The main thread is then asked to read the slot
+ * map again. */
 bool slot_check_passes(const struct route *leaf, const struct request *req, struct slice reply);
 
 #endif

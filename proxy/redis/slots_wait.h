@@ -1,7 +1,8 @@
-/* slots_wait.h - hold back a client's command until a Redis Cluster has reported its slots.
+/* slots_wait.h - holds back a client's command until a Redis Cluster has reported its slots.
  *
- * A request with keys waits in the queue of its slot: retry/slot_policy.h. WATCH and the commands
- * for all shards have no such queue, so their client is paused instead, and for as long.
+ * A request with keys waits in the retry queue of its slot: retry/slot_policy.h. WATCH and the
+ * commands for all shards have no such queue. So their client is paused instead, with the same time
+ * limit.
  *
  * Threads:   the worker's own.
  * Ownership: a wait ends with its command or its client.
@@ -13,10 +14,11 @@
 
 #include "proxy/session/client_state.h"
 
-/* For WATCH, or a command for all shards. True: pause the client; it resumes later. */
+/* For WATCH, or a command for all shards. Returns true if the caller must pause the client, which
+ * resumes later. */
 bool client_awaits_slots(struct client_conn *c, const struct command *cmd);
 void client_end_slots_wait(struct client_conn *c);
-/* The worker has a new view. */
+/* Call it when the worker has a new view (snapshot). */
 void slots_waits_adopt(const struct worker *w);
 
 #endif

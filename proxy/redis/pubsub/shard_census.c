@@ -13,7 +13,8 @@ struct shard_census {
 	struct scratch error;
 };
 
-/* Both lists have the same names in the same order, each with a number behind it. */
+/* Add one node's subscriber counts. All nodes list the same names in the same order, each followed
+ * by its count. */
 static void add_counts(struct shard_census *c, struct slice pairs)
 {
 	struct scratch sums = { 0 };

@@ -14,7 +14,7 @@ struct subscriber_move *subscriber_move_new(uint64_t token)
 	struct subscriber_move *m = xcalloc(1, sizeof(*m));
 	const uint64_t unique[] = { clock_wall_us(), (uint64_t)getpid(), (uintptr_t)m };
 	m->step = token ? MOVE_SUBSCRIBES : MOVE_PREPARES;
-	/* It travels as a positive number of JSON. */
+	/* The token is passed in JSON, so it must be a positive signed number. */
 	m->token = token ? token : XXH3_64bits(unique, sizeof(unique)) >> 1 | 1;
 	snprintf(m->channel, sizeof(m->channel), MOVE_CHANNEL_PREFIX "%016llx",
 		 (unsigned long long)m->token);
@@ -54,7 +54,8 @@ bool subscriber_move_keep(struct subscriber_move *m, uint64_t feed, struct slice
 {
 	if (subscriber_move_is_cut(m, feed) == (m->step == MOVE_RECORDS)) return true;
 	if (m->kept.n + message.n > KEPT_BYTES_MAX) return false;
-	const uint32_t n = (uint32_t)message.n; /* both processes are on one host */
+	/* Native byte order: both processes are on one host. */
+	const uint32_t n = (uint32_t)message.n;
 	scratch_put(&m->kept, (const char *)&n, sizeof(n));
 	scratch_puts(&m->kept, message);
 	return true;
@@ -85,7 +86,7 @@ struct move_word {
 	char channel[MOVE_CHANNEL_BYTES];
 };
 
-/* Both processes must have heard it. */
+/* The publish has failed unless both processes have received it. */
 static void on_published(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct worker *w = f->owner;

@@ -1,3 +1,5 @@
+/* Delivers the invalidations of BCAST. A client has a "gap" while its link may miss reports.
+ * tracking_state.h defines the other terms. */
 #include "proxy/redis/tracking/broadcast.h"
 
 #include "common/proto/redis/codec_resp.h"
@@ -10,8 +12,9 @@
 
 enum {
 	LINK_PREFIXES_MAX = 64, /* the server compares each with every key that changes */
-	/* After so many reports without another script, a client forgets everything. Else one
-	 * script would bring it the reports of a whole server for ever. */
+	/* After this many reports without another script, a client is told to invalidate
+	 * everything, and stops listening. Otherwise one script would bring it a whole server's
+	 * reports for ever. */
 	REPORTS_AFTER_SCRIPT = 10000,
 };
 
@@ -19,22 +22,22 @@ struct broadcast {
 	struct report_link link; /* must be first */
 	struct garbage garbage;
 	UT_hash_handle hh;
-	uint64_t id; /* twice the server's, plus 1 for the link with all keys */
+	uint64_t id; /* twice the server's id, plus 1 for the link with all keys */
 	struct key_prefixes prefixes;
 	uint64_t ready_ping; /* the server has all prefixes when this PING is answered */
-	uint64_t replies;    /* of the server to all workers, at the last tick */
+	uint64_t replies;    /* the server's replies to all workers, as of the last tick */
 	LIST_HEAD(, listening) listenings;
 	struct io_timer tick; /* runs while some listening has a gap */
 };
 
-/* One database of one client at one server. */
+/* One client that listens to one link, for one of its databases. */
 struct listening {
 	LIST_ENTRY(listening) by_link, by_client;
 	struct tracking *owner;
 	struct broadcast *source;
-	struct slice database; /* its prefix; the text lies behind this struct */
+	struct slice database; /* the database's key prefix; the text is stored after this struct */
 	bool has_gap;
-	/* For a script: the owner's generation when it began. 0: for BCAST. */
+	/* For a script: the client's tracking.generation when it began to listen. 0 for BCAST. */
 	uint64_t script_generation;
 	uint32_t reports_left;
 };
@@ -77,9 +80,9 @@ static void on_up(struct report_link *l)
 	for (uint32_t i = 0; i < b->prefixes.count; i++) ask_for_prefix(b, b->prefixes.items[i]);
 }
 
-/* The local cache has another link, which may be behind. It must not give the stale value to a
- * client that has just been told. Without a key, hits of that server wait for the cache's own
- * reports. */
+/* The local cache has its own link, whose report may come later. Meanwhile the cache must not give
+ * the stale value to a client that has just been told of the change. If `key` is NULL, all hits for
+ * that server wait for the cache's own reports. */
 static void outdate_local_cache(const struct broadcast *b, struct slice key)
 {
 	if (b->link.dest->pool->has_local_cache)
@@ -99,13 +102,14 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 	if (!key_prefixes_match(&t->prefixes, name) ||
 	    (user && !redis_user_may_use_key(user, name)))
 		return;
-	/* Another connection may have read the replica after the client's own write. */
+	/* NOLOOP does not apply to a replica: another connection of the client may have read a
+	 * stale value there after the client's own write. */
 	const struct server_copy *copy = b->link.dest->server->copy;
 	if ((copy && copy->is_replica) || !own_writes_check(t, &b->link, key, to->database.n))
 		notice_key(t, name, NOTICE_REPORTED);
 }
 
-/* key.p NULL: any key may have changed. */
+/* If key.p is NULL, any key may have changed. */
 static void tell_after_script(struct listening *to, struct slice key)
 {
 	struct tracking *t = to->owner;
@@ -134,8 +138,8 @@ static void on_change(struct report_link *l, struct slice key)
 	}
 }
 
-/* A worker with an older snapshot may still read a server to which this link's clients do not
- * listen any more. */
+/* True if the link is ready, and all workers have the newest snapshot. A worker with an older one
+ * may still read from a server to which this link's clients no longer listen. */
 static bool is_complete(const struct broadcast *b)
 {
 	const struct worker *w = worker_of(b->link.core);
@@ -218,7 +222,7 @@ static struct broadcast *broadcast_of(struct dest *d, bool has_all_keys)
 	return b;
 }
 
-/* False: it does not fit in. */
+/* Returns false if the prefix overlaps one of the link's, or the link has too many. */
 static bool add_prefix(struct broadcast *b, struct slice prefix)
 {
 	if (key_prefixes_match(&b->prefixes, prefix)) return true;
@@ -237,7 +241,7 @@ static struct broadcast *broadcast_of_all_keys(struct dest *d)
 	return b;
 }
 
-/* Opens the link. True: it is worth waiting for. */
+/* Opens the link. Returns true if the caller should wait for it to become ready. */
 static bool prepare_link(struct broadcast *b)
 {
 	return report_link_use(&b->link) && !is_ready(b) && !b->link.keeps_failing;
@@ -245,7 +249,7 @@ static bool prepare_link(struct broadcast *b)
 
 /* --- one client ---------------------------------------------------------------------------- */
 
-/* Goes through all databases of a client, and all their servers. */
+/* The state of a loop over all databases of a client, and all their servers. */
 struct broadcast_walk {
 	struct tracking *owner;
 	const struct key_prefixes *prefixes;
@@ -304,7 +308,7 @@ bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes)
 	return walk.must_wait;
 }
 
-/* Changes if a client gets other links, or has a gap. */
+/* A checksum that changes if the client gets other links, or has a gap. */
 static uintptr_t sum_of_links(const struct tracking *t)
 {
 	const struct listening *l = NULL;
@@ -319,7 +323,7 @@ void broadcast_join(struct tracking *t)
 	const uintptr_t before = sum_of_links(t);
 	broadcast_leave(t);
 	client_each_database(t->client, visit_database, &walk);
-	/* Reports may still be in flight on a link that it has left. */
+	/* Reports may still be in flight on a link that the client has left. */
 	if (before != 0 && before != sum_of_links(t)) notice_all(t, NOTICE_REPORTED);
 }
 
@@ -332,7 +336,8 @@ bool broadcast_join_for_script(struct tracking *t, struct dest *d)
 {
 	struct broadcast *b = broadcast_of_all_keys(d);
 	const struct slice prefix = client_prefix(t->client);
-	const struct slice database = prefix.n > 0 ? prefix : SLICE(""); /* never NULL: memcmp() */
+	/* memcmp() must not get NULL. */
+	const struct slice database = prefix.n > 0 ? prefix : SLICE("");
 	struct listening *l = NULL;
 	if (!is_ready(b)) return false;
 	LIST_FOREACH (l, &t->listenings, by_client) {

@@ -32,7 +32,8 @@ static bool can_be_foreseen(const struct command *cmd)
 	return false;
 }
 
-/* NULL: the client does not have the key, or more than one server would report the write. */
+/* The link that will report the write. NULL if the client does not have the key cached, or if more
+ * than one server would report the write. */
 static struct report_link *reporting_link(const struct tracking *t, const struct route *entry,
 					  struct slice key)
 {
@@ -90,7 +91,8 @@ void foreseen_writes_prepare(struct tracking *t, const struct route *entry,
 	if (l && l->is_ready) ask(t, l, cmd);
 }
 
-/* An open check must not see this write, which could undo a change by another client. */
+/* The write also waits for own_writes.c to finish its checks. Those must not see this write, which
+ * could hide a change by another client. */
 uint64_t foreseen_writes_awaited_until(const struct tracking *t)
 {
 	const struct foresight *f = &t->foresight;
@@ -127,7 +129,7 @@ static void on_reply(struct frame *f, struct request *req, const struct answer *
 	client_on_answer(f, req, a);
 }
 
-/* The client had no open request before the write, so that is its oldest. */
+/* The client had no request in flight before the write, so the write is its oldest request. */
 void foreseen_writes_watch_reply(struct tracking *t)
 {
 	if (t->foresight.step != FORESIGHT_BEGUN) return;

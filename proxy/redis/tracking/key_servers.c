@@ -38,7 +38,8 @@ static void find_in_pool(struct found_servers *found, const struct server_pool *
 			 struct slice key)
 {
 	if (pool->serves_nothing) return;
-	/* The owner of a moving slot does not report a key that a client creates at the target. */
+	/* The owner of a moving slot does not report a key that a client creates at the target
+	 * node. */
 	if (pool->slots && pool_slot_is_moving(pool->slots, slot_of_key(key))) return;
 	if (pool->next) find_in_pool(found, pool->next, key);
 	const uint32_t owner = ring_lookup(pool->ring, key, &found->view->core->rng);

@@ -10,17 +10,17 @@
 
 enum { KEY_SERVERS_MAX = 4 };
 
-/* Of all databases of a client. */
+/* Digests over all databases of a client, to detect changes. */
 struct key_digests {
-	uint64_t names;	    /* its user, and what its databases are */
-	uint64_t servers;   /* the routes, the rings and their servers */
-	uint64_t placement; /* the same, and the slots of a Cluster */
+	uint64_t names;	    /* of the client's user, and of the databases' pools and prefixes */
+	uint64_t servers;   /* of the routes, the rings and their servers */
+	uint64_t placement; /* of the same, and the slots of a Cluster */
 };
 
-/* NULL: keys behind `entry` can be tracked. Else the reason. */
+/* Returns NULL if the keys behind `entry` can be tracked, or else the reason why not. */
 const char *key_servers_obstacle(const struct route *entry);
-/* The servers at which the key can change: two while it moves. Returns how many; 0: none answers.
- */
+/* Find the servers at which the key can change; a moving key has two. Returns how many. 0 means
+ * that no server can report the key. */
 uint32_t key_servers_find(const struct snapshot_view *view, const struct route *entry,
 			  struct slice key, struct dest *out[KEY_SERVERS_MAX]);
 /* Calls fn for each server behind `entry` that is not ejected, perhaps twice. */

@@ -7,13 +7,13 @@
 
 enum { NOTICES_MAX_BYTES = 1 << 20, KEPT_BYTES = 1024 };
 
-/* In tracking.notices, followed by a bulk string with the key, or by a nil. */
+/* A record in tracking.notices. It is followed by a bulk string with the key, or by a nil. */
 struct notice {
-	uint64_t after_us; /* the requests up to this time must be answered first ... */
-	uint64_t ahead_us; /* ... or else a copy is sent at this time */
+	uint64_t after_us; /* the requests that began up to this time must be answered first */
+	uint64_t ahead_us; /* if they are not answered by this time, a copy is sent ahead */
 	size_t bytes;
 	bool is_of_command;
-	bool is_placed; /* it stands among the replies already */
+	bool is_placed; /* it has already been put among the replies */
 };
 
 static void add(struct tracking *t, struct slice key, enum notice_cause cause)
@@ -31,7 +31,8 @@ static void add(struct tracking *t, struct slice key, enum notice_cause cause)
 	tracking_mark_due(t);
 }
 
-/* Keeps the oldest, or a client with busy keys and a stalled request would never get one. */
+/* Replace all notices by one for all keys, with the times of the oldest. With newer times, a client
+ * with busy keys and a stalled request would never get a notice. */
 static void drop_later_notices(struct tracking *t)
 {
 	struct notice n;
@@ -50,7 +51,8 @@ void notice_all(struct tracking *t, enum notice_cause cause)
 	add(t, (struct slice){ 0 }, cause);
 }
 
-/* `tracking_max` and `pipeline_max` bound the notices of keys that the client has read. */
+/* Notices for keys that the client has read need no limit here: `tracking_max` and `pipeline_max`
+ * bound them. */
 void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
 {
 	if (cause == NOTICE_OF_WAIT) resp_put_bulk(&t->after_wait, key);
@@ -67,7 +69,7 @@ static void end_wait(struct tracking *t)
 	scratch_fini(&t->after_wait);
 }
 
-/* Returns its key. */
+/* Returns the notice's key. */
 static struct slice read_notice(const struct tracking *t, size_t at, struct notice *out)
 {
 	memcpy(out, t->notices.p + at, sizeof(*out));
@@ -88,7 +90,7 @@ static void put_message(struct scratch *out, uint8_t dialect, struct slice key)
 	scratch_puts(out, key.p[0] == '$' || dialect == 3 ? key : SLICE("$-1\r\n"));
 }
 
-/* The results of such an EXEC are written one by one, and nothing may come between them. */
+/* True while the results of an EXEC are being written one by one. Nothing may come between them. */
 static bool may_be_inside_reply(const struct client_conn *c)
 {
 	return c->gets_results && c->last;
@@ -119,7 +121,7 @@ void notices_place(struct tracking *t)
 	scratch_fini(&text);
 }
 
-/* A command that waits is the client's last. */
+/* A blocking command that is waiting does not count. It is always the client's last request. */
 uint64_t notices_open_since_us(const struct tracking *t)
 {
 	const struct client_conn *c = t->client;
@@ -150,7 +152,8 @@ static void take_due(struct tracking *t, struct scratch *keys)
 	if (t->notices.n == 0) scratch_trim(&t->notices, KEPT_BYTES);
 }
 
-/* As in Redis, a client with RESP2 gets only what is redirected to it, while it subscribes. */
+/* As in Redis, a RESP2 client gets only the invalidations that are redirected to it, and only while
+ * it is subscribed. */
 static void write_messages(struct tracking *t, struct slice own_keys)
 {
 	struct client_conn *c = t->client;
@@ -221,7 +224,7 @@ void notices_send(struct worker *w)
 {
 	struct worker_tracking *all = w->tracking;
 	send_all_due(all);
-	send_all_due(all); /* what has just been redirected */
+	send_all_due(all); /* again, for what the first pass has redirected */
 	if (!LIST_EMPTY(&all->due) && !io_timer_armed(&all->due_timer))
 		io_timer_set(&all->due_timer, TRACKING_TICK_US / 4);
 }

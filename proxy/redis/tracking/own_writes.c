@@ -16,7 +16,7 @@ struct own_write {
 	UT_hash_handle hh;
 	uint64_t key, value, pool; /* digests */
 	uint64_t due_us;
-	bool is_state; /* `value` is of the answer of foresee_write.lua, not of GET */
+	bool is_state; /* `value` is a digest of the result of foresee_write.lua, not of GET */
 };
 
 struct own_check {
@@ -114,7 +114,7 @@ void own_writes_note_state(struct tracking *t, struct slice key, uint64_t state)
 
 static void on_tracked(void *ctx, const struct server_answer *a)
 {
-	(void)ctx, (void)a; /* if the server refuses the key, the script behind this fails, too */
+	(void)ctx, (void)a; /* if the server refuses the key, the script after this fails too */
 }
 
 static void on_value(void *ctx, const struct server_answer *a)
@@ -140,7 +140,8 @@ bool own_writes_check(struct tracking *t, const struct report_link *l, struct sl
 	memcpy(check->key, key.p + prefix_bytes, check->key_bytes);
 	t->open_checks++;
 	if (w->is_state) {
-		/* Not every server tracks what a script reads. */
+		/* Send PTTL to track the key again, because not every server tracks what a script
+		 * reads. */
 		server_conn_ask_words(l->conn, on_tracked, NULL, RESP_WORDS(SLICE("PTTL"), key));
 		server_conn_ask_words(
 		    l->conn, on_value, check,

@@ -4,26 +4,28 @@
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/session/replies.h"
 
-enum { KEY_SHARE = 16 }; /* one key may take so much of the memory */
+enum { KEY_SHARE = 16 }; /* one key may take up to 1/16 of the memory */
 
 struct key_at_server {
 	struct tracked_key tracked; /* must be first */
 	struct read_key *key;
-	struct dest *dest; /* of the newest view: read_keys_adopt() */
+	struct dest *dest; /* from the newest snapshot: read_keys_adopt() */
 };
 
-/* Behind `servers` lie the number of the database and the name: the key of the hash table. */
+/* The database's number and the key's name are stored after `servers`. Together they are the key of
+ * the hash table. */
 struct read_key {
 	UT_hash_handle hh;
 	TAILQ_ENTRY(read_key) by_age;
-	TAILQ_ENTRY(read_key) by_read; /* in tracking.cached, while it has a generation */
+	TAILQ_ENTRY(read_key) by_read; /* in tracking.cached, while `generation` is not 0 */
 	struct tracking *owner;
-	uint64_t generation; /* the owner's at the last read; 0: the client does not have the key */
+	/* tracking.generation at the last read; 0: the client has not cached the key. */
+	uint64_t generation;
 	uint64_t read_us, awaited_until_us;
-	uint16_t listener; /* of its database */
+	uint16_t listener; /* the listener of the key's database */
 	uint8_t prefix_bytes;
 	uint8_t server_count;
-	bool is_read_plainly; /* not only by scripts */
+	bool is_read_plainly; /* it was read by a plain command, not only by scripts */
 	struct key_at_server servers[];
 };
 
@@ -60,7 +62,7 @@ static struct read_key *find(const struct tracking *t, struct slice key)
 	struct scratch *name = &all_of(t)->name;
 	struct read_key *k = NULL;
 	scratch_clear(name);
-	/* A server tracks a name in all its own databases at once. */
+	/* A server tracks a name in all its own databases at once, so they share one entry. */
 	const uint32_t database =
 	    t->client->session.server_database ? 0 : t->client->session.database;
 	scratch_put(name, &database, sizeof(database));
@@ -119,8 +121,8 @@ static void on_event(struct tracked_key *tracked, enum track_event event)
 		if (t->is_waiting) client_look_again(t->client);
 		return;
 	}
-	if (tracked->state == TRACK_ASKED && !is_cached(k)) return; /* the read comes later */
-	/* That check reads the key, so the server tracks it again. */
+	if (tracked->state == TRACK_ASKED && !is_cached(k)) return; /* the read is not sent yet */
+	/* own_writes_check() reads the key, which makes the server track it again. */
 	if (event == TRACK_CHANGED &&
 	    own_writes_check(t, tracked_key_link(tracked), name_of(k), k->prefix_bytes))
 		return;
@@ -132,7 +134,8 @@ static void on_event(struct tracked_key *tracked, enum track_event event)
 	drop(k);
 }
 
-/* After find(). NULL: the key has no server. */
+/* Call it right after find(), which has set worker_tracking.name. Returns NULL if the key cannot be
+ * tracked. */
 static struct read_key *add(struct tracking *t, const struct route *entry, struct slice key)
 {
 	const struct worker *w = t->client->worker;
@@ -224,7 +227,8 @@ void read_keys_forget(struct tracking *t, struct slice key)
 	if (k) drop(k);
 }
 
-/* A key with two servers is moving. A step of its move may change it without a report. */
+/* False for a key with two servers, which is moving. A step of its move may change it without a
+ * report. */
 static bool has_same_server(const struct read_key *k)
 {
 	const struct worker *w = k->owner->client->worker;

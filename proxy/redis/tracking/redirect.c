@@ -14,7 +14,7 @@ enum redirect_step {
 
 struct redirect_mail {
 	enum redirect_step step;
-	uint64_t from, to; /* as CLIENT ID says them */
+	uint64_t from, to; /* client ids, as CLIENT ID returns them */
 	size_t bytes;
 	char text[]; /* ends in NUL */
 };

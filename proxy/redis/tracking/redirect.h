@@ -9,12 +9,13 @@
 
 struct redirect_mail;
 
-/* Finds out whether the client `target` exists in the same pool. The answer comes in t->check, and
- * the client then resumes. */
+/* Finds out whether the client `target` exists in the same pool. The result is stored in t->check,
+ * and the client then resumes. */
 void redirect_check(struct tracking *t, uint64_t target);
-/* `keys`: RESP values. If the target has gone, mode.is_broken is set later. */
+/* Send invalidations to the client's target. `keys` are RESP values. If the target has gone,
+ * mode.is_broken is set later. */
 void redirect_send(const struct tracking *t, struct slice keys);
-/* Takes the mail. */
+/* Takes ownership of the mail. */
 void redirect_on_mail(struct worker *w, struct redirect_mail *m);
 
 #endif

@@ -17,7 +17,8 @@ static void invalidate_in_database(const struct client_conn *c, const struct rou
 	}
 }
 
-/* The client may have selected another database since the read began. */
+/* Invalidate the keys in all databases, because the client may have selected another one since the
+ * read began. */
 static void on_answer(struct core *core, uint32_t client, const struct server_pool *pool,
 		      struct slice command)
 {

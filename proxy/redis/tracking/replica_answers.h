@@ -1,7 +1,7 @@
-/* replica_answers.h - a client must not keep what a replica has answered to a tracked read.
+/* replica_answers.h - keeps a tracking client from caching a value that a replica has returned.
  *
- * A replica may still have a value whose change the primary has reported. So a tracked read tries
- * the primary first. If a replica answers instead, an invalidation follows the reply.
+ * A replica may still have the old value after the primary has reported its change. So a tracked
+ * read tries the primary first. If a replica answers instead, an invalidation follows the reply.
  *
  * Threads:   the worker's own.
  */

@@ -8,7 +8,7 @@
 struct lua_reader {
 	struct slice token; /* empty: the end */
 	struct slice rest;
-	bool is_lost; /* it has met a long string or a long comment */
+	bool is_lost; /* it has met a long string or long comment, which it cannot parse */
 };
 
 static bool is_word_byte(char c)
@@ -81,7 +81,8 @@ static bool take_named_key(struct lua_reader *r)
 	return take(r, "]");
 }
 
-/* Reads a call up to its last key. Redis tracks no key of a write. */
+/* Reads a call up to its last key. Returns false if the call may read a key that is not in KEYS.
+ * The keys of a write do not matter, because Redis does not track them. */
 static bool take_call(struct lua_reader *r)
 {
 	if (!take(r, "(") || r->token.n < 3 || !is_quote(r->token.p[0])) return false;
@@ -115,7 +116,7 @@ static bool is_at_indirection(const struct lua_reader *r)
 /* Reads at least one token. False: the script may read other keys. */
 static bool take_phrase(struct lua_reader *r)
 {
-	/* Valkey has both names. */
+	/* Valkey has the name `server` too. */
 	if (take(r, "redis") || take(r, "server")) {
 		if (!take(r, ".")) return false;
 		return !(take(r, "call") || take(r, "pcall")) || take_call(r);
@@ -124,7 +125,7 @@ static bool take_phrase(struct lua_reader *r)
 		take(r, "KEYS");
 		return true;
 	}
-	/* An assignment has a comma or an equals sign behind each of its targets. */
+	/* KEYS[...] may be the target of an assignment if a comma or an equals sign follows it. */
 	if (is_at(r, "KEYS")) return take_named_key(r) && !is_at(r, "=") && !is_at(r, ",");
 	if (is_at_indirection(r)) return false;
 	advance(r);

@@ -1,7 +1,7 @@
 /* script_text.h - finds out from its text whether a Lua script reads only the keys in KEYS.
  *
- * It knows one form: each call names its command by a literal, each key of a read is written as
- * KEYS[...], and nothing changes KEYS.
+ * It recognizes only one form of script: each redis.call() names its command by a literal, each key
+ * of a read is written as KEYS[...], and nothing changes KEYS.
  *
  * Threads:   any; the function is pure.
  * Errors:    any other text counts as a script that may read other keys.

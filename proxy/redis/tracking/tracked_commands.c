@@ -13,7 +13,7 @@
 
 enum { LATER_COMMANDS_MAX = 1024, KEPT_BYTES = 4096 };
 
-/* Goes through the commands that begin together: one, or those of a transaction. */
+/* The state of a loop over the commands that begin together: one, or those of a transaction. */
 struct command_walk {
 	struct tracking *owner;
 	const struct route *entry;
@@ -54,7 +54,7 @@ static bool may_read(const struct command *cmd)
 	       resp_runs_script(cmd->info);
 }
 
-/* How many of its keys are tracked one by one. */
+/* How many of the command's keys are tracked individually. */
 static uint32_t tracked_count(const struct command_walk *walk, const struct command *cmd)
 {
 	const struct tracking_mode *mode = &walk->owner->mode;
@@ -89,7 +89,7 @@ static void find_wait(struct command_walk *walk, const struct command *cmd)
 		wait_until(walk, tracking_now(t) + TRACKING_LOOK_AGAIN_US);
 }
 
-/* A script may have read any key of a server to which its client listens. */
+/* A script may have read any key of a server to which the client listens. */
 static bool may_have_cached(const struct tracking *t, const struct command *cmd, struct slice key)
 {
 	if (t->mode.is_broadcast)
@@ -99,19 +99,21 @@ static bool may_have_cached(const struct tracking *t, const struct command *cmd,
 	return !LIST_EMPTY(&t->listenings) || read_keys_has(t, key, false);
 }
 
-/* The server's report could come after the reply, when the client has used its cache again. */
+/* Invalidate a key that the client itself writes. The server's report could arrive after the
+ * write's reply, when the client has already used its cache again. */
 static void invalidate_written(struct tracking *t, const struct command *cmd, uint32_t i)
 {
 	const struct slice key = command_key(cmd, i);
 	const struct slice name = key_behind(key, t->client->session.prefix_bytes);
-	/* In a transaction a write can be left out or fail, and EXEC gives no error. */
+	/* NOLOOP is not applied in a transaction: a write there can be skipped or fail while EXEC
+	 * itself succeeds. */
 	const bool may_skip =
 	    t->mode.skips_own && !t->client->session.in_transaction && !t->has_changed_database;
 	if (!may_have_cached(t, cmd, key) ||
 	    (may_skip && (own_writes_note(t, cmd, i) || foreseen_writes_begin(t, cmd))))
 		return;
 	own_writes_forget(t, key);
-	/* While a client waits, others may change the key. */
+	/* While a blocking command waits, other clients may change the key. */
 	const bool waits = cmd->info->local == LOCAL_WAIT;
 	notice_key(t, name, waits ? NOTICE_OF_WAIT : NOTICE_OF_COMMAND);
 	if (!waits) read_keys_forget(t, key);
@@ -135,8 +137,8 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	const uint32_t tracked = tracked_count(walk, cmd);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		if (may_read(cmd)) own_writes_forget(t, command_key(cmd, i));
-		/* The change that ends its wait uses up the tracking. So this reply is not tracked.
-		 */
+		/* The change that ends the wait uses up the server's one report. So this reply is
+		 * not tracked, and is invalidated at once. */
 		if (i < tracked && info->id == RESP_XREAD_BLOCK)
 			notice_key(t,
 				   key_behind(command_key(cmd, i), t->client->session.prefix_bytes),

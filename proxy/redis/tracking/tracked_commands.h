@@ -1,7 +1,9 @@
 /* tracked_commands.h - inspects each command of a tracking client before it begins.
+ * tracking_state.h defines the terms.
  *
- * A read waits until its servers track its keys. Meanwhile they are also asked for the keys of the
- * reads behind it, so that a pipeline waits only once. The reads of a transaction wait at EXEC.
+ * A read waits until its servers track its keys. Meanwhile the servers are also asked to track the
+ * keys of the client's later reads, so that a pipeline waits only once. The reads of a transaction
+ * wait at EXEC.
  *
  * Threads:   the worker's own.
  */
@@ -10,15 +12,15 @@
 
 #include "proxy/session/client_state.h"
 
-/* What the client has sent behind its present command. */
+/* What the client has sent after its current command. */
 struct later_input {
 	const struct codec *codec;
 	const struct codec_limits *limits;
 	struct slice bytes;
 };
 
-/* For a client with `tracking`. True: pause it, and parse the command again later. False: the
- * command must begin now. */
+/* For a client with `tracking`. Returns true if the caller must pause the client, and parse the
+ * command again later. Returns false if the command must begin now. */
 bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd, struct later_input later);
 /* False if the client's user may not run the command. */

@@ -82,7 +82,7 @@ static void invalidate_reads(struct tracking *t, uint64_t since_us)
 	else read_keys_invalidate(t, since_us, NOTICE_REPORTED);
 }
 
-/* The client gets a miss for this failure, and would keep that. */
+/* The client gets a miss in place of this failure, and must not cache that miss. */
 static void on_failure_as_miss(struct core *core, uint32_t client)
 {
 	struct tracking *t = tracking_find(worker_of(core), client);
@@ -96,7 +96,7 @@ void tracking_on_failed_write(struct client_conn *c)
 	invalidate_reads(tracking_of(c), 0);
 }
 
-/* False: the error is in `a`. */
+/* Returns false after writing an error to `a`. */
 static bool may_switch_on(struct local_reply *a, const struct tracking *t,
 			  const struct route *entry, uint64_t redirect)
 {
@@ -118,7 +118,7 @@ static void forget_writes(struct tracking *t)
 	if (t->foresight.step != FORESIGHT_BEGUN) t->foresight.step = FORESIGHT_NONE;
 }
 
-/* True: the client may have had keys in its cache. */
+/* Returns true if the client may have had keys in its cache. */
 static bool forget_keys(struct tracking *t)
 {
 	const bool had_unknown_keys = has_unknown_keys(t);
@@ -159,7 +159,7 @@ static void answer_tracking(struct local_reply *a, struct tracking *t, const str
 	t->prefixes = prefixes;
 	t->mode = mode;
 	t->digests = key_servers_digests(c);
-	t->used_us = tracking_now(t); /* no invalidation comes before this reply */
+	t->used_us = tracking_now(t); /* so that no invalidation overtakes this reply */
 	tracking_count_at(t, client_pool_slot(c, entry->pool)->m);
 	c->worker->core.routes.on_failure_as_miss = on_failure_as_miss;
 	if (mode.is_broadcast) broadcast_join(t);
@@ -220,13 +220,14 @@ bool tracking_answer(struct client_conn *c, const struct route *entry, const str
 	return true;
 }
 
-/* --- life ---------------------------------------------------------------------------------- */
+/* --- closing, and new snapshots ------------------------------------------------------------ */
 
 void tracking_end(struct client_conn *c)
 {
 	struct tracking *t = tracking_of(c);
 	if (!t) return;
-	/* The cache is with the target, which may not notice that this connection has gone. */
+	/* The cache belongs to the REDIRECT target, which may not notice that this connection has
+	 * gone. */
 	if (t->mode.redirect && (forget_keys(t) || t->notices.n > 0)) redirect_send(t, ALL_KEYS);
 	tracking_switch_off(c);
 	tracking_free(t);
@@ -239,7 +240,7 @@ bool tracking_binds(const struct client_conn *c)
 	       client_has_channel(c, SLICE(INVALIDATE_CHANNEL));
 }
 
-/* A client with BCAST listens to all nodes of a Cluster, so it hears of a key in any slot. */
+/* A client with BCAST listens to all nodes of a Cluster, so a moving slot does not affect it. */
 static void follow_databases(struct tracking *t)
 {
 	const struct key_digests was = t->digests, is = key_servers_digests(t->client);

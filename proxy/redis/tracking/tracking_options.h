@@ -9,8 +9,8 @@
 
 #define NO_REDIRECT_TARGET "The client ID you want redirect to does not exist"
 
-/* `mode` and `prefixes`: what the client has now. False: the error is in `a`. In any case the
- * caller frees *prefixes_out, which has the old and the new ones. */
+/* `mode` and `prefixes` are the client's current ones. Returns false after writing an error to `a`.
+ * In any case the caller frees *prefixes_out, which has both the old and the new prefixes. */
 bool tracking_options_read(struct local_reply *a, const struct tracking_mode *mode,
 			   const struct key_prefixes *prefixes, struct tracking_mode *mode_out,
 			   struct key_prefixes *prefixes_out);

@@ -57,7 +57,7 @@ static bool compared_keys_refuses(const struct compared_keys *set, struct client
 	return true;
 }
 
-/* BLPOP and similar commands take from each key by itself, but not inside a transaction. */
+/* BLPOP and similar commands pop from each key separately, except inside a transaction. */
 static bool needs_one_server(const struct client_conn *c, const struct op_info *info)
 {
 	if (info->route != OP_LOCAL) return info->route == OP_SAME;
@@ -74,7 +74,7 @@ bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 	if (entry->pool->codec->protocol != PROTOCOL_REDIS || !needs_one_server(c, cmd->info) ||
 	    rename_crosses_servers(c, entry, cmd->info))
 		return false;
-	/* EXEC counts an atomic transaction once. */
+	/* An atomic transaction is counted once, at its EXEC. */
 	if (c->session.in_transaction && !needs_one_tag(entry) &&
 	    !transaction_runs_per_server(entry))
 		return false;

@@ -1,6 +1,7 @@
-/* key_tags.h - `keys_together`: finds commands whose keys can share a server only by chance.
+/* key_tags.h - `keys_together`: finds commands whose keys have different hash tags, and so share a
+ * server only by chance.
  *
- * With `tag` such a command is refused. With `server` it runs, and is counted.
+ * With `keys_together: tag` such a command is refused. With `server` it runs, and is counted.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept.
@@ -11,7 +12,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* For a command with several keys. True: it is refused, and answered. */
+/* For a command with several keys. Returns true if the command is refused, and has been
+ * answered. */
 bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd);
 /* Like client_refuses_keys_apart(), for EXEC and the keys that the client has watched and

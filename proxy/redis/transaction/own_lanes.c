@@ -7,12 +7,13 @@
 #include "proxy/session/replies.h"
 
 enum {
-	FIRST_LANES = 32,     /* so many are lent without any wait */
-	KEPT_LANES = 4,	      /* their connections never close for being idle */
-	TICK_US = 1000,	      /* at most one lane is added in this time */
-	STALL_US = 50000,     /* no lane came back for so long: their clients take their time */
-	SLOW_US = 250000,     /* the first in the queue has waited so long */
-	GIVE_UP_US = 2000000, /* ... or so long, and `watch_max` allows no more lanes */
+	FIRST_LANES = 32, /* this many are lent without any wait */
+	KEPT_LANES = 4,	  /* the connections of this many lanes never close for being idle */
+	TICK_US = 1000,	  /* at most one lane is added in this time */
+	STALL_US = 50000, /* a lane is added if none has been given back for this long */
+	SLOW_US = 250000, /* or if the first client in the queue has waited this long */
+	/* That client stops waiting after this time if `watch_max` is reached. */
+	GIVE_UP_US = 2000000,
 	TRIM_S = 60,
 };
 
@@ -59,7 +60,8 @@ static void on_tick(int fd, short what, void *owner)
 	struct worker_watches *s = &w->watches;
 	const struct lane_wait *first = TAILQ_FIRST(&s->queue);
 	const uint64_t now = core_now(&w->core);
-	/* A client that was woken earlier has its lane by now, or something else holds it up. */
+	/* Forget the lanes promised in earlier loop iterations. Those clients have their lanes by
+	 * now, or are held up by something else. */
 	if (s->moved_us != now) s->promised = 0;
 	if (!first) return;
 	if (s->lent >= worker_limits(w)->watch_max) {

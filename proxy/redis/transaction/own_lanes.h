@@ -1,10 +1,11 @@
-/* own_lanes.h - lends the own lanes (server/base/dest.h) of a worker to clients, for WATCH and
- * WAIT.
+/* own_lanes.h - lends a worker's own lanes to clients, for WATCH and WAIT. An own lane
+ * (server/base/dest.h) is a set of connections, one to each server, that only one client uses at a
+ * time. A guard is a client's state for WATCH (watch.h).
  *
- * Most clients give a lane back within a few round trips, so 32 lanes serve many. A client that
- * finds none free waits in a queue. While the queue stalls or moves slowly, the worker adds lanes,
- * up to `watch_max`. It never takes a lane away. The connections of a lane stay open for the next
- * client, until the lane was not needed for a minute or two.
+ * Most clients give a lane back within a few round trips, so 32 lanes serve many clients. A client
+ * that finds no free lane waits in a queue. While the queue stalls or moves slowly, the worker adds
+ * lanes, up to `watch_max`. It never takes a lane away from a client. The connections of a lane
+ * stay open for the next client, until the lane has not been needed for a minute or two.
  *
  * Threads:   the worker's own.
  * Ownership: the state is worker.watches. Guards are borrowed.
@@ -20,13 +21,13 @@ enum { NO_LANE = UINT16_MAX };
 void own_lanes_init(struct worker *w);
 void own_lanes_fini(struct worker *w);
 
-/* True if the client has to wait for a lane. It is in the queue then, and is marked dirty when its
- * turn has come. */
+/* Returns true if the client has to wait for a lane. It is then in the queue, and is resumed when
+ * its turn has come. */
 bool own_lanes_must_wait(struct client_conn *c);
 /* Takes the client out of the queue, if it is in it. */
 void own_lanes_forget(struct client_conn *c);
 
-/* A lane for `g`, at once. NO_LANE: `watch_max` lanes are in use. */
+/* Lend a lane to `g` without waiting. Returns NO_LANE if `watch_max` lanes are in use. */
 uint32_t own_lanes_lend(struct worker *w, struct guard *g);
 /* Lends the second lane that a client needs during EXEC. It never fails. */
 uint32_t own_lanes_lend_spare(struct worker *w, struct guard *g);

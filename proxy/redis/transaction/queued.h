@@ -8,40 +8,41 @@
 
 #include "proxy/session/client_state.h"
 
-/* The commands wait here until EXEC, and then leave as one request: MULTI, all of them, EXEC. So
- * the connection to the server can be shared, and nothing is sent of a transaction that is
+/* The commands wait here until EXEC, and are then sent as one request: MULTI, all commands, EXEC.
+ * So the connection to the server can be shared, and nothing is sent for a transaction that is
  * discarded. */
 
 struct transaction {
 	struct buf *text; /* MULTI, and the commands as the client has sent them */
 	uint32_t commands, keys;
-	bool spoiled;	/* a command was refused: nothing of it may run */
+	bool spoiled;	/* a command was refused, so the transaction must not run */
 	bool for_all;	/* a command is for all servers of the pool     */
 	bool splits;	/* a command is MSET or similar, with several keys */
 	bool announces; /* a command is a push or similar: late_parts.h */
 	bool has_forms; /* a command is not QUEUED_PLAIN: queued_forms.h */
 	bool selects;	/* a command is SELECT: server_database.h */
 	/* In a Cluster, where the channel of SPUBLISH counts as a key: */
-	uint16_t slot; /* 1 + that of the first key; 0: there is none */
+	uint16_t slot; /* 1 + the slot of the first key; 0: there is no key */
 	bool has_other_slot, has_shard_channel;
-	struct scratch edited; /* at EXEC: the commands in these forms; or empty */
+	struct scratch edited; /* at EXEC: the commands in the forms of queued_forms.h; or empty */
 	struct scratch spread; /* at EXEC: see client_spread_transaction(); or empty */
 };
 
 /* The client's transaction; begins one if there is none. */
 struct transaction *transaction_of(struct client_conn *c);
 void transaction_add_text(struct transaction *t, struct slice s);
-/* A request that could not be read was part of the open transaction, if there is one: EXEC will
- * refuse to run the others. */
+/* Make the client's open transaction, if any, fail at EXEC. Call it when one of its requests could
+ * not be parsed. */
 void client_spoil_transaction(struct client_conn *c);
 /* Forget all that was queued. */
 void client_end_transaction(struct client_conn *c);
 
 /* True if each server runs its own part of a transaction: `transactions: per_server`. */
 bool transaction_runs_per_server(const struct route *entry);
-/* True if all keys of each command in `text` are on one server, or move there together. */
+/* True if each command in `text` has all its keys on one server, or moving to one server
+ * together. */
 bool transaction_may_part(struct core *core, const struct route *entry, struct slice text);
-/* The client's commands as servers get them. Valid as long as its transaction. */
+/* The client's commands in the form in which servers get them. Valid as long as the transaction. */
 struct slice transaction_text_to_run(struct client_conn *c, const struct route *entry);
 /* Call before EXEC is sent as `req`: results.h. */
 void transaction_expect_results(struct request *req, const struct route *entry,

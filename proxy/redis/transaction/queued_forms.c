@@ -54,7 +54,7 @@ const char *queued_refusal(const struct client_conn *c, const struct route *entr
 	if (c->session.prefix_bytes &&
 	    (id == RESP_DBSIZE || id == RESP_FLUSHDB || id == RESP_RANDOMKEY))
 		return "this database is a key prefix, of which servers know nothing";
-	/* A message could come between two results. */
+	/* A pub/sub message could otherwise arrive between two results. */
 	if (c->session.subscribed && queued_form_of(entry, info) == QUEUED_OWN)
 		return "the client has subscribed to channels";
 	return NULL;
@@ -92,9 +92,10 @@ static uint32_t timeout_place(const struct command *cmd)
 	}
 }
 
-/* The proxy's own WAIT must not wait. Redis ignores the timeout inside MULTI, but a server that
- * refuses MULTI runs the commands one by one, and must not block a shared connection for long. A
- * timeout with anything but digits stays, because the server may have an error for it. */
+/* Append a blocking command or WAIT with a timeout of 1. Redis ignores the timeout inside MULTI.
+ * But a server that refuses MULTI runs the commands one by one, and must not block a shared
+ * connection for long. A WAIT that the proxy runs itself must not wait either. A timeout that is
+ * not all digits is kept, because the server may have an error for it. */
 static void put_with_short_timeout(const struct command *cmd, struct scratch *out)
 {
 	const uint32_t at = timeout_place(cmd);
@@ -114,7 +115,8 @@ void queued_put_request(const struct client_conn *c, const struct route *entry,
 		put_with_short_timeout(cmd, out);
 	} else if (info->id == RESP_SELECT && arg_integer(cmd->argv[1], &number) &&
 		   number > SERVER_DATABASE_MAX) {
-		resp_put_strings(out, RESP_STRINGS("SELECT", "-1")); /* out of range, too */
+		/* Gets the same error: out of range. */
+		resp_put_strings(out, RESP_STRINGS("SELECT", "-1"));
 	} else if (info->has_cursor) {
 		key_cursor_put_request(cmd, out);
 	} else if (info->id == RESP_KEYS) {
@@ -136,8 +138,8 @@ static bool put_keys(struct slice result, size_t prefix_bytes, struct scratch *o
 	return true;
 }
 
-/* BLPOP and similar commands name the key first. BLMOVE gives only the element, which is no
- * array. */
+/* Remove the prefix from the key, with which the reply of BLPOP and similar commands begins. BLMOVE
+ * returns only the element, not an array. */
 static bool put_popped(struct slice result, size_t prefix_bytes, struct scratch *out)
 {
 	struct resp_cursor rest;

@@ -1,8 +1,8 @@
 /* queued_forms.h - says which commands may be part of a transaction, and in which form they run.
  *
- * Most go to the server as they are. Some go in another form, or the proxy has to change their
- * result: BLPOP, KEYS, INFO. Those that concern only the proxy, such as CLIENT ID, go to no server.
- * The proxy runs them when the servers have run the rest: results.h.
+ * Most commands go to the server as they are. Some, such as BLPOP, KEYS and INFO, are rewritten, or
+ * the proxy has to change their result. Those that concern only the proxy, such as CLIENT ID, go to
+ * no server. The proxy runs them after the servers have run the rest: results.h.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept; texts are appended to the caller's buffer.
@@ -15,13 +15,13 @@
 
 enum queued_form {
 	QUEUED_PLAIN,
-	QUEUED_EDITED, /* by queued_put_request() and queued_put_result() */
+	QUEUED_EDITED, /* rewritten by queued_put_request() and queued_put_result() */
 	QUEUED_OWN,    /* the proxy runs it */
 };
 
 /* True if every request at `entry` goes to the same server. */
 bool queued_has_one_server(const struct route *entry);
-/* True if the command needs such a pool. */
+/* True if the command can be queued only where queued_has_one_server() is true. */
 bool queued_needs_one_server(const struct op_info *info);
 /* Why the command cannot be part of a transaction; NULL: it can. */
 const char *queued_refusal(const struct client_conn *c, const struct route *entry,
@@ -32,7 +32,8 @@ enum queued_form queued_form_of(const struct route *entry, const struct op_info 
 /* Appends the command as it runs. */
 void queued_put_request(const struct client_conn *c, const struct route *entry,
 			const struct command *cmd, struct scratch *out);
-/* QUEUED_EDITED: appends what the client gets for the server's `result`. `exec`: its request. */
+/* For QUEUED_EDITED: appends what the client gets for the server's `result`. `exec` is the request
+ * of the EXEC. */
 void queued_put_result(const struct request *exec, const struct command *cmd, struct slice result,
 		       struct scratch *out);
 

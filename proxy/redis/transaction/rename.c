@@ -10,12 +10,12 @@
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
 
-#define LOCK_MS "10000" /* the lock of a proxy that has died stays for so long */
+#define LOCK_MS "10000" /* how long the lock of a dead proxy stays */
 
 enum {
-	PATIENCE_US = 11000000, /* for the lock of another rename */
-	PAUSE_US = 2000,	/* before a step is tried again, and up to 8 times as much */
-	ROUNDS_MAX = 50,	/* of a source key that keeps changing */
+	PATIENCE_US = 11000000, /* how long to wait for the lock of another rename */
+	PAUSE_US = 2000,	/* before a step is retried; the pause is up to 8 times as long */
+	ROUNDS_MAX = 50,	/* attempts if the source key keeps changing */
 };
 
 enum rename_step {
@@ -23,7 +23,8 @@ enum rename_step {
 	RENAME_WRITE,
 	RENAME_REMOVE,
 	RENAME_UNDO,
-	RENAME_UNLOCK, /* then the client gets `reply`; without one, it begins again */
+	/* Afterwards the client gets `reply`; if that is empty, the rename restarts. */
+	RENAME_UNLOCK,
 };
 
 struct key_copy {
@@ -33,25 +34,25 @@ struct key_copy {
 struct rename {
 	struct wait_sender sender;
 	char *pool;
-	struct request *req; /* the client's; NULL: it has gone */
+	struct request *req; /* the client's request; NULL: the client has gone */
 	uint16_t id;	     /* enum resp_id */
 	enum rename_step step;
-	bool replaces;	  /* the target key may exist */
-	bool has_written; /* the target key */
-	bool may_undo;	  /* it has had the lock all the time */
+	bool replaces;	  /* an existing target key may be overwritten */
+	bool has_written; /* the target key has been written */
+	bool may_undo;	  /* this rename has held the lock all the time */
 	uint32_t rounds;
 	uint64_t until_us;
 	char token[20];
-	struct scratch source, target; /* keys */
+	struct scratch source, target; /* the names of the keys */
 	struct scratch source_stamp, target_stamp;
-	struct key_copy copy, old; /* of the source key; what the target key had */
+	struct key_copy copy, old; /* the source key's value, and the target key's previous value */
 	struct scratch reply;
 	struct io_timer pause;
 };
 
 struct rename_state {
 	struct request_state base;
-	struct rename *rename; /* NULL: it is over */
+	struct rename *rename; /* NULL: the rename has ended */
 };
 
 static void rename_send(struct rename *r);
@@ -135,7 +136,7 @@ static void rename_on_pause(int fd, short what, void *owner)
 	rename_send(owner);
 }
 
-/* Send `step` a little later. Renames that hinder each other wait for different times. */
+/* Send `step` after a random pause, so that renames which block each other do not retry in step. */
 static void rename_wait(struct rename *r, enum rename_step step)
 {
 	const uint64_t now_us = core_now(&r->sender.worker->core);
@@ -249,7 +250,7 @@ static void rename_on_answer(struct frame *f, struct request *req, const struct 
 
 /* --- requests ------------------------------------------------------------------------------ */
 
-/* The arguments of EVAL behind the number of keys. Returns how many they are. */
+/* Set the arguments of EVAL after the number of keys. Returns how many there are. */
 static uint32_t put_arguments(const struct rename *r, struct slice *argv)
 {
 	const bool is_copy = r->id == RESP_COPY;
@@ -297,7 +298,8 @@ bool rename_crosses_servers(const struct client_conn *c, const struct route *ent
 	       (info->id == RESP_RENAME || info->id == RESP_RENAMENX || info->id == RESP_COPY) &&
 	       !c->session.in_transaction && transaction_runs_per_server(entry) &&
 	       entry->pool->spec->allow_scripts &&
-	       !entry->pool->slots; /* its lock is a key of ours */
+	       /* Not in a Cluster, where the lock's key would be in another slot. */
+	       !entry->pool->slots;
 }
 
 static bool is_for_one_server(struct core *core, const struct route *entry,

@@ -1,13 +1,14 @@
 /* rename.h - RENAME, RENAMENX and COPY between two servers, with `transactions: per_server`.
  *
- * 1. Read the source key, and lock it against other renames. Writers do not wait.
- * 2. Write the target key, and remember what it had.
- * 3. Remove the source key if it has not changed. If it has, repeat step 2 with its new value.
+ * - Step 1: read the source key, and lock it against other renames. Other writes are not blocked.
+ * - Step 2: write the target key, and remember its previous value.
+ * - Step 3: remove the source key if it has not changed. If it has, repeat step 2 with its new
+ *   value.
  *
- * If the source key disappears or keeps changing, the target gets its previous value back. That
- * happens only while the lock was held all the time, because otherwise the target may have the only
- * copy. After any other failure both keys stay. Each step takes the pool's route, so it follows
- * keys that move.
+ * If the source key disappears or keeps changing, the target gets its previous value back. That is
+ * done only if the lock was held all the time, because otherwise the target may have the only copy
+ * of the value. After any other failure, both keys stay. Each step uses the pool's route, so it
+ * follows keys that move.
  *
  * Threads:   the worker's own.
  * Ownership: a rename frees itself. A step that is in flight continues without its client.
@@ -18,10 +19,11 @@
 
 #include "proxy/session/client_state.h"
 
-/* True if this command of the client works wherever its keys are. */
+/* True if this command of the client works even if its keys are on different servers. */
 bool rename_crosses_servers(const struct client_conn *c, const struct route *entry,
 			    const struct op_info *info);
-/* For a command with several keys. False: it is another command, or one server can run it. */
+/* For a command with several keys. Returns false if it is another command, or if one server can run
+ * it. */
 bool client_rename(struct client_conn *c, const struct route *entry, const struct command *cmd);
 
 #endif

@@ -1,9 +1,13 @@
-/* results.h - the reply to EXEC, where servers have not run quite what the client queued.
+/* results.h - builds the reply to EXEC where the servers have not run exactly what the client
+ * queued.
  *
- * In a database that is a key prefix, the keys in the results lose that prefix. And a transaction
- * may be spread: MSET, MGET, DEL and similar commands become one command for each key, so that each
- * can run on its own server. Their results are joined again. Some commands run in another form, and
- * the proxy runs its own commands only now, when EXEC has succeeded: queued_forms.h.
+ * In a database that is a key prefix, the prefix is removed from the keys in the results.
+ *
+ * A transaction may be *spread*: MSET, MGET, DEL and similar commands become one command for each
+ * key, so that each can run on its own server. Their results are joined again.
+ *
+ * Some commands are rewritten, and the proxy runs its own commands only after EXEC has succeeded:
+ * queued_forms.h.
  *
  * Threads:   the worker's own.
  */
@@ -16,7 +20,7 @@
  * stays empty if the pool no longer allows one of the commands. */
 void client_spread_transaction(struct core *core, const struct codec_limits *limits,
 			       struct slice text, struct scratch *out);
-/* Before EXEC is sent. `text`: MULTI and the commands, as they were queued. */
+/* Call it before EXEC is sent. `text` has MULTI and the commands, as they were queued. */
 void client_expect_results(struct request *req, const struct route *entry, struct slice text,
 			   bool is_spread);
 /* Give the client the answer to EXEC. */

@@ -1,4 +1,4 @@
-/* transaction.h - MULTI and EXEC: the commands between them leave together.
+/* transaction.h - MULTI and EXEC: the commands between them are sent together.
  *
  * Threads:   the worker's own.
  */

@@ -1,10 +1,12 @@
 /* watch.h - WATCH: lends a client its own connections to the servers of its keys.
  *
- * A server remembers for a connection which keys it watches, so while a client watches some it has
- * a connection of its own to each of their servers: an own lane (destination.h). Its transaction
- * runs there. When the proxy cannot say whether a key has changed, because a connection was lost
- * or the key has got another server, it says that one has, and the client tries again. A key that
- * moves is watched at its new server: watch_fetch.h.
+ * A server remembers the watched keys for each connection. So while a client watches keys, it has a
+ * private connection to each of their servers: an own lane (own_lanes.h). Its transaction runs
+ * there. The client's state for all this is its *guard*.
+ *
+ * Sometimes the proxy cannot tell whether a key has changed, because a connection was lost or the
+ * key has got another server. It then reports a change, and the client tries again. A key that is
+ * moving is watched at its new server: watch_fetch.h.
  *
  * Threads:   the worker's own.
  */
@@ -17,31 +19,32 @@ struct guarded_server {
 	const struct route *leaf;
 	struct dest *dest;
 	const struct conn *conn;
-	struct scratch keys; /* as arguments of WATCH: for a spare lane, and guards_adopt() */
+	/* The keys as arguments of WATCH, for a spare lane and for guards_adopt(). */
+	struct scratch keys;
 	uint32_t key_count;
-	uint16_t listener; /* that led to its pool */
-	/* In a Cluster: the slot is moving to `dest`, which has the keys. Its request.slot; else 0.
-	 */
+	uint16_t listener; /* the listener that led to its pool */
+	/* In a Cluster, if the keys' slot is moving to `dest`, which already has the keys: that
+	 * slot, as in request.slot. Otherwise 0. */
 	uint16_t asked_slot;
 };
 
 /* Moving keys that WATCH or EXEC waits for: watch_fetch.h. */
 struct guard_fetch {
-	uint64_t serial;      /* of the snapshot under which the requests were sent */
-	uint32_t pending;     /* requests */
+	uint64_t serial;      /* of the snapshot with which the requests were sent */
+	uint32_t pending;     /* requests in flight */
 	bool is_awaited;      /* the command has not been started yet */
-	struct scratch error; /* the reply to the command; or empty */
+	struct scratch error; /* the error reply for the command; or empty */
 };
 
 struct guard {
 	struct worker *worker;
-	struct client_conn *client; /* NULL: it has gone while requests were in flight */
-	uint32_t lane;		    /* its place in worker.watches.guards; NO_LANE: it has none */
+	struct client_conn *client; /* NULL: the client left while requests were in flight */
+	uint32_t lane;		    /* its index in worker.watches.guards; NO_LANE: it has none */
 	struct lane_choice via;
-	bool broken;	   /* a key may have changed                             */
+	bool broken;	   /* a watched key may have changed */
 	bool carries_wait; /* a WAIT of the client is in flight on its lane */
 	bool lacks_keys;   /* the client has watched more keys than the guard could keep */
-	bool has_answered; /* a WATCH */
+	bool has_answered; /* a WATCH has been answered */
 	size_t key_bytes;  /* of the keys that it keeps */
 	uint32_t count;
 	struct guarded_server *servers;
@@ -54,7 +57,7 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 bool client_is_watching(struct core *core, uint32_t client);
 /* The client stops watching keys. */
 void client_end_guard(struct client_conn *c);
-/* There is a new topology. A watched key that has another server now counts as changed. */
+/* Call it for a new topology. A watched key that now has another server counts as changed. */
 void guards_adopt(struct worker *w);
 /* Give the connections back. The guard is then broken. */
 void guard_leave(struct guard *g);
@@ -68,14 +71,14 @@ void guard_free(struct guard *g);
 /* NULL: the guard has no connection to this server. */
 struct guarded_server *guard_find(const struct guard *g, const struct route *leaf);
 void guard_add(struct guard *g, const struct route *leaf, struct dest *dest);
-/* Send a request of the guard's lane to where the keys of `s` are watched. */
+/* Send a request on the guard's connection to the server `s`. */
 void guard_send(const struct guarded_server *s, struct request *req);
 /* True if the connection to this server was lost. */
 bool guard_has_lost(const struct guard *g, const struct guarded_server *s);
 /* True if a watched key may have changed without a server noticing. */
 bool guard_is_torn(const struct guard *g);
-/* True if a Cluster has not run this request of an own lane, but would run it later or elsewhere.
- * Only the first WATCH follows the slot. */
+/* True if a Cluster has not run this request of an own lane, but would run it later or at another
+ * node. Only a client's first WATCH follows a redirection. */
 bool guard_is_turned_away(const struct request *req, const struct answer *a);
 
 #endif

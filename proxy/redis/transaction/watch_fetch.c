@@ -10,14 +10,14 @@
 #include "proxy/routes/moving/dual_redis.h"
 #include "proxy/session/replies.h"
 
-/* Libraries repeat a transaction after nil, but not after an error. So a hand-over that takes too
- * long only counts as a change of the key. */
+/* Libraries retry a transaction after nil, but not after an error. So a move that takes too long
+ * (ERR_MOVING) is not reported as an error, and only counts as a change of the key. */
 static void note_failure(struct guard *g, const struct request *req, const struct answer *a)
 {
 	struct scratch *error = &g->fetch.error;
 	g->broken = true;
 	if (a->err == ERR_MOVING || error->n > 0) return;
-	/* Whatever became of the import, the client's command has not run. */
+	/* Even if the outcome of the move is unknown, the client's command has not run. */
 	const enum err e = err_is_unconfirmed(a->err) ? ERR_MOVING : a->err;
 	if (e == ERR_NONE) scratch_puts(error, a->bytes);
 	else codec_resp.encode_failure(req->info, e, a->server, ON_ERROR_ERROR, 0, error);
@@ -33,7 +33,7 @@ static void on_fetched(struct frame *frame, struct request *req, const struct an
 	else guard_free(g);
 }
 
-/* `id`: RESP_FETCH or RESP_FETCH_TAG. The route imports the key before it sends the request. */
+/* `id` is RESP_FETCH or RESP_FETCH_TAG. The route moves the key before it sends the request. */
 static void fetch_key(struct client_conn *c, const struct route *entry, struct slice key,
 		      enum resp_id id)
 {
@@ -43,12 +43,12 @@ static void fetch_key(struct client_conn *c, const struct route *entry, struct s
 	const struct server_pool *pool = at->pool;
 	if (id == RESP_FETCH_TAG && pool != NULL && pool->in_transition &&
 	    redis_tags_change(pool->spec, pool->next->spec))
-		at = pool->root; /* a key that stays may have the tag of keys that move */
+		at = pool->root; /* a key that stays may share its tag with keys that move */
 	else if (!dual_way_at(at, core->view, key, &way) ||
 		 dual_redis_has_arrived(core, &way, key, id == RESP_FETCH_TAG))
 		return;
 	struct guard *g = guard_of(c);
-	if (g->broken) return; /* it has got no lane */
+	if (g->broken) return; /* no lane was free */
 	struct scratch head = { 0 };
 	resp_put_command(&head, RESP_WORDS(SLICE("EXISTS"), key));
 	const struct frame bottom = { .reply = on_fetched, .owner = g };
@@ -68,7 +68,8 @@ static void fetch_key(struct client_conn *c, const struct route *entry, struct s
 static void fetch_for_exec(struct client_conn *c, const struct route *entry)
 {
 	const struct guard *g = c->guard;
-	/* This proxy may have missed steps in which a watched key went away and came back. */
+	/* Fetch the watched keys too. This proxy may have missed steps in which one of them moved
+	 * away and back. */
 	for (uint32_t i = 0; i < g->count; i++)
 		for (struct slice rest = scratch_slice(&g->servers[i].keys); rest.n > 0;)
 			fetch_key(c, entry, resp_text(resp_next_value(&rest)), RESP_FETCH);

@@ -1,8 +1,8 @@
 /* watched_exec.h - EXEC of a client that watches keys.
  *
- * Each server runs its part as a transaction of its own, one
- * after the other, those with watched keys first: when one of them finds that a key has changed, no
- * other runs anything.
+ * Each server runs its part as a separate transaction, one server after the other. The servers with
+ * watched keys go first. If one of them finds that a key has changed, the remaining servers run
+ * nothing.
  *
  * Threads:   the worker's own.
  */
@@ -11,7 +11,7 @@
 
 #include "proxy/session/client_state.h"
 
-/* Runs the client's queued commands on its own lanes. `cmd`: the EXEC. */
+/* Runs the client's queued commands on its private connections. `cmd` is the EXEC. */
 void run_guarded(struct client_conn *c, const struct route *entry, const struct command *cmd);
 
 #endif
