@@ -298,7 +298,7 @@ bool rename_crosses_servers(const struct client_conn *c, const struct route *ent
 	       (info->id == RESP_RENAME || info->id == RESP_RENAMENX || info->id == RESP_COPY) &&
 	       !c->session.in_transaction && transaction_runs_per_server(entry) &&
 	       entry->pool->spec->allow_scripts &&
-	       /* Not in a Cluster, where the lock's key would be in another slot. */
+	       /* Not in a Redis Cluster: these commands need a lock key of the proxy's own. */
 	       !entry->pool->slots;
 }
 
