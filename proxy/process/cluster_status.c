@@ -36,7 +36,8 @@ static bool is_shard(const struct cluster_node *node)
 	return node->is_primary && (node->slot_count > 0 || !node->has_failed);
 }
 
-/* Lists the shards that have slots, in the order of their first slots. `shards`: by node. */
+/* Lists the shards that have slots, in the order of their first slots, and fills in their slot
+ * ranges. `shards` is indexed like map->nodes. */
 static void add_ranges(const struct cluster_map *map, json_t *const *shards, json_t *out)
 {
 	for (uint32_t first = 0, slot = 0; slot < SLOT_COUNT; slot++) {
@@ -87,7 +88,7 @@ static json_t *name_of_id(const struct cluster_map *map, const char *id)
 	return node != NULL ? cluster_node_name(node) : json_string(id);
 }
 
-/* Both nodes of a move report it, so a slot may be there twice. */
+/* Both nodes of a move report it, so map->moves may have a slot twice. */
 static void add_moves(const struct cluster_map *map, json_t *out)
 {
 	bool *is_counted = xcalloc(SLOT_COUNT, sizeof(*is_counted));

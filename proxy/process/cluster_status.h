@@ -11,14 +11,14 @@
 #include "common/client/cluster_map.h"
 #include "proxy/process/state.h"
 
-/* NULL: the pool is not a Redis Cluster. */
+/* Returns the report for one pool, or NULL if the pool is not a Redis Cluster. */
 json_t *cluster_status_of(const struct proxy *p, const struct pool_spec *pool);
-/* {POOL: REPORT} of all Redis Clusters. */
+/* Returns {POOL: REPORT} for all pools that are Redis Clusters. */
 json_t *cluster_status_all(const struct proxy *p);
 /* Update the reports in the statistics. */
 void cluster_status_to_stats(const struct proxy *p);
 
-/* "HOST:PORT": the name of the shard whose primary this node is. */
+/* Returns the node's "HOST:PORT". For a primary, that is also the name of its shard. */
 json_t *cluster_node_name(const struct cluster_node *node);
 
 #endif

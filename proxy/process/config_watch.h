@@ -11,16 +11,16 @@
 
 typedef enum err (*config_reload_fn)(struct proxy *p, struct err_at *where_out);
 
-/* Watch the files of p->config, reload when they change, and keep a copy for the next start. NULL:
- * the program is not called mcrouter. */
+/* Watch the files of p->config, reload when they change, and keep a copy for the next start.
+ * Returns NULL unless the program runs under the name mcrouter. */
 struct config_files *config_files_new(struct proxy *p, config_reload_fn reload);
-/* A reload has read these files, whether it accepted them or not. `f` may be NULL. */
+/* Call it when a reload has read these files, whether it accepted them or not. `f` may be NULL. */
 void config_files_tried(struct config_files *f, const struct sources *sources);
 /* Keep a copy of the files of the configuration that is active. `f` may be NULL. */
 void config_files_keep(struct config_files *f);
 void config_files_free(struct config_files **f);
-/* Load the last good configuration, if the files are broken at startup. NULL: there is none that
- * may be used. Says on stderr what it does. */
+/* Load the last good configuration, for a start at which the files are broken. Returns NULL if
+ * there is none that may be used. It reports what it does on stderr. */
 struct config *config_files_last_good(const struct options *o);
 
 #endif

@@ -12,7 +12,7 @@
 
 enum { WAIT_MS = 2000, ADDRESSES_MAX = 4 };
 
-/* Redis answers it, and memcached calls it an error. */
+/* Redis answers this command, while memcached replies with an error. */
 static const char question[] = "PING\r\n";
 
 /* A name such as localhost has several addresses, and the server may listen on only one. */
@@ -43,7 +43,7 @@ static struct detected judge(struct slice reply)
 	return (struct detected){ KIND_UNKNOWN, false };
 }
 
-/* False: this connection has said all that it will. */
+/* Sends the question or reads the reply. Returns false when the connection is finished. */
 static bool step(struct pollfd *p, struct detected *out)
 {
 	char reply[64];

@@ -16,7 +16,7 @@ struct detected {
 	bool wants_login;
 };
 
-/* `out` has room for each server of the pool. */
+/* `out` must have room for one result per server of the pool. */
 void detect_protocol(const struct pool_spec *pool, struct detected *out);
 
 #endif

@@ -9,17 +9,17 @@
 #include "common/net/dns_watch.h"
 #include "proxy/process/publish.h"
 
-/* Nothing can ever listen below /dev/null. */
+/* The path of the placeholder server. Nothing can ever listen below /dev/null. */
 #define NO_SERVER_PATH "/dev/null/none"
 #define NO_SERVER_NAME "(no server from DNS yet)"
 
 enum { TROUBLE_MAX = 600, PERCENT = 100, US_PER_MS = 1000 };
 
-/* One pool. The list is in p->dns_servers. */
+/* The state of one pool. p->dns_servers is the head of the list. */
 struct dns_servers {
 	struct dns_servers *next;
 	struct proxy *proxy;
-	const struct dns_pool *options; /* of p->config */
+	const struct dns_pool *options; /* points into p->config */
 	char *pool;
 	struct dns_watch *watch;
 	bool has_followed; /* the pool has had servers from this watch */
@@ -50,7 +50,7 @@ void dns_servers_carry_over(const struct config *c, const struct topology *runni
 
 /* --- an answer ----------------------------------------------------------------------------- */
 
-/* `why`: NULL if the pool follows DNS. */
+/* Record why the pool does not follow DNS, and log any change. `why` is NULL if it does follow. */
 static void set_trouble(struct dns_servers *d, const char *why)
 {
 	char text[TROUBLE_MAX] = "";
@@ -98,7 +98,8 @@ static void take_servers(struct dns_servers *d, struct server_set found)
 		   found.count == 1 ? "" : "s");
 }
 
-/* The servers of an answer, as the pool is to have them. The caller frees the result. */
+/* Copies the servers of a DNS answer, with their names spelled as the pool needs them. The caller
+ * frees the result. */
 static struct server_set spell(struct server_set answer, const struct dns_source *source,
 			       const struct pool_spec *pool)
 {

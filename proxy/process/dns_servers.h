@@ -1,8 +1,9 @@
 /* dns_servers.h - takes the servers of pools in the proxy's own file from DNS.
  *
- * The ring changes at once, and no key is moved. A pool that DNS has not answered for yet has one
- * server that cannot be reached, because the data path needs a server in each pool. Once an agent
- * has sent a topology, the pools of the file do not count, and nothing here has an effect.
+ * When DNS changes, the ring changes at once, and no key is moved. Until DNS first answers, a pool
+ * has one placeholder server that cannot be reached, because the data path needs a server in each
+ * pool. Once an agent has sent a topology, the pools of the file are not used, and nothing here has
+ * an effect.
  *
  * Threads:   main only.
  * Ownership: struct proxy owns its `struct dns_servers`.
@@ -13,22 +14,22 @@
 
 #include "proxy/process/state.h"
 
-/* `t` is a new copy of the topology of `c`. Its pools with `dns` get the servers that they have in
- * `running`, which may be NULL. */
+/* `t` is a new copy of the topology of `c`. Give each of its pools with the option `dns` the
+ * servers that the pool has in `running`, or else the placeholder. `running` may be NULL. */
 void dns_servers_carry_over(const struct config *c, const struct topology *running,
 			    struct topology *t);
-/* p->config is new: watch its names. */
+/* Call it when p->config is new, to watch the DNS names in it. */
 void dns_servers_follow(struct proxy *p);
 /* Run the event loop until each name has been looked up once, but no longer than `ms`. */
 void dns_servers_wait(struct proxy *p, uint32_t ms);
-/* The name of a pool that has no servers yet; NULL: all have some. */
+/* Returns the name of a pool that has no servers yet, or NULL if there is no such pool. */
 const char *dns_servers_missing(const struct proxy *p);
-/* Set {POOL: TEXT} for each pool that does not follow DNS now. */
+/* Add {POOL: REASON} to `texts` for each pool that does not follow DNS at present. */
 void dns_servers_add_troubles(const struct proxy *p, json_t *texts);
 void dns_servers_stop(struct proxy *p);
 
-/* For a command that does not serve: ask DNS once for the servers of this pool of `c`, if it takes
- * them from there. Blocks. Returns why there are none, or NULL. */
+/* For a command that does not serve clients. If this pool of `c` takes its servers from DNS, look
+ * them up once. The call blocks. Returns why there are no servers, or NULL. */
 const char *dns_servers_look_up(struct config *c, const char *pool);
 
 #endif

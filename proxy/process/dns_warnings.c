@@ -3,7 +3,7 @@
 #include "proxy/process/dns_servers.h"
 #include "proxy/snapshot/addresses.h"
 
-/* NULL: all names of the ring are found. */
+/* Returns NULL if no DNS name of the ring is overdue. */
 static json_t *ring_warning(const struct addresses *a, const struct pool_spec *ring)
 {
 	for (uint32_t i = 0; i < ring->server_count; i++) {

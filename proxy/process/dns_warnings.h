@@ -1,7 +1,7 @@
-/* dns_warnings.h - say for each pool whether its names cannot be looked up.
+/* dns_warnings.h - reports the pools whose DNS names cannot be looked up.
  *
- * Requests go on working while DNS is down, so no fault shows this. A text stays the same for as
- * long as its cause: the agent writes it into the tree.
+ * Requests go on working while DNS is down, so the problem does not show up as a fault. A warning's
+ * text stays the same for as long as its cause does, because the agent writes it into the tree.
  *
  * Threads:   main only.
  * Ownership: the result is a new reference.

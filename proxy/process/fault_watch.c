@@ -25,7 +25,7 @@ struct fault_look {
 
 /* --- racks --------------------------------------------------------------------------------- */
 
-/* The command must work in any folder, so the file gets its whole path. */
+/* The suggested command must work in any folder, so it has the file's absolute path. */
 static json_t *repair_advice(const struct config *config, const char *pool)
 {
 	const struct source *source = config != NULL ? config->sources.first : NULL;
@@ -40,7 +40,7 @@ static json_t *repair_advice(const struct config *config, const char *pool)
 	return out;
 }
 
-/* The members of a report that fault_rack_sentences() reads. NULL: there are none. */
+/* Returns the members of a report that fault_rack_sentences() reads, or NULL if there are none. */
 static json_t *rack_report(const struct config *config, const struct server_pool *pool)
 {
 	const uint64_t lacking = stats_pool_sum(pool->stats, POOL_lacking_keys);
@@ -54,7 +54,8 @@ static json_t *rack_report(const struct config *config, const struct server_pool
 			 differing + flagged > 0 ? repair_advice(config, pool->spec->name) : NULL);
 }
 
-/* The line comes again only for a new flag, or for ten times as many keys. */
+/* Logs that a rack needs a repair, or no longer does. The warning is repeated only when more
+ * servers are flagged, or when ten times as many keys differ. */
 static void look_at_rack(const struct config *config, const struct server_pool *pool)
 {
 	struct stats_pool *stats = pool->stats;
@@ -106,7 +107,8 @@ static void look_at_server(const struct server_pool *pool, const struct pool_ser
 	if (look->history_us > 0) history_add(stats, look->history_us);
 }
 
-/* `is_new`: the pool has changed, and may allow now what it has refused. */
+/* `is_new` means that the pool has changed. It may now allow what it refused before, so the earlier
+ * refusals are forgotten. */
 static void look_at_refusals(const struct server_pool *pool, bool is_new,
 			     const struct fault_look *look)
 {
@@ -121,7 +123,7 @@ static void look_at_refusals(const struct server_pool *pool, bool is_new,
 			log_change(pool->spec->name, NULL, FAULT_NONE, f);
 }
 
-/* Only main writes the gauge, in the slot of worker 0. */
+/* Only the main thread writes the gauge. It uses the slot of worker 0. */
 static void look_at_hits(struct stats_pool *stats, const struct fault_look *look)
 {
 	struct hit_watch *w = stats->hit_watch;
@@ -139,7 +141,8 @@ static void look_at_hits(struct stats_pool *stats, const struct fault_look *look
 		   w->percent);
 }
 
-/* Failed requests count until the outage is over, because the next one may come much later. */
+/* A pool with a gutter remembers its unanswered requests until no server is away any more, because
+ * the next request to fail may come much later. */
 static void look_at_outage(const struct server_pool *pool)
 {
 	if (!pool->gutter || !faults_has_unanswered(pool->stats)) return;
@@ -156,7 +159,9 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	const uint64_t writes = stats_pool_sum(stats, POOL_writes) / pool->spec->server_count;
 	const struct fault_counts now = { .worked = requests > failed ? requests - failed : 0,
 					  .failed = failed };
-	/* The end of a transition, or a newer topology, ends what the proxy has refused before. */
+	/* Forget the pool's earlier failures once it has been rebuilt outside a transition. The end
+	 * of a transition, or a newer topology, removes the reasons for the proxy's own
+	 * refusals. */
 	if (stats->faults->subject != 0 && stats->faults->subject != pool->serial &&
 	    !pool->in_transition)
 		faults_reset(stats->faults, now);
@@ -168,7 +173,7 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	log_change(pool->spec->name, NULL, was, stats->faults->fault);
 	look_at_hits(stats, look);
 	look_at_outage(pool);
-	/* A server that is in both rings has one state. */
+	/* A server that is in both rings has a single state, so it is checked only once. */
 	const uint32_t next_count = pool->next != NULL ? pool->next->spec->server_count : 0;
 	for (uint32_t i = 0; i < next_count; i++)
 		pool->next->servers[i].stats->faults->is_joining = true;

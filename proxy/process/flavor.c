@@ -14,7 +14,8 @@ static const char *file_name(const char *path)
 	return slash ? slash + 1 : path;
 }
 
-/* The last dot of the file's name, or the end of the path. */
+/* Returns a pointer to the last dot in the file's name, or to the end of the path if there is
+ * none. */
 static const char *extension(const char *path)
 {
 	const char *dot = strrchr(file_name(path), '.');
@@ -61,7 +62,7 @@ static void read_section(const char *path, const struct node *section, json_t *o
 	}
 }
 
-/* `keys`: the sections that this file may have, then NULL. */
+/* `keys` lists the sections that this file may have, and ends with NULL. */
 static void read_file(const char *path, const char *const *keys, json_t *options, json_t *warnings)
 {
 	struct sources sources = { 0 };

@@ -16,8 +16,8 @@ bool proxy_lease_has_lapsed(const struct proxy *p);
 /* True if a transition needs a lease, and this proxy has none. It then refuses moving keys. */
 bool proxy_lacks_lease(const struct proxy *p);
 uint64_t proxy_lease_left_ms(const struct proxy *p);
-/* No request of an older snapshot is in flight any more: a lease that waited for this now begins,
- * counted from when it was granted. */
+/* Call it when no request of an older snapshot is in flight any more. A lease that was waiting for
+ * this now begins. Its time counts from when it was granted. */
 void proxy_lease_begin(struct proxy *p);
 
 #endif

@@ -32,7 +32,7 @@ enum life_act {
 	ACT_FOLLOW,    /* act on what workers, DNS and the searches for primaries have found */
 	ACT_CONFIGURE, /* reload, or set the state of a node */
 	ACT_START_LISTENERS,
-	ACT_RESEND, /* kept deletes and elements */
+	ACT_RESEND, /* send kept deletes and elements again */
 	ACT_TAKEOVER,
 };
 

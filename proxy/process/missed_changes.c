@@ -29,7 +29,8 @@ static const struct pool_server *find_server(const struct proxy *p, const struct
 	return NULL;
 }
 
-/* An ejected server is flushed before it returns. Without an agent that does not happen, and only
+/* Sets one server's gauges, and clears its overflow flag where the flag is of no more use. An
+ * ejected server is flushed before it returns. Without an agent nobody flushes a server, and only
  * the counter `lost_deletes` still shows the loss. */
 static void show_pending_deletes(void *ctx, struct pending_report *r)
 {

@@ -16,17 +16,17 @@
 void missed_changes_send(struct proxy *p);
 /* Set the gauges of servers that are unavailable, or have pending deletes. */
 void missed_changes_to_stats(struct proxy *p);
-/* An agent has read those gauges. A server that stays in the ring can then report a new loss of
- * pending deletes. */
+/* Call it when an agent has read those gauges. A server that stays in the ring can then report a
+ * new loss of pending deletes. */
 void missed_changes_on_told(struct proxy *p);
-/* Take one pending delete of another process. False: this proxy does not have its pool. */
+/* Take over one pending delete of another process. Returns false if this proxy does not have the
+ * delete's pool. */
 bool missed_changes_take(void *proxy, const struct pending_record *record);
 /* Take over the pending deletes that earlier processes have left in the spool's folder. */
 void missed_changes_adopt(struct proxy *p);
 
-/* An in-memory file with all pending deletes, for the next process. -1: there are none, or the log
- * says why.
- */
+/* Returns an in-memory file with all pending deletes, for the next process. Returns -1 if there are
+ * none, or after an error, which is logged. */
 int missed_changes_pack(const struct proxy *p);
 /* Take over the pending deletes in a file from missed_changes_pack(), and close it. */
 void missed_changes_unpack(struct proxy *p, int fd);

@@ -8,7 +8,7 @@
 #include "proxy/process/life.h"
 #include "proxy/process/publish.h"
 
-/* Dynomite's text. By its first word, other nodes know that they must ask another replica. */
+/* This is Dynomite's own text. Its first word tells other nodes to ask another replica. */
 #define STANDBY_TEXT "Dynomite: Dynomite's current state does not allow this request"
 
 static bool is_filling(enum dynomite_state state)
@@ -26,8 +26,9 @@ enum dynomite_state node_state_at_start(const struct options *o)
 	return state;
 }
 
-/* While the local server is filled, this node reaches it as the others do, through `dyn_listen`. So
- * one pool refuses all reads of that server, and the rest of the rack is still read. */
+/* While the local server is being filled, this node reaches it through `dyn_listen`, as the other
+ * nodes do. So a single pool can refuse all reads of that server, while the rest of the rack is
+ * still read. */
 static void point_at_store(struct pool_spec *own_rack, const struct dynomite_file *f, bool filling)
 {
 	for (uint32_t i = 0; i < own_rack->server_count; i++) {

@@ -1,5 +1,5 @@
-/* node_state.h - what operators change in a running node of a dyn_o_mite.yml: its state, and its
- * levels of consistency.
+/* node_state.h - what operators can change in a running Dynomite node (a proxy configured by a
+ * dyn_o_mite.yml): its state, and its consistency levels.
  *
  * Each change rewrites options of the configuration and publishes a snapshot, so workers know
  * nothing of states. The change holds for all requests once proxy_all_adopted() is true.
@@ -18,7 +18,7 @@
  * any thread starts. */
 enum dynomite_state node_state_at_start(const struct options *o);
 
-/* Set the options of `c` for this state. Nothing happens unless `c` is made of a dyn_o_mite.yml. */
+/* Set the options of `c` for this state. Does nothing unless `c` comes from a dyn_o_mite.yml. */
 void node_state_configure(struct config *c, enum dynomite_state state);
 
 /* The state survives a reload and a takeover. */

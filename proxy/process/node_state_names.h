@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-/* Tells the state to the process that takes over. */
+/* The environment variable that passes the state to the process that takes over. */
 #define NODE_STATE_ENV "TWINRING_NODE_STATE"
 
 enum dynomite_state {

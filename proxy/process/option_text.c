@@ -78,7 +78,7 @@ static bool list_has(struct slice list, const char *item)
 	return false;
 }
 
-/* `clean` is one of this file's functions, for one item. */
+/* Applies `clean`, one of this file's functions, to each item of the list. */
 static char *clean_list(const char *text, char *(*clean)(const char *item))
 {
 	struct scratch out = { 0 }; /* each item with a comma behind it */

@@ -37,8 +37,9 @@ static bool can_write_folder(const char *path)
 	return can_make;
 }
 
-/* Dynomite needed no folder, so its user may have no right to ours. Anybody can write to /var/tmp:
- * a folder there is used only if it is this user's alone. */
+/* Dynomite needed no folder, so the user that runs it may be unable to write to our default one.
+ * The fallback is below /var/tmp. Anybody can write there, so an existing folder is used only if
+ * this user owns it. */
 static void choose_folder(const struct options *o, char **folder)
 {
 	struct stat about;
@@ -83,7 +84,8 @@ static void set_write_extra(struct topology *t, uint32_t ms)
 		if (t->pools[i].write_extra_ms > 0) t->pools[i].write_extra_ms = ms;
 }
 
-/* The other nodes have our times. This node must keep their connections while their writes wait. */
+/* The other nodes use the same timeouts as this one. During a network break their writes wait, so
+ * this node must keep their connections open for that long. */
 static void outlast_breaks(struct config *c)
 {
 	uint32_t break_ms = 0;

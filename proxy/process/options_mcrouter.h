@@ -16,11 +16,11 @@
 bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *messages);
 void options_mcrouter_usage(FILE *f);
 
-/* All options as texts, by name: a new reference. */
+/* Returns a new object that maps each option's name to its value as text. */
 json_t *options_mcrouter_values(const struct options *o);
 
-/* What `get __mcrouter__.NAME` answers, by name, while `c` is active: a new reference. NULL: the
- * program is not called mcrouter. */
+/* Returns a new object that maps each NAME to the answer to `get __mcrouter__.NAME` while `c` is
+ * active. Returns NULL unless the program runs under the name mcrouter. */
 json_t *options_mcrouter_about(const struct options *o, const struct config *c);
 
 #endif

@@ -8,7 +8,7 @@
 #include "proxy/process/life.h"
 #include "proxy/process/publish.h"
 
-enum { LOOK_US = 900000 }; /* less than the caller's second, so that no call is left out */
+enum { LOOK_US = 900000 }; /* under the caller's 1 s, so that no call is skipped */
 
 static void tell_trouble(struct proxy *p, const char *trouble)
 {
@@ -28,7 +28,8 @@ void password_watch_run(struct proxy *p)
 		const struct pool_spec *pool = &p->topology->pools[i];
 		if (!pool_password_file_changed(pool, &at)) continue;
 		if (t == NULL) t = topology_share(p->topology);
-		/* proxy_apply() reads the files of the pools that are not shared. */
+		/* Unshare the pool, because proxy_apply() reads only the files of unshared
+		 * pools. */
 		pool_spec_unshare(&t->pools[i]);
 	}
 	if (t != NULL && proxy_apply(p, t, &at) == ERR_NONE)

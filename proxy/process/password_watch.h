@@ -1,7 +1,7 @@
 /* password_watch.h - loads passwords that have changed in their files, without a reload.
  *
- * The files are read and compared: unlike inotify, that also works for links that are swapped, and
- * for network file systems.
+ * The files are read and compared regularly. Unlike inotify, that also works for symbolic links
+ * that are swapped, and for network file systems.
  *
  * Threads:   main only; blocks on the disk.
  * Ownership: the state is in struct proxy.

@@ -11,7 +11,7 @@
 
 /* Route by `t` from now on. Takes ownership of `t`, even on failure; nothing changes then. */
 enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out);
-/* An authorized caller confirms that the active topology is up to date. */
+/* Call it when an authorized caller has confirmed that the active topology is up to date. */
 enum err proxy_confirm(struct proxy *p, struct err_at *where_out);
 /* True if a pool or server is not served because the topology is, or may be, out of date. */
 bool proxy_is_fenced(const struct proxy *p);

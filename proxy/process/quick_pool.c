@@ -19,15 +19,15 @@ static json_t *server_list(const char *text)
 		const size_t n = strcspn(text, ",\n");
 		size_t used = n;
 		while (text[used - 1] == ' ' || text[used - 1] == '\t') used--;
-		/* The reader of the configuration says what is wrong with the bytes. */
+		/* No UTF-8 check here: the configuration parser reports invalid bytes. */
 		json_array_append_new(list, json_stringn_nocheck(text, used));
 		text += n;
 	}
 	return list;
 }
 
-/* What the handbook gives a new pool. The data of a Redis may exist nowhere else, so no other
- * server answers for it, and no failure looks like a miss. */
+/* The options that the handbook recommends for a new pool. The data in a Redis may exist nowhere
+ * else. So a Redis pool gets no gutter, and its failures are not turned into misses. */
 static json_t *pool_options(enum server_kind kind)
 {
 	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");
@@ -35,7 +35,7 @@ static json_t *pool_options(enum server_kind kind)
 			 "miss");
 }
 
-/* The caller frees it. */
+/* The caller frees the result. */
 static char *listen_address(const struct options *o)
 {
 	if (o->listen == NULL) return xstrdup(QUICK_POOL_LISTEN);
@@ -43,7 +43,7 @@ static char *listen_address(const struct options *o)
 	return xasprintf("%s%s", is_port ? "127.0.0.1:" : "", o->listen);
 }
 
-/* False: an argument is not UTF-8. */
+/* Returns false if an argument is not UTF-8. */
 static bool set_text(struct options *o, enum server_kind kind)
 {
 	char *listen = listen_address(o);
@@ -62,7 +62,8 @@ static bool set_text(struct options *o, enum server_kind kind)
 	return o->config_text != NULL;
 }
 
-/* NULL: the reasons are printed, without their places in a text that the user has not seen. */
+/* On failure it prints the reasons and returns NULL. It omits their positions, because the user has
+ * never seen the generated text. */
 static struct config *parse(struct options *o, enum server_kind kind, FILE *messages)
 {
 	struct config *c = NULL;
@@ -79,7 +80,7 @@ static struct config *parse(struct options *o, enum server_kind kind, FILE *mess
 	return c;
 }
 
-/* KIND_UNKNOWN: the reason is printed. */
+/* On failure it prints the reason and returns KIND_UNKNOWN. */
 static enum server_kind ask_servers(const struct pool_spec *pool, FILE *messages)
 {
 	struct detected *found = xcalloc(pool->server_count, sizeof(*found));

@@ -13,7 +13,7 @@
 
 #define QUICK_POOL_LISTEN "127.0.0.1:22121"
 
-/* Sets o->config_text from o->servers, o->listen and o->protocol, and says what it has chosen. */
+/* Sets o->config_text from o->servers, o->listen and o->protocol, and prints what it has chosen. */
 bool quick_pool_prepare(struct options *o, FILE *messages);
 
 #endif

@@ -38,7 +38,8 @@ json_t *replica_report_of(const struct proxy *p, const struct pool_spec *pool,
 	return state != NULL ? describe(state->result) : NULL;
 }
 
-/* Only main writes these, in the slot of worker 0. `state` NULL: it has no replicas any more. */
+/* Only the main thread writes these metrics. It uses the slot of worker 0. `state` is NULL if the
+ * server no longer has replicas. */
 static void set_stats(struct stats_server *stats, const struct search_state *state)
 {
 	static const struct search_result none = { 0 };
@@ -57,7 +58,8 @@ static void set_stats(struct stats_server *stats, const struct search_state *sta
 
 void replica_report_to_stats(const struct proxy *p, uint64_t new_in)
 {
-	/* Backwards, so that the current ring counts where the next ring has the same name. */
+	/* Go backwards, so that the current ring wins if the next ring has a server of the same
+	 * name. */
 	for (uint32_t i = p->snapshot != NULL ? p->snapshot->pool_count : 0; i-- > 0;) {
 		const struct server_pool *pool = p->snapshot->pools[i];
 		if (new_in != 0 ? pool->serial != new_in : !pool->has_replicas) continue;

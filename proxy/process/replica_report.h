@@ -18,8 +18,9 @@
 json_t *replica_report_of(const struct proxy *p, const struct pool_spec *pool,
 			  const struct server_spec *server);
 
-/* Bring the reports and gauges in the statistics up to date. `new_in`: only for the pools that are
- * new in the snapshot with this serial; 0: for all that have replicas. */
+/* Update the reports and gauges in the statistics. If `new_in` is 0, update all pools that have
+ * replicas. Otherwise update only the pools that are new in the snapshot with that serial
+ * number. */
 void replica_report_to_stats(const struct proxy *p, uint64_t new_in);
 
 #endif

@@ -50,7 +50,7 @@ bool saved_deletes_write(struct proxy *p)
 {
 	if (!p->notes || pending_deletes_are_empty(p->notes) || !saved_deletes_are_coming(p))
 		return false;
-	saved_deletes_take(p); /* or this file would replace that of another process */
+	saved_deletes_take(p); /* so as not to overwrite another process's file */
 	const int fd = missed_changes_pack(p);
 	if (fd < 0) return false;
 	struct scratch text = { 0 };
@@ -77,7 +77,8 @@ static bool take_record(void *ctx, const struct pending_record *record)
 	return is_taken;
 }
 
-/* The agent needs only the latest ones, because it waits only SAVED_DELETES_WAIT_S. */
+/* Keeps only the latest predecessors. The agent needs no more, because it waits for saved deletes
+ * only for SAVED_DELETES_WAIT_S. */
 static void add_predecessors(struct proxy *p, json_t *processes)
 {
 	json_array_extend(processes, p->predecessors);
@@ -116,7 +117,7 @@ void saved_deletes_take(struct proxy *p)
 	if (path && disk_read(path, FILE_BYTES_MAX, &text, &written)) {
 		unlink(path);
 		const time_t age_s = (time_t)(clock_wall_us() / 1000000) - written;
-		/* Without an agent nobody flushes the servers, so late is better than never. */
+		/* Without an agent nobody flushes the servers, so even an old file is taken. */
 		if (p->pushed && age_s > SAVED_DELETES_WAIT_S)
 			log_warn("%s is ignored: it is %lld s old, so its deletes count as lost",
 				 path, (long long)age_s);

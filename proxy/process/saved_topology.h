@@ -14,8 +14,8 @@ void proxy_save(struct proxy *p);
 /* Like proxy_save(), for a topology that results from applying `change` (topology_change.h) to the
  * previous one. In a large file only the change is written. `change` may be NULL. */
 void proxy_save_change(struct proxy *p, const json_t *change);
-/* Before the process exits or hands over: write the file whole if it has changes, because the next
- * process may be of an older release. */
+/* Call it before the process exits or hands over. If changes have been added to the file, rewrite
+ * it whole, because the next process may be of an older release. */
 void proxy_fold_saved(struct proxy *p);
 /* Mark the saved topology as current, so that a new process may start with it as if it had just
  * been confirmed.
@@ -25,13 +25,14 @@ void proxy_touch_saved(const struct proxy *p);
  * is too old, it is not used for caches, because the fleet may have changed without this host. A
  * storage pool is served at any age if the labels of its servers confirm the ring. */
 bool proxy_take_saved(struct proxy *p);
-/* The folder of redis/blocking/element_file.h; NULL: there is none. The caller frees it. */
+/* Returns the folder for redis/blocking/element_file.h, or NULL if there is none. The caller frees
+ * the result. The next three functions follow the same rules. */
 char *proxy_element_folder(const struct proxy_spec *spec);
-/* The path of the file of stop_mark.h, as for proxy_element_folder(). */
+/* Returns the path of the file of stop_mark.h. */
 char *proxy_stop_mark_path(const struct proxy_spec *spec);
-/* The path of the file of saved_deletes.h, as for proxy_element_folder(). */
+/* Returns the path of the file of saved_deletes.h. */
 char *proxy_saved_deletes_path(const struct proxy_spec *spec);
-/* The folder for the journals of writes to racks, as for proxy_element_folder(). */
+/* Returns the folder for the journals of writes to racks. */
 char *proxy_journal_folder(const struct proxy_spec *spec);
 
 #endif

@@ -22,8 +22,9 @@ struct stats_files {
 	bool has_failed; /* at the last try */
 };
 
-/* Somebody may remove the folder at any time. Of the default, only the last folder is made: a host
- * without /var/mcrouter has no monitoring that reads there. */
+/* Creates the folder before each write, because somebody may remove it at any time. For the default
+ * path, only the last folder is created: a host without /var/mcrouter has no monitoring that reads
+ * there. */
 static void make_root(const struct stats_files *f)
 {
 	char *path = xstrdup(f->root);
@@ -51,7 +52,7 @@ static int replace_file(const char *path, const char *text)
 	return error;
 }
 
-/* Takes `doc`. Returns 0, or the errno. */
+/* Takes ownership of `doc`. Returns 0, or the errno. */
 static int write_file(const struct stats_files *f, const char *suffix, json_t *doc)
 {
 	char *path = xasprintf("%s/%s.%s", f->root, f->prefix, suffix);
@@ -62,7 +63,7 @@ static int write_file(const struct stats_files *f, const char *suffix, json_t *d
 	return error;
 }
 
-/* `line`: "STAT NAME VALUE". As in mcrouter's file, a value that is not a number is left out. */
+/* `line` is "STAT NAME VALUE". As in mcrouter's file, a value that is not a number is left out. */
 static void add_number(json_t *numbers, const char *prefix, char *line)
 {
 	strsep(&line, " ");

@@ -12,9 +12,9 @@
 
 #include "proxy/process/state.h"
 
-/* Write the files now, and after each interval. NULL: the command line wants none. */
+/* Write the files now, and after each interval. Returns NULL if the command line turns them off. */
 struct stats_files *stats_files_new(struct proxy *p);
-/* The files stay. Sets *files to NULL; NULL is a no-op. */
+/* Leaves the files on the disk. Sets *files to NULL; NULL is a no-op. */
 void stats_files_free(struct stats_files **files);
 
 #endif

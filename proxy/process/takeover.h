@@ -9,10 +9,11 @@
 
 #include "proxy/process/state.h"
 
-/* Start the new process. ERR_INVALID: not now. */
+/* Start the new process. Returns ERR_INVALID if a takeover is not possible now. */
 enum err takeover_begin(struct proxy *p, struct err_at *where_out);
-/* True if a new process has been started to take the place of this one. It may have read the file
- * too early, so it is told to reload. If it fails, this process reloads. */
+/* Call it for a reload. Returns true if a new process has been started to replace this one. That
+ * process may have read the file before it changed, so it is told to reload. If it fails, this
+ * process reloads instead. */
 bool takeover_passes_reload(struct proxy *p);
 /* This process was told to stop: stop the new process too, if there is one. */
 void takeover_stop_both(struct proxy *p);
@@ -20,8 +21,9 @@ void takeover_stop_both(struct proxy *p);
 void takeover_client(struct proxy *p, struct moved_client *m);
 
 /* Call it in the new process, before proxy_init(). *channel_out is -1 if the process was not
- * started for a takeover. Otherwise it receives the old process's sockets, and appends that
- * process's searches_memory() to `primaries`. False: *where_out says why that failed. */
+ * started for a takeover. Otherwise the function receives the old process's sockets, and appends
+ * that process's searches_memory() to `primaries`. On failure it returns false, and *where_out says
+ * why. */
 bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out);
 /* While the old process still serves: wait for the agent to confirm the topology, and to grant a
  * lease for transitions. */
@@ -30,9 +32,10 @@ void takeover_await_agent(struct proxy *p);
  * old process has exited, and `stop` when it passes on a SIGTERM. */
 void takeover_ready(struct proxy *p, int channel, void (*stop)(struct proxy *p),
 		    void (*alone)(void *ctx), void *ctx);
-/* Returns the channel to a new process that serves, which stays open; or -1. */
+/* Returns the channel to the new process if that process is serving, or else -1. The channel stays
+ * open. */
 int takeover_end(struct proxy *p);
-/* Pass on the pending deletes. False: there are none, or that has failed. */
+/* Pass the pending deletes to the new process. Returns false if there are none, or on failure. */
 bool takeover_send_notes(const struct proxy *p, int channel);
 
 #endif

@@ -1,6 +1,6 @@
-/* addresses.h - the addresses of the servers' names, kept up to date.
+/* addresses.h - keeps the addresses of the servers' DNS names up to date.
  *
- * Threads:   main only. Workers find the addresses in their snapshots, and by host_name.h.
+ * Threads:   main only. Workers find the addresses in their snapshots, and through host_name.h.
  * Ownership: borrows the loop and `ctx` until addresses_free().
  * Errors:    a name that does not resolve has an address of length 0.
  */
@@ -15,33 +15,33 @@ struct addresses;
 
 struct addresses_events {
 	void (*on_change)(void *ctx); /* soon after addresses have changed, once for many changes */
-	void (*on_lookup)(void *ctx); /* lookups have ended that workers wait for */
+	void (*on_lookup)(void *ctx); /* lookups that workers wait for have finished */
 	void *ctx;
 };
 
 /* Names are looked up again every refresh_ms, and when a worker sends MAIN_LOOKUP to `main`. */
 struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_t refresh_ms,
 				const struct addresses_events *events);
-/* Watch all servers of `t`. Others are watched for as long as a snapshot has them. `before`: the
- * `t` of the last call; NULL for the first. */
+/* Watch all servers of `t`. Other servers are watched for as long as a snapshot has them. `before`
+ * is the `t` of the previous call, or NULL for the first call. */
 void addresses_want(struct addresses *a, const struct topology *t, const struct topology *before);
 /* Watch these servers too, until they are released the same number of times. */
 void addresses_hold(struct addresses *a, struct server_set servers);
 void addresses_release(struct addresses *a, struct server_set servers);
 /* Call it when a snapshot has been freed. */
 void addresses_prune(struct addresses *a);
-/* As snapshot_input.resolve. */
+/* Implements snapshot_input.resolve. */
 void addresses_resolve(const struct addresses *a, const struct endpoint *endpoint,
 		       struct pool_server *server);
-/* As snapshot_input.has_moved. */
+/* Implements snapshot_input.has_moved. */
 bool addresses_have_moved(const struct addresses *a, const struct server_pool *pool,
 			  uint64_t since_us);
-/* A name is overdue if lookups have not found it for refresh_ms, which counts as 1 s to 30 s here.
+/* A name is overdue if lookups have not found it for refresh_ms, clamped to between 1 s and 30 s.
  * Returns what is known of this name if it is overdue, else NULL. */
 const struct resolver_answer *addresses_overdue(const struct addresses *a,
 						const struct endpoint *endpoint);
 bool addresses_any_overdue(const struct addresses *a);
-/* For MAIN_LOOKUP. */
+/* Handles a worker's MAIN_LOOKUP. */
 void addresses_on_request(struct addresses *a, uint32_t id);
 /* Run the loop until every name is known, but not longer than `ms`. */
 void addresses_wait(struct addresses *a, uint32_t ms);

@@ -1,7 +1,7 @@
 /* built_pool.h - one pool, ready to route: its rings, its servers and the route to them.
  *
- * Snapshots share a built pool for as long as nothing changes that it was made of. So a new
- * snapshot costs only the pools that have changed.
+ * Snapshots share a built pool for as long as its inputs stay the same. So a new snapshot has to
+ * build only the pools that have changed.
  *
  * Threads:   built, counted and freed on the main thread. Workers read `rings`.
  * Ownership: counted references, one for each snapshot that has the pool.
@@ -18,10 +18,10 @@ struct shared_ring;
 struct built_pool {
 	struct server_pool rings[2]; /* the current ring; in a transition also the next one */
 	uint32_t ring_count;
-	uint32_t dest_base, dest_count; /* the numbers of the destinations of both */
-	enum err fence;			/* why nothing of it is served; ERR_NONE: it is served */
+	uint32_t dest_base, dest_count; /* the destination numbers of both rings */
+	enum err fence;			/* why the pool is not served; ERR_NONE: it is served */
 
-	/* built_pool.c alone. */
+	/* The rest is private to built_pool.c. */
 	uint32_t refs;
 	struct pool_spec spec; /* shared with the topology */
 	char *cluster;
@@ -30,22 +30,23 @@ struct built_pool {
 	struct identities *identities;
 	bool is_stale, waits, has_names;
 	uint64_t label_changes; /* snapshot_input.label_changes when `fence` was found */
-	uint64_t checked_us;	/* since then no address of its servers is known to have changed */
+	uint64_t checked_us;	/* no server's address is known to have changed since then */
 };
 
-/* Where a pool is to be built. */
+/* The place of a new pool in its snapshot. */
 struct pool_site {
 	const char *cluster;		 /* the topology's lineage, or "" */
 	uint64_t serial;		 /* of the snapshot */
 	uint32_t dest_base;		 /* built_pool_dest_count() numbers are free from here */
-	const struct built_pool *before; /* it lends the rings that stay the same; or NULL */
+	const struct built_pool *before; /* its unchanged rings are reused; or NULL */
 };
 
 const struct codec *codec_of(enum protocol p);
 
 /* How many destinations the pool needs, with its next ring and the replicas that are read. */
 uint32_t built_pool_dest_count(const struct pool_spec *spec, const struct snapshot_input *in);
-/* Shares `spec`. One reference, the caller's. rings[0].failover is the caller's to set. */
+/* The new pool shares `spec`, and has one reference, which the caller owns. The caller must set
+ * rings[0].failover. */
 enum err built_pool_new(const struct pool_spec *spec, const struct snapshot_input *in,
 			const struct pool_site *site, struct built_pool **pool_out,
 			struct err_at *where_out);

@@ -36,7 +36,7 @@ static uint64_t add_node(uint64_t digest, const struct cluster_node *node)
 	return digest;
 }
 
-/* Of the owners' ids: a node that joins or leaves changes the indexes. */
+/* Hashes the ids of the slots' owners. Their indexes would change when a node joins or leaves. */
 static uint64_t owners_digest(const struct cluster_map *map)
 {
 	uint64_t digest = 0;
@@ -57,15 +57,17 @@ static bool shard_lives(const struct cluster_map *map, const struct cluster_node
 	return !primary->has_failed;
 }
 
-/* A node that is back stays marked for a while, and may serve meanwhile. */
+/* A node that has come back stays marked as failed for a while, and may serve meanwhile. So the
+ * mark alone is not enough: the node must also be silent. */
 static bool shard_is_lost(const struct cluster_map *map, const struct cluster_node *node)
 {
 	return node->slot_count > 0 && node->is_condemned && node->is_silent &&
 	       !shard_lives(map, node);
 }
 
-/* The last slot of a shard that works, or will after a failover. `redis-cli --cluster rebalance`
- * takes a node's lowest slots, so this one seldom moves. */
+/* Chooses the slot for channels: the highest slot of a shard that works, or will work after a
+ * failover. `redis-cli --cluster rebalance` takes a node's lowest slots, so this one seldom
+ * moves. */
 static uint32_t channels_slot(const struct cluster_map *map)
 {
 	uint32_t slot = 0;
@@ -119,7 +121,8 @@ static struct planned_node planned(const struct cluster_node *node, uint32_t ser
 	return p;
 }
 
-/* A new node may have got the address of one that is gone, and two servers must differ. */
+/* A new node may have the address of one that is gone, but two servers of a pool must not share an
+ * address. */
 static bool has_address(struct server_set set, const struct cluster_node *node, uint16_t *index_out)
 {
 	for (uint32_t i = 0; i < set.count; i++) {
@@ -168,8 +171,8 @@ static void plan_replicas(struct cluster_plan *plan, const struct cluster_map *m
 	}
 }
 
-/* A slot without an owner goes to the owner of the next one that has one: that node says whether it
- * is served by now. */
+/* A slot without an owner is sent to the owner of the next owned slot. That node's reply shows
+ * whether the slot is served by now. */
 static void plan_slots(struct pool_slots *slots, const struct cluster_map *map,
 		       const uint16_t *server_of)
 {

@@ -1,7 +1,7 @@
-/* cluster_plan.h - a Redis Cluster at one moment, in the terms of a pool.
+/* cluster_plan.h - a plan describes a Redis Cluster at one moment, in the terms of a pool.
  *
- * The primaries are the pool's servers, named by their addresses. A primary without slots is one of
- * them, because it may be about to get some.
+ * The Cluster's primaries are the pool's servers, named by their addresses. That includes a primary
+ * without slots, because it may be about to get some.
  *
  * Threads:   made, counted and freed on the main thread. Workers read `slots` and the texts.
  * Ownership: counted references. A built pool has one.
@@ -27,19 +27,19 @@ struct cluster_plan {
 	struct pool_spec spec; /* may be shared */
 	struct pool_slots slots;
 	struct server_set replicas; /* those that may be read */
-	/* The pool's servers, and then `replicas`. */
+	/* One entry for each of the pool's servers, and then one for each of `replicas`. */
 	struct planned_node *nodes;
 };
 
-/* `seeds`: the pool as it is configured. `map` may be NULL. */
+/* `seeds` is the pool as it is configured. `map` may be NULL. */
 struct cluster_plan *cluster_plan_new(const struct pool_spec *seeds, const struct cluster_map *map);
-/* Equal for two maps that give `seeds` the same plan. */
+/* Returns a hash that is equal for two maps if they give `seeds` the same plan. */
 uint64_t cluster_plan_digest(const struct pool_spec *seeds, const struct cluster_map *map);
 struct cluster_plan *cluster_plan_ref(struct cluster_plan *plan);
 /* Does nothing for NULL. */
 void cluster_plan_unref(struct cluster_plan *plan);
 
-/* server_copy.search of a node of this pool. */
+/* Returns the number that identifies a node of this pool in server_copy.search. */
 uint64_t cluster_node_number(const char *pool, const char *node_id);
 
 #endif

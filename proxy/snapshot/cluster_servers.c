@@ -26,7 +26,8 @@ static bool is_in_rack(const struct server_spec *spec, const char *rack)
 	return rack != NULL && spec->rack != NULL && strcmp(spec->rack, rack) == 0;
 }
 
-/* `preferred`: add the replicas that reads try before the primary, or else the others. */
+/* If `preferred` is true, add the replicas that reads try before the primary. Otherwise add the
+ * rest. */
 static void add_replicas(struct server_pool *pool, uint32_t i, const struct cluster_plan *plan,
 			 const struct snapshot_input *in, bool preferred)
 {
@@ -58,7 +59,8 @@ void cluster_server_add(struct server_pool *pool, uint32_t i, const struct clust
 	struct server_copy *copy = server->copy = copy_new(pool, server->spec, &plan->nodes[i]);
 	copy->replica_dest_base = pool->dest_base + pool->dest_count;
 	add_replicas(pool, i, plan, in, true);
-	/* A primary in the own rack is as near as a replica, and never behind. */
+	/* A primary in the proxy's own rack is as near as a replica there, and never lags
+	 * behind. */
 	if (pool->spec->reads == READS_REPLICAS || !is_in_rack(server->spec, in->proxy->rack))
 		copy->preferred_count = copy->replica_count;
 	add_replicas(pool, i, plan, in, false);

@@ -8,7 +8,7 @@
 #include "common/base/memory.h"
 #include "proxy/snapshot/addresses.h"
 
-enum { CALM_US = 5000000 }; /* without a change of the slots, until a rebalance counts as over */
+enum { CALM_US = 5000000 }; /* a rebalance is over when no slot has moved for so long */
 
 #define NODES_ENV "TWINRING_CLUSTER_NODES"
 
@@ -29,7 +29,7 @@ struct clusters {
 	struct io_loop *loop;
 	struct addresses *addresses;
 	LIST_HEAD(, cluster) list;
-	json_t *inherited; /* {spares_key(): [[host, port]]}; or NULL */
+	json_t *inherited; /* from the old process: {spares_key(): [[host, port]]}; or NULL */
 	void (*on_change)(void *ctx);
 	void *ctx;
 };
@@ -82,8 +82,8 @@ static void log_servers(const struct cluster_plan *was, const struct cluster_pla
 				   was->spec.servers[i].ring_name);
 }
 
-/* A primary that is cut off stops serving, but reports no change. So caches must learn of
- * `is_down`. */
+/* The digest includes `is_down`, because caches must learn of it: a primary that is cut off stops
+ * serving, but reports no change in its map. */
 static uint64_t cluster_digest(const struct cluster *c)
 {
 	const struct cluster_facts *facts = cluster_watch_facts(c->watch);
@@ -97,7 +97,8 @@ static void cluster_plan_anew(struct cluster *c)
 	const struct cluster_plan *was = c->plan;
 	if (was != NULL && map != NULL) log_servers(was, plan);
 	if (was != NULL && map != NULL && was->slots.are_known) {
-		/* A failover gives slots another owner too, but moves no key. */
+		/* A failover also gives slots another owner, but moves no key. So a change counts
+		 * as a move only if the primaries are the same. */
 		if (was->slots.digest != plan->slots.digest &&
 		    server_set_equal(server_set_of(&was->spec), server_set_of(&plan->spec)))
 			c->moved_us = clock_now_us();
@@ -154,7 +155,8 @@ static void cluster_free(struct cluster *c)
 	free(c);
 }
 
-/* With other seeds, the pool may mean another Cluster. The caller frees it. */
+/* Returns the key for a pool's spare nodes, which the caller frees. The key depends on the seeds,
+ * because with other seeds the pool may mean another Cluster. */
 static char *spares_key(const struct pool_spec *pool)
 {
 	uint64_t digest = 0;

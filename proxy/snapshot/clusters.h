@@ -1,6 +1,7 @@
 /* clusters.h - one watch for each pool that is a Redis Cluster, kept across topologies.
  *
- * The wanted topology has a Cluster's seeds. A snapshot has its plan instead: cluster_plan.h.
+ * In the wanted topology, a Cluster's servers are its seeds: the nodes from the configuration. In a
+ * snapshot, they are the servers of its plan: cluster_plan.h.
  *
  * Threads:   main only.
  * Ownership: borrows the loop, the addresses and `ctx` until clusters_free().
@@ -15,24 +16,25 @@
 struct addresses;
 struct clusters;
 
-/* `on_change` comes when a Cluster needs a new snapshot. */
+/* `on_change` is called when a Cluster needs a new snapshot. */
 struct clusters *clusters_new(struct io_loop *loop, struct addresses *addresses,
 			      void (*on_change)(void *ctx), void *ctx);
 /* Watch the Clusters of `t`, and no others. */
 void clusters_want(struct clusters *all, const struct topology *t);
-/* `t` shares the pools of the last clusters_want(): put each Cluster's plan in place of its seeds.
- */
+/* Replace each Cluster's seeds in `t` with its plan. `t` must share its pools with the topology of
+ * the last clusters_want(). */
 void clusters_mark(const struct clusters *all, struct topology *t);
 
-/* NULL: the pool is not a Cluster. */
+/* These two return NULL if the pool is not a Cluster. */
 const struct cluster_watch *clusters_find(const struct clusters *all, const char *pool);
 struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool);
 
-/* "NAME=VALUE" for the environment of the process that takes over, whose clusters_new() reads it:
- * some nodes of each Cluster, in case its seeds have left. The caller frees it. */
+/* Returns "NAME=VALUE" for the environment of the process that takes over, whose clusters_new()
+ * reads it. The value lists some nodes of each Cluster, in case its seeds have left the Cluster.
+ * The caller frees the result. */
 char *clusters_environment_entry(const struct clusters *all);
 
-/* For MAIN_DOUBT. */
+/* Handles MAIN_DOUBT: check the node with this cluster_node_number() again. */
 void clusters_doubt(const struct clusters *all, uint64_t node_number);
 /* True when each Cluster has reported its slots, or has failed to. */
 bool clusters_are_settled(const struct clusters *all);

@@ -8,7 +8,8 @@ static int by_base(const void *a, const void *b)
 	return (x->base > y->base) - (x->base < y->base);
 }
 
-/* The gaps take the place of the ranges: there is at most one before each range. */
+/* The gaps overwrite the ranges in the same array. They fit, because there is at most one gap
+ * before each range. */
 void dest_numbers_init(struct dest_numbers *n, struct dest_range *used, uint32_t count)
 {
 	*n = (struct dest_numbers){ .gaps = used };

@@ -22,9 +22,9 @@ struct dest_numbers {
 	uint32_t end; /* all numbers from here on are free */
 };
 
-/* Begin with these ranges in use. Takes the array, which must come from malloc(). */
+/* Begin with these ranges in use. Takes ownership of the array, which must come from malloc(). */
 void dest_numbers_init(struct dest_numbers *n, struct dest_range *used, uint32_t count);
-/* The first of `count` free numbers in a row, which are in use from now on. */
+/* Reserve `count` consecutive free numbers, and return the first. */
 uint32_t dest_numbers_take(struct dest_numbers *n, uint32_t count);
 void dest_numbers_fini(struct dest_numbers *n);
 

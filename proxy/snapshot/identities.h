@@ -1,7 +1,7 @@
-/* identities.h - numbers for servers: pool_server.id.
+/* identities.h - assigns the numbers that identify servers: pool_server.id.
  *
- * The same pool, endpoint and credentials keep the same number from one snapshot to the next, and
- * with it their connections. Numbers are never used again.
+ * A server with the same pool, endpoint and credentials keeps its number from one snapshot to the
+ * next, and so it keeps its connections. Numbers are never reused.
  *
  * Threads:   main.
  * Ownership: the caller frees the table with identities_free().
@@ -19,14 +19,15 @@ void identities_free(struct identities **ids);
 
 /* Returns the serial number of the snapshot that is built next. */
 uint64_t identities_begin_snapshot(struct identities *ids);
-/* The number of a server of that snapshot. `lineage`: of its topology, or NULL. */
+/* Returns the number of a server in that snapshot. `lineage` is that of the topology, or NULL. */
 uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		     const struct pool_server *server, const char *lineage);
-/* For pool_server.alarms, without a gutter. It lives as long as the number. */
+/* Returns the counter behind pool_server.alarms for a server without a gutter. The counter lives as
+ * long as the server's number. */
 uint32_t *identity_late_count(struct identities *ids, uint64_t id);
-/* The same for pool_server.lag_count. */
+/* Like identity_late_count(), for pool_server.lag_count. */
 uint32_t *identity_lag_count(struct identities *ids, uint64_t id);
-/* Once for each identity_of(). The last call forgets the server. */
+/* Call it once for each identity_of(). The last call forgets the server. */
 void identity_release(struct identities *ids, uint64_t id);
 
 #endif

@@ -40,7 +40,7 @@ bool labelled_has(const struct labelled *l, const char *lineage, const char *poo
 	return false;
 }
 
-/* False: there is no such file, or it is of no use. */
+/* Returns false if the file does not exist, or cannot be used. */
 static bool load_generation(struct labelled *l, const char *path, enum saved_generation g)
 {
 	struct scratch body = { 0 };

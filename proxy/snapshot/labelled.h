@@ -29,7 +29,7 @@ struct labelled {
 
 /* True if `pools` is NULL or a list of texts. */
 bool labelled_is_valid(const json_t *pools);
-/* Replace the names with `pools`, which is valid. True: they have changed. */
+/* Replace the names with `pools`, which must be valid. Returns true if they have changed. */
 bool labelled_set(struct labelled *l, const char *lineage, const json_t *pools);
 bool labelled_has(const struct labelled *l, const char *lineage, const char *pool);
 

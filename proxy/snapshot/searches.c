@@ -19,10 +19,10 @@ struct server_search {
 	struct primary_search *search;
 	uint64_t key; /* hash of the names of the pool and the server */
 	char *cluster, *pool, *server;
-	uint64_t endpoints[COPIES_MAX]; /* hashes */
+	uint64_t endpoints[COPIES_MAX]; /* hashes of the instances' endpoints */
 	uint32_t endpoint_count;
 	uint64_t wanted; /* the round in which a topology last named it */
-	bool was_plain;	 /* the topology before had it without replicas */
+	bool was_plain;	 /* it had no replicas in the previous topology */
 	bool reads_replicas;
 	bool has_told;		      /* the fields below are set */
 	uint64_t told_primary;	      /* hash of the primary that snapshots have */
@@ -38,9 +38,9 @@ struct searches {
 	LIST_HEAD(, server_search) entries;
 	LIST_HEAD(, server_search) buckets[BUCKETS]; /* by key */
 	uint64_t round, last_id;
-	uint64_t news_us; /* the latest of all */
-	json_t *memory;	  /* those not yet used; or NULL */
-	bool is_cut_off;  /* these two: searches_hear_agent() */
+	uint64_t news_us; /* the latest news_us of any entry */
+	json_t *memory;	  /* inherited memories that are not yet used; or NULL */
+	bool is_cut_off;  /* this and `terms` come from searches_hear_agent() */
 	json_t *terms;
 	struct io_timer gather;
 	void (*on_change)(void *ctx);
@@ -63,8 +63,9 @@ static uint64_t endpoint_hash(const struct server_spec *server, uint32_t index)
 	return hash_text(endpoint.port, endpoint.host);
 }
 
-/* A name that gets only new addresses stands for other machines, with terms of their own. But
- * Sentinels know a master by its name alone. */
+/* True if `e` is the search for this server. If a server keeps its name but all its addresses are
+ * new, it consists of other machines, which have terms of their own. The exception is a pool with
+ * Sentinels, which know a master by its name alone. */
 static bool is_entry_of(const struct server_search *e, const struct pool_spec *pool,
 			const struct server_spec *server)
 {
@@ -107,7 +108,8 @@ static uint64_t primary_hash(const struct search_result *result)
 	return XXH3_64bits_withSeed(&primary->addr.ss, primary->addr.len, seed);
 }
 
-/* A new snapshot ends every WATCH, so replicas cause one only where they are read. */
+/* A new snapshot ends every WATCH. So a change among the replicas causes a new snapshot only if the
+ * pool reads from replicas. */
 static void on_search(void *ctx, bool has_changed)
 {
 	struct server_search *e = ctx;
@@ -136,7 +138,8 @@ static json_t *entry_name(const struct server_search *e)
 			 (json_int_t)(e->endpoints[0] >> 1));
 }
 
-/* Prefers the memory with the same first address: both rings of a change may have this name. */
+/* Gives a new search what the previous process knew about its server. A memory with the same first
+ * address is preferred, because both rings of a transition may have a server of this name. */
 static void recall(const struct server_search *e)
 {
 	json_t *name = entry_name(e), *memory = e->all->memory;

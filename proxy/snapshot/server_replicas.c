@@ -67,7 +67,8 @@ uint32_t server_replicas_add(const struct server_pool *pool, struct pool_server 
 	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
 		if (c->role == FOUND_REPLICA && (prefers_all || is_in_rack(c, rack)))
 			add_replica(pool, server, c, identities);
-	/* A primary in the own rack is as near as a replica, and never behind. */
+	/* A primary in the proxy's own rack is as near as a replica there, and never lags
+	 * behind. */
 	if (prefers_all || !is_in_rack(result->primary, rack))
 		primary->preferred_count = primary->replica_count;
 	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)

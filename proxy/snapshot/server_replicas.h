@@ -16,8 +16,8 @@ void server_replicas_set_primary(struct pool_server *server, const struct search
 
 /* How many replicas may be read. */
 uint32_t server_replicas_count(const struct search_result *result);
-/* Add the replicas that may be read. They become the destinations from `dest_base` on. `rack`: the
- * proxy's own, or NULL. Returns how many there are. */
+/* Add the replicas that may be read, and return their number. They become the destinations from
+ * `dest_base` on. `rack` is the proxy's own rack, or NULL. */
 uint32_t server_replicas_add(const struct server_pool *pool, struct pool_server *server,
 			     const struct search_result *result, const char *rack,
 			     uint32_t dest_base, struct identities *identities);

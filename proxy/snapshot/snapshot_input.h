@@ -17,29 +17,32 @@ struct labelled;
 struct searches;
 
 struct snapshot_input {
-	/* The current snapshot, or NULL. Its pools stay where the topology shares their specs. So a
-	 * caller that changes `proxy` or `dialect` must pass a deep copy of the topology. */
+	/* The current snapshot, or NULL. Its pools are reused if the new topology shares their
+	 * specs. So a caller that changes `proxy` or `dialect` must pass a deep copy of the
+	 * topology. */
 	const struct snapshot *before;
 	struct stats *stats;
 	struct identities *identities;
 	struct pending_deletes *notes; /* NULL: no pool has a gutter */
 	const struct proxy_spec *proxy;
 	struct dialect dialect;
-	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */
+	/* Indexed by listener number: the pool or route that the listener leads to. NULL names mean
+	 * that the number is not in use. */
 	const struct listener_spec *const *listeners;
 	uint32_t listener_count;
 	/* An agent pushed the topology, or may push one: servers of Redis pools are asked for their
 	 * labels. */
 	bool checks_labels;
-	bool asks_first;		  /* ... all of them now, before clients are served */
-	const struct told_labels *labels; /* what they have said; NULL: nothing */
+	bool asks_first;		  /* ask all of them now, before clients are served */
+	const struct told_labels *labels; /* the labels that servers have reported; or NULL */
 	uint64_t label_changes;		  /* counts the changes of `labels` */
-	const json_t *routes;		  /* of the file: an agent names pools only; or NULL */
+	const json_t *routes;		  /* from the file, as an agent sends only pools; or NULL */
 	json_t *about;			  /* the answers to mcrouter's operators; or NULL */
-	/* It may be too old: only servers whose label confirms it are served. */
+	/* The topology may be too old: only servers whose label confirms it are served. */
 	bool stale;
 	bool caches_wait; /* no cache is served yet: process/stop_mark.h */
-	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
+	/* The agent has not confirmed the topology yet. The servers of the pools in `labelled` must
+	 * then have a label. */
 	bool is_unconfirmed;
 	const struct labelled *labelled; /* or NULL */
 	const struct searches *searches; /* for servers with replicas; or NULL */
@@ -47,7 +50,8 @@ struct snapshot_input {
 	/* Sets `addr` of the server that is reached at this endpoint. For a DNS name it also sets
 	 * `name`, with a reference for the snapshot. */
 	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);
-	/* Has a DNS name of the pool's servers got another address since then? NULL: never. */
+	/* True if a DNS name of the pool's servers has changed its address since `since_us`. The
+	 * pointer may be NULL: addresses then never change. */
 	bool (*has_moved)(void *ctx, const struct server_pool *pool, uint64_t since_us);
 	void *ctx;
 };

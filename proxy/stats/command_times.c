@@ -13,7 +13,8 @@ struct command_note {
 	struct command_time list[]; /* by id; only the commands that were used */
 };
 
-/* EXEC is counted as the client sends it, and takes its time under other rows. */
+/* The calls of EXEC are counted under EXEC, but their time is counted under the two internal
+ * commands for transactions. Move that time to EXEC. */
 static void give_time_to_exec(struct command_time *all)
 {
 	all[RESP_EXEC].time_us +=
@@ -21,7 +22,7 @@ static void give_time_to_exec(struct command_time *all)
 	all[RESP_TRANSACTION].time_us = all[RESP_TRANSACTION_PARTS].time_us = 0;
 }
 
-/* [op_count]; the caller frees it. */
+/* Returns an array with op_count entries, which the caller frees. */
 static struct command_time *read_counters(const struct stats_pool *pool)
 {
 	struct command_time *all = xcalloc(pool->codec->op_count, sizeof(*all));
@@ -60,7 +61,7 @@ static struct command_note *note_new(const struct stats_pool *pool, uint64_t now
 void command_times_step(struct stats_pool *pool, uint64_t now_us, uint64_t step_us)
 {
 	struct command_note **notes = pool->command_notes;
-	if (notes[0] == NULL) { /* the pool has begun in this step, with zeros */
+	if (notes[0] == NULL) { /* the pool is new in this step, so its counters began at 0 */
 		notes[0] = xcalloc(1, sizeof(*notes[0]));
 		notes[0]->at_us = now_us - step_us;
 	}

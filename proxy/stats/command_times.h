@@ -1,7 +1,8 @@
-/* command_times.h - the calls of each command of a pool in the last minute, and their time.
+/* command_times.h - how often each command of a pool was called in the last minute, and how long
+ * the calls took.
  *
- * Workers count both. Every 10 s the main thread samples the counters; the last minute is what they
- * have gained since the oldest sample.
+ * Workers count both. Every 10 s the main thread samples the counters. The figures for the last
+ * minute are the counters' growth since the oldest sample.
  *
  * Threads:   main only.
  * Ownership: a struct stats_pool owns its samples. The caller frees the list.
@@ -19,7 +20,7 @@ struct command_time {
 };
 
 struct command_minute {
-	double seconds; /* that the figures cover: 1 at least */
+	double seconds; /* the time that the figures cover; at least 1 */
 	uint64_t slow_requests;
 	uint32_t count;
 	struct command_time *list; /* the commands that were used */

@@ -7,12 +7,12 @@
 #include "common/base/clock.h"
 #include "common/import/dynomite/racks.h"
 
-/* Whom a figure is about. */
+/* The group of clients, pools or servers that a figure is about. */
 enum party {
 	CLIENTS,      /* of `listen` */
 	NODE_CLIENTS, /* of `dyn_listen` */
 	RACKS,	      /* the pools of all racks */
-	STORE,	      /* these three are servers */
+	STORE,	      /* the local server; this and the next two are servers */
 	LOCAL_PEERS,  /* in this datacenter */
 	REMOTE_PEERS,
 	PARTY_MAX
@@ -27,7 +27,7 @@ struct info_totals {
 struct info_figure {
 	const char *name;
 	unsigned parties; /* a bit for each */
-	unsigned metric;  /* enum pool_metric or enum server_metric, as the parties have it */
+	unsigned metric;  /* enum server_metric for servers, else enum pool_metric */
 };
 
 #define OF(party) (1u << (party))
@@ -91,7 +91,7 @@ static const struct info_figure store_figures[] = {
 	{ 0 },
 };
 
-/* Since the start, in microseconds. */
+/* Latencies since the start of the process, in microseconds. */
 static const struct info_latency {
 	const char *name;
 	enum party party;
@@ -130,7 +130,7 @@ static void add_server(struct info_totals *to, const struct stats_server *server
 	hist_merge(&to->latency, &latency);
 }
 
-/* The clients of a route count in its first pool, which is the own rack's. */
+/* The clients of a route are counted in its first pool, which is the pool of this node's rack. */
 static void add_all(struct info_totals totals[PARTY_MAX], const struct stats *stats,
 		    const struct dynomite_file *f)
 {

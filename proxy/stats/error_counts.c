@@ -5,7 +5,7 @@
 #include <string.h>
 
 struct error_counts {
-	uint32_t code_count; /* atomic: a code is whole before it is counted here */
+	uint32_t code_count; /* atomic: raised only after the new code is fully written */
 	struct error_code_count codes[ERROR_CODES_MAX];
 	uint64_t codes_at_reset[ERROR_CODES_MAX]; /* atomic; any thread writes them */
 	uint64_t by_command[]; /* [op_count], and then the same counts at the last reset */

@@ -20,10 +20,11 @@ struct error_code_count {
 	uint64_t count;
 };
 
-/* `reply`: the error, or its beginning. `op_id`: of the command that got it. */
+/* Count one error. `reply` is the error reply, or its beginning. `op_id` identifies the command
+ * that got it. */
 void error_counts_add(struct stats_pool *p, uint32_t worker, uint32_t op_id, struct slice reply);
 
-/* Count from 0 again. Any thread. */
+/* Count from 0 again. Any thread may call it. */
 void error_counts_reset(struct stats_pool *p);
 
 /* Sums over all workers. */

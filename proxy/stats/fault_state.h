@@ -12,17 +12,18 @@
 /* Counters at one moment. They only grow. */
 struct fault_counts {
 	uint64_t worked, failed;
-	uint64_t pool_writes; /* of the whole pool, divided by its number of servers */
+	uint64_t pool_writes; /* the pool's writes, divided by its number of servers */
 };
 
 struct fault_state {
 	/* Atomic, enum fault: the latest reasons since the last check. */
 	uint8_t noted_refusal, noted_failure;
-	/* Atomic, enum fault: of the server's latest error reply, until it works again. */
+	/* Atomic, enum fault: the server's latest refusal. It is cleared when the server works
+	 * again. */
 	uint8_t last_refusal;
 	bool has_unanswered; /* atomic: faults_has_unanswered() */
 	enum fault fault;    /* FAULT_NONE: there is none now */
-	uint64_t since_ms;   /* Unix time of its first failure */
+	uint64_t since_ms;   /* Unix time of the fault's first failure */
 	uint64_t named_us;   /* when `fault` got its value */
 	uint64_t failed_us;  /* the latest check that found failures; 0: none has */
 	struct fault_counts last, at_failure; /* at the last check, and at failed_us */

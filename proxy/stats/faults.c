@@ -1,13 +1,13 @@
 #include "proxy/stats/faults.h"
 
 enum {
-	SECOND_FAILURE_US = 5000000, /* two checks with failures are close together */
-	RENAME_US = 5000000, /* a fault keeps its reason so long, so that reports change rarely */
-	BURST_FAILURES = 5,  /* in one look; fewer may be chance */
-	WRITES_AS_PROOF = 3, /* for each server, since the pool does not count whose they are */
+	SECOND_FAILURE_US = 5000000, /* failures in two checks this close begin a fault */
+	RENAME_US = 5000000, /* a fault keeps its reason this long, so reports change rarely */
+	BURST_FAILURES = 5,  /* in one check; fewer may be chance */
+	WRITES_AS_PROOF = 3, /* on average per server: only the pool counts writes */
 };
 
-static const double OLDER_WEIGHT = 0.7; /* of the requests before the last look */
+static const double OLDER_WEIGHT = 0.7; /* of the requests before the last check */
 
 /* --- workers ------------------------------------------------------------------------------- */
 
@@ -63,8 +63,9 @@ static bool ends_connections(enum fault f)
 
 void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e)
 {
-	/* A refused handshake or probe leads to the first two errors. A server that rejects
-	 * connections seems closed, or is marked down. The refusal says more. */
+	/* Count the server's last refusal instead of `e` if it is the likely cause, because it says
+	 * more. A refused handshake or probe leads to ERR_CONNECT or ERR_UNFIT. A server that
+	 * rejects connections seems to have closed them, or is marked down. */
 	const enum fault f = fault_of_error(e), refusal = faults_last_refusal(s);
 	const bool is_cause =
 	    e == ERR_CONNECT || e == ERR_UNFIT ||
@@ -148,7 +149,8 @@ void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us
 	if (s->fault == FAULT_NONE && !is_again) s->since_ms = wall_ms;
 	if (reason != FAULT_NONE && (fault_is_refusal(reason) || is_again || is_burst))
 		set_fault(s, reason, now_us);
-	/* A pool's requests may keep failing because of a server, which has a fault of its own. */
+	/* The requests of a pool may keep failing because of one server. That server has a fault of
+	 * its own, so the pool's fault ends. */
 	if (reason == FAULT_NONE && now_us - s->named_us > 2ull * RENAME_US) s->fault = FAULT_NONE;
 	s->failed_us = now_us;
 	s->at_failure = now;

@@ -18,25 +18,27 @@
 #include "proxy/stats/stats.h"
 
 enum {
-	FAULT_QUIET_US = 3000000,	  /* of requests that work, until a fault ends */
-	FAULT_IDLE_US = 10000000,	  /* without requests, until it ends */
+	FAULT_QUIET_US = 3000000,	  /* a fault ends after requests have worked for so long */
+	FAULT_IDLE_US = 10000000,	  /* without requests, it ends after so long */
 	FAULT_REFUSAL_IDLE_US = 20000000, /* as FAULT_IDLE_US, for a refusal: writes may be rare */
 };
 
-/* The server has sent this error, to a client's request or to one of the proxy's own. Returns the
- * fault that it shows. */
+/* Record that the server has sent this error, to a client's request or to one of the proxy's own.
+ * Returns the fault that the error shows. */
 enum fault faults_note_reply(struct stats_server *s, struct slice error);
-/* The server has sent -NOPERM to a request without which a connection is of no use. */
+/* Record that the server has sent -NOPERM to a request without which a connection is of no use. */
 void faults_note_no_right(struct stats_server *s);
-/* A connection to the server has ended with `e`. A server that has gone silent refuses nothing. */
+/* Record that a connection to the server has ended with `e`. If the server has gone silent, its
+ * last refusal is forgotten. */
 void faults_note_close(struct stats_server *s, enum err e);
-/* The fault that the latest refusal has shown, until the server works again. */
+/* Returns the fault that the latest refusal has shown, or FAULT_NONE once the server works
+ * again. */
 enum fault faults_last_refusal(const struct stats_server *s);
-/* A client's request for this server has failed. Does nothing for FAULT_NONE. */
+/* Count a client's request for this server that has failed. Does nothing for FAULT_NONE. */
 void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f);
 /* Like faults_count_server(), for a request that got no reply. */
 void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e);
-/* A client has got an error. Does nothing for FAULT_NONE. */
+/* Count an error that a client has got. Does nothing for FAULT_NONE. */
 void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f);
 
 /* True if a client has got an error because some server of the pool did not answer, since the last
@@ -44,11 +46,13 @@ void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f);
 bool faults_has_unanswered(const struct stats_pool *p);
 void faults_forget_unanswered(struct stats_pool *p);
 
-/* Decide, from what has been counted and recorded since the last check. `now_us`: monotonic. */
+/* Begin, change or end the fault, based on what has been counted and recorded since the last check.
+ * `now_us` is monotonic. */
 void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms);
 /* Forget the fault and all failures so far. */
 void faults_reset(struct fault_state *s, struct fault_counts now);
-/* The share of recent requests that failed, at least 1; 0 when requests do not fail any more. */
+/* Returns the percentage of recent requests that failed: at least 1, or 0 when requests no longer
+ * fail. */
 uint32_t faults_percent(const struct fault_state *s);
 
 #endif

@@ -9,8 +9,8 @@
 
 enum {
 	MINUTE_US = 60000000,
-	/* A record so old gives way to a smaller one of its kind, which is then there when the
-	 * minute of the old one would be over. */
+	/* A record of this age may be replaced by a smaller one. The table is then not left empty
+	 * when the old record's minute ends. */
 	STALE_US = 45000000,
 	LARGE_PER_CLIENT = 4,
 	REST_PERCENT_LEAST = 10,
@@ -21,7 +21,7 @@ struct client_tally {
 	struct noted_client clients[TALLY_PLACES];
 };
 
-/* A client that reconnects for each request is found only by its address. */
+/* Clients are also counted by address alone, which finds one that reconnects for each request. */
 struct client_tallies {
 	struct client_tally single, by_address;
 };
@@ -142,13 +142,13 @@ uint32_t heavy_clients(struct heavy *h, uint64_t now_us, struct busy_client out[
 
 /* --- large values -------------------------------------------------------------------------- */
 
-/* 0 for a place that is free. */
+/* Returns 0 for a place that is free. */
 static uint64_t bytes_at(const struct large_place *p, uint64_t now_us)
 {
 	return p->until_us > now_us ? p->value.bytes : 0;
 }
 
-/* Of two places of the same size the older one gives way. */
+/* Of two places with the same size, the older one counts as smaller. */
 static struct large_place *smaller_of(struct large_place *a, struct large_place *b, uint64_t now_us)
 {
 	if (a == NULL) return b;
@@ -208,7 +208,7 @@ uint32_t heavy_large(struct heavy *h, uint64_t now_us, struct large_value out[HE
 
 /* --- the slowest request of each command --------------------------------------------------- */
 
-/* The command's own place, or else a free one, or else that of the quickest request. */
+/* Returns the command's own place, or else a free one, or else that of the quickest request. */
 static struct slow_place *slow_place_of(struct slow_place *all, const struct op_info *info,
 					uint64_t now_us)
 {

@@ -1,8 +1,8 @@
 /* heavy.h - the heaviest load on a pool in the last minute: its busiest clients, its largest
  * values, and the slowest request of each command.
  *
- * Threads:   any. A mutex guards each pool's. Only requests that are sampled, slow, or among the
- *            largest of their second take it.
+ * Threads:   any. Each pool's struct heavy has a mutex. A request takes it only if the request is
+ *            sampled, is slow, or is among the largest of its second.
  * Ownership: part of struct stats_pool, so that it outlives a reload.
  * Errors:    none; out of memory aborts.
  */
@@ -24,7 +24,7 @@ struct large_value {
 	uint64_t at_ms; /* Unix time */
 	uint64_t bytes;
 	bool is_reply;
-	const struct op_info *info; /* static, or a learnt command's, which stays */
+	const struct op_info *info; /* static or of a learnt command; never freed */
 	uint32_t key_count;
 	struct noted_key key;		 /* the first */
 	char server[NOTABLE_NAME_BYTES]; /* "": not known */
@@ -51,18 +51,21 @@ struct heavy *heavy_new(void);
 /* Sets *h to NULL; NULL is a no-op. */
 void heavy_free(struct heavy **h);
 
-/* All times `now_us` are monotonic. The readers return how many they have found. */
+/* Each `now_us` is monotonic. The functions that fill `out` return the number of entries. */
 
-/* A sample that stands for `weight` requests. */
+/* Count one sample, which stands for `weight` requests of the client. */
 void heavy_add_client(struct heavy *h, const struct noted_client *client, uint64_t weight,
 		      uint64_t now_us);
-/* Clients with 1 % of the requests or more. *all_per_s_out is the rate of all requests. */
+/* Lists the clients with 1 % of the requests or more. *all_per_s_out is the rate of all
+ * requests. */
 uint32_t heavy_clients(struct heavy *h, uint64_t now_us, struct busy_client out[HEAVY_CLIENTS],
 		       double *all_per_s_out);
 
-/* One client has four of the places at most, so that it does not hide the others. */
+/* Record a large value. One client gets four entries at most, so that it does not hide the
+ * others. */
 void heavy_add_large(struct heavy *h, const struct large_value *v, uint64_t now_us);
-/* This server has answered for the key. */
+/* Add the server's name to the recorded large requests for this key, once that server has
+ * answered. */
 void heavy_set_server(struct heavy *h, const struct noted_key *key, const char *server);
 uint32_t heavy_large(struct heavy *h, uint64_t now_us, struct large_value out[HEAVY_LARGE]);
 

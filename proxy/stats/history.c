@@ -37,7 +37,8 @@ void history_add(struct stats_server *s, uint64_t took_us)
 	const uint64_t at = h->count++ % HISTORY_POINTS;
 	const uint32_t asked = per_second(requests - h->requests, took_us);
 	const uint32_t errors = per_second(failed - h->failed, took_us);
-	/* A request that fails now may have begun before the last point. */
+	/* A request that fails now may have begun before the last point. Never show more errors
+	 * than requests. */
 	h->points[at].requests = asked > errors ? asked : errors;
 	h->points[at].errors = errors;
 	h->points[at].p50_us = recent_figures(s->recent).p50_us;

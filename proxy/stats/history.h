@@ -20,10 +20,10 @@ void history_add(struct stats_server *s, uint64_t took_us);
  * failed counts as missed. */
 void history_add_hits(struct stats_pool *p);
 
-/* {"step_ms", "pools": {POOL: {SERVER: {"requests", "errors", "p50_us", "p99_us"}}}}: a new
- * reference. Each is a list with the newest point last. Rates are per second, and percentiles are
- * those of recent.h. With many servers the lists are shorter. The member "reads" has
- * {POOL: {"hits", "misses"}}, in keys per point. */
+/* Returns a new reference to {"step_ms", "pools": {POOL: {SERVER: {"requests", "errors", "p50_us",
+ * "p99_us"}}}}. Each figure of a server is a list with the newest point last. Rates are per second,
+ * and percentiles are those of recent.h. With many servers the lists are shorter. The member
+ * "reads" has {POOL: {"hits", "misses"}}, in keys per point. */
 json_t *history_json(const struct stats *s);
 
 #endif

@@ -1,8 +1,9 @@
-/* hit_watch.h - notices when a pool's hit rate falls far below the usual.
+/* hit_watch.h - notices a collapse: a pool's hit rate falls far below its usual rate.
  *
- * A sample lasts from one check to the first later one that has seen 50 keys read. The usual rate
- * is that of about the last five minutes. A collapse begins after five samples in a row below half
- * of it. A pool that usually finds less than 40 % of its keys has none.
+ * A sample lasts from one check until the first later check by which 50 more keys have been read.
+ * The usual rate is that of about the last five minutes. A collapse begins after five samples in a
+ * row below half of the usual rate. A pool that usually finds less than 40 % of its keys never has
+ * a collapse.
  *
  * Threads:   main only.
  * Ownership: struct stats_pool owns one struct hit_watch. Zeros mean that nothing is known.
@@ -17,7 +18,7 @@
 struct hit_watch {
 	bool is_collapsed;
 	uint64_t since_ms;	/* Unix time of the first low sample */
-	uint32_t usual_percent; /* before that sample */
+	uint32_t usual_percent; /* the hit rate before that sample */
 	uint32_t percent;	/* of the lowest sample until the collapse began */
 	/* Private from here. */
 	uint64_t hits, misses; /* the counters at the end of the last sample */
@@ -27,7 +28,7 @@ struct hit_watch {
 	double usual_hits, usual_keys; /* sums in which older samples weigh less */
 };
 
-/* Call it once a second, with the keys that were ever found and not found. */
+/* Call it once a second, with the total numbers of keys found and not found. */
 void hit_watch_look(struct hit_watch *w, uint64_t hits, uint64_t misses, uint64_t now_us,
 		    uint64_t wall_ms);
 

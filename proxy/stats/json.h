@@ -9,9 +9,10 @@
 
 #include "proxy/stats/stats.h"
 
-/* twemproxy's schema with ours added: one JSON object, newline at its end. */
+/* Writes twemproxy's schema with our metrics added, as one JSON object and a newline. */
 void stats_render_json(const struct stats *s, const struct stats_process *p, struct scratch *out);
-/* Only what twemproxy 0.5 has: one of its Prometheus exporters takes any other key for a pool. */
+/* Writes only what twemproxy 0.5 has, because one of its Prometheus exporters mistakes any other
+ * key for a pool. */
 void stats_render_twemproxy(const struct stats *s, const struct stats_process *p,
 			    struct scratch *out);
 

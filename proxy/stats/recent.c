@@ -4,7 +4,7 @@
 
 #include "common/base/memory.h"
 
-/* The minute is kept in slices, and the oldest one goes as a whole. */
+/* The minute is kept in slices, and the oldest slice is dropped as a whole. */
 enum {
 	SLICE_US = 10000000,
 	SLICES = 6,

@@ -1,11 +1,12 @@
 /* recent.h - the latency of a server or pool in the last minute.
  *
- * Each step of 2 s with replies weighs the same, however many replies it had. A slow server answers
- * few requests, as its clients wait. By their number they would vanish among the quick ones before.
+ * Each step of 2 s with replies has the same weight, however many replies it had. The reason: a
+ * slow server answers few requests, because its clients wait. If each reply had the same weight,
+ * the slow replies would vanish among the many quick ones before them.
  *
  * Threads:   main only.
- * Ownership: a struct stats_server or stats_pool owns its struct recent, a single block that begins
- *            with its first reply. The readers take NULL.
+ * Ownership: a struct stats_server or stats_pool owns its struct recent, a single block that is
+ *            allocated at the first reply. The functions that read it accept NULL.
  * Errors:    none; out of memory aborts.
  */
 #ifndef TWINRING_PROXY_STATS_RECENT_H
@@ -25,8 +26,8 @@ struct recent_figures {
 	uint32_t mean_us;    /* ... and the mean of that step */
 };
 
-/* End a step. `all` has the replies since the start; NULL: there is no new one. `now_us` is
- * monotonic. */
+/* End a step. `all` has the replies since the start, or is NULL if there is no new reply. `now_us`
+ * is monotonic. */
 void recent_step(struct recent **r, const struct hist *all, uint64_t now_us);
 /* The hist.sum_us of the last step, to see cheaply whether there are new replies. */
 uint64_t recent_sum_us(const struct recent *r);

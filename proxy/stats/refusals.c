@@ -6,7 +6,8 @@ enum { KINDS = FAULT_MAX - FAULT_FIRST_RULE };
 
 /* --- workers ------------------------------------------------------------------------------- */
 
-/* The first row counts whose `begin` begins the reply, and whose `within` is part of it. */
+/* The first matching row wins. A row matches if the reply starts with `begin` and contains
+ * `within`. */
 static const struct {
 	const char *begin, *within;
 	enum fault fault;

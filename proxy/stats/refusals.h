@@ -19,8 +19,8 @@ enum { REFUSED_CLIENT_US = 20000000 };
 
 struct refusal_run {
 	uint64_t noted;	   /* atomic: requests since the last check */
-	uint64_t requests; /* of this run */
-	uint64_t looks;	   /* that found some */
+	uint64_t requests; /* refused requests in this run */
+	uint64_t looks;	   /* checks that found refusals */
 	uint64_t since_ms; /* Unix time of the first of these checks */
 	uint64_t last_us;  /* monotonic time of the last one */
 };
@@ -29,18 +29,20 @@ struct refusals {
 	struct refusal_run runs[FAULT_MAX - FAULT_FIRST_RULE];
 };
 
-/* A client gets `reply`, which may be any reply that the proxy has generated. */
+/* Call it when a client gets a reply that the proxy has generated. It records the reply if that is
+ * a refusal. */
 void refusals_note_reply(struct refusals *r, struct slice reply);
-/* A client's request has failed with `e`. */
+/* Call it when a client's request has failed with `e`. It records `e` if that is a refusal. */
 void refusals_note_error(struct refusals *r, enum err e);
 
-/* A new client is not served. `f` is FAULT_CLIENT_LIMIT or later. */
+/* Record that a new client is not served. `f` is FAULT_CLIENT_LIMIT or later. */
 void refusals_note_client(struct refusals *r, enum fault f);
 /* Call it once a second. */
 void refusals_look(struct refusals *r, uint64_t now_us, uint64_t wall_ms);
 /* Forget all refusals so far. */
 void refusals_reset(struct refusals *r);
-/* Unix time since when `f`, which is FAULT_FIRST_RULE or later, is a fault; 0: it is none. */
+/* Returns the Unix time since which `f` has been a fault, or 0 if it is not one. `f` is
+ * FAULT_FIRST_RULE or later. */
 uint64_t refusals_since_ms(const struct refusals *r, enum fault f);
 
 #endif

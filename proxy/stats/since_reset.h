@@ -13,7 +13,7 @@
 
 /* Count from 0 again, also the errors of error_counts.h. */
 void since_reset_begin(struct stats_pool *p);
-/* Only for counters. */
+/* Returns the growth of `m` since the reset. `m` must be a counter, not a gauge. */
 uint64_t since_reset_sum(const struct stats_pool *p, enum pool_metric m);
 uint64_t since_reset_commands(const struct stats_pool *p, uint32_t op_id);
 

@@ -37,7 +37,7 @@ static void age(struct top_tally *t, uint64_t now_us)
 		t->began_us = (t->quarter + 1 - TALLY_QUARTERS) * QUARTER_US;
 }
 
-/* The item's place in its group: its own, or else that of the lowest count. */
+/* Returns the item's own place in its group, or else the place with the lowest count there. */
 static struct tally_place place_of(const struct top_tally *t, uint64_t hash)
 {
 	const uint32_t group =

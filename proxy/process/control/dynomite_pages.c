@@ -15,8 +15,8 @@ enum { ADOPTION_WAIT_US = 500000, ADOPTION_POLL_US = 200 };
 struct visit {
 	struct proxy *proxy;
 	const struct dynomite_file *file;
-	const char *rest; /* of the path, behind that of the row */
-	const char *host; /* by which the reader has come; or NULL */
+	const char *rest; /* the part of the path after the row's path */
+	const char *host; /* the host name that the reader used; or NULL */
 	struct http_page *page;
 };
 
@@ -42,7 +42,7 @@ static void page_ok(const struct visit *v)
 	scratch_puts(&v->page->body, SLICE("OK\n"));
 }
 
-/* Takes `doc`. */
+/* Takes ownership of `doc`. */
 static void put_json(const struct visit *v, json_t *doc)
 {
 	v->page->type = HTTP_JSON;
@@ -151,8 +151,8 @@ static void page_help(const struct visit *v);
 /* The first matching row wins. A path that ends in '/' matches as a prefix. */
 static const struct row {
 	const char *path;
-	void (*make)(const struct visit *v); /* NULL: we do not have it */
-	const char *text; /* for /help: what follows the path; without make(): why not */
+	void (*make)(const struct visit *v); /* NULL: the page is not supported */
+	const char *text; /* the path's suffix for /help; if unsupported, the error text */
 	bool changes;
 } rows[] = {
 	{ "/info", page_info, "", false },

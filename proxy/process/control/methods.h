@@ -10,11 +10,11 @@
 #include "proxy/process/control/socket.h"
 #include "proxy/process/state.h"
 
-/* Their `ctx` is the proxy. */
+/* The `ctx` of these methods is the proxy. */
 extern const struct control_ops control_methods;
 
-/* No request routed by an older topology is still in flight: notify the callers that wait for
- * this. */
+/* Call it when no request routed by an older topology is in flight any more. It notifies the
+ * callers that wait for this. */
 void proxy_control_drained(struct proxy *p);
 /* Send the servers' health to subscribers: once a second, and at once when one goes down or comes
  * back. */

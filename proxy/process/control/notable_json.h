@@ -13,18 +13,20 @@
 #include "proxy/snapshot/snapshot.h"
 #include "proxy/stats/heavy.h"
 
-/* The newest first, of all pools together as many as one pool keeps. */
+/* Returns the slow requests of all pools, the newest first. The list is cut to the length that a
+ * single pool keeps. */
 json_t *slow_json(const struct snapshot *s);
-/* Pool by pool, the hottest key first. */
+/* Returns the hot keys pool by pool, the hottest first. */
 json_t *hot_json(const struct proxy *proxy);
 
 /* One entry of slow_json(). */
 json_t *slow_request_json(const char *pool, const struct slow_request *r);
-/* Printable, as keys may have any bytes. */
+/* Returns the key in printable form, because keys may contain any bytes. */
 json_t *noted_key_json(const struct noted_key *key);
 /* A server's name, which may have been cut inside a UTF-8 character. */
 json_t *noted_name_json(const char *name);
-/* "10.0.0.7:51234", "10.0.0.7:51234 (NAME)", "pid 4711". A group of connections has no port. */
+/* Returns a text such as "10.0.0.7:51234", "10.0.0.7:51234 (NAME)" or "pid 4711". A group of
+ * connections is shown without a port. */
 json_t *noted_client_json(const struct noted_client *c, enum client_kind kind);
 
 #endif

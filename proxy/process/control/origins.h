@@ -1,4 +1,5 @@
-/* origins.h - the origins of this proxy's pools, for screens: common/model/pool/origin.h.
+/* origins.h - reports where this proxy's pools come from, for display to operators. The format is
+ * in common/model/pool/origin.h.
  *
  * Threads:   main only.
  * Ownership: the result is a new reference.
@@ -9,7 +10,7 @@
 
 #include "proxy/process/state.h"
 
-/* {POOL: ORIGIN}. NULL: an agent has sent the pools, but not their origins. */
+/* Returns {POOL: ORIGIN}, or NULL if an agent has sent the pools without their origins. */
 json_t *proxy_origins(const struct proxy *p);
 
 #endif

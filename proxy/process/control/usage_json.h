@@ -11,7 +11,7 @@
 
 #include "proxy/process/state.h"
 
-/* It has the keys, whatever `page_keys` says. */
+/* The report always includes the keys, even if the option `page_keys` is off. */
 json_t *usage_json(const struct proxy *p);
 
 #endif
