@@ -203,7 +203,7 @@ def test_flavor(site):
               "probe_delay_initial_ms": "10000"}
     assert {name: site.option(name) for name in wanted} == wanted
     assert "'odd' of the flavor is unknown" in site.proxy.log()
-    assert "probe_delay_initial_ms is no text" in site.proxy.log()
+    assert "probe_delay_initial_ms is not a string" in site.proxy.log()
     assert site.stats_file("shop.web.stats").exists()
 
 

@@ -1,5 +1,6 @@
 """Where things are and how patient to be. Read from the environment once, so that every test agrees."""
 
+import collections
 import functools
 import os
 import random
@@ -30,7 +31,8 @@ PORTS = range(11000 + int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]), 310
               int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
 _port_lock = threading.Lock()
 _port_random = random.Random(os.getpid() ^ time.monotonic_ns())
-_port_given = set()
+# A worker can use more ports in one run than it has, so the oldest are given out again.
+_port_given = collections.deque(maxlen=len(PORTS) * 3 // 4)
 
 
 def free_port(host="127.0.0.1"):
@@ -45,7 +47,7 @@ def free_port(host="127.0.0.1"):
                     s.bind((host, port))
                 except OSError:
                     continue
-            _port_given.add(port)
+            _port_given.append(port)
             return port
     raise RuntimeError("no free port found")
 

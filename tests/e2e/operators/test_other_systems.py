@@ -45,5 +45,5 @@ def test_without_apt_the_libraries_are_listed(world):
         (world.dir / name).symlink_to(shutil.which(name))
     done = run("deploy/install-deps.sh", "demo", env={"PATH": str(world.dir)})
     assert done.returncode == 0
-    assert "| libcurl | 7.76 |" in done.stderr and "redis-server" in done.stderr
+    assert "| libcurl, for the agent | 7.76 |" in done.stderr and "redis-server" in done.stderr
     assert "install-proxy" not in done.stderr

@@ -149,7 +149,7 @@ class Cluster:
 
     def coordinator(self):
         """The agent that leads, or None."""
-        names = self.plane.names("lock/coordinator")
+        names = sorted(self.plane.names("lock/coordinator"), key=lambda name: name[-10:])
         leader = self.plane.read("lock/coordinator/" + names[0]) if names else None
         return next((a for a in self.agents if leader and a.id == leader["id"]), None)
 

@@ -59,5 +59,6 @@ class Growth:
         self.plane.put("pools/p/wish", {"epoch": self.plane.state()["epoch"], "wish": what})
 
     def coordinator(self):
-        leader = self.plane.read("lock/coordinator/" + self.plane.names("lock/coordinator")[0])
+        first = min(self.plane.names("lock/coordinator"), key=lambda name: name[-10:])
+        leader = self.plane.read(f"lock/coordinator/{first}")
         return next(a for a in self.agents if a.id == leader["id"])
