@@ -26,7 +26,7 @@ static json_t *step_parts(const char *why)
 			 is_usual(colon + 2) ? NULL : colon + 2);
 }
 
-/* The text before `end` is the summary. */
+/* Returns {"summary": the text of `why` before `end`}, or {} if `why` does not contain `end`. */
 static json_t *parts_before(const char *why, const char *end)
 {
 	const char *at = strstr(why, end);

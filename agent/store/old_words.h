@@ -14,15 +14,19 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-/* The "parts" of an entry of the decision log; a new reference. */
+/* Each function derives a JSON member that newer releases write; see tree.md.
+ * This one returns the "parts" of an entry of the decision log, as a new reference. */
 json_t *old_words_decision_parts(const char *what, const char *why);
 /* The "note_list" of a transition, from its "notes"; a new reference. */
 json_t *old_words_note_list(const char *notes);
-/* The "reason" of an ejection. It points into `why`. */
+/* The "reason" of an ejection: `why` without the count of the votes. The result points into
+ * `why`. */
 const char *old_words_ejection_reason(const char *why);
-/* The "by_hand" of a pinned ejection. */
+/* "by_hand" of a server that is pinned, that is, kept ejected until an operator acts. True if an
+ * operator has set the pin, false if the coordinator has. */
 bool old_words_pin_is_by_hand(const char *why);
-/* The "untested" of a vote. */
+/* "untested" of a vote against a server. True if the health-checking agent votes so only because
+ * the server is already ejected, and not because a probe has failed. */
 bool old_words_vote_is_untested(const char *why);
 
 #endif

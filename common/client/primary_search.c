@@ -16,7 +16,7 @@ enum {
 	ANSWER_MAX = 65536,
 	RECHECK_US = 2000000, /* how long the search polls fast after a failure */
 	IN_SYNC_US = 3000000, /* a replica is in sync if it lags by at most this time */
-	/* as IN_SYNC_US, while no primary answers: long enough for a promotion */
+	/* replaces IN_SYNC_US while no primary answers; long enough for a promotion */
 	ORPHAN_US = 15000000,
 	LOOKUP_US = 500000, /* between two lookups of a name, while polling fast */
 };
@@ -32,7 +32,9 @@ struct tracked_copy {
 	struct found_copy found; /* must be first */
 	bool is_listed;
 	struct replica_progress progress;
-	uint64_t stream; /* hash of its process and history, to which `progress` belongs */
+	/* A hash of the instance's run_id and replication id. `progress` is reset when it
+	 * changes. */
+	uint64_t stream;
 };
 
 struct primary_search {
@@ -58,10 +60,11 @@ struct primary_search {
 	struct sentinel_choice choice;
 
 	struct net_addr last_primary;	 /* len 0: there never was one */
-	char history[LABEL_PROCESS_MAX]; /* of that primary */
+	char history[LABEL_PROCESS_MAX]; /* that primary's replication id */
 	uint64_t began_us, asked_us, hurry_until_us;
-	uint64_t alive_us; /* when an instance last answered, or had not been asked yet */
-	uint64_t told;	   /* hash of the result at the last on_change */
+	/* The last time at which is_lost() had reason to think that an instance may be alive. */
+	uint64_t alive_us;
+	uint64_t told; /* hash of the result at the last on_change */
 	struct io_timer tick, judge;
 };
 
@@ -220,13 +223,13 @@ static bool is_same_process(const struct found_copy *a, const struct found_copy 
 	return a == b || (process[0] != '\0' && strcmp(process, b->probe.facts.role.process) == 0);
 }
 
-/* The present primary, if it has only stopped answering. */
+/* The present primary if it has stopped answering; otherwise NULL. */
 static struct found_copy *silent_primary(const struct primary_search *s)
 {
 	return s->primary != NULL && !s->primary->probe.is_answering ? s->primary : NULL;
 }
 
-/* Say why there is no primary, with the first address that does not answer. */
+/* Say why there is no primary, and name the first address that does not answer. */
 static void explain(struct primary_search *s, const char *what)
 {
 	const struct found_copy *c = s->copies;
@@ -350,7 +353,9 @@ static struct found_copy *choose(struct primary_search *s)
 						      : choose_only_master(s);
 }
 
-/* True if all conditions for `is_isolated` hold, except perhaps that the primary has no replica. */
+/* True if the primary may have been replaced without this host noticing: the agent is cut off or
+ * knows a higher term, no other instance answers, and the primary requires a replica. If
+ * has_no_replicas() is true as well, the search reports no primary. */
 static bool may_be_isolated(const struct primary_search *s)
 {
 	if (s->primary == NULL || !(s->is_cut_off || s->tree_term > s->result.term)) return false;
@@ -361,8 +366,8 @@ static bool may_be_isolated(const struct primary_search *s)
 }
 
 /* Redis counts its good replicas only once a second. If the coordinator has set
- * min-replicas-max-lag, we know that limit, and can check the replicas' lags ourselves. That shows
- * the loss sooner, before a promotion can happen. */
+ * min-replicas-max-lag, we know that limit, and can check the replicas' lags ourselves. So we
+ * notice sooner that the primary has lost its replicas, before one of them can be promoted. */
 static bool has_no_replicas(const struct primary_search *s)
 {
 	const struct redis_role *role = &s->primary->probe.facts.role;
@@ -383,8 +388,9 @@ static void measure_lag(struct tracked_copy *c, const struct replica_probe *prim
 	replica_progress_note(&c->progress, has, all, primary->facts_us);
 }
 
-/* Judge a replica by its offset, not by its link. It may report a lost link before we notice that
- * its primary is dead, and that is just when reads need the replica. */
+/* Judge a replica by its offset, not by its link to the primary. When a primary dies, its replica
+ * may report a lost link before we notice the death, and that is just when reads need the
+ * replica. */
 static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;
@@ -484,7 +490,9 @@ static void on_tick(int fd, short what, void *owner)
 	for (struct found_copy *c = s->copies; c != NULL; c = c->next) replica_probe_ask(&c->probe);
 	for (uint32_t i = 0; i < s->sentinel_count; i++) sentinel_probe_ask(&s->sentinels[i]);
 	io_timer_set(&s->tick, (hurries ? SEARCH_HURRY_MS : s->options.interval_ms) * 1000ULL);
-	on_news(s, false); /* names may have other addresses, and time has passed */
+	/* Choose the primary again even if no answer arrives, because DNS names may have new
+	 * addresses, and time limits may have expired. */
+	on_news(s, false);
 }
 
 void primary_search_recheck(struct primary_search *s)

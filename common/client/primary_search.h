@@ -4,19 +4,19 @@
  * open. It asks at each interval, and every SEARCH_HURRY_MS after a failure and while no primary
  * answers. Which instance is the primary depends on `promoted_by`:
  *
- *   agent, operator  the master whose label has the highest term, and its own run_id as process
+ *   agent, operator  the master whose label has the highest term and names that master's run_id
  *   sentinel         the address with the highest config-epoch at any Sentinel, if it is a master
- *   other            the only master; of several, the present primary
+ *   other            the only master; if there are several, the present primary stays
  *
- * The label is a key that the coordinator writes, and its term grows with each promotion. The
- * search never goes back to a lower term. It goes back to a lower config-epoch only as
- * sentinel_choice.h says. A primary that stops answering stays the primary until another one is
- * found.
+ * The label is a key that the coordinator writes. It holds the primary's run_id, and a term: a
+ * number that grows with each promotion. The search never goes back to a lower term. It goes back
+ * to a lower config-epoch only as sentinel_choice.h says. A primary that stops answering stays the
+ * primary until another one is found.
  *
  * A host that is cut off together with the primary cannot see a promotion. So the search reports no
  * primary while three conditions hold: the primary requires a replica and has none; no other
- * instance answers; and primary_search_suspect() has given a reason for doubt. Such a primary takes
- * no writes anyway.
+ * instance answers; and the host's agent is cut off too, or knows a higher term (see
+ * primary_search_suspect()). Such a primary takes no writes anyway.
  *
  * Threads:   the loop's. `on_change` is called from a timer; it must not free the search.
  * Ownership: all settings are copied. Results are valid until the loop runs again.
@@ -48,12 +48,13 @@ struct found_copy {
 };
 
 struct search_result {
-	bool is_settled; /* every address has answered or failed once; no primary before that */
+	/* Every address has answered, failed or timed out once. Until then, `primary` is NULL. */
+	bool is_settled;
 	/* The pool lists replicas, and no instance has answered for SEARCH_LOST_MS. */
 	bool is_lost;
 	const struct found_copy *primary; /* NULL: there is none */
 	const struct found_copy *copies;  /* a list that includes the primary */
-	uint64_t term;			  /* the highest that was seen; 0 with `other` */
+	uint64_t term;			  /* the highest seen; 0 with `promoted_by: other` */
 	char why[2 * PROBE_WHY_MAX];
 };
 

@@ -77,7 +77,7 @@ static json_t *words_of(const struct args *a)
 }
 
 /* Suggest a command that adds every address as a server. Each address gets the name next to it, or
- * else a new name. NULL: some word fits no address. */
+ * else a new name. Returns NULL if an operand is not an address and cannot be paired with one. */
 static char *advice_to_add_all(const struct pool_view *now, const struct args *a)
 {
 	json_t *words = words_of(a);
@@ -115,8 +115,8 @@ static char *advice_to_add_all(const struct pool_view *now, const struct args *a
 
 /* --- asking -------------------------------------------------------------------------------- */
 
-/* Call it after the warning. If nothing will be written, print only the corrected command, because
- * there is nothing to undo. */
+/* Ask whether to go on; the caller has already printed the warning. If nothing will be written,
+ * print only the corrected command, because there is nothing to undo. */
 static enum ctl_exit confirm(const struct ctl *c, const struct args *a,
 			     const struct name_mistake *mistake)
 {
@@ -129,7 +129,8 @@ static enum ctl_exit confirm(const struct ctl *c, const struct args *a,
 
 /* --- expand -------------------------------------------------------------------------------- */
 
-/* A word without a colon or a slash is never an address. Other mistakes are left to the parser. */
+/* True if the operands after the pool look like ADDRESS NAME pairs. A word without a colon or a
+ * slash is never an address. Other mistakes are left to the parser. */
 static bool are_pairs(const struct args *a)
 {
 	for (unsigned i = 1; i + 1 < a->count; i += 2) {

@@ -1,9 +1,9 @@
 /* name_mistakes.h - notices an address where a server's name belongs, and says what was likely
  * meant.
  *
- * `expand p A:1 B:2` adds one server that is named B:2. That is not refused, because rings imported
- * from twemproxy do have such names. A script gets a warning, and a person at a terminal is asked
- * first.
+ * `expand p A:1 B:2` looks as if it added two servers, but adds one, at A:1 and with the name B:2.
+ * The command is not refused, because rings imported from twemproxy do have such names. A script
+ * gets a warning, and a person at a terminal is asked first.
  *
  * Threads:   one; calls block.
  * Ownership: the caller frees a struct name_mistake with name_mistake_fini(), also after an error.
@@ -14,12 +14,13 @@
 
 #include "agent/ctl/ctl.h"
 
-/* The advice to print once the change is written. Zeroed: there is no mistake. */
+/* The advice to print once the change is written. Both members are NULL if there is no mistake. */
 struct name_mistake {
-	char *undo, *redo; /* `redo` may be NULL */
+	char *undo, *redo; /* how to undo the change; the corrected command, or NULL */
 };
 
-/* The option that skips the confirmation. */
+/* --yes: do not ask for confirmation if a server's name looks like an address other than that
+ * server's own. */
 #define NAME_MISTAKE_OPTION                                                  \
 	{                                                                    \
 		"yes", 'y', NULL, "yes, also if a name is another HOST:PORT" \

@@ -17,7 +17,7 @@ enum { LATER_COMMANDS_MAX = 1024, KEPT_BYTES = 4096 };
 struct command_walk {
 	struct tracking *owner;
 	const struct route *entry;
-	bool has_chosen; /* as tracking.has_chosen, at the present command */
+	bool has_chosen; /* CLIENT CACHING applies to the command that the loop has reached */
 	bool has_asked;
 	uint64_t until_us;
 };
@@ -34,8 +34,8 @@ bool tracked_command_is_allowed(const struct client_conn *c, const struct route 
 	return may;
 }
 
-/* As in Redis, the choice of CLIENT CACHING lasts through a transaction and other CLIENT commands.
- */
+/* True if a CLIENT CACHING applies to the command after `cmd`. As in Redis, its effect lasts
+ * through a transaction and through other CLIENT commands. */
 static bool choice_after(const struct command_walk *walk, const struct command *cmd,
 			 bool in_transaction)
 {
@@ -89,7 +89,9 @@ static void find_wait(struct command_walk *walk, const struct command *cmd)
 		wait_until(walk, tracking_now(t) + TRACKING_LOOK_AGAIN_US);
 }
 
-/* A script may have read any key of a server to which the client listens. */
+/* True if the client may have `key` in its cache. Without BCAST, `listenings` has entries only
+ * after a script that may have read keys which it did not declare. The client may then have cached
+ * any key of that script's server. */
 static bool may_have_cached(const struct tracking *t, const struct command *cmd, struct slice key)
 {
 	if (t->mode.is_broadcast)
@@ -123,7 +125,8 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 {
 	struct tracking *t = walk->owner;
 	const struct op_info *info = cmd->info;
-	/* A script for all servers may read or delete any key. */
+	/* A script without keys that is sent to all servers (resp_is_broadcast(), unrelated to
+	 * BCAST) may read or delete any key. So it counts as a flush. */
 	const bool flushes =
 	    info->id == RESP_FLUSHALL || info->id == RESP_FLUSHDB || resp_is_broadcast(info);
 	if (info->id == RESP_SELECT && client_has_databases(t->client)) {
@@ -137,8 +140,9 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	const uint32_t tracked = tracked_count(walk, cmd);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		if (may_read(cmd)) own_writes_forget(t, command_key(cmd, i));
-		/* The change that ends the wait uses up the server's one report. So this reply is
-		 * not tracked, and is invalidated at once. */
+		/* Redis reports only the first change of a tracked key. For XREAD BLOCK, that is
+		 * the write which unblocks it, so later changes would go unreported. The proxy
+		 * therefore invalidates the key right after the reply. */
 		if (i < tracked && info->id == RESP_XREAD_BLOCK)
 			notice_key(t,
 				   key_behind(command_key(cmd, i), t->client->session.prefix_bytes),

@@ -1,5 +1,7 @@
 /* tracked_commands.h - inspects each command of a tracking client before it begins.
- * tracking_state.h defines the terms.
+ *
+ * A tracking client is one that has sent CLIENT TRACKING ON. A report is an invalidation that a
+ * server sends to the proxy. tracking_state.h defines the other terms.
  *
  * A read waits until its servers track its keys. Meanwhile the servers are also asked to track the
  * keys of the client's later reads, so that a pipeline waits only once. The reads of a transaction
@@ -19,8 +21,8 @@ struct later_input {
 	struct slice bytes;
 };
 
-/* For a client with `tracking`. Returns true if the caller must pause the client, and parse the
- * command again later. Returns false if the command must begin now. */
+/* Call it only if c->tracking is set. Returns true if the caller must pause the client, and parse
+ * the command again later. Returns false if the command must begin now. */
 bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd, struct later_input later);
 /* False if the client's user may not run the command. */

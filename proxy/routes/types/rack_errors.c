@@ -124,7 +124,7 @@ void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_out
 
 /* --- for the operator ------------------------------------------------------------------------ */
 
-/* Only one worker may log a line in each interval. */
+/* True at most once in MISSED_LOG_US, across all workers that share `after_us`. */
 static bool may_log(uint64_t *after_us, uint64_t now_us)
 {
 	uint64_t after = __atomic_load_n(after_us, __ATOMIC_RELAXED);

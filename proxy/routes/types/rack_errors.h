@@ -1,6 +1,6 @@
 /* rack_errors.h - tells clients and operators which replicas have failed.
  *
- * Threads:   the worker's own; the times of the log are atomic.
+ * Threads:   the worker's own. Workers share `log_after_us`, and access it atomically.
  * Ownership: all arguments are borrowed.
  * Errors:    none of its own.
  */
@@ -9,13 +9,15 @@
 
 #include "proxy/routes/types/rack_votes.h"
 
-/* Answer the client with an error. `outcome` is RACK_TOO_FEW or RACK_MISMATCH. The error of a write
- * says how many replicas have it, so all replicas that were asked must have answered. */
+/* Answer the client with an error. `outcome` is RACK_TOO_FEW or RACK_MISMATCH. For a write, call
+ * this only after all replicas that were asked have answered, because the error says how many
+ * replicas have the write. */
 void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_outcome outcome);
 
 /* Count and log the replicas that have missed a write which another replica has, or may have. Call
- * it once for each request. `view` is the snapshot that contains the handle. log_after_us[replica]
- * is when the next line may be logged. */
+ * it once for each request. `view` is the snapshot of the configuration that the routes in
+ * `v->plan` belong to. log_after_us[replica] limits the log's rate: it is the earliest time for the
+ * next line about that replica. */
 void rack_errors_count_missed(const struct fan *f, const struct rack_votes *v,
 			      const struct snapshot_view *view, uint64_t *log_after_us);
 
