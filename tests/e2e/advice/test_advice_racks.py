@@ -40,7 +40,8 @@ def test_status_names_a_rack_that_needs_a_repair(world, plane):
     operator, (holder,) = Operator(world, plane.source), racks.stores["east-a"]
     report(holder, "east-c", "k")
     flag(holder, "east-c")
-    operator.wait_text("AT RISK", "1 key differs in this rack", "1 server could not store more hints")
+    operator.wait_text("AT RISK", "1 key differs in this rack",
+                       "1 server could not store more hints")
     assert fleet.rack_line("east-c") == "1 of 1 in use; 1 key differs; needs a repair"
     pool = json.loads(operator.ctl("status", "east-c", "--json"))["pools"][0]
     assert (pool["differing_keys"], pool["flagged_servers"]) == (1, 1)

@@ -127,8 +127,8 @@ def test_a_write_that_ends_in_the_old_process_is_seen_in_the_new_one(world):
     old = proxy.ready["pid"]
     with ThreadPoolExecutor() as threads:
         upgrade = threads.submit(take_over, world, proxy)
-        wait_for(lambda: "handing the clients over" in proxy.log() and proxy.ready["pid"] != old, 30,
-                 "the new process")
+        wait_for(lambda: "handing the clients over" in proxy.log() and proxy.ready["pid"] != old,
+                 30, "the new process")
         c = world.add(proxy.raw())
         assert [c.mc_get(b"k") for _ in range(9)] == [b"old"] * 9
         assert writer.mc(b"n" * 50000 + b"\r\nquit\r\n") == b"STORED\r\n"

@@ -30,8 +30,8 @@ def test_the_kernel_keeps_links_between_nodes_while_writes_wait(world):
     assert values(own.proxy, give_up, own.store.port) == {10_000}
     assert values(own.proxy, give_up, own.port) == {0}
     assert values(own.proxy, give_up, near.peer_port) == {26_200}
-    forwarder = next(n for n in far if f":{n.peer_port}" in own.proxy.log().partition("go through")[2]
-                     .partition("\n")[0])
+    line = own.proxy.log().partition("go through")[2].partition("\n")[0]
+    forwarder = next(n for n in far if f":{n.peer_port}" in line)
     for end in (own, forwarder):
         assert values(end.proxy, give_up, forwarder.peer_port) == {31_000}
         if limits_resends():

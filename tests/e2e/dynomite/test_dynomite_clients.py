@@ -37,7 +37,8 @@ def test_ping_and_readyz_fail_while_the_own_store_is_away(world, protocol, layou
     good = [b"+PONG\r\n", bulk(b"text")][:len(pings)]
     assert c.resp_all(pings) == good and page(node, "/readyz")[0] == 200
     node.store.kill()
-    wait_for(lambda: page(node, "/readyz") == (503, "the local server is unreachable\n"), 20, "an idle node")
+    wait_for(lambda: page(node, "/readyz") == (503, "the local server is unreachable\n"), 20,
+             "an idle node")
     assert all(reply.startswith(b"-ERR ") for reply in c.resp_all(pings))
     node.store.restart()
     wait_for(lambda: page(node, "/readyz")[0] == 200 and c.resp_all(pings) == good, 20, "the store")

@@ -16,7 +16,8 @@ SITES = {"east": [1], "west": [1, 2, 1]}
 
 def forwarders(cluster):
     """The nodes by which the first node has sent its writes so far."""
-    lines = [line for line in cluster.nodes[0].proxy.log().splitlines() if "go through its node" in line]
+    lines = [line for line in cluster.nodes[0].proxy.log().splitlines()
+             if "go through its node" in line]
     return [next(n for n in cluster.nodes if f":{n.port_for(cluster.nodes[0])}" in line)
             for line in lines]
 

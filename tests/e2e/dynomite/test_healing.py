@@ -686,7 +686,8 @@ def test_a_write_runs_once_where_a_rack_of_another_site_answers_for_it(world):
     wait_linked(cluster)
     wait_for(lambda: known_keys(away) == 1, 20, "the poll")
     c = world.add(away.raw())
-    wait_for(lambda: c.resp("SET", "k", 1) and "go through its node" in away.proxy.log(), 20, "a link")
+    wait_for(lambda: c.resp("SET", "k", 1) and "go through its node" in away.proxy.log(), 20,
+             "a link")
     assert c.resp_all([("INCR", "n")] * 3) == [b":101\r\n", b":102\r\n", b":103\r\n"]
     wait_for(lambda: awaits_nothing(away), 20, "all replies")
     assert cluster.stored(b"n")[1:] == [b"103"] * 2

@@ -55,7 +55,8 @@ def test_pools_that_share_out_keys_are_not_taken_for_copies(world):
         "listeners": [{"listen": "127.0.0.1:0", "route": "main"}], "pools": {"a": pool, "b": pool},
         "routes": {"main": {"type": "PrefixSelectorRoute", "policies": {"a:": "PoolRoute|a"},
                             "wildcard": "PoolRoute|b"}}}))
-    assert "not replicas of each other" in ctl("copies", "repair", path, "--from", "a", expect=3).stderr
+    assert "not replicas of each other" in ctl("copies", "repair", path, "--from", "a",
+                                               expect=3).stderr
 
 
 def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):

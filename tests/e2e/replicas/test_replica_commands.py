@@ -99,7 +99,7 @@ def test_bad_edits_are_refused_and_delete_nothing(world):
     add = ("replica", "add", "p", "s0")
     assert "has 1 key and is not an instance of s0" in tree.refuses(*add, foreign.text)
     assert "is not an instance of s1" in tree.refuses("expand", "p", "127.0.0.1:1", "s1",
-                                              "--replicas", foreign.text)
+                                                      "--replicas", foreign.text)
     assert b"db5:keys=1" in foreign.call("INFO", "keyspace")
     foreign.call("FLUSHALL")
     for command in ("REPLICAOF", "CONFIG", "ACL"):
@@ -209,7 +209,8 @@ def test_a_server_moves_to_another_redis_by_way_of_a_replica(world):
     assert "is not an instance of s0" in tree.refuses("promote", "p", "s0", "127.0.0.1:1")
     assert "already" in tree.ctl("promote", "p", "s0", old.text)
     tree.ctl("promote", "p", "s0", "--dry-run")
-    assert "is not an instance of s0" in tree.refuses("promote", "p", "s0", "--if-primary", "127.0.0.1:1")
+    assert "is not an instance of s0" in tree.refuses("promote", "p", "s0", "--if-primary",
+                                                      "127.0.0.1:1")
     assert f"{old.text} is the primary" in tree.ctl("promote", "p", "s0", "--if-primary", new.text)
     assert not (tree.path / "pools/p/promote").exists()
     assert f"{new.text} is the primary of s0" in tree.ctl("promote", "p", "s0", "--wait")

@@ -119,7 +119,8 @@ def test_replica_add_and_promote_move_all_databases(world, plane):
     old, new = fleet.copies["s0"][0], fleet.unstarted_redis().launch()
     assert call_in(fleet.proxy, 7, "SET", "job", "waiting") == OK
     assert call_in(new, 3, "SET", "other", "v") == OK
-    assert "has 1 key and is not an instance" in refusal(fleet, "replica", "add", "p", "s0", new.text)
+    assert "has 1 key and is not an instance" in refusal(fleet, "replica", "add", "p", "s0",
+                                                         new.text)
     fleet.copies["s0"].append(new)
     fleet.write_spec()
     assert "are both masters with keys" in rejection(plane)
