@@ -1,6 +1,6 @@
 /* script_text.h - finds out from its text whether a Lua script reads only the keys in KEYS.
  *
- * It recognizes only one form of script: each redis.call() names its command by a literal, each key
+ * It recognizes only one form of script: each Redis call names its command by a literal, each key
  * of a read is written as KEYS[...], and nothing changes KEYS.
  *
  * Threads:   any; the function is pure.
