@@ -36,8 +36,8 @@ static enum all_effect effect_of(const struct server_pool *pool, const struct op
 	case RESP_FLUSHALL:
 	case RESP_FLUSHDB: return EFFECT_DELETES_KEYS;
 	/* Clients send SCRIPT EXISTS and SCRIPT LOAD after NOSCRIPT, so these commands must work
-	 * while a server is down. That server gets the script before the first EVALSHA that needs
-	 * it: see conn_scripts.c. */
+	 * while a server is down. When that server is back, the proxy loads the script there before
+	 * the first EVALSHA of the script: see conn_scripts.c. */
 	case RESP_SCRIPT_EXISTS:
 	case RESP_FUNCTION_LIST:
 	case RESP_SCRIPT_LOAD: return EFFECT_NONE;
@@ -165,11 +165,12 @@ static bool share_a_server(const struct server_pool *a, const struct server_pool
  * protection only if it shares a server with `pool`, and has `allow_flush` off.
  *
  * If both pools use the same Redis database, a flush of `pool` also deletes the keys of `other`.
- * The operator may intend that: `allow_flush` may be off only to stop the clients of `other` from
- * flushing. So the flush is refused only if `other` is a storage pool (is_labelled).
+ * The operator may accept that loss, and may have turned `allow_flush` off merely to stop the
+ * clients of `other` from flushing. So the flush is refused only if `other` is a storage pool
+ * (is_labelled).
  *
  * If `other` uses a different database, it loses no keys. But a command that deletes all functions
- * still harms it, because all databases of a server share their functions. */
+ * still harms `other`, because all databases of a server share their functions. */
 static bool harms(const struct server_pool *pool, const struct server_pool *other,
 		  enum all_effect effect)
 {
@@ -211,8 +212,8 @@ static bool check_options(struct all_plan *plan, const struct server_pool *pool,
 	return true;
 }
 
-/* Plan a flush or a script for a pool whose ring is changing. Only memcached's `flush_all` without
- * a delay is allowed, and it is sent twice. */
+/* Plan a flush or a script for a pool whose ring is changing. The only such command that is allowed
+ * is memcached's `flush_all` without a delay. It is sent twice (see multi_all.h). */
 static void check_change(struct all_plan *plan, const struct server_pool *pool,
 			 const struct core *core, struct slice head)
 {
@@ -240,9 +241,10 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
 	if (!out) return;
 	plan->ejected = out;
-	/* A server is ejected. In a cache, a flush or a script without keys still goes to the other
-	 * servers, because removing most stale values is better than removing none. Any other
-	 * command is sent to no server, so that the servers do not diverge. */
+	/* A server is ejected. If the pool is a cache and the command may delete keys (a flush or a
+	 * script), the other servers still get the command: removing most stale values is better
+	 * than removing none. In all other cases no server gets the command, so that the servers do
+	 * not diverge. */
 	const bool may_be_store =
 	    pool->codec->protocol == PROTOCOL_REDIS && pool->spec->failover == FAILOVER_ERROR;
 	if (!may_delete_keys(effect) || may_be_store) plan->err = ERR_TKO;
@@ -303,7 +305,8 @@ static void find_leaves(struct all_plan *plan, const struct pool_set *pools,
 				     effect == EFFECT_COUNTS_KEYS ||
 				     (effect == EFFECT_RUNS_SCRIPT && info->access == OP_READ),
 				 .done = { .at = pools->at } };
-	/* A server that is in two pools would answer the second FUNCTION LOAD with an error. */
+	/* A server that is in two pools must get FUNCTION LOAD only once: a second load would
+	 * fail. */
 	const bool once = effect == EFFECT_CHANGES_FUNCTIONS;
 	for (uint32_t i = 0; i < pools->count; i++) {
 		const struct route *root = pools->at[i]->root;
@@ -395,8 +398,8 @@ static void put_count(const struct server_pool *pool, struct scratch *out)
 	resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
 	redis_import_put_number(out, (int64_t)spec->ring_epoch);
-	/* The script must not count the reserved keys that ring changes have left. Their names
-	 * contain two numbers: the epoch, which identifies the latest ring change, and the last
+	/* The script must not count the reserved keys that ring changes have left. It derives their
+	 * names from two numbers: the epoch, which identifies the latest ring change, and the last
 	 * step of that change. If `ring_step` is UINT32_MAX, a later epoch has begun, and we do not
 	 * know the step. We then pass 0, and the script finds the step on the server. */
 	redis_import_put_number(out, spec->ring_step < UINT32_MAX ? (int64_t)spec->ring_step : 0);
@@ -490,10 +493,10 @@ bool all_ignore_failures(const struct request *req, struct merge_part *parts, ui
 	    (id != RESP_SCRIPT_LOAD && id != RESP_SCRIPT_EXISTS))
 		return false;
 	for (const struct merge_part *p = parts; p < parts + count; p++) {
-		/* Choose a good reply to use for the failed parts. A failed part borrows the good
-		 * reply, but still has its own buffer. The reply must therefore be one that the
-		 * merging code copies, such as a small one. For a large reply, that code would take
-		 * a reference to the failed part's buffer, which does not contain the reply. */
+		/* Choose a good reply to use for the failed parts. The code that merges the parts
+		 * copies a small reply, but for a large reply it takes a reference to the part's
+		 * buffer. A failed part keeps its own buffer, which does not contain the good
+		 * reply. So choose only a reply that will be copied. */
 		const bool is_copied = p->reply.n < BUF_REF_MIN ||
 				       (id == RESP_SCRIPT_EXISTS && !resp_is_error(p->reply));
 		if (is_copied && !part_has_failed(codec, p)) good = p;

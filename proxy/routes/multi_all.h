@@ -1,4 +1,5 @@
-/* multi_all.h - commands for all servers: which servers get one, and what each server is sent.
+/* multi_all.h - commands for all servers: which servers get such a command, and what each server is
+ * sent.
  *
  * A command that changes the servers (a flush, FUNCTION LOAD, CONFIG SET) must reach every server
  * that can answer for a key, now or later. That includes each pool behind the listener's route, and
@@ -7,22 +8,24 @@
  *
  * While memcached's keys move, a value could escape a flush by moving from a server that is not
  * flushed yet to one that already is. So once all servers have answered `flush_all`, they get it a
- * second time. The second flush catches every value that was read from its old server before the
- * first flush. If the value has reached its new server by then, the second flush removes it.
- * Otherwise the second flush removes the value's lease, a placeholder that the move created on the
- * new server before reading the value. Without that lease, the value cannot be stored.
+ * second time. A move first creates a placeholder (a lease) on the new server, then reads the value
+ * from the old server, and then stores the value on the new server. Suppose that a value was read
+ * before the first flush. If the value is already stored when the second flush arrives, that flush
+ * removes it. Otherwise that flush removes the lease, and without the lease the value cannot be
+ * stored.
  *
  * Two kinds of flush are refused while keys move: `flush_all` with a delay, and any flush of Redis.
  * A Redis flush would delete the reserved keys that control the move.
  *
- * A script without keys (`broadcast_scripts`) follows the rules of a Redis flush, because it may
- * delete any key. But the script cannot find gutter values, the temporary values of a down server's
- * keys. Other servers store these values under different key names. So before the client's script
- * runs, the proxy deletes all gutter values with a script of its own.
+ * With `broadcast_scripts`, a script without keys goes to all servers. It may delete any key, so it
+ * follows the rules of a Redis flush. While a server is down, other servers hold temporary values
+ * for its keys (gutter values). The script cannot find these values, because their key names
+ * differ. So before the client's script runs, the proxy deletes all gutter values with a script of
+ * its own.
  *
- * Before such a script is sent with EVALSHA, all servers are asked whether they have the script.
- * Otherwise some servers could run it while the client gets -NOSCRIPT, which promises that nothing
- * has run.
+ * If a client sends a script without keys by EVALSHA, the proxy first asks all servers whether they
+ * have the script. Otherwise some servers could run it while the client gets -NOSCRIPT, which
+ * promises that nothing has run.
  *
  * Other commands (DBSIZE, SCRIPT LOAD, `stats items`) go to the servers that answer for keys now.
  *
@@ -39,8 +42,8 @@ struct all_plan {
 	const struct route **leaves; /* the servers that get the command */
 	uint32_t leaf_count;
 	/* The name of an ejected server that will miss the command, or NULL. If `ejected` is set,
-	 * the client must get an error. The other servers still get the command, unless `err` is
-	 * set too. */
+	 * the client must get an error. If `err` is not set, the other servers still get the
+	 * command. */
 	const char *ejected;
 	bool is_sent_twice;	/* send the command again when all servers have answered */
 	bool asks_first;	/* all_put_question() goes to all servers before the command */
@@ -56,14 +59,15 @@ void all_plan_fini(struct all_plan *plan);
  * true. */
 bool all_plan_refuses(const struct all_plan *plan, struct request *req);
 
-/* A count or a listing of the pool's keys (DBSIZE, SCAN) is incomplete if it misses the keys of an
- * ejected server. Returns the name of such a server, or NULL if there is none. */
+/* A count or a listing of the pool's keys (DBSIZE, SCAN) cannot reach an ejected server. Returns
+ * the name of an ejected server whose absence makes the result incomplete, or NULL if there is
+ * none. */
 const char *all_unlisted_server(const struct server_pool *pool);
 
 /* True if the server `leaf` is a Cluster primary without slots, and no rebalance is in progress.
- * Such a node is left out when keys are counted or listed, because it may really be a new replica.
- * The Cluster lists a new replica as a primary for some seconds. The replica has a copy of its
- * primary's keys, so those keys would be reported twice. */
+ * Such a node may really be a new replica, which Redis Cluster shows as a primary for some seconds.
+ * The node is left out when keys are counted or listed. Otherwise the keys that it has copied from
+ * its primary would be reported twice. */
 bool all_leaf_is_keyless(const struct route *leaf);
 /* True if the pool's servers may hold Twinring's reserved keys, which must be left out of key
  * counts. */
@@ -86,9 +90,9 @@ bool all_put_beside_hints(const struct core *core, const struct server_pool *poo
  * Returns false for any other command or pool; nothing is appended then.
  *
  * After a failover, the proxy loads scripts on the new primary, and needs their text for that.
- * Without the text, an EVALSHA inside a transaction could fail while the other commands run. So if
- * this proxy does not have a script's text, the script is reported as missing. The client then
- * loads the script through this proxy, which remembers the text. */
+ * Without the text, an EVALSHA in a transaction could fail there, while the rest of the transaction
+ * runs. So if this proxy lacks a script's text, it makes SCRIPT EXISTS report the script as
+ * missing. The client then loads the script through this proxy, which remembers the text. */
 bool all_put_known_scripts(const struct core *core, const struct server_pool *pool,
 			   const struct request *req, struct scratch *out);
 
@@ -106,8 +110,8 @@ const struct op_info *all_put_drop_gutter_values(const struct server_pool *pool,
 
 /* For SCRIPT LOAD and SCRIPT EXISTS: if some servers have failed, use another server's successful
  * reply in place of their errors. These two commands can succeed while a server is down, because
- * the proxy loads a script on that server before the first EVALSHA that needs it. Returns true if
- * no failure is left in `parts`. */
+ * the proxy later loads the script on that server, before the first EVALSHA that needs the script.
+ * Returns true if no failure is left in `parts`. */
 bool all_ignore_failures(const struct request *req, struct merge_part *parts, uint32_t count);
 
 #endif

@@ -1,8 +1,9 @@
-/* shortcuts.h - precomputes which commands can skip a route tree.
+/* shortcuts.h - precomputes which commands can bypass a route tree and go straight to a pool.
  *
- * A handle (handle.h) is a node of the tree. Often a handle sends all requests with a given command
- * to the same pool, as long as no server is down. The handle then stores that pool as the command's
- * shortcut. Requests then go straight to the pool, without asking each handle on the way.
+ * A handle (handle.h) is a node of the tree. While no server is down, a handle often sends every
+ * request with a given command, such as every GET, to the same pool. The handle then stores that
+ * pool as the command's shortcut. Requests then go straight to the pool, without asking each handle
+ * on the way.
  *
  * Threads:   the main thread fills the table while it builds a snapshot.
  * Ownership: the handle owns its table.

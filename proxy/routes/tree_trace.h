@@ -10,8 +10,8 @@
 #include "proxy/routes/handle.h"
 
 /* Returns a JSON tree of the routes and servers that a request could reach. The request has the
- * command `info` and the key `*key`. It starts at `r`, which is a route tree or a part of one. Each
- * node is the result of route_ops.describe(), with an added member `children`. */
+ * command `info` and the key `*key`, and enters at `r`, which is a route tree or a part of one.
+ * Each JSON node is the result of route_ops.describe(), with an added member `children`. */
 json_t *route_tree_trace(const struct route *r, const struct op_info *info, const struct slice *key,
 			 const struct snapshot_view *view);
 

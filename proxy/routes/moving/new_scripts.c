@@ -24,9 +24,9 @@ static void put_question(struct scratch *out, struct slice digests)
 		resp_put_bulk(out, (struct slice){ digests.p + at, SCRIPT_DIGITS });
 }
 
-/* Load the missing scripts on the server. This uses a side effect: before a connection sends a
- * client's SCRIPT EXISTS, it loads each of the named scripts that the proxy knows (conn_scripts.h).
- * So we only need to send a SCRIPT EXISTS that looks like a client's. */
+/* Load the missing scripts on the server. This relies on conn_scripts.h: before a client's SCRIPT
+ * EXISTS is sent, the connection loads every script that the command names, if the proxy has its
+ * text. So we only need to send a SCRIPT EXISTS that looks like a client's. */
 static void load(struct dest *d, const struct request *asked, struct slice digests)
 {
 	struct core *core = asked->view->core;
@@ -55,8 +55,8 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 }
 
 /* Ask which scripts the server has. The SCRIPT EXISTS is labelled as an internal command
- * (IMPORT_TAG). If it looked like a client's, the connection would first load all the scripts, even
- * those that the server has. */
+ * (IMPORT_TAG). If it looked like a client's command, the connection would first load all the
+ * scripts, even those that the server already has (see load()). */
 static void ask(struct snapshot_view *view, const struct server_pool *pool, struct dest *d,
 		struct slice digests)
 {

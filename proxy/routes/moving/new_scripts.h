@@ -1,9 +1,9 @@
-/* new_scripts.h - gives the new servers of a ring change the scripts that this proxy knows.
+/* new_scripts.h - loads this proxy's known scripts on the servers that a ring change adds.
  *
  * A client may load a script through one proxy, and run it by its digest through another proxy that
  * has never seen the text. That second proxy cannot load the script on a new server, because Redis
- * has no command that returns a script's text. So each proxy loads the scripts whose text it has:
- * it asks the new servers which of these scripts they are missing, and sends those.
+ * has no command that returns a script's text. So the first proxy must load the script. Each proxy
+ * therefore asks the new servers about all scripts whose text it has, and sends the missing ones.
  *
  * This happens in the phase HOLD, in which writes pause just before keys start to move. If the ring
  * change is rolled back, the corresponding phase is HOLD-R, and the proxy asks the old servers
@@ -11,7 +11,7 @@
  *
  * Threads:   one worker does this for the whole proxy.
  * Ownership: each request holds a reference to `view` until it is answered.
- * Errors:    are ignored: EVALSHA then gets -NOSCRIPT, as from a server that has restarted.
+ * Errors:    are ignored. A later EVALSHA may get -NOSCRIPT, as it would after a server restart.
  */
 #ifndef TWINRING_PROXY_ROUTES_MOVING_NEW_SCRIPTS_H
 #define TWINRING_PROXY_ROUTES_MOVING_NEW_SCRIPTS_H

@@ -1,5 +1,6 @@
 /* Answers reads without moving their keys. read_run.h defines the terms. The flows of a run are its
- * members, and the first member is its leader. */
+ * members, and the first member is its leader. A member with `moves_no_key` reads a moving key, but
+ * does not import that key. */
 #include "proxy/routes/moving/read_run.h"
 
 #include "proxy/routes/moving/imports.h"
@@ -9,16 +10,17 @@ enum {
 	/* A run is full at this many reads. But if its last read is a part of an MGET, the run also
 	 * takes the remaining parts of that MGET. */
 	RUN_READS_MAX = 256,
-	/* A client's runs are sequential, whereas imports are parallel. So if a read would have to
-	 * wait behind this many runs, its key is imported instead. */
+	/* A client's runs execute one after another, whereas its imports execute in parallel. So if
+	 * a read would have to wait behind this many runs, the read imports its key instead. */
 	RUNS_AHEAD_MAX = 4,
-	/* One in this many reads imports its key, so that hot keys soon leave their source.
-	 * Importing more often would not be worthwhile, because an import costs as much as dozens
-	 * of reads. */
+	/* Out of this many reads, one read imports its key, so that hot keys soon leave their
+	 * source. Importing more often would not be worthwhile, because an import costs as much as
+	 * dozens of reads. */
 	READS_PER_IMPORT = 256,
 };
 
-/* TRIP_BACK is the extra first trip of a rollback. The next three are trips 1 to 3. */
+/* TRIP_BACK is the extra first trip of a rollback. The next three are trips 1 to 3 of
+ * read_run.h. */
 enum run_trip { TRIP_BACK, TRIP_OWNERS, TRIP_SOURCES, TRIP_ABSENT, TRIP_NONE };
 
 enum member_state {
@@ -48,8 +50,7 @@ static bool is_mget(const struct redis_flow *f)
 	return f->info->id == RESP_MGET;
 }
 
-/* True for GET and MGET. Their reply already shows whether the server has such a string, so they
- * need no extra EXISTS. */
+/* True for GET and MGET. Their reply is nil if the key is missing, so they need no extra EXISTS. */
 static bool reads_strings(const struct redis_flow *f)
 {
 	return is_mget(f) || f->info->id == RESP_GET;
@@ -67,9 +68,9 @@ static uint32_t open_count(const struct redis_flow *f)
 	return count;
 }
 
-/* True if the read may share a request with other reads. A read with CLIENT TRACKING or after WATCH
- * may not, because it uses its client's own server connection. Nor may a read in a pool with
- * `reads: confirmed`. */
+/* True if the read may share a request with other reads. False in a pool with `reads: confirmed`.
+ * Also false with CLIENT TRACKING or after WATCH, because the read then uses a server connection
+ * that is reserved for its client. */
 static bool may_share_request(const struct server_pool *pool, const struct request *req)
 {
 	return req->via.kind == LANE_SHARED && pool->spec->reads != READS_CONFIRMED;
@@ -154,9 +155,9 @@ static bool may_join(const struct redis_flow *head, const struct redis_flow *f)
 			       : redis_flow_is_ready(f) && is_plain_read(f);
 }
 
-/* True if `head` should start a run. A single read in HOLD is cheaper without a run. A read also
- * needs no run if its key is known to be at the owner, unless another part of its MGET needs a
- * run. */
+/* True if `head` should start a run. In HOLD, a read that no other read can join is cheaper without
+ * a run. If the key of `head` is known to be at the owner, `head` starts a run only for the sake of
+ * a later part of the same MGET. */
 static bool needs_run(const struct redis_flow *head)
 {
 	const struct flow *f = head->base.behind;
@@ -175,8 +176,8 @@ bool read_run_begin(struct redis_flow *head)
 	struct redis_flow *f = head;
 	/* A rollback does not begin for all keys at once, so some keys may be moving back while
 	 * others are still moving forward. All keys of a run must move in the same direction.
-	 * `reader` is the latest member that has a moving key; each new member's direction is
-	 * compared with that of `reader`. */
+	 * So each new member is compared with `reader`, the latest member that has
+	 * `moves_no_key`. */
 	const struct redis_flow *reader = NULL;
 	head->run.trip = TRIP_BACK;
 	for (uint32_t count = 1;; f = f->run.next, count++) {
@@ -306,7 +307,8 @@ static void end_call(struct run_call call, struct request *req)
 
 /* --- at the owner ---------------------------------------------------------------------------- */
 
-/* Append consecutive MGET parts as one command. Returns the last of those parts. */
+/* Starting at `f`, append consecutive MGET parts as one command. Returns the last of those
+ * parts. */
 static struct redis_flow *put_mget(struct scratch *out, struct run_call call, struct redis_flow *f)
 {
 	struct redis_flow *last = f, *end = f;
@@ -361,8 +363,8 @@ static enum member_state judge_at_owner(struct redis_flow *f, const struct redis
 }
 
 /* Replaces judge_at_owner() in a rollback, if the owner has no record of the key. `*sources` is the
- * one answer or error that the source gave earlier, and f->held is the owner's answer. If the
- * client must get the source's answer, the two are swapped. */
+ * source's answer or error from TRIP_BACK, and f->held is the owner's answer. If the client must
+ * get the source's answer, `*sources` and f->held are swapped. */
 static enum member_state judge_on_way_back(struct redis_flow *f, int64_t found,
 					   struct answer *sources)
 {
@@ -417,7 +419,7 @@ static int64_t take_owners_reply(struct redis_flow *f, const struct answer *a,
 	return !resp_is_nil(values);
 }
 
-/* Read the next record. If the request for the records has failed, a miss at the owner is
+/* Read the next record. If the owner has failed to return its records, a miss at the owner is
  * ambiguous: the key may still be at the source, or it may have been moved and then deleted. In
  * that case, `*found` is changed from 0 (missing) to -1 (unknown). */
 static enum redis_record next_record(const struct redis_flow *f, struct resp_cursor *records,
@@ -429,8 +431,8 @@ static enum redis_record next_record(const struct redis_flow *f, struct resp_cur
 	return RECORD_NONE;
 }
 
-/* Judge each key of a group. The group's state becomes MEMBER_ANSWERED only if every key has an
- * answer. Otherwise it becomes the highest enum member_state among the unanswered keys. */
+/* Judge each key of a group. If every key has an answer, the group's state becomes MEMBER_ANSWERED.
+ * Otherwise the state becomes the highest enum member_state among the unanswered keys. */
 static void judge_group_at_owner(struct redis_flow *f, struct resp_cursor *records)
 {
 	struct resp_cursor values;
@@ -454,8 +456,9 @@ static void judge_key_at_owner(struct redis_flow *f, int64_t found, struct resp_
 	if (is_on_way_back(f) && record == RECORD_NONE) {
 		f->run.state = judge_on_way_back(f, found, before);
 	} else if (f->run.state != MEMBER_IMPORTS) {
-		/* Do not overwrite MEMBER_IMPORTS. on_absent() may already have set that state in
-		 * trip 3, which asks the owner and the source at the same time. */
+		/* Do not overwrite MEMBER_IMPORTS. Trip 3 asks the owner and the source at the same
+		 * time. If the source has answered first, on_absent() may already have set that
+		 * state. */
 		f->run.is_from_source = false;
 		f->run.state = judge_at_owner(f, f->keys, record, found);
 	}
@@ -578,8 +581,9 @@ static void take_from_source(struct run_call call, const struct answer *a, struc
 	CALL_FOREACH(f, call)
 	{
 		if (f->rule != REDIS_IMPORT) continue;
-		/* Trust the source only if it has our mark, and no connection to it has broken. A
-		 * source that has restarted may have loaded stale values from a snapshot. */
+		/* A source that has restarted may have loaded stale values from a snapshot. So
+		 * trust the source only if it has our mark, and no connection to it has broken
+		 * since the run began. */
 		const bool is_ours = slice_eq(mark, slice_of(f->transition->rules.mark)) &&
 				     f->run.source_breaks == f->keys->source->breaks;
 		if (!is_ours || (goes_with_mark(f) && values.left < open_count(f))) {
@@ -631,9 +635,9 @@ static void on_way_back(struct frame *frame, struct request *req, const struct a
 
 /* --- keys that the source does not seem to have ---------------------------------------------- */
 
-/* Check with EXISTS that the keys for which the source has returned nil are really missing. A nil
- * does not prove that, for two reasons. MGET also returns nil for a key that is not a string. And
- * in a storage pool, the source may have a kept copy of a key that the owner has lost. */
+/* The source has returned nil for some keys. Check with EXISTS that these keys are really missing.
+ * A nil is no proof, for two reasons. MGET also returns nil for a key that is not a string. And in
+ * a storage pool, the source may have a kept copy of a key that the owner has lost. */
 static void put_for_absent(struct scratch *out, struct run_call call)
 {
 	const struct redis_import im = redis_flow_import(call.first, call.first->keys);
@@ -661,9 +665,9 @@ static void put_for_absent(struct scratch *out, struct run_call call)
 	scratch_fini(&name);
 }
 
-/* True if the source may have kept copies that our EXISTS has not covered. The name of a kept copy
- * includes the mark under which it was made, and we have asked only for the current mark. `reply`
- * lists all marks under which the source has kept copies. */
+/* True if the source may hold a kept copy that the EXISTS of put_for_absent() has not covered. The
+ * name of a kept copy includes the mark under which it was made, and that EXISTS has used only the
+ * current mark. `reply` lists the marks of all kept copies on the source. */
 static bool has_other_marks(const struct transition *t, struct slice reply)
 {
 	struct slice marks = resp_contents(reply);

@@ -18,28 +18,29 @@
  * three round trips, called *trips*. In each trip, the reads for one server are sent as one
  * request. tests/model/transition_storage.pml models this under the name PEEKS.
  *
- * - Trip 1: each owner is asked for the records of its keys, and then runs the reads. If the owner
- *   has a key, or the key is released, the owner's reply is the answer.
+ * - Trip 1: each owner returns its records of the requested keys, and then runs the reads. If the
+ *   owner has the key, or the key is released, the owner's reply is the answer.
  * - Trip 2: if the owner has neither a value nor a record of a key, the key is read at its source.
- *   Each source's mark is read too. No proxy writes to a source. So a value found there has not
- *   changed since trip 1.
+ *   No proxy writes to a source, so a value found there has not changed since trip 1. The source's
+ *   mark is read too, and must equal the proxy's mark.
  * - Trip 3: if the source does not have the key either, the key may have moved between the first
  *   two trips. So the key is read at the owner again, and the source is asked whether it has a kept
- *   copy. If nothing is found, the key did not exist during trip 1. A value found in this trip may
- *   be newer than trip 1, so it is not used as the answer.
+ *   copy. If neither server has anything, the key did not exist during trip 1. A value that is
+ *   found in trip 3 may be newer than trip 1, so it is not used as the answer.
  *
  * So every answer shows the data as it was during trip 1, and a later read of the run never sees
  * older data than an earlier read. If the three trips cannot answer a read, that read either
- * imports its key, or is repeated. The later reads of the run are then repeated too, and so are all
- * parts of the same MGET.
+ * imports its key, or is repeated. The later reads of the run are then repeated too. If the
+ * unanswered read is a part of a split MGET, all parts of that MGET are repeated.
  *
  * In DUAL-R, keys move back from the new server (now the source) to the old server (now the owner).
- * The old server may have reloaded a stale value from a snapshot. So an extra trip before trip 1
- * reads each key at the new server, and asks whether the key had moved there before the rollback.
- * If the old server has no record that the key has moved back, these rules apply:
+ * The old server may have restarted, and loaded from its snapshot a stale value of a key that had
+ * moved away. So there is an extra trip before trip 1. It reads each key at the new server, and
+ * asks whether the key had moved there before the rollback. If the old server has no record that
+ * the key has moved back, these rules apply:
  * - If only the new server has the key, the new server's value is the answer.
- * - If only the old server has the key, and the key never left it, that value is the answer.
- * - If only the old server has the key, although the key had left it, that value is stale. The read
+ * - If only the old server has the key, and the key never moved, its value is the answer.
+ * - If only the old server has the key, but the key had moved away, its value is stale. The read
  *   then imports the key.
  *
  * In the phase HOLD, only the sources are asked, and their mark is not checked.
@@ -62,8 +63,8 @@
  * flows of its client. */
 bool read_run_takes_groups(const struct server_pool *pool, const struct request *req);
 
-/* Call it for each new flow. Sets f->moves_no_key if the flow will be part of a run. Such a flow
- * does nothing before its turn. */
+/* Call it for each new flow. Sets f->moves_no_key if the flow may be answered by a run, without an
+ * import. Such a flow does nothing before its turn. */
 void read_run_enter(struct redis_flow *f);
 
 /* Call it when `head` has its turn. Returns true if a run has begun; the run will answer or restart

@@ -1,5 +1,5 @@
 /* redis_flow.h - the state of one Redis command whose keys are moving. The files of this folder
- * share it.
+ * share this state.
  *
  * Their terms (common/proto/redis/redis_import.h has the details):
  * - A flow handles one client request that takes several steps (flow.h). A client's flows run in
@@ -10,14 +10,14 @@
  *   first is its leader, and the others are followers.
  * - A record is an entry on the owner. It says that a key has been moved there.
  * - A key is called "released" if its record also says that the source no longer has the key.
- * - A mark is a value on each server that identifies the current stage of the ring change. The
- *   scripts of an import refuse to run if the server's mark differs from the proxy's.
+ * - A mark is a value on each server that identifies the current stage of the ring change. An
+ *   import uses Lua scripts, which refuse to run if the server's mark differs from the proxy's.
  * - A kept copy is a backup of a moved key. In a storage pool, the source keeps this backup until
  *   the owner has saved the key to disk.
  * - A slice is one sixteenth of the moving keys. Slices can be in different phases of the ring
  *   change.
- * - A run is a sequence of one client's reads that are answered without moving their keys. A group
- *   is one flow for several keys of an MGET. read_run.h explains both.
+ * - A run is a sequence of reads from one client. They are answered without moving their keys. A
+ *   group is one flow for several keys of an MGET. read_run.h explains both.
  *
  * Threads:   the worker's own.
  * Ownership: a flow frees itself when it ends.
@@ -60,8 +60,8 @@ struct import_end {
 	const char *server; /* the ring name of that request's server */
 	bool brought;	    /* IMPORT_MOVED: this import took the key from the source */
 	bool unrecorded;    /* IMPORT_MOVED: the owner has no record, which a write would need */
-	/* The error reply for the client. It is set with IMPORT_STAYS, IMPORT_UNMARKED and
-	 * IMPORT_OTHER_MARK, and with IMPORT_UNSURE if `err` is not set. */
+	/* The error reply for the client. It is always set with IMPORT_STAYS, IMPORT_UNMARKED and
+	 * IMPORT_OTHER_MARK. With IMPORT_UNSURE, either `err` or `text` is set. */
 	struct slice text;
 };
 
@@ -99,13 +99,14 @@ struct key_import {
 	bool large;	  /* the key is copied in pieces because of its size */
 	bool is_recorded; /* the owner had a record of the key, but the key was not released */
 	/* In the rollback of a storage pool, the owner is the key's original server, and may still
-	 * have a kept copy. This flag is set if the source does not have the key, and only reads
-	 * wait for the import. The import then only asks the owner to restore its kept copy. The
-	 * owner makes no record. */
+	 * have a kept copy. This flag is set if the source does not have the key, and all commands
+	 * that wait for the import are reads. The import then merely asks the owner to restore its
+	 * kept copy, without making a record. */
 	bool only_recalls;
 };
 
-/* The state of import_tag.c. It survives a restart of the flow. */
+/* The state of import_tag.c, which imports all keys of a hash tag. The state survives a restart of
+ * the flow. */
 struct tag_import {
 	struct import_turn turn;
 	uint8_t step;	      /* the enum redis_tags_step in flight */
@@ -114,11 +115,11 @@ struct tag_import {
 	bool one_by_one;      /* the batch is being moved key by key */
 	size_t names_done;    /* how many bytes of `names` are done */
 	struct redis_key one; /* the key that is being moved */
-	/* In a rollback, if the coordinator has made no list of the tag's keys, we scan first the
-	 * source's keys and then its records. True during the second scan. */
+	/* The coordinator normally lists the keys of each tag. Without such a list, we scan the
+	 * source's keys. In a rollback, we then scan the source's records too, and this flag is
+	 * true during that second scan. */
 	bool scans_records;
-	/* If the coordinator has made no list of the tag's keys, we scan the source, and this is
-	 * the scan's cursor. Otherwise it is "". */
+	/* The cursor of the current scan, or "" if there is no scan. */
 	char cursor[REDIS_CURSOR_MAX];
 };
 
@@ -172,7 +173,7 @@ struct run_member {
 	bool is_asked, is_sent;
 	bool is_open;	     /* the client's next read could join the same run */
 	bool is_from_source; /* the flow's answer came from the source */
-	/* Used only in a rollback. True if the key had already been moved when the rollback
+	/* Used only in a rollback. True if the key had moved to the new server before the rollback
 	 * began. */
 	bool is_given;
 };
@@ -189,7 +190,8 @@ struct redis_flow {
 	/* The id of the owner's set of records, as it was when the flow's last import began. The id
 	 * changes if the owner loses its records. */
 	uint64_t records_id;
-	/* When the last value was read, by the owner's clock: see import_clock.h. */
+	/* What the owner's clock showed when the last value was read from the source: see
+	 * import_clock.h. */
 	uint64_t read_ms;
 	uint32_t key_count;
 	uint32_t imported; /* how many of the keys are imported so far */
@@ -201,13 +203,13 @@ struct redis_flow {
 	bool whole;
 	bool moves_no_key; /* the command is a read that a run answers without an import */
 	/* An import may leave a key at the source, because the key is large or cannot be moved.
-	 * True if the command may then run at the source instead. Only a read can do that, and only
-	 * while none of its keys has moved. */
+	 * True if the command may then run at the source instead of the owner. That is allowed only
+	 * for a read, and only until one of its keys has moved. */
 	bool may_read_at_source;
 	bool brought;	 /* an import has taken some of the keys from the source */
 	bool unrecorded; /* the owner has no record of some of the keys */
-	/* The command is a DEL, and its import has discarded the value. So it need not run at the
-	 * owner. */
+	/* The command is a DEL, and its import has discarded the value. So the DEL need not run at
+	 * the owner. */
 	bool deleted;
 	bool has_dropped;   /* an import has discarded a value, or has tried to */
 	struct answer held; /* a read's provisional answer, until it is known to be valid */
@@ -222,9 +224,9 @@ struct redis_flow {
 	struct redis_flow *batch_next; /* import_batch.c */
 };
 
-/* For a flow that waits for its turn: true if it has nothing left to do but send its command. A
- * broken connection to the owner makes earlier imports invalid, because the owner may have
- * restarted. */
+/* For a flow that waits for its turn: true if it has nothing left to do but send its command. If a
+ * connection to the owner has broken during the wait, the owner may have restarted and lost the
+ * imported keys. The flow must then repeat its imports. */
 static inline bool redis_flow_is_ready(const struct redis_flow *f)
 {
 	if (f->rule == REDIS_AT_A) return true;

@@ -68,8 +68,8 @@ static const struct route *tree_build(const struct route_spec *s, struct tree_bu
 	return &t->base;
 }
 
-/* The second pass: give each handle the pool of the whole tree, and initialize its state. Children
- * are finished before their parent. */
+/* The second pass: initialize each handle's state, and give the handle `pool`, the pool that
+ * represents the whole tree (see build.h). Children are finished before their parent. */
 static void tree_finish(const struct route *r, const struct server_pool *pool)
 {
 	struct tree_route *t = (struct tree_route *)tree_of(r);

@@ -13,13 +13,13 @@
 #include "proxy/core/route.h"
 
 /* Returns the route at which requests enter the named pool, or NULL if there is no such pool. `ctx`
- * is the argument of route_tree_new(). */
+ * is the pointer that was passed to route_tree_new(). */
 typedef const struct route *tree_pool_fn(void *ctx, const char *pool);
 
 /* Takes ownership of `spec`. The spec must have been validated by topology_read_routes(), and must
  * not be a ROUTE_POOL. The first pool in the tree acts as the pool of the whole tree: its options
  * decide what clients may do, and its metrics count their requests. If the tree has no pool, the
- * pool in the argument `otherwise` takes that role. */
+ * argument named `otherwise` supplies the pool for that role. */
 struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx,
 			     const struct server_pool *otherwise);
 

@@ -22,8 +22,8 @@ struct key_answer {
  * replies. The tree asks no server; it replays the first child's answer. It has three routes:
  * - `root` passes each key to `done` or to `more`.
  * - `done` gets all keys that need no more work, in one request, and replies with their values.
- * - `more` gets each remaining key separately. It creates a fan for the key, and gives that fan the
- *   first child's answer. */
+ * - `more` gets each remaining key separately. It creates a fan (../fan.h) for the key, and gives
+ *   that fan the first child's answer. */
 struct sorter {
 	struct route root, done, more;
 	struct fan *fan;
@@ -84,8 +84,8 @@ static uint32_t read_keys(struct fan *f, const struct answer *a, struct key_answ
 
 /* --- the sorter ------------------------------------------------------------------------------ */
 
-/* Answer `req` with the values of some of the `keys`: those that need more work if `needs_more` is
- * true, and the others if it is false. */
+/* Answer `req` with the values of those `keys` whose field `needs_more` equals the argument
+ * `needs_more`. */
 static void say_keys(struct request *req, const struct key_answer *keys, uint32_t count,
 		     bool needs_more)
 {
@@ -127,8 +127,8 @@ static void send_more(const struct route *r, struct request *req)
 	while (!s->keys[s->next].needs_more) s->next++;
 	first->was_down = a->was_down;
 	/* If a Redis request was split over several servers, a failure arrives as an error text,
-	 * with its cause in `part_err`. The route needs that cause to decide whether it may ask
-	 * another child. */
+	 * with its cause in `part_err`. Pass that cause on, because the route's on_answer() needs
+	 * it to decide whether to ask another child. */
 	const bool is_merged_error = a->kind == REPLY_ERROR && !a->err && tree_is_redis(f->by);
 	const enum err err = is_merged_error ? a->part_err : a->err;
 	if (err) request_fail_later(f->core, first, err, NULL);

@@ -2,8 +2,8 @@
  * keys.
  *
  * A route's children are the routes directly below it, in the order of the configuration. Some
- * routes send each read to their first child, whose answer is usually final. They have more work to
- * do for a key only if that child does not have the key, or returns a special value. For example,
+ * routes send each read to their first child, whose answer is usually final. A key needs more work
+ * only if the first child does not have the key, or returns a special value. For example,
  * MissFailoverRoute asks its next child after a miss.
  *
  * With this module, such a route sends all keys to its first child, in one request for each server.
@@ -30,9 +30,9 @@ struct first_read_rule {
  * the reply has a separate value for each key. Otherwise returns t->count, and the route gets each
  * key as a separate request.
  *
- * Use this function as a route type's handle_type.leg_child. The reads that go to the first child
- * this way skip the type's begin(). So for a read, begin() must do nothing but send it to the first
- * child. */
+ * Use this function as a route type's handle_type.leg_child. When this function returns 0, the
+ * type's begin() is not called. For a read, begin() must therefore do nothing except send the read
+ * to the first child. */
 uint32_t first_read_leg_child(const struct tree_route *t, const struct ask *ask,
 			      struct slice *key_out);
 /* Call it from handle_type.send_leg. Sends `req` to `to`, a route below the first child of `t`. */

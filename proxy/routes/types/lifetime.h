@@ -1,7 +1,7 @@
 /* lifetime.h - lets route types such as ModifyExptimeRoute change the TTL of a write.
  *
  * A memcached request is rewritten with the new TTL. Most Redis commands have no argument for a
- * TTL, so the proxy follows the write with a second command for each key, which sets the TTL.
+ * TTL, so after the write the proxy sends a second command for each key, to set the TTL.
  *
  * Threads:   the worker's own.
  * Ownership: none.
@@ -23,7 +23,7 @@ bool lifetime_applies(const struct tree_route *t, const struct op_info *info);
  * the memory for the result. */
 struct slice lifetime_put(struct lifetime l, const struct op_info *info, struct slice head,
 			  struct scratch *out);
-/* Like fan_ask(), which sends the client's request to a child, but with its TTL changed as `l`
+/* Send the client's request to a child, as fan_ask() does, but change the request's TTL as `l`
  * says. If lifetime_applies() is false for the command, the request is sent unchanged. */
 void lifetime_ask(struct fan *f, uint32_t child, enum fan_wait wait, struct lifetime l);
 /* Handles the reply to the extra Redis command that sets the TTL. A route type that calls

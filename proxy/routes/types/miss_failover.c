@@ -27,8 +27,8 @@ static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 	struct miss_request *m = fan_state(f);
 	const bool wants_best = f->by->spec->options.miss_failover.prefers_miss;
 	/* An "unconfirmed" error means that the child has run the request, or may have run it. For
-	 * example, a delete may have found its key there, which would end the search. So return the
-	 * error instead of asking the next child. */
+	 * example, a delete may have removed its key in that child. The delete would then be a hit,
+	 * and must not go on to the next child. So return the error. */
 	if (err_is_unconfirmed(a->err)) {
 		fan_answer(f, a);
 		return;

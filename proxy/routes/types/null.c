@@ -29,9 +29,9 @@ static void error_send(const struct tree_route *t, struct request *req)
 
 const struct handle_type error_handle = { .send = error_send };
 
-/* A PoolRoute normally needs no node in the route tree, because its parent points straight to the
- * pool. This type is used only if the pool does not exist: the agent has not published it yet, or
- * has removed it. */
+/* A PoolRoute normally needs no node in the route tree, because the parent route points straight to
+ * the pool. This type is used only if the pool does not exist: the agent has not published the pool
+ * yet, or has removed it. */
 struct no_pool_state {
 	struct route_spec as_error;
 };

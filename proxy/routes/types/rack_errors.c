@@ -61,7 +61,8 @@ static void put_cause(const struct fan *f, const struct rack_votes *v, uint32_t 
 /* --- for the client -------------------------------------------------------------------------- */
 
 /* True if every server has refused the request with the same error. That error is passed on
- * unchanged, because clients recognize some, such as "-OOM" or "object too large for cache". */
+ * unchanged, because clients recognize certain texts, such as "-OOM" or "object too large for
+ * cache". */
 static bool all_refuse_alike(const struct rack_votes *v, const struct rack_error_tally *t)
 {
 	if (t->failed < v->replica_count || t->in_doubt > 0) return false;

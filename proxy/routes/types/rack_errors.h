@@ -16,10 +16,10 @@
  * replicas have the write. */
 void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_outcome outcome);
 
-/* Count and log each replica that has missed a write, provided that some other replica has run that
- * write, or may have run it. Call it once for each request. `view` is the snapshot of the
- * configuration that the routes in `v->plan` belong to. log_after_us[replica] limits the log's
- * rate: it is the earliest time for the next line about that replica. */
+/* If some replica has run a write, or may have run it, count and log each replica that has missed
+ * the write. Call this function once for each request. `view` is the snapshot of the configuration
+ * that the routes in `v->plan` belong to. log_after_us[replica] is the earliest time at which the
+ * next line about that replica may be logged. */
 void rack_errors_count_missed(const struct fan *f, const struct rack_votes *v,
 			      const struct snapshot_view *view, uint64_t *log_after_us);
 

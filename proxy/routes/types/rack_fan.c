@@ -2,13 +2,13 @@
  * client gets. rack_fan.h defines the other terms.
  *
  * Each replica may divide the keys among its servers differently. So a multi-key request is first
- * split into groups of keys that share a server in every replica. The failure of a server then
- * affects either all keys of a group or none. The replicas' answers are counted separately for each
- * group.
+ * split into groups. Within any one replica, all keys of a group are on the same server. The
+ * failure of a server then affects either all keys of a group or none. The replicas' answers are
+ * counted separately for each group.
  *
  * A cas token is valid in only one replica. So a memcached request with a token goes to one replica
- * after the other, until one has the key. If the token matches there, the other replicas get the
- * request without the token. */
+ * after the other, until it reaches a replica that has the key. If the token matches there, the
+ * other replicas get the request without the token. */
 #include "proxy/routes/types/rack_fan.h"
 
 #include <stdlib.h>
@@ -40,9 +40,9 @@ struct rack_fan_state {
 struct rack_fan_request {
 	struct rack_votes votes;
 	/* A reference to the configuration snapshot, which keeps the handle and its plan alive. The
-	 * requests to the replicas have their own references, but we cannot rely on those. If such
-	 * a request has to wait for a moving key, it releases this snapshot and switches to a newer
-	 * one. */
+	 * requests to the replicas have their own references, but we cannot rely on those. A
+	 * request to a replica may have to wait for a moving key, and then releases this snapshot
+	 * and switches to a newer one. */
 	struct snapshot_view *view;
 	uint32_t *winners;   /* for each key, the replica whose answer counts */
 	uint32_t judged;     /* how many keys have a winner so far */
@@ -62,10 +62,10 @@ struct rack_fan_request {
 	uint16_t write_number;
 	bool may_side; /* the `abstaining` replicas may break a tie */
 	/* The reply has a cas token or a cursor, so the replicas' answers must be considered in the
-	 * order of the plan. struct rack_ballot says why. */
+	 * order of the plan. The reason is at rack_ballot.keeps_order in rack_plan.h. */
 	bool keeps_order;
-	/* True if the plan makes the client wait for a replica that is in `yielding`. The client
-	 * then waits for the stand-in's answer instead. */
+	/* True if the client would normally wait for a replica that is in `yielding`. The client
+	 * must then wait for the stand-in's answer. */
 	bool awaits_stand_in;
 	/* The request has a cas token, and no replica has accepted or rejected it yet. */
 	bool seeks_token_replica;
@@ -98,11 +98,12 @@ static uint64_t owners_of(const struct rack_plan *plan, const struct ask *ask)
  * LEG_ALONE is sent by itself. */
 static uint32_t rack_fan_leg_group(const struct tree_route *t, const struct ask *ask)
 {
-	/* A quorum compares each key separately. That is impossible with a sum, such as the reply
-	 * to DEL or EXISTS. */
+	/* A quorum compares the replicas' answers key by key. If DEL or EXISTS has several keys,
+	 * its reply is only their sum. So send each key by itself. */
 	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
-	/* A `gat` of several keys is also a write, so a SpoolRoute may have to save a delete for
-	 * each key. But a SpoolRoute can save only one delete for each request. */
+	/* A `gat` changes the TTL of its keys. If a replica misses the `gat`, its SpoolRoute must
+	 * save a delete for each key. But a SpoolRoute can save only one delete for each request,
+	 * so send each key by itself. */
 	if (t->keeps && mc_reads_and_writes(ask->info, SLICE(""))) return LEG_ALONE;
 	return tree_group_of(owners_of(plan_of(t), ask));
 }
@@ -180,8 +181,9 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	req->retry_mode = RETRY_MODE_NONE; /* no retries: other replicas can answer */
 	/* A write for another site (data center) normally goes to one proxy there, which forwards
 	 * it to all racks of that site (server/site_link.h). If we need the reply of one of those
-	 * racks, that rack must get the write directly. The site's other racks must then get it
-	 * directly too, because the forwarder cannot leave out a rack. */
+	 * racks, we must send the write to that rack directly. The remote proxy cannot leave out
+	 * that rack when it forwards a write. So we send the write directly to the site's other
+	 * racks too. */
 	const bool stand_in_is_remote =
 	    r->awaits_stand_in && r->votes.plan->replicas[r->stand_in].is_remote;
 	if (replica->is_remote && (is_awaited || replica->is_compared || stand_in_is_remote))
@@ -189,10 +191,10 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	else if (replica->is_remote) site_mark_write(req, r->write_number);
 	r->open++;
 	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
-	/* If the replica is behind a SpoolRoute, that route must see every write. It can then save
-	 * a delete for each write that the replica misses, even if the client gets an error for
-	 * that write. Ordinary routing would skip the SpoolRoute for most commands, so call the
-	 * route directly. */
+	/* If the replica is behind a SpoolRoute, the SpoolRoute must see every write. It can then
+	 * save a delete for each write that the replica misses, even if the client gets an error
+	 * for that write. For most commands, fan_route() would skip the SpoolRoute, so call the
+	 * SpoolRoute directly. */
 	const struct tree_route *below = tree_of(replica->route);
 	if (below && below->type->keeps &&
 	    (info->access == OP_WRITE || mc_reads_and_writes(info, head)))
@@ -270,9 +272,10 @@ static void rack_fan_send_leg(const struct tree_route *t, struct request *req, u
 /* --- the client's answer --------------------------------------------------------------------- */
 
 /* True if a replica that comes before the winner in the plan also has this key. That replica has
- * not won, so its value must be a different one. The client gets the winner's cas token, but its
- * later `cas` goes to the first replica that has the key. The winner's token could match there by
- * chance, and the `cas` would overwrite a value that the client has never seen. */
+ * not won, so its value must be a different one. The client gets the winner's cas token. But the
+ * client's later `cas` goes to the first replica that has the key, and not to the winner. The token
+ * could match in that replica by chance, and the `cas` would overwrite a value that the client has
+ * never seen. */
 static bool is_token_misleading(const struct rack_votes *v, uint32_t key, uint32_t winner)
 {
 	for (uint32_t i = 0; i < winner; i++) {
@@ -350,8 +353,9 @@ static void answer_client(struct fan *f, uint32_t latest, const struct answer *a
 	else answer_as_replica(f, r->winners[0], false);
 }
 
-/* Like rack_plan_judge(), but the vote of each replica that has missed a write of the key is
- * replaced by the stand-in's vote. If the stand-in is down, the votes are not replaced. */
+/* Like rack_plan_judge(), but for a key whose write some replicas have missed (`yielding`). The
+ * stand-in's vote replaces the votes of those replicas. If the stand-in is down, the votes are not
+ * replaced. */
 static __attribute__((noinline)) struct rack_verdict
 judge_yielding(const struct rack_fan_request *r, struct rack_ballot ballot)
 {
@@ -421,9 +425,10 @@ static void ask_others_without_token(struct fan *f, uint32_t fitting)
 	scratch_fini(&head);
 }
 
-/* Fail a request whose cas token no replica has accepted or rejected. Any replica that has answered
- * has only said that it does not have the key. Discard these answers first. Otherwise the error
- * text would claim that those replicas have the write. */
+/* Fail a request whose cas token no replica has accepted or rejected. Some replicas may have
+ * answered that they do not have the key. Such an answer is recorded as VOTE_GOOD, so the error
+ * text would claim that these replicas have the write. To prevent that, discard their answers
+ * first. */
 static void fail_token(struct fan *f)
 {
 	struct rack_votes *v = &request_of(f)->votes;
@@ -448,8 +453,8 @@ static void on_token_answer(struct fan *f, uint32_t replica, const struct answer
 		return;
 	}
 	const enum rack_outcome outcome = judge_keys(f);
-	/* If this replica has failed but may have run the write, do not try the next replica, where
-	 * the write could run a second time. */
+	/* A replica that has failed may still have run the write (`is_in_doubt`). In that case do
+	 * not try the next replica, where the write could run a second time. */
 	const bool may_go_on = !v->answers[replica].is_in_doubt && replica + 1 < v->replica_count &&
 			       a->err != ERR_SHUTDOWN;
 	if (outcome == RACK_ANSWERS) answer_client(f, replica, a);
@@ -530,8 +535,8 @@ static void tell_healing(struct rack_fan_request *r, uint32_t replica, struct sl
 {
 	const enum vote_state state = rack_votes_state(&r->votes, replica);
 	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, replica, reply);
-	/* An error reply such as WRONGTYPE suggests that this replica holds a different value. A
-	 * permission error says nothing about the value, so it counts as a failure of the
+	/* An error reply such as WRONGTYPE suggests that this replica holds a different value. But
+	 * -NOPERM says nothing about the value, so that error counts as a failure of the
 	 * replica. */
 	else if (state == VOTE_ERROR && !slice_begins(reply, SLICE("-NOPERM ")))
 		heal_write_miss(&r->heal, replica, HEAL_REFUSED);
@@ -551,8 +556,8 @@ static void on_replica(struct frame *frame, struct request *req, const struct an
 	r->open--;
 	rack_votes_take(&r->votes, f, replica, req, &whole);
 	if (r->heal.replicas) tell_healing(r, replica, whole.bytes);
-	/* A replica that is being filled may not have the key yet. So its empty reply to a read
-	 * must not break a tie. */
+	/* A replica that is being filled may not have received the key yet. So if its reply to a
+	 * read is empty, that reply must not break a tie between the other replicas. */
 	else if (r->may_side && r->abstaining & rack_bit(replica) &&
 		 resp_reply_is_blank(whole.bytes))
 		r->may_side = false;
@@ -663,8 +668,9 @@ void rack_fan_list_others(const struct route *entry, const char *name, struct sc
 	}
 	for (uint32_t i = 0; own && i < plan->replica_count; i++) {
 		const struct server_pool *pool = spooled_pool(&plan->replicas[i]);
-		/* Leave out the racks of other sites. Their writes are forwarded by a proxy there,
-		 * and perhaps only that proxy knows which writes they have missed. */
+		/* Leave out the racks of other sites. A proxy in such a site forwards our writes to
+		 * its racks, and may be the only one to know which writes those racks have
+		 * missed. */
 		if (pool && pool != own && !plan->replicas[i].is_remote) list_once(pool, pools);
 	}
 }

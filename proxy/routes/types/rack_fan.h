@@ -9,9 +9,10 @@
  * - The plan (rack_plan.h) lists the replicas, and says which of their answers are enough.
  * - Healing (../heal) repairs the Redis replicas that have missed a write.
  * - Filling a server means copying all its keys to it from other racks, after it has lost its data.
- * - A stand-in is a replica that answers in place of a replica that has missed a write.
+ * - If a replica has missed a write of a key, an up-to-date replica answers for that key instead.
+ *   The up-to-date replica is called the stand-in.
  * - A SpoolRoute sits above one memcached replica. If that replica misses a write, the SpoolRoute
- *   saves a delete of the key, and sends it later to remove the stale value.
+ *   saves a delete of the key, and sends the delete later to remove the stale value.
  *
  * Threads:   all workers share a handle; each request belongs to one worker.
  * Ownership: part of a snapshot.
@@ -28,11 +29,11 @@ extern const struct handle_type rack_fan_handle;
 /* Append a struct heal_route to `routes` for each route that uses this handle type and can be
  * healed. The search covers `entry` and all routes below it. */
 void rack_fan_list_routes(const struct route *entry, struct scratch *routes);
-/* List the pools that are replicas of the memcached pool `name`, in the tree below `entry`. Each is
- * appended to `pools` as a `const struct server_pool *`, unless it is already there. The spool
- * compares items with these replicas (spool/spool_compare.h), and must know whether they have
- * missed writes themselves. So a replica is listed only if it is below a SpoolRoute, which records
- * such writes. */
+/* In the tree below `entry`, find the other memcached pools that hold replicas of the keys of the
+ * pool `name`. Each is appended to `pools` as a `const struct server_pool *`, unless it is already
+ * there. spool/spool_compare.h compares the items of `name` with those of the listed pools, and
+ * must know whether those pools have missed writes too. So a pool is listed only if it is below a
+ * SpoolRoute, which records missed writes. */
 void rack_fan_list_others(const struct route *entry, const char *name, struct scratch *pools);
 /* Finds the route at or below `entry` that handles Redis writes. Returns that route if it requires
  * a quorum, and NULL otherwise. */

@@ -5,8 +5,8 @@
 #include "common/base/memory.h"
 
 /* When replicas return a TTL, two replies count as agreeing if they differ by at most this much. If
- * that yields no majority even after all replicas have answered, the votes are counted again, and
- * this time any two TTLs agree. */
+ * all replicas have answered and there is still no majority, the votes are counted again without
+ * this limit. */
 enum { TTL_SLACK_MS = 2000 };
 
 enum rule_kind { RULE_OF_REPLICA, RULE_OF_FIRST, RULE_OF_ANY, RULE_OF_EACH, RULE_OF_MAJORITY };
@@ -115,8 +115,8 @@ static struct rack_verdict judge_first(const struct plan_rule *rule, const struc
 	{
 		if (child != rule + 1 && !may_stand_in(child, b)) continue;
 		const struct rack_verdict v = judge(child, b);
-		/* If a single replica has failed, the next child may answer instead. If a nested
-		 * route has failed, such as a majority, the request fails. */
+		/* If the child that has failed is a replica, the next child may answer instead. If
+		 * it is a nested route, such as an AllMajorityRoute, the request fails. */
 		if (v.outcome != RACK_TOO_FEW || child->kind != RULE_OF_REPLICA) return v;
 		if (!b->is_read && b->votes[child->replica].still_serves) break;
 	}
@@ -137,8 +137,8 @@ static struct rack_verdict judge_any(const struct plan_rule *rule, const struct 
 	return rest;
 }
 
-/* Wait for all children. Choose the first child's answer, unless another child has replied with an
- * error. */
+/* Wait for all children. If some child has replied with an error, choose that error. Otherwise
+ * choose the first child's answer. */
 static struct rack_verdict judge_each(const struct plan_rule *rule, const struct rack_ballot *b)
 {
 	struct rack_verdict worst = verdict_of(RACK_OPEN);
@@ -161,17 +161,17 @@ static bool abstains(const struct plan_rule *child, const struct rack_ballot *b)
 	       (b->abstaining >> child->replica & 1);
 }
 
-/* How the votes of a majority's children are counted. */
+/* How an AllMajorityRoute counts the votes of its children. */
 struct electorate {
 	uint32_t needed; /* more than half of all children */
-	/* If true, an abstaining replica counts, provided that it agrees with a voting one. This is
-	 * set in two cases:
+	/* If true, the vote of an abstaining replica counts when it agrees with a replica that does
+	 * not abstain. The flag is set in either of two cases:
 	 * - Without the replicas that abstain or have failed, too few are left for a majority.
 	 * - rack_ballot.may_side allows a tie-break.
 	 * `needed` is never lowered, so a majority is always a majority of all replicas. */
 	bool is_short;
-	/* So many replicas abstain that the others cannot form a majority. If the answers differ, a
-	 * read then takes the first good one. */
+	/* So many replicas abstain that the others cannot form a majority. If the answers to a read
+	 * then differ, the client gets the first good answer. */
 	bool has_few_voters;
 };
 
@@ -253,7 +253,7 @@ static struct rack_verdict judge_majority(const struct plan_rule *rule, const st
 		e.is_short = voters - failed < e.needed || b->may_side;
 		of_all = *b;
 		of_all.abstaining = 0;
-		/* All voting replicas have failed, so let the abstaining replicas vote. */
+		/* If only abstaining replicas are left, let them vote. */
 		if (failed == voters) b = &of_all;
 	}
 	return judge_votes(rule, b, e);

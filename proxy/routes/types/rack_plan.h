@@ -6,13 +6,13 @@
  * - AllSyncRoute with `copies` (RULE_OF_EACH): all children must answer.
  * - AllMajorityRoute with `compare: bytes` (RULE_OF_MAJORITY): most children must agree.
  *
- * Such routes may be nested. The topmost one sends the request to all replicas itself, so that it
- * can count them. Its *plan* lists the replicas in the order of the configuration, and has one of
- * the above rules for each route.
+ * Such routes may be nested. The topmost route bypasses the nested ones and sends the request to
+ * all replicas itself, so that it can count the replicas. The topmost route's *plan* lists the
+ * replicas in the order of the configuration, and has one of the above rules for each route.
  *
- * A replica's answer for one key is its *vote*. A replica *abstains* while it is being refilled
- * from the others after a loss of its data. Its vote then normally does not count towards a
- * majority.
+ * A replica's answer for one key is its *vote*. A replica that has lost its data is refilled from
+ * the other replicas. Until it has all its data again, the replica *abstains*: its vote normally
+ * does not count towards a majority.
  *
  * Threads:   any; a plan never changes once it is made.
  * Ownership: a plan is part of its route. The routes of the replicas are borrowed.
@@ -60,28 +60,29 @@ struct rack_vote {
 	uint32_t at, bytes; /* the position of the key's value in the replica's reply */
 	enum vote_state state;
 	/* Only with VOTE_FAILED: the replica has refused this write, for example because it is
-	 * full, but it still serves reads and commands such as LPOP. The client's next read would
-	 * therefore go to this replica, and would not see the write. So no other replica may
-	 * acknowledge the write in its place. */
+	 * full, but it still serves reads and commands such as LPOP. If another replica
+	 * acknowledged the write, the client's next read would still be answered by this replica,
+	 * and would not see the write. So no other replica may acknowledge the write in its
+	 * place. */
 	bool still_serves;
 };
 
 /* The input of rack_plan_judge(): the votes for one key, and how to count them. */
 struct rack_ballot {
 	const struct rack_vote *votes; /* [replica_count] */
-	/* The request is a read. Any later child of an AllInitialRoute may answer a read if the
-	 * first child fails. */
+	/* The request is a read. If the first child of an AllInitialRoute fails, any later child
+	 * may answer a read. */
 	bool is_read;
-	/* A bit for each replica that may answer a write if the first child of an AllInitialRoute
-	 * fails. */
+	/* If the first child of an AllInitialRoute fails, only certain replicas may answer a write.
+	 * This mask has a bit for each of them. */
 	uint32_t stand_ins;
 	uint32_t abstaining; /* a bit for each replica that has no vote in a majority */
 	/* If true, an abstaining replica may break a tie: its vote counts if it agrees with a
 	 * replica that does not abstain. */
 	bool may_side;
 	/* The answer has a cas token or a cursor, which is valid in only one replica. The client's
-	 * next request goes to the first replica in the plan that can serve it, so the answer must
-	 * come from that replica too. */
+	 * next request goes to the first replica in the plan that can serve it, so the token or
+	 * cursor must come from that same replica. */
 	bool keeps_order;
 };
 
