@@ -11,8 +11,9 @@
 #include "common/base/scratch.h"
 #include "common/model/pool/topology.h"
 
-/* A client must send each key to the same server as the proxies do. So the file leaves an ejected
- * server out only if the proxies send its keys to other servers (`failover: ring`).
+/* A client must send each key to the same server as the proxies do. With `failover: ring`, the
+ * proxies send an ejected server's keys to other servers, so the file omits that server. With any
+ * other setting, the file still lists it.
  *
  * The next two functions return false if their format cannot describe the pool. `why` then has the
  * reason, and nothing is written. */

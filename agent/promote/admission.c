@@ -40,7 +40,7 @@ static bool has_same_owner(const struct label *a, const struct label *b)
 }
 
 /* Returns another instance that is the same Redis as `copy` (it has the same run_id), or NULL. Only
- * the primary and the instances before `copy` in the list are searched. */
+ * the primary and the instances before `copy` in c->copies are searched. */
 static const struct copy *twin_of(const struct server_case *c, const struct copy *primary,
 				  const struct copy *copy)
 {
@@ -76,8 +76,8 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 {
 	const struct replica_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
-	/* If `copy` has newer data than the primary, syncing would destroy that data, so refuse
-	 * `copy`.
+	/* If `copy` has newer data than the primary, refuse `copy`: a sync from the primary would
+	 * destroy that data.
 	 *
 	 * Skip this check if the primary has restarted: its run_id then differs from the one in the
 	 * record. The coordinator lets no instance sync from that restarted primary, so no data is
@@ -184,9 +184,9 @@ static enum admission take_census(const struct server_case *c, struct census *n,
 static enum admission choose_first(const struct server_case *c, const struct census *n,
 				   const struct copy **out, char why[REPORT_WHY_SIZE])
 {
-	/* Two masters that both have keys are a conflict, unless the labels show which of them is
-	 * the primary. The other master may then be a former replica, which became a master when it
-	 * was removed from the spec. */
+	/* Two masters that both have keys are normally a conflict. But if the labels show which of
+	 * them is the primary, there is no conflict. The other master may just be a former replica,
+	 * which became a master when it was removed from the spec. */
 	const bool is_known = n->labelled || (n->in_use && n->term > 0);
 	if (n->in_use && n->in_use->is_answering && !replica_view_has_data(&n->in_use->view) &&
 	    n->full[0] && n->full[0]->view.has_label && !c->settings.confirms_loss) {
@@ -210,9 +210,9 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 		    first ? first->why : "");
 		return n->in_use ? ADMISSION_REFUSED : ADMISSION_ABSENT;
 	}
-	/* If the chosen instance has no label and another instance is silent, wait: the silent one
-	 * may have the data. Wait even if the pool seems new, because the pool may have been
-	 * removed and added again. */
+	/* If the chosen instance has no label and another instance does not answer, wait: that
+	 * other instance may have the data. Wait even if the pool seems new. An operator may have
+	 * removed the pool and added it again, with the data still on its instances. */
 	const bool was_in_use = c->settings.was_labelled && c->settings.mode == CASE_IN_FORCE;
 	const bool seems_new = !c->settings.was_labelled && !replica_view_has_data(&first->view);
 	if (n->silent && !n->in_use && !first->view.has_label && (was_in_use || seems_new)) {
@@ -245,8 +245,8 @@ static bool may_lead(const struct server_case *c, const struct copy *first,
 	return false;
 }
 
-/* Called when the tree has no record. True if the labels show that the server had a primary, and
- * that this primary is not among the masters that answer. */
+/* Called when the tree has no record for this server. True if the labels show that the server had a
+ * primary, and that this primary is not among the masters that answer. */
 static bool has_lost_primary(const struct server_case *c, const struct census *n,
 			     const struct copy *first)
 {
@@ -281,9 +281,9 @@ static enum admission admit_others(const struct server_case *c, const struct cop
 		if (!c->settings.confirms_loss || !has_no_twin(c, first, copy, why) ||
 		    record->follower_count == PRIMARIES_FOLLOWERS_MAX)
 			return ADMISSION_REFUSED;
-		/* The operator has confirmed the loss of this instance's keys. Record it as a
-		 * follower right away. If it had to join later, admission_may_join() would refuse
-		 * it again. */
+		/* The operator has confirmed the loss of this instance's keys. Record the instance
+		 * as a follower right away. Otherwise it would have to join later, and
+		 * admission_may_join() would refuse it again because of those keys. */
 		const struct copy_process process = copy_process_of(copy);
 		primary_record_set_follower(record, &process, FOLLOWER_ACTIVE);
 	}
@@ -311,8 +311,9 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
 	out->primary = copy_process_of(first);
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
-	/* Proxies never go back to a lower term. So start above every term that they may have seen,
-	 * even if the first primary comes from a backup with an older label. */
+	/* Proxies never go back to a lower term. So choose a term above all that they may have
+	 * seen. The term in the first primary's label can be too low, if that instance was restored
+	 * from a backup. */
 	if (out->term <= c->past_term) {
 		out->term = c->past_term + 1;
 		if (progress_is_known(c, first) && first->view.label.term > 0)

@@ -3,8 +3,7 @@
  *
  * Terms:
  * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and the replicas that follow
- *   it.
+ * - A server's record is its entry in the tree. The record names the primary and its replicas.
  * - A follower is a replica that is listed in the server's record.
  * - The term is a number that grows with each promotion.
  * - A label is a key that each instance stores. It holds the server's name, the term, and the
@@ -45,8 +44,9 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
 				      char why[REPORT_WHY_SIZE]);
 
-/* Check the instances that the pending spec adds to this server. Never returns ADMISSION_ABSENT: a
- * server that is down does not delay the spec, and is set up when it answers. */
+/* Check the instances that the pending spec adds to this server. Never returns ADMISSION_ABSENT. If
+ * the server is down, the spec is applied anyway, and replication is set up once the server
+ * answers. */
 enum admission admission_of_spec(const struct server_case *c, char why[REPORT_WHY_SIZE]);
 
 #endif

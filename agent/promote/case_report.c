@@ -88,8 +88,8 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 	return NULL;
 }
 
-/* Write to r->why the reason why the server is not protected, or leave it empty if the primary can
- * fail without harm. r->copies must already be filled in. */
+/* A server is protected if its primary can fail without harm. If this server is not protected,
+ * write the reason to r->why. r->copies must already be filled in. */
 static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
 	const struct replica_report *in_step = NULL, *other = NULL;
@@ -123,8 +123,9 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 	 * and its label. The label is a key on each instance that names the primary.
 	 *
 	 * The record and the label also have a term, which counts promotions. This check ignores
-	 * the terms on purpose. After an aborted promotion, the record has the new term a moment
-	 * before the label does. */
+	 * the terms on purpose. A promotion first raises the term in the record. If the promotion
+	 * is then aborted, the primary keeps working, but its label has the old term for a
+	 * moment. */
 	if (primary &&
 	    !(copy_is(primary, c->record.primary.process) && primary->view.role.is_master &&
 	      strcmp(primary->view.label.process, c->record.primary.process) == 0))

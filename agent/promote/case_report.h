@@ -5,8 +5,7 @@
  * - The rules (rules.h) are functions that decide the coordinator's next action for a case. They do
  *   no I/O.
  * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and the replicas that follow
- *   it.
+ * - A server's record is its entry in the tree. The record names the primary and its replicas.
  * - A follower is a replica that is listed in the server's record.
  *
  * Threads:   any; the function is pure.
@@ -19,8 +18,8 @@
 #include "agent/promote/server_case.h"
 
 /* Fill in *out. Call it after rules_next(). Returns false, and leaves *out unchanged, if it is too
- * early for a report. That is the case if an instance has not been polled yet, or if the primary
- * has missed a probe but does not count as failed yet. */
+ * early for a report. It is too early if an instance has not been polled yet, or if the primary has
+ * missed a probe but does not count as failed yet. */
 bool case_report(const struct server_case *c, struct replica_set_report *out);
 
 #endif

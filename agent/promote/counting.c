@@ -2,8 +2,9 @@
 #include "agent/promote/counting.h"
 
 enum {
-	/* Wait this long for an increment before concluding that a write is uncounted. A proxy's
-	 * increment can be delayed that much if it is queued behind a WAIT. */
+	/* If the primary's data has changed but the counter has not, wait this long before
+	 * concluding that the write is uncounted. A proxy's increment can arrive this late if it is
+	 * queued behind a WAIT. */
 	SUSPECT_US = 1000000,
 	/* the agent deletes its own keys within this time after a ring change */
 	CLEAN_UP_US = 10000000,
@@ -37,9 +38,9 @@ void counting_watch(struct server_case *c)
 	if (v->asked_us == n->asked_us) return;
 	const bool is_first = n->asked_us == 0;
 	const bool has_new_label = label_compare(&v->label, n->label_epoch, n->label_step) != 0;
-	/* change_count is Redis's count of writes. The coordinator's own increment raises it by
-	 * one, which must not be mistaken for a client's write. If change_count drops to 0, that is
-	 * not a write either: Redis resets it when it saves a snapshot. */
+	/* change_count is Redis's count of writes. Two kinds of change in it must not be mistaken
+	 * for a client's write. It rises by one when the coordinator increments the progress
+	 * counter, and it drops to 0 when Redis saves a snapshot. */
 	const uint64_t own = n->is_counting && v->progress != n->progress;
 	n->is_counting &= !own;
 	n->change_count += own;

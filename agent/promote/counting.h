@@ -3,14 +3,13 @@
  *
  * Terms:
  * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and the replicas that follow
- *   it.
+ * - A server's record is its entry in the tree. The record names the primary and its replicas.
  * - The recorded primary is the instance that the record names as the primary.
  * - A follower is a replica that is listed in the server's record.
  * - A view is the result of the last poll of an instance.
  * - A step is the coordinator's next action: commands for an instance, or a write to the tree.
- * - The progress counter is a key that is incremented after writes. It shows which instance is more
- *   up to date (progress.h).
+ * - The progress counter is a key that is incremented after writes. progress.h compares the
+ *   counters of two instances.
  * - An instance's position says how new its data is. It consists of two numbers that the instance
  *   stores: the term, which grows with each promotion, and the progress counter.
  *
@@ -19,8 +18,8 @@
  *
  * The coordinator creates the counter. Some writers, such as proxies of release 0.2.0, do not count
  * their writes. The coordinator increments the counter on their behalf, and notes in the record
- * that such writers exist. As long as they exist, two instances with equal counters may still have
- * different data. If nobody writes to a server, the coordinator does not write to it either.
+ * that such writers exist. While such writers exist, two instances with equal counters may still
+ * have different data. If nobody writes to a server, the coordinator does not write to it either.
  *
  * Threads, ownership, errors: as server_case.h. Call these functions only while the recorded
  * primary answers.
@@ -35,16 +34,17 @@ void counting_watch(struct server_case *c);
 /* Call it when the coordinator has incremented the counter, and has polled the primary again. */
 void counting_note_own(struct server_case *c);
 /* True if the coordinator should increment the counter, because the primary may have uncounted
- * writes. The caller sends that command in the background; it is not a step. */
+ * writes. This increment is not a step: the caller sends it in the background. */
 bool counting_is_due(const struct server_case *c);
 /* Call it after sending the command that counting_is_due() has asked for. */
 void counting_note_sent(struct server_case *c);
 /* Put the next step for the counter in *out. Returns false if there is nothing to do now. The
  * primary must be active (healthy_primary_is_active()) and accept writes. */
 bool counting_next(struct server_case *c, struct step *out);
-/* Returns the "cutoff": the position that the primary will have after its next increment. An
- * instance that is already cut off from the primary's writes can never reach this position. Returns
- * zero if the counter does not exist yet. */
+/* Returns the "cutoff": the position that the primary will have after its next increment. A replica
+ * that has already stopped receiving the primary's writes can never reach this position. So any
+ * instance that reaches the cutoff has all writes of such a replica. Returns zero if the counter
+ * does not exist yet. */
 struct data_position counting_cutoff(const struct server_case *c);
 
 #endif

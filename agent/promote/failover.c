@@ -17,8 +17,8 @@ enum { WAITING_POLL_MS = 100, REASON_SIZE = REPORT_WHY_SIZE / 2 };
 /* --- who has every acknowledged write ------------------------------------------------------ */
 
 /* True if the follower has kept the data that it got from the primary. It can lose that data in two
- * ways: a failed full sync leaves it empty, and a full sync from a restarted primary overwrites
- * it. */
+ * ways: a failed full sync leaves the follower empty, and a full sync from a restarted primary
+ * overwrites the data. */
 static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 {
 	return progress_is_known(c, copy) &&
@@ -32,9 +32,9 @@ static bool has_kept_data(const struct server_case *c, const struct copy *copy)
  * that they have confirmed is on another follower too.
  *
  * There is one exception. With `write_copies: 1`, proxies do not wait for replicas, and a primary
- * accepts writes as long as any replica is connected to it. If the coordinator can reach neither
- * the primary nor a held follower, those two may still be connected to each other. The primary may
- * then still be accepting writes, so that held follower cannot be ignored. */
+ * accepts writes as long as any replica is connected to it. Suppose that the coordinator can reach
+ * neither the primary nor a held follower. Those two may still be connected to each other, so the
+ * primary may still be accepting writes. In this case the held follower cannot be ignored. */
 static bool matters(const struct server_case *c, const struct follower_entry *follower)
 {
 	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
@@ -70,8 +70,8 @@ bool failover_has_proof(const struct server_case *c, const struct copy *copy)
 	return count > 0;
 }
 
-/* True if `copy` may become the primary. The failed primary cannot be asked, so fitness is checked
- * against the version and settings that the record has saved. */
+/* True if `copy` may become the primary. The failed primary cannot be asked, so `copy` is compared
+ * with the primary's version and settings as saved in the record. */
 static bool may_succeed(const struct server_case *c, const struct copy *copy, char *why)
 {
 	return (copy->is_listed || case_is_follower(c, copy)) &&
@@ -83,17 +83,17 @@ static bool is_wished(const struct server_case *c, const struct copy *copy)
 	return c->has_wish && strcmp(c->wish.to, copy->address) == 0;
 }
 
-/* True if `a` is a better successor than `b`. Both have proof. The operator's choice wins.
- * Otherwise prefer the higher replication offset, because the other followers then need no full
- * sync. */
+/* True if `a` is a better successor than `b`. Both must have proof. The operator's choice wins.
+ * Otherwise prefer the instance that is further ahead, because the other followers can replicate
+ * from it without a full sync. */
 static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	if (is_wished(c, a) || is_wished(c, b)) return is_wished(c, a);
 	const bool follows = case_is_follower(c, a);
 	const int order = progress_rank(c, a, b);
 	/* Prefer a follower. But with `write_copies: 1`, prefer the instance with newer data, even
-	 * if it is not a follower. Proxies do not wait for replicas then, so a restarted primary
-	 * may have acknowledged writes that no follower has. */
+	 * if it is not a follower. With that setting proxies do not wait for replicas, so a
+	 * restarted primary may have acknowledged writes that no follower has. */
 	if (follows != case_is_follower(c, b) && (c->settings.confirm_ms != 0 || order == 0))
 		return follows;
 	return order != 0 ? order > 0 : new_term_prefers(a, b);
@@ -147,11 +147,11 @@ static enum outlook judge_follower(const struct server_case *c,
 								       : OUTLOOK_UNKNOWN;
 }
 
-/* Called when the followers have kept their data, but no fit instance has proof. The cause may be
- * only the timing of the polls: followers keep receiving writes until they are cut, so a follower
- * that was polled earlier seems to be behind one that was polled later. So a promotion still counts
- * as safe if some follower is fit, and some follower has yet to be cut. promote() then cuts all
- * followers, and looks for proof again before it promotes one. */
+/* Called when the followers have kept their data, but no fit instance has proof. The timing of the
+ * polls may be the only cause. Followers keep receiving writes until they are cut, so a follower
+ * that was polled earlier seems to be behind one that was polled later. Therefore, if some follower
+ * is fit and not all followers are cut yet, a promotion still counts as safe. promote() then cuts
+ * all followers, and looks for proof again before it promotes any instance. */
 static enum outlook judge_fitness(const struct server_case *c, char *why)
 {
 	char reason[REPORT_WHY_SIZE];
@@ -255,8 +255,8 @@ static void call_operator(struct server_case *c, const char *text)
 	snprintf(c->why + n, sizeof(c->why) - n, "; %s", text);
 }
 
-/* Tell the operator how to continue. Do not suggest `--lose-writes` while some instance is running
- * but refuses the coordinator's commands, because that instance may have the writes. */
+/* Tell the operator how to continue. If some instance is running but refuses the coordinator's
+ * commands, do not suggest `--lose-writes`: that instance may have the missing writes. */
 static void offer_loss(struct server_case *c)
 {
 	const struct advice_names names = { .pool = c->settings.pool,
@@ -310,9 +310,9 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 }
 
 /* True if a follower with proof should take over instead of the restarted primary. The follower has
- * not restarted, so it has every confirmed write. The restarted primary may have lost some.
- * Comparing progress counters (progress.h) cannot always rule that out, because some writes do not
- * increment the counter. */
+ * not restarted, so it has every confirmed write. The restarted primary may have lost some. Equal
+ * progress counters (progress.h) do not rule out such a loss, because some writes do not increment
+ * the counter. */
 static bool has_safer_successor(const struct server_case *c)
 {
 	const struct copy *best = best_successor(c);

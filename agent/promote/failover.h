@@ -2,11 +2,10 @@
  *
  * Terms:
  * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and the replicas that follow
- *   it.
+ * - A server's record is its entry in the tree. The record names the primary and its replicas.
  * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
+ *   confirmations.
  * - A "held" follower is one that the coordinator has paused in a full sync, so that it gets no
  *   further than the snapshot that it is loading. Another follower is known to have every write in
  *   that snapshot (joining.h).
@@ -16,15 +15,16 @@
  * - An instance is fit if its settings, version and disk allow it to take over from the primary.
  * - A wish is an operator's request for a promotion.
  *
- * In a failover, the coordinator first raises the term and cuts every follower. After that no
- * replica confirms the old primary's writes, so even a proxy that still reaches the old primary
- * cannot get a write acknowledged. Each write that the old primary acknowledged earlier is on some
- * follower. So an instance that has the data of all followers has every acknowledged write: we say
- * that it "has proof". A fit instance with proof can take over.
+ * In a failover, the coordinator first raises the term and cuts every follower. From then on, no
+ * replica confirms the old primary's writes. A proxy waits for a confirmation before it
+ * acknowledges a write to its client, so it acknowledges no more writes, even if it still reaches
+ * the old primary. Each write that was acknowledged earlier is on some follower. So an instance
+ * that has the data of all followers has every acknowledged write: we say that it "has proof". A
+ * fit instance with proof can take over.
  *
  * If there is no such instance and the primary has restarted, the most up-to-date instance may
- * become the primary (restart.h). Otherwise no instance is promoted until an operator accepts the
- * loss (forced.h).
+ * become the primary (restart.h). If that is not possible either, the coordinator waits until an
+ * operator accepts that writes may be lost (forced.h).
  *
  * Threads, ownership: as server_case.h.
  * Errors:    c->why says why no instance is promoted.

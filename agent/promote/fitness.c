@@ -11,14 +11,14 @@
 enum {
 	LAST_COMMON_VERSION = 7002, /* Valkey forked from Redis 7.2 */
 	FIRST_OWN_VALKEY = 8001,    /* Valkey has commands of its own from 8.1 on */
-	/* To join, a replica needs this much memory, as a percentage of the primary's data. Without
-	 * this margin, a replica that is close to its maxmemory would keep switching between fit
-	 * and unfit, and so keep leaving and rejoining. */
+	/* To become a follower, a replica needs a maxmemory of at least this percentage of the
+	 * primary's data size. Without this margin, a replica that is close to its maxmemory would
+	 * keep switching between fit and unfit, and so keep leaving and rejoining. */
 	JOINING_ROOM_PERCENT = 110,
 };
 
-/* True if the replica's version can replicate from the primary's. An older version cannot read the
- * snapshots of a newer one, or skips some of its commands. */
+/* True if the replica's version can replicate from the primary's. A replica that is older than its
+ * primary may fail to read the primary's snapshots, or may skip some of the primary's commands. */
 static bool can_follow(const struct copy_traits *replica, const struct copy_traits *primary)
 {
 	if (replica->is_valkey == primary->is_valkey) return replica->version >= primary->version;
@@ -40,8 +40,8 @@ static bool check_version(const struct copy_traits *primary, const struct copy_t
 }
 
 /* A replica with too few databases refuses its primary's SELECT. It then runs the following writes
- * in the wrong database, and still confirms them. It also exits if a snapshot contains a database
- * beyond its own count. */
+ * in the wrong database, and still confirms them. Such a replica also exits if a snapshot contains
+ * a database that the replica does not have. */
 static bool check_databases(const struct server_case *c, const struct copy_traits *primary,
 			    const struct copy_traits *own, char *why)
 {
@@ -73,7 +73,7 @@ static bool has_module(const struct replica_view *v, const char *name)
 	return false;
 }
 
-/* A replica skips the commands of a module that it does not have, but still confirms them. */
+/* If a replica lacks a module, it skips that module's commands, but still confirms them. */
 static bool check_modules(const struct replica_view *primary, const struct replica_view *own,
 			  char *why)
 {
@@ -104,10 +104,10 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 
 static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
 {
-	/* Evictions do harm only on a replica, because a master replicates its own evictions. But
-	 * evicted_count can include harmless evictions from a time when this instance was the
-	 * primary. So the count is taken as damage only if it has changed since that time
-	 * (`evicted_as_master`), and one of these holds:
+	/* A replica that evicts keys is missing data that its primary has. A primary's evictions
+	 * are harmless, because they are replicated. This instance may once have been the primary,
+	 * so evicted_count can include harmless evictions (`evicted_as_master`). The instance
+	 * counts as damaged if the two counts differ, and one of these holds:
 	 * - The instance has `replica-ignore-maxmemory no`, so it can evict keys as a replica.
 	 * - The primary's maxmemory-policy forbids evictions, so no key should be evicted at all.
 	 */
@@ -188,8 +188,8 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 }
 
 /* True if the instance can catch up: it needs no full sync, or can read the primary's snapshot. An
- * unreadable snapshot would leave it empty. In Redis 7 each minor version has its own snapshot
- * format. From 8 on, the minor versions mostly share one. */
+ * unreadable snapshot would leave the instance empty. In Redis 7 each minor version has its own
+ * snapshot format. From version 8 on, the minor versions mostly share a format. */
 static bool may_catch_up(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);

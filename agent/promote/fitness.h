@@ -3,12 +3,11 @@
  *
  * Terms:
  * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and the replicas that follow
- *   it.
+ * - A server's record is its entry in the tree. The record names the primary and its replicas.
  * - The recorded primary is the instance that the record names as the primary.
  * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
+ *   confirmations.
  *
  * An unfit instance must not confirm writes (leaving.h), and the coordinator never promotes it
  * automatically. Call these functions only for instances that answer (copy.is_answering).
@@ -25,11 +24,12 @@
  * primary's version and settings in the record. */
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
 		   char why[REPORT_WHY_SIZE]);
-/* As fitness_check(), without the reason. Compares with the recorded primary if it answers, and
- * otherwise with the record. */
+/* As fitness_check(), without the reason. If the recorded primary answers, `copy` is compared with
+ * that primary, and otherwise with the version and settings in the record. */
 bool fitness_is_good(const struct server_case *c, const struct copy *copy);
-/* True if the instance can replicate correctly, even if it is unfit. It may have worse settings, or
- * an older version that can still apply the primary's writes. The recorded primary must answer. */
+/* True if the instance can replicate correctly. This is a weaker test than fitness: the instance
+ * may have worse settings than the primary, or an older version that can still apply the primary's
+ * writes. The recorded primary must answer. */
 bool fitness_can_follow(const struct server_case *c, const struct copy *copy);
 /* True if the instance's statistics show that, as a replica, it has skipped commands of its primary
  * or has evicted keys. */

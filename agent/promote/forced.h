@@ -19,8 +19,8 @@
 
 /* Returns the most up-to-date instance that may be promoted, or NULL. */
 struct copy *forced_choice(const struct server_case *c);
-/* Returns a listed instance that is still loading, so that its data is unknown. Returns NULL if
- * there is none. */
+/* Returns a listed instance that is still loading its data, or NULL. Until it has finished, nobody
+ * knows how up to date that instance is. */
 const struct copy *forced_loading_copy(const struct server_case *c);
 /* Handle an operator's request that has `lose_writes` set, and put the next step in *out. Returns
  * false if nothing can be done yet. `fault` says what is wrong with the primary. */

@@ -25,7 +25,8 @@ bool healthy_primary_is_active(const struct server_case *c)
 
 /* Make sure that only followers can replicate from the primary: disconnect unknown replicas, and
  * delete the ACL users of replicas that are no longer followers. WAIT counts any replica, so an
- * unknown one could confirm writes. */
+ * unknown replica could be the only one that confirms a write. A promotion would then lose that
+ * write. */
 static bool guard(struct server_case *c, struct copy *primary, struct step *out)
 {
 	const struct replica_view *v = &primary->view;
@@ -92,13 +93,14 @@ static bool record_traits(const struct server_case *c, const struct copy *primar
 
 /* --- the other instances ------------------------------------------------------------------- */
 
-/* Each follower logs in to the primary with an ACL user of its own, which it has in `masteruser`.
- * These logins must not survive a restart. Otherwise the followers could log in to a primary that
- * has restarted empty, sync from it, and so lose their data.
+/* Each follower logs in to the primary with an ACL user of its own, named in the follower's
+ * `masteruser` setting. These logins must not survive a restart. Otherwise the followers could log
+ * in to a primary that has restarted empty, sync from it, and so lose their data.
  *
  * But when an operator runs CONFIG REWRITE or ACL SAVE, Redis saves the logins to a file. So the
- * coordinator saves the file again, with the logins disabled. It does that only right after the
- * operator's save, because at any other time it could overwrite a manual edit of the file. */
+ * coordinator saves the file again, with the logins disabled. The coordinator saves only right
+ * after the operator has saved, because a save at any other time could overwrite a manual edit of
+ * the file. */
 static bool resave(const struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -115,7 +117,8 @@ static bool resave(const struct server_case *c, struct step *out)
 }
 
 /* Disconnect the clients of the old primary, so that a proxy that has missed the promotion stops
- * reading there. Wait until `dismiss_us`, so that proxies can read their last replies. */
+ * reading from that instance. Wait until `dismiss_us`, so that proxies can first receive the
+ * replies that are still outstanding. */
 static bool dismiss(struct server_case *c, struct step *out)
 {
 	struct copy *retired = case_copy(c, c->retired.address);

@@ -44,7 +44,7 @@ void joining_watch(struct server_case *c)
 		if (!copy) continue;
 		struct copy_notes *n = &copy->notes;
 		/* INFO does not say which replica got the full sync. A full sync needs a new
-		 * connection, so count the sync for each follower whose connection has changed. */
+		 * connection, so assume that each follower whose connection has changed got one. */
 		if (has_begun_one && n->joined_us != 0 &&
 		    (!client || client->id != n->connection_id))
 			count_full_sync(c, n);
@@ -80,8 +80,8 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 	return step_record(out, &next, "replica %s %s", copy->address, what);
 }
 
-/* True if the unfit `copy` should follow anyway. If no replica is fit, one that can still replicate
- * is better than none. */
+/* True if the unfit `copy` should follow anyway. If no replica is fit, an unfit follower that can
+ * still replicate is better than no follower. */
 static bool is_last_resort(const struct server_case *c, const struct copy *copy)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -98,7 +98,7 @@ static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 	const struct copy *primary = case_primary(c);
 	char why[REPORT_WHY_SIZE];
 	if (copy->view.is_loading) return false;
-	/* Cut an unfit replica, or it would try to log in to the primary once a second. */
+	/* Cut an unfit replica. Otherwise it would try to log in to the primary once a second. */
 	if (!fitness_is_good(c, copy) && !is_last_resort(c, copy))
 		return points_at(copy, primary) && step_order(out, STEP_CUT, copy);
 	if (c->record.follower_count == PRIMARIES_FOLLOWERS_MAX ||
@@ -142,7 +142,8 @@ static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 
 /* A follower that has become empty blocks a promotion, because it may have been the only follower
  * to confirm some writes. To allow promotions again, pause the empty follower, and wait until
- * another follower has all writes. Then record the empty follower as joining. */
+ * another follower has all writes. Then record the empty follower as joining: a promotion ignores a
+ * joining follower that is empty. */
 static bool set_aside(struct server_case *c, struct copy *copy, struct step *out)
 {
 	if (c->record.alone || !case_follows_as(c, copy, FOLLOWER_ACTIVE) ||
@@ -167,8 +168,9 @@ static bool change_state(struct server_case *c, struct copy *copy, enum follower
 	if (state == FOLLOWER_DISCONNECTED)
 		return record_state(c, copy, FOLLOWER_ACTIVE, "is back", out);
 	if (state != FOLLOWER_ACTIVE && has_link && !is_damaged) {
-		/* The follower is still paused, but `held_us` may be 0. Set it, because follow()
-		 * sends the order that ends the pause only if `held_us` is not 0. */
+		/* The follower is still paused, and follow() ends a pause only if `held_us` is set.
+		 * But `held_us` may be 0, for example if another coordinator began the pause. So
+		 * set it here. */
 		copy->notes.held_us = c->now_us;
 		return record_state(c, copy, FOLLOWER_ACTIVE, "has finished its sync", out);
 	}
@@ -250,9 +252,10 @@ bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait
 	return false;
 }
 
-/* Make a removed instance a standalone master. A former primary that never synced again still has a
- * label that names it as the primary. Change that label first. Otherwise a proxy that has missed
- * the promotion would use this instance. */
+/* Turn an instance that was removed from the spec into a standalone master. If the instance is a
+ * former primary and has not synced from its successor, its label still names it as the primary.
+ * Change that label first. Otherwise a proxy that has missed the promotion would use this
+ * instance. */
 static bool detach(struct copy *copy, struct step *out)
 {
 	const struct replica_view *v = &copy->view;
@@ -268,10 +271,10 @@ bool joining_next(struct server_case *c, struct step *out)
 		if (copy->is_listed)
 			copy->notes.is_owed_detach =
 			    points_at(copy, case_primary(c)) || replica_view_is_cut(&copy->view);
-		/* Until the old primary's clients are disconnected, only the old primary may follow
-		 * the new one. If another instance confirmed a write, the write could be
-		 * acknowledged before the old primary has it, and clients that read there would
-		 * miss it. */
+		/* After a promotion, clients may still read from the old primary. Until they are
+		 * disconnected, only the old primary may follow the new one. Otherwise another
+		 * replica could confirm a write first. That write would be acknowledged before the
+		 * old primary has it, and those clients would miss it. */
 		if (c->dismiss_us != 0 && !copy_is(copy, c->retired.process)) continue;
 		if (copy->is_listed && join(c, copy, out)) return true;
 		if (!copy->is_listed && copy->notes.is_owed_detach && !copy->view.is_loading &&

@@ -3,13 +3,12 @@
  *
  * Terms:
  * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and the replicas that follow
- *   it.
+ * - A server's record is its entry in the tree. The record names the primary and its replicas.
  * - The recorded primary is the instance that the record names as the primary.
  * - A follower is a replica that is listed in the server's record. Its entry there has a state,
  *   such as "active", "joining" or "held".
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
+ *   confirmations.
  * - To cut an instance is to make it a replica of port 0, so that it neither accepts writes from
  *   clients nor confirms the primary's writes.
  * - An instance is fit if its settings, version and disk allow it to take over from the primary.
@@ -32,18 +31,20 @@
  * 1. CLIENT PAUSE keeps the follower from applying the writes that come after its snapshot.
  * 2. The coordinator changes the follower's password on the primary, and does not tell the
  *    follower. So the follower cannot log in again to get a newer snapshot.
- * 3. The coordinator waits until another follower has all writes in the current snapshot. That is
- *    needed because the paused follower will still confirm those writes, once it has loaded them.
- * 4. The follower is recorded as held.
+ * 3. The coordinator waits until another follower has all writes in the current snapshot. The
+ *    paused follower will confirm those writes once it has loaded them, and must not be the only
+ *    follower that has them.
+ * 4. The paused follower is recorded as held. From then on, a promotion may ignore it.
  *
  * To release a held follower, the coordinator first records it as no longer held. Only then does it
- * give the follower a working password, or end its pause. In the other order, a promotion could
- * ignore a follower that already confirms new writes.
+ * give the follower a working password, or end its pause. If the record were changed last, a
+ * promotion in between could ignore a follower that already confirms new writes.
  *
- * A follower that is new, or needs another full sync, may be recorded as "joining". It is paused
- * too, so it confirms only the writes that it has loaded in a full sync. But unlike a held
- * follower, it can log in for a newer snapshot. So a promotion may ignore it only while it is still
- * empty.
+ * A follower that is new, or needs another full sync, may be recorded as "joining". A joining
+ * follower is paused too, so it confirms only the writes that it has loaded in a full sync. But
+ * unlike a held follower, it can log in for a newer snapshot, which may contain writes that no
+ * other follower has. So a promotion may ignore a joining follower only while that follower is
+ * still empty.
  *
  * Threads, ownership, errors: as server_case.h. Call these functions only while the recorded
  * primary answers.
@@ -61,9 +62,9 @@ void joining_watch(struct server_case *c);
 bool joining_next(struct server_case *c, struct step *out);
 
 /* Put in *out the next step that ends a follower's pause. This is needed when another program, such
- * as Sentinel, takes over the promotions. Returns false if there is no step now. *must_wait_out is
- * then true if some follower cannot take the order yet, for example because it is in a full
- * sync. */
+ * as Sentinel, takes over the promotions. Returns false if there is no step now. In that case,
+ * *must_wait_out says whether some follower cannot take its order yet, for example because that
+ * follower is in a full sync. */
 bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait_out);
 
 #endif

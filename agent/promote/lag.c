@@ -5,7 +5,7 @@
 #include "agent/promote/fitness.h"
 
 enum {
-	/* A follower becomes slow when it was late in this many tests of the window below. */
+	/* A follower becomes slow when it was late in this many of the last eight tests. */
 	SLOW_AFTER_LATE = 3,
 	SLOW_WINDOW_BITS = 0xff, /* the window: the last eight tests */
 	/* a slow follower recovers when it is on time in three tests in a row */
@@ -21,16 +21,17 @@ static void measure(struct copy *copy, const struct replica_view *primary)
 		n->nudged_us = n->progress.goal_us = 0;
 		return;
 	}
-	/* After a full sync, the link is up for a while before the primary sends anything. So
-	 * measure only after the coordinator has made the primary send data (STEP_NUDGE). */
+	/* After a full sync, the replication link shows as up for a while before the primary sends
+	 * any writes over it. So measure the lag only after the coordinator has made the primary
+	 * send data (STEP_NUDGE). */
 	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
 	replica_progress_note(&n->progress, v->role.offset, primary->role.offset,
 			      primary->asked_us);
 }
 
-/* True if the follower's confirmations count. A damaged follower's confirmations do not count. Such
- * a follower has skipped writes or evicted keys, so it is missing data even though its replication
- * offset is right. */
+/* True if the follower's confirmations can be trusted. They cannot if the follower is "damaged": it
+ * has skipped writes or evicted keys, so it is missing data even though its replication offset is
+ * right. */
 static bool can_confirm(const struct server_case *c, const struct copy *copy)
 {
 	return case_follows_as(c, copy, FOLLOWER_ACTIVE) &&
@@ -127,8 +128,8 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 	return count;
 }
 
-/* Returns the instance's line in the primary's INFO. Returns NULL unless exactly one line has the
- * instance's IP address and port. For example, no line matches if the instance announces a
+/* Find the line of the primary's INFO that has the instance's IP address and port. Returns NULL if
+ * no line matches, or if several do. For example, no line matches if the instance announces a
  * different address to the primary. */
 static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
 					const struct replica_view *after)

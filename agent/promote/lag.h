@@ -8,14 +8,14 @@
  *   follow that primary.
  * - The recorded primary is the instance that the record names as the primary.
  * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
+ *   confirmations.
  * - An instance is fit if its settings, version and disk allow it to take over from the primary.
  * - A follower is in sync if it is fit, has little replication lag, and is not slow (see below).
  *
- * In a test, the coordinator sends two commands to the primary: one that is replicated, and then
- * WAIT. A follower that often confirms the first command too late is "slow". Writes do not wait for
- * a slow follower.
+ * In a test, the coordinator sends two commands to the primary: first a command that the primary
+ * passes on to its replicas, and then WAIT. A follower that often confirms the first command too
+ * late is "slow". Writes do not wait for a slow follower.
  *
  * Threads, ownership, errors: as server_case.h. The server must have a record.
  */
@@ -48,9 +48,9 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out);
 /* Process the result of a test. `goal` is the replication offset that followers had to confirm.
  * `after` is the primary's INFO at the end of the wait. */
 void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after);
-/* Process an intermediate result of a test. This only decides whether to warn that a follower takes
- * longer than LAG_WARNING_MS. `early` is the primary's INFO, taken at most LAG_WARNING_MS after the
- * test began. */
+/* Process an intermediate result of a test. This result is used only to warn of a follower that
+ * takes longer than LAG_WARNING_MS. `early` is the primary's INFO, taken at most LAG_WARNING_MS
+ * after the test began. */
 void lag_note_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early);
 
 #endif

@@ -19,9 +19,9 @@ bool leaving_is_useless(const struct server_case *c, const struct follower_entry
 	if (copy->is_answering)
 		return !copy_is(copy, follower->process) || !fitness_is_good(c, copy);
 	/* A silent follower is not useless while it is in a full sync. Its silence is normal,
-	 * because Redis answers nobody while it frees its old data, and disconnecting it would
-	 * restart the sync. If it is really dead, the primary closes its connection after
-	 * repl-timeout. */
+	 * because Redis answers nobody while it frees its old data, and disconnecting the follower
+	 * would restart the sync. If the follower is really dead, the primary closes the connection
+	 * after repl-timeout. */
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
 	return case_has_failed(c, copy) && !(client && client->is_in_full_sync);
@@ -61,8 +61,8 @@ static const char *why_leaving(const struct copy *copy, const struct follower_en
 	return copy_is(copy, follower->process) ? "is unfit" : "has restarted";
 }
 
-/* True if the primary cannot acknowledge a write without a replica. Each write that it acknowledges
- * has then reached a follower, even if the followers lag. */
+/* True if the primary cannot acknowledge a write without a replica. In that case every acknowledged
+ * write has reached a follower, however much the followers lag. */
 static bool never_alone(const struct server_case *c)
 {
 	return c->settings.needs_two || replica_view_refuses_writes(&case_primary(c)->view);
@@ -101,13 +101,14 @@ static bool may_have_its_data(const struct server_case *c, const struct copy *co
  * that this follower has got so far.
  *
  * The cutoff helps if the primary later restarts while this follower is silent. The restart may
- * have lost writes that the follower still has, so the coordinator would have to wait for the
- * follower to answer. But if the restarted primary's position is at or beyond the cutoff, the
- * primary has every write that the follower had at the cutoff, and the coordinator need not wait.
+ * have lost writes that the follower still has, so without a cutoff the coordinator would have to
+ * wait for the follower to answer. But if the restarted primary's position is at or beyond the
+ * cutoff, the primary has every write that the follower had at the cutoff, and the coordinator need
+ * not wait.
  *
- * A silent follower that keeps its connection can still receive writes beyond the cutoff. The
- * coordinator does not wait for those, and they may be lost. That breaks no guarantee: the primary
- * was alone, so they were acknowledged without a replica's confirmation. */
+ * A silent follower that keeps its connection can still receive writes beyond the cutoff. After a
+ * restart of the primary, the coordinator does not wait for such a follower either, so those later
+ * writes may be lost. That breaks no guarantee: the primary was alone when it acknowledged them. */
 static bool give_up(const struct server_case *c, uint32_t index, const char *fate, struct step *out)
 {
 	const struct follower_entry *follower = &c->record.followers[index];
@@ -149,9 +150,9 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
 			   why_leaving(copy, follower));
 }
 
-/* If a replica has skipped writes or evicted keys, list it as damaged in the record. The record
- * must remember this: a restart or CONFIG RESETSTAT clears the statistics that show the damage, but
- * the data is still missing. */
+/* If a replica has skipped writes or evicted keys, list it as damaged in the record. Otherwise the
+ * damage could be forgotten: a restart or CONFIG RESETSTAT clears the statistics that show the
+ * damage, although the data is still missing. */
 static bool record_damage(struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {

@@ -7,8 +7,8 @@
  *   follow that primary.
  * - The recorded primary is the instance that the record names as the primary.
  * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
+ *   confirmations.
  * - A primary is alone if the record has the flag `alone`. The primary may then acknowledge writes
  *   that no replica has.
  * - An instance is fit if its settings, version and disk allow it to take over from the primary.
@@ -22,16 +22,16 @@
  * The rules are:
  * - Each follower logs in to the primary with an ACL user of its own. Before a follower is removed
  *   from the record, the coordinator deletes that user, which closes the follower's connection.
- * - A follower is removed from the record only when another follower has all writes that it may
- *   have confirmed, or when the primary is alone.
+ * - A follower is removed from the record only in two cases: the primary is alone, or another
+ *   follower has all writes that the leaving follower may have confirmed.
  * - If the primary is not allowed to continue alone, a follower that stops answering may be the
- *   only replica with every acknowledged write. So it stays in the record until another follower
- *   has caught up.
+ *   only replica with every acknowledged write. So the silent follower stays in the record until
+ *   another follower has caught up.
  * - During a full sync, a follower may not answer for a long time. It stays in the record as long
  *   as it is connected to the primary.
  * - While the primary is alone, a silent follower may stay in the record. An unfit follower may
- *   stay too, if it can still replicate. Both kinds must be removed before writes wait for a
- *   replica again, because WAIT would count their confirmations.
+ *   stay too, if it can still replicate. But WAIT would count the confirmations of both kinds. So
+ *   the coordinator must remove them before it makes writes wait for a replica again.
  *
  * Threads, ownership, errors: as server_case.h.
  */
@@ -48,7 +48,7 @@ bool leaving_is_useless(const struct server_case *c, const struct follower_entry
 /* True if no write waits for a replica: the primary continues alone, and no replica is in sync. */
 bool leaving_nobody_waits(const struct server_case *c);
 /* True if all useless followers, and all followers recorded as disconnected, have lost their ACL
- * users on the primary. WAIT can then no longer count them. */
+ * users on the primary. Without its user, a follower cannot connect, so WAIT cannot count it. */
 bool leaving_is_done(const struct server_case *c);
 /* True if the follower has to leave the record. */
 bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower);

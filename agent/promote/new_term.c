@@ -20,7 +20,7 @@ bool new_term_cut(const struct server_case *c, struct copy *copy, struct step *o
 	return false;
 }
 
-/* A Redis that is loading data refuses REPLICAOF, so pause it instead. */
+/* A Redis that is loading data refuses REPLICAOF, so it cannot be cut. Pause it instead. */
 static bool silence_follower(const struct server_case *c, struct copy *copy, struct step *out)
 {
 	if (!copy->view.is_loading) return new_term_cut(c, copy, out);

@@ -7,8 +7,8 @@
  * - A server's record is its entry in the tree. The record names the primary, and the replicas that
  *   follow that primary.
  * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
+ *   confirmations.
  * - The term is a number that grows with each promotion.
  * - To cut an instance is to make it a replica of port 0. The instance then refuses writes from
  *   clients, and gets none from a primary.
@@ -24,10 +24,11 @@
 #include "agent/promote/server_case.h"
 
 /* Make *out the step that raises the term, the first step of every promotion. Returns false if this
- * attempt at a promotion has already raised it. */
+ * attempt at a promotion has already raised the term. */
 bool new_term_raise(struct server_case *c, struct step *out);
-/* True if a poll made after the term was raised shows that the instance is cut. Otherwise *out gets
- * the order to cut the instance, unless the instance is busy with another order. */
+/* True if the instance has been polled since the term was raised, and was found to be cut.
+ * Otherwise returns false, and puts the order to cut the instance in *out. An instance that is busy
+ * with another order gets no new one. */
 bool new_term_cut(const struct server_case *c, struct copy *copy, struct step *out);
 /* True once all followers that answer have stopped confirming writes. Otherwise *out may get the
  * next order that is needed for that. */

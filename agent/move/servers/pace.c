@@ -8,7 +8,9 @@ enum {
 	 * job earns 0.2 ms of credit per millisecond. Unused credit is capped at what the job earns
 	 * in 12 ms, which is a little more than one tick of the job's timer. */
 	CREDIT_MAX_US = 12000 * SHARE_PERCENT / 100,
-	DEBT_MAX_US = 20000, /* limits the pause after a server has stalled */
+	/* While a server stalls, the job's requests stay in flight, and its credit turns negative.
+	 * This limit on the debt keeps the job from pausing for long after the stall. */
+	DEBT_MAX_US = 20000,
 };
 
 /* --- keys per second ----------------------------------------------------------------------- */
@@ -116,8 +118,8 @@ uint64_t share_wait_us(const struct time_share *s)
 
 /* --- keys of one batch --------------------------------------------------------------------- */
 
-/* Other work on the server or on this host can delay a batch, but never speeds one up. So use the
- * fastest of the last three batches. */
+/* Other work on the server or on this host can delay a batch, but never speeds one up. So choose
+ * the next size from the fastest of the last three batches. */
 void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most)
 {
 	const uint32_t now = batch_size_get(s, most);

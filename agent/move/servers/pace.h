@@ -17,8 +17,8 @@
 /* --- keys per second ----------------------------------------------------------------------- */
 
 /* A token bucket whose rate follows the server's latency. There is no limit at first. The rate is
- * halved repeatedly while PINGs take longer than the operator allows. Once they are fast again, the
- * rate doubles about every second. */
+ * halved repeatedly while PINGs take longer than the operator allows. Once the PINGs are fast
+ * again, the rate doubles about every second. */
 
 enum {
 	RATE_SAMPLES = 5,   /* the rate is adjusted after this many PINGs */
@@ -45,8 +45,9 @@ void rate_take(struct mover_rate *r);
 /* --- does the server have clients? --------------------------------------------------------- */
 
 /* A server counts the bytes that it reads. The job subtracts its own bytes from that count. If the
- * rest is more than health checks and replicas would send, the server has clients. At first a
- * server is assumed to have clients, because detecting light traffic takes two seconds. */
+ * rest is more than health checks and replicas would send, the server has clients. Light traffic
+ * takes two seconds to detect, so for the first two seconds every server is assumed to have
+ * clients. */
 
 enum {
 	CLIENTS_BYTES_PER_S = 3000, /* the traffic of about 100 small requests a second */
@@ -57,7 +58,7 @@ struct client_traffic {
 	uint32_t sample_count;
 	bool is_known;	   /* the server was watched for long enough */
 	uint64_t first_us; /* the time of the baseline sample, with which later ones are compared */
-	int64_t first_bytes; /* an upper bound on the bytes that others had sent by then */
+	int64_t first_bytes; /* an upper bound on the bytes from others, as of `first_us` */
 	uint64_t until_us;
 };
 
@@ -73,13 +74,14 @@ bool clients_present(const struct client_traffic *w, uint64_t now_us);
 
 /* The job may have requests in flight at a server for only a percentage of the time. A server that
  * is busy with clients answers more slowly, and so gets fewer requests from the job. The percentage
- * is normally SHARE_PERCENT. It rises to SHARE_IDLE_PERCENT while the server's CPU is idle at least
- * half of the time, in spite of the job's load. */
+ * is normally SHARE_PERCENT. If the server's CPU is idle at least half of the time even under the
+ * job's load, the percentage rises to SHARE_IDLE_PERCENT. */
 
 enum { SHARE_PERCENT = 20, SHARE_IDLE_PERCENT = 33 };
 
 struct server_cpu {
-	uint64_t at_us, used_us; /* the time and CPU time of the last sample; 0 before the first */
+	/* when the last sample was taken, and the server's CPU time in it; both are 0 at first */
+	uint64_t at_us, used_us;
 };
 
 /* Record a sample. `used_us` is the server's total CPU time. Returns true if the server was idle
@@ -93,25 +95,26 @@ struct time_share {
 };
 
 uint32_t share_percent(const struct time_share *s);
-/* True if the job may send another request. `used_us` is the total time for which it has had
+/* True if the job may send another request. `used_us` is the total time for which the job has had
  * requests in flight at this server. */
 bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us);
-/* How long after the last share_allows() the job must wait before it may send a request. */
+/* Returns how long the job must wait to send a request, counted from the last share_allows(). */
 uint64_t share_wait_us(const struct time_share *s);
 
 /* --- keys of one batch --------------------------------------------------------------------- */
 
-/* Redis runs a batch of keys as one script, and clients wait until it ends. So a batch should take
- * about BATCH_US. A sorted set can take a hundred times as long as a short string, so the number of
- * keys is adjusted to the duration of recent batches. A smaller BATCH_US would cost more CPU time,
- * and in measurements it did not lower the clients' p99 latency. */
+/* Redis processes a batch of keys in one script, and clients wait until the script ends. So a batch
+ * should take about BATCH_US. But a sorted set can take a hundred times as long to move as a short
+ * string, so the number of keys in a batch depends on how long recent batches took. A smaller
+ * BATCH_US would cost more CPU time, and in measurements it did not lower the clients' p99
+ * latency. */
 
 enum { BATCH_US = 300, BATCH_FIRST_KEYS = 8, BATCH_MIN_KEYS = 4 };
 
 /* A zeroed struct means that no batch has run yet. */
 struct batch_size {
 	uint32_t keys;
-	/* for each of the last two batches: how many keys would have taken BATCH_US */
+	/* how many keys fit into BATCH_US, as estimated from each of the last two batches */
 	uint32_t fits[2];
 };
 

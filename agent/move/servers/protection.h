@@ -1,10 +1,11 @@
-/* protection.h - checks that a Redis server that receives moving keys (a target) has a replica in
- * sync.
+/* protection.h - checks that each target has a replica in sync. A target is a Redis server to which
+ * keys move in a ring change.
  *
- * The coordinator's job that moves keys sends no keys to a target that has no such replica. But
- * proxies still move keys there when clients ask for them. In a storage pool that is safe, because
- * the old server (the source) keeps a backup copy of each key that has moved. The job deletes these
- * copies only when a replica of each target has all the target's keys.
+ * A job is one run of the coordinator's code that moves keys. If a target has no replica in sync,
+ * the job sends it no keys. But proxies still move keys to that target when clients ask for them.
+ * In a storage pool these moves are safe, because the old server (the source) keeps a backup copy
+ * of each key that has moved. The job deletes these copies only when a replica of each target has
+ * all the target's keys.
  *
  * Threads:   the event loop's thread.
  * Ownership: the state is in mover_node.protection. The code that moves keys sets `is_missing`, and
@@ -16,11 +17,11 @@
 
 #include "agent/move/servers/job.h"
 
-/* Call this on each tick of the job. Returns false while the server is known to have no replica in
- * sync, and polls it until it has one. */
+/* Call this on each tick of the job. While the server is known to have no replica in sync, this
+ * function keeps polling the server, and returns false. */
 bool mover_protection_turn(struct mover_node *n);
-/* Call this on each tick before the sources delete their copies. It checks each target that has
- * `must_prove` set. Returns true once each of them has a replica with all its keys. */
+/* Call this on each tick before the sources delete their backup copies. Returns true once every
+ * target with `must_prove` set has a replica that holds all of that target's keys. */
 bool mover_protection_prove(struct mover_job *m);
 /* If the job is waiting because a target has no replica in sync, returns that target's name.
  * Otherwise returns NULL. */

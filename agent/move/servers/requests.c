@@ -5,8 +5,8 @@
 enum {
 	DISTANT_US = 1000, /* a server is distant if even its fastest PING takes this long */
 	/* After a request, the job pauses in proportion to the time that the request took (pace.h).
-	 * Count at most this much of that time. A request that took longer was waiting behind
-	 * clients' requests, not keeping the server busy. */
+	 * For this purpose, no request counts as longer than REQUEST_MAX_US. A longer request has
+	 * spent the extra time waiting behind clients' requests, not keeping the server busy. */
 	REQUEST_MAX_US = 10 * BATCH_US,
 };
 
@@ -61,7 +61,7 @@ bool mover_may_send(struct mover_node *n, uint64_t now_us)
 	if (n->latency.share.credit_us < -REQUEST_MAX_US)
 		n->latency.share.credit_us = -REQUEST_MAX_US;
 	/* Set a timer for the end of the pause. If the job waited for its next tick instead, its
-	 * unused share of the server's time would pile up, and it would then send a burst of
+	 * unused share of the server's time would pile up, and the job would then send a burst of
 	 * requests. */
 	struct io_timer *timer = &n->m->share_timer;
 	const uint64_t wait_us = share_wait_us(&n->latency.share);

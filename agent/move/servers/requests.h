@@ -2,7 +2,8 @@
  * request may be. A job is one run of the code that moves keys. A request is a SCAN, or a script
  * that performs one step of a move for a batch of keys.
  *
- * Redis runs one request at a time, so each request of the job delays the clients behind it.
+ * Redis runs one request at a time, so each request of the job delays the clients' requests that
+ * are queued behind it.
  * - A server with clients (latency.h) gets one short request at a time, and a pause after each.
  * - A server that has clients but is far away on the network gets several requests at once.
  *   Otherwise round trips would take most of the job's time.
@@ -28,7 +29,7 @@ struct request_sizes {
 	uint32_t window;
 };
 
-/* Adjusts the batch size of one step at one server. */
+/* The state for adjusting the batch size. There is one for each server and each step of a move. */
 struct mover_batch_pace {
 	struct mover_node *node;
 	enum redis_batch_step step;
@@ -39,12 +40,13 @@ struct mover_batch_pace {
 const struct request_sizes *mover_request_sizes(const struct mover_node *n, uint64_t now_us);
 /* The most keys for the next script of `b`. */
 uint32_t mover_request_keys(const struct mover_batch_pace *b, uint64_t now_us);
-/* Record that the script of `b` has finished `keys` keys. */
+/* Record that the last script of `b` has finished. `keys` is how many keys it processed. */
 void mover_request_done(struct mover_batch_pace *b, uint32_t keys, uint64_t now_us);
 /* True if the job may send a request to this server now. If not, the job tries again at the next
  * reply, when mover_job.share_timer fires, or on its next tick. */
 bool mover_may_send(struct mover_node *n, uint64_t now_us);
-/* As mover_may_send(), for a SCAN that lists keys. Scans and batches alternate. */
+/* As mover_may_send(), for a SCAN that lists keys. If the server gets one request at a time and
+ * keys are waiting to move, scans alternate with batches. */
 bool mover_may_list(struct mover_node *n, uint64_t now_us);
 
 #endif
