@@ -4,9 +4,10 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-/* True if `copy` may be promoted. An instance with keys but without a label may come from a backup,
- * or be an unrelated Redis. Promote such an instance only in two cases: the operator has named it,
- * or all instances answer. In the second case no better candidate can have been overlooked. */
+/* True if `copy` may be promoted. An instance that has keys but no label may have been restored
+ * from a backup, or may be an unrelated Redis. Promote such an instance only in two cases: the
+ * operator has named it, or all instances answer. In the second case no better candidate can have
+ * been overlooked. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
 {
 	const struct replica_view *v = &copy->view;
@@ -55,9 +56,9 @@ bool forced_next(struct server_case *c, const char *fault, struct step *out)
 		if (!c->copies[i]->is_tried || c->copies[i]->is_in_handshake) return false;
 	struct copy *choice = to[0] ? case_copy(c, to) : forced_choice(c);
 	if (!choice || !may_be_forced(c, choice, true))
-		return step_refuse(
-		    out, "%s does not answer, is loading, or is not an instance of %s",
-		    to[0] ? to : "no address is usable: each one either", c->settings.server);
+		return step_refuse(out,
+				   "%s does not answer, is loading, or is not an instance of %s",
+				   to[0] ? to : "each candidate either", c->settings.server);
 	if (new_term_raise(c, out)) return true;
 	if (!new_term_cut_followers(c, out) || choice->is_busy ||
 	    (choice->view.role.is_replica && !new_term_cut(c, choice, out)))
