@@ -12,8 +12,8 @@ enum catalog_step {
 	 * plain COMMAND, because the server's ACL may allow the proxy to run COMMAND INFO, but not
 	 * COMMAND. */
 	CATALOG_ASKS_ALL,
-	/* Asks for all commands with plain COMMAND. This is for servers older than Redis 7. They
-	 * answer COMMAND INFO without arguments with an empty list. */
+	/* Asks for all commands with plain COMMAND. Servers older than Redis 7 need this: if
+	 * COMMAND INFO has no arguments, they return an empty list. */
 	CATALOG_ASKS_ALL_OLD,
 	CATALOG_ASKS_NAMES,
 };

@@ -9,8 +9,8 @@
 
 typedef unsigned long long ull;
 
-/* A few commands have a second row in the proxy's command table, such as XREAD with BLOCK. Returns
- * the id of that row, or `id` if there is none. */
+/* A few commands have two rows in the proxy's command table. For example, XREAD has a second row
+ * for XREAD with BLOCK. Returns the id of the second row, or `id` if there is none. */
 static uint32_t other_row(uint32_t id)
 {
 	switch (id) {
@@ -45,8 +45,8 @@ void command_stats_put(const struct stats_pool *pool, struct scratch *out)
 	for (uint32_t id = 0; id < RESP_NOT_KNOWN; id++) put_command(pool, id, out);
 }
 
-/* Returns the servers' mean time per call of one command. `name` is its field, such as
- * "cmdstat_get". */
+/* Returns the servers' mean time per call of one command. `name` is the command's field in INFO,
+ * such as "cmdstat_get". */
 static double mean_us(struct slice name, struct slice servers)
 {
 	const struct slice value = redis_info_field(servers, name);

@@ -11,7 +11,7 @@
 
 #include "common/base/buf.h"
 
-/* Appends `s` to *b, which it may replace by a larger buffer. */
+/* Appends `s` to *b. If there is no room, *b is replaced by a larger buffer. */
 static inline void buf_append(struct buf **b, struct slice s)
 {
 	if (buf_room(*b) < s.n) *b = buf_grow(*b, 2 * ((*b)->len + s.n));

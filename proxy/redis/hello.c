@@ -11,8 +11,8 @@ struct resp3_survey {
 	enum resp3_verdict verdict;
 };
 
-/* Checks the pool's servers for RESP3. That includes the next ring of a transition and the failover
- * pool, because keys may go there too. */
+/* Checks whether the pool's servers speak RESP3. Keys may also go to the failover pool, and during
+ * a transition to the pool's next ring, so those servers are checked too. */
 static void survey_pool(struct resp3_survey *s, const struct server_pool *pool)
 {
 	for (; pool; pool = pool->failover ? pool->failover->pool : NULL) {

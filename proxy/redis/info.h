@@ -16,8 +16,8 @@ struct local_told {
 	const struct op_info *info;
 	const struct pool_spec *pool;
 	struct slice own; /* the proxy's own part: the reply of local_redis() */
-	/* The servers' replies, concatenated. A reply may be followed by an integer: the number of
-	 * keys on that server, without the keys that Twinring keeps there for itself. */
+	/* The servers' replies, concatenated. A server's reply may be followed by an integer: the
+	 * number of keys on that server, not counting Twinring's internal keys. */
 	struct slice replies;
 	uint8_t resp;	    /* the RESP version of all these replies: 2 or 3 */
 	uint32_t database;  /* the database's number as the client knows it */
@@ -25,12 +25,12 @@ struct local_told {
 };
 
 /* Merge the proxy's answer and the servers' answers into one reply. Amounts are summed. For a
- * version, the oldest is shown. Any other value is shown if all servers agree on it. */
+ * version, the oldest is shown. Any other value is shown only if all servers agree on it. */
 void local_redis_complete(const struct local_told *t, struct scratch *out);
 
 /* What the proxy asks the servers for a client's INFO, in a pool of several servers. */
 struct info_question {
-	/* The argument of INFO. Redis 6 accepts only one. So `section` is:
+	/* The argument of INFO. Redis 6 accepts only one argument, so `section` is:
 	 * - the section's name, if exactly one section is needed from the servers;
 	 * - "", if the default sections are enough;
 	 * - "all" otherwise. */
@@ -39,8 +39,8 @@ struct info_question {
 };
 
 struct info_question info_question_of(const struct command *cmd);
-/* Like local_redis_complete(), for INFO. It uses `sums`, the result of info_sums_put(), instead of
- * t->replies. */
+/* Like local_redis_complete(), for INFO. It ignores t->replies, and takes the servers' part from
+ * `sums`, the output of info_sums_put(). */
 void info_complete(const struct local_told *t, struct slice sums, bool has_keyspace,
 		   struct scratch *out);
 

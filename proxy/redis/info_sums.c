@@ -34,12 +34,13 @@ enum how {
 	HOW_MOST,
 	HOW_LEAST,
 	HOW_OLDEST, /* the oldest version, because clients choose features by it */
-	HOW_STATUS, /* "ok" only if all say so */
+	HOW_STATUS, /* "ok" only if every server reports "ok" */
 };
 
 /* How to merge each field. The first pattern that matches applies. An amount must be summed even if
  * it is the same on all servers, because monitoring tools divide one field by another. For example,
- * Sentry divides used_memory by total_system_memory. */
+ * Sentry divides used_memory by total_system_memory. If only used_memory were summed, the result
+ * would be too high. */
 static const struct {
 	const char *pattern;
 	enum how how;
@@ -102,7 +103,7 @@ static const struct {
 };
 
 /* Fields that are recomputed from the sums. Each is `dividend` / (`divisor` - `less`), as Redis
- * defines it. These three members name other fields of INFO. */
+ * defines it. `dividend`, `divisor` and `less` hold the names of other fields of INFO. */
 static const struct ratio {
 	const char *name, *dividend, *divisor, *less;
 	bool is_percent;
@@ -125,7 +126,7 @@ static enum how how_to_join(struct slice name)
 }
 
 /* Finds a field in the server's current section. All servers have nearly the same fields in the
- * same order, so the line after the last match is tried first. */
+ * same order, so the line after the previously found field is tried first. */
 static bool find_field(struct server_info *server, struct slice name, struct info_line *out)
 {
 	if (redis_info_next(&server->next, out) && slice_eq(out->name, name)) return true;
@@ -157,7 +158,7 @@ struct joined {
 	double number;
 };
 
-/* Merges the value `one` into `all`. Returns false if they must be equal, and are not. */
+/* Merges the value `one` into `all`. Returns false if `how` is HOW_SAME and the values differ. */
 static bool join_value(enum how how, struct joined *all, struct joined one)
 {
 	bool replaces = false;
@@ -328,7 +329,8 @@ static bool enter_section(const struct server_infos *servers, const char *title)
 	bool is_there = false;
 	for (uint32_t i = 0; i < servers->count; i++) {
 		struct slice section = redis_info_section(servers->at[i].text, title);
-		/* Truncate the section, because joining takes time quadratic in its size. */
+		/* Truncate the section, because the time to merge it grows with the square of its
+		 * size. */
 		if (section.n > SECTION_BYTES_MAX) {
 			const char *last = memrchr(section.p, '\n', SECTION_BYTES_MAX);
 			section.n = last != NULL ? (size_t)(last + 1 - section.p) : 0;

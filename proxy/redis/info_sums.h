@@ -12,14 +12,14 @@
 
 #include "common/base/scratch.h"
 
-/* Pass this as `db` to info_sums_put() if the section Keyspace is to list all databases, each under
- * its own name. It is only for a pool of one server. */
+/* A special value for `db` of info_sums_put(): the section Keyspace then lists all databases, each
+ * under its own number. Use it only for a pool of one server. */
 #define INFO_ALL_DATABASES UINT32_MAX
 
 /* Appends the merged text. `replies` has the servers' complete and valid replies, concatenated. A
- * reply may be followed by an integer: the number of keys on that server, without the keys that
- * Twinring keeps there for itself. The section Keyspace shows the servers' database `db` under the
- * name db0. Appends nothing if there is no reply. */
+ * server's reply may be followed by an integer: the number of keys on that server, not counting
+ * Twinring's internal keys. The section Keyspace shows only the servers' database number `db`, and
+ * calls it db0. Appends nothing if there is no reply. */
 void info_sums_put(struct slice replies, uint32_t db, struct scratch *out);
 
 #endif

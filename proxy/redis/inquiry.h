@@ -1,9 +1,9 @@
 /* inquiry.h - asks the servers for their part of the reply to INFO, CONFIG GET, or a subcommand of
  * COMMAND.
  *
- * For COMMAND, the client gets the reply of the first server that knows the command in question.
- * For INFO, the merged reply of several servers is cached briefly for all clients
- * (shared/kept_info.h).
+ * With COMMAND, the client asks about another command, and gets the reply of the first server that
+ * knows that command. For INFO, the merged reply of several servers is cached briefly for all
+ * clients (shared/kept_info.h).
  *
  * Threads:   the worker's own.
  */
@@ -17,7 +17,7 @@
 bool inquiry_begin(struct client_conn *c, const struct route *entry, const struct command *cmd,
 		   struct scratch *own);
 /* Drops the cached INFO, so that the next INFO asks the servers again. Call it when a client's
- * command has changed the servers. */
+ * command has changed what INFO would show, as FLUSHALL does. */
 void inquiries_forget(struct core *core);
 
 #endif

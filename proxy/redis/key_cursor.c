@@ -121,8 +121,8 @@ static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, 
 		next = (struct key_cursor){ .restarts = sent.restarts + 1 };
 		put_page(tagged_number(next), SLICE(""), 0, out);
 	} else {
-		/* Give up after too many restarts. Otherwise the scan might never end, for example
-		 * behind a route that chooses a server at random. */
+		/* Give up after too many restarts. For example, a route that chooses a server at
+		 * random could otherwise restart the scan forever. */
 		scratch_puts(out, SLICE("-ERR the scan cannot continue: its steps keep reaching "
 					"different servers\r\n"));
 	}
@@ -181,8 +181,8 @@ void key_cursor_send(struct client_conn *c, const struct route *entry, const str
 	case CURSOR_UNKNOWN: client_say(c, cmd->info, SLICE(LARGE_CURSOR_UNKNOWN)); return;
 	case CURSOR_OURS: break;
 	}
-	/* Parse the edited command again: routes expect the key and the arguments to point into the
-	 * request's text. */
+	/* Write the command with the server's cursor, and parse that new text. Parsing is needed
+	 * because routes expect the key and the arguments to point into the request's text. */
 	struct scratch text = { 0 };
 	struct parser p = { 0 };
 	struct command edited;
@@ -218,8 +218,9 @@ static uint16_t owner_tag(const struct route *entry, struct snapshot_view *view,
  * because it may come from several servers. This function therefore gets the tag by looking up the
  * key's server in the snapshot (version of the configuration) that EXEC was routed with.
  *
- * If EXEC has waited for a new primary, that snapshot may name the wrong server. So the function
- * repeats the lookup in the newest snapshot. If the two tags differ, the scan restarts. */
+ * If EXEC has waited for a failover, it ran on the new primary, but that snapshot may still name
+ * the old one. So the function repeats the lookup in the newest snapshot. If the two tags differ,
+ * the scan restarts. */
 void key_cursor_put_result(const struct request *exec, const struct command *cmd,
 			   struct slice result, struct scratch *out)
 {

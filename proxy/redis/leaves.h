@@ -21,11 +21,12 @@ struct scan_leaves {
 
 void scan_leaf(const struct route *leaf, void *ctx);
 
-/* The server `leaf` has listed `key` in its reply to `req`. Returns true if that is only a leftover
- * copy: the key has moved to another server, and the coordinator will delete it from `leaf`. */
+/* The server `leaf` has listed `key` in its reply to `req`. Returns true if the server has only a
+ * leftover copy: the key has moved to another server, and the coordinator will delete it from
+ * `leaf`. */
 bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key);
 
-/* True if the server is up, and can have keys. */
+/* True if the server is up and can have keys. A Cluster node without slots normally has none. */
 bool leaf_is_up(const struct route *leaf, const struct snapshot_view *view);
 
 /* True if the pool has only this server (`distribution: single`), and the server has replicas that
@@ -33,14 +34,14 @@ bool leaf_is_up(const struct route *leaf, const struct snapshot_view *view);
  * could answer them. */
 bool leaf_makes_wait(const struct route *leaf, const struct snapshot_view *view);
 
-/* Returns the next server that can be asked, from index *next on, or NULL. A server can be asked if
- * leaf_is_up() or leaf_makes_wait() is true. Advances *next. */
+/* Searches from index *next on for a server for which leaf_is_up() or leaf_makes_wait() is true.
+ * Returns that server, or NULL. Advances *next. */
 const struct route *leaf_next_up(const struct route *entry, const struct snapshot_view *view,
 				 uint32_t *next);
 
 /* Returns the route to use for a command. That is normally `entry`. The exception is a command that
- * asks all servers of one pool, such as KEYS or INFO. If `entry` is a route tree that assigns such
- * a command to one of its pools, the result is the route to that pool. */
+ * asks all servers of one pool, such as KEYS or INFO. If `entry` is a tree of routes that sends
+ * such a command to one particular pool, the result is the route to that pool. */
 const struct route *leaves_entry(const struct route *entry, const struct op_info *info);
 
 /* Some commands, such as KEYS, WATCH and BLPOP, work only if the listener leads directly to a pool.

@@ -1,6 +1,6 @@
 /* own_client.h - the CLIENT commands about the client's own connection.
  *
- * client_commands.h has those about other clients.
+ * The CLIENT commands about other clients are in client_commands.h.
  *
  * Threads:   the worker's own.
  */
@@ -26,7 +26,7 @@ void answer_client_caching(struct local_reply *a);
 bool check_client_name(struct local_reply *a, struct slice name);
 /* An empty name clears the name. */
 void session_set_name(struct session *s, struct slice name);
-/* Append the client's line for CLIENT LIST. `command` is its last command. */
+/* Append the client's line for CLIENT LIST. `command` names the client's last command. */
 void session_describe(const struct local_env *env, const char *command, struct scratch *line);
 
 #endif

@@ -2,8 +2,9 @@
  * number to a prefix. After a client has selected that database, all its keys get the prefix.
  *
  * The parser has already added the prefix to the keys of each request (resp_prefix.h). This module
- * removes it from the replies. A client may SELECT another database while a reply is in flight, so
- * each request remembers the length of its prefix.
+ * removes the prefix from the keys in replies. By the time a reply arrives, the client may have
+ * selected another database. So each request remembers the length of the prefix that it was sent
+ * with.
  *
  * Threads:   the worker's own.
  */
@@ -12,8 +13,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Returns the pool's `limits`, adapted for parsing this client's requests with
- * codec_resp_prefixed. */
+/* Returns a copy of the pool's `limits` that includes the client's prefix. Use the copy to parse
+ * the client's requests with codec_resp_prefixed. */
 struct codec_limits client_prefix_limits(const struct client_conn *c,
 					 const struct codec_limits *limits);
 /* Call it for a client whose database is a key prefix. It handles the commands that must be
@@ -21,7 +22,8 @@ struct codec_limits client_prefix_limits(const struct client_conn *c,
  * command, which the caller then sends as usual. */
 bool client_answer_prefixed(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
-/* Give the client the answer `a` to the command `id`, with the prefix removed from its keys. */
+/* Removes the prefix from the keys in `a`, the answer to the command `id`, and gives the result to
+ * the client. */
 void client_tell_keys(struct request *req, uint16_t id, const struct answer *a);
 
 #endif

@@ -70,8 +70,9 @@ static void list_add(struct target_list *list, const struct pool_spec *pool,
 	    (struct config_target){ .pool = pool, .server = server, .endpoint = endpoint };
 }
 
-/* Add all instances of the server, including its primary. Then no instance is left out if a replica
- * is promoted meanwhile. The primary gets the command twice, which does no harm. */
+/* If the server has replicas, add them and also its primary. A failover during the command could
+ * turn the primary into a replica, which must still get the command. Without a failover the primary
+ * gets the command twice, which does no harm. */
 static void add_copies(struct target_list *list, const struct pool_spec *pool,
 		       const struct server_spec *server)
 {
@@ -197,7 +198,7 @@ bool client_configure_replicas(struct client_conn *c, const struct route *entry,
 	if (targets.count == 0) return false;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct config_change *change = request_new_state(req, sizeof(*change), change_fini);
-	/* Pause the client, so that the replicas get its changes in order. */
+	/* Pause the client, so that its next CONFIG SET cannot reach a replica before this one. */
 	c->holds |= HOLD_STEPS;
 	change->req = req;
 	change->targets = targets;

@@ -9,8 +9,8 @@
 
 enum {
 	AT_ONCE = 32, /* the most connections that are open at once */
-	/* A busy Redis reads no request until its `busy-reply-threshold` has passed, 5 s by
-	 * default. */
+	/* While a script runs, Redis reads no request for the first 5 s (the default of
+	 * `busy-reply-threshold`). This timeout must be longer. */
 	ANSWER_MS = 7000,
 	ANSWER_BYTES_MAX = 4096,
 };
@@ -157,7 +157,8 @@ void client_kill_script(struct client_conn *c, const struct route *entry, const 
 {
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct kill_search *s = request_new_state(req, sizeof(*s), search_fini);
-	/* Pause the client. Otherwise its next script could start first, and be killed instead. */
+	/* Pause the client. Otherwise its next script could reach a server before the kill command,
+	 * and be killed by it. */
 	c->holds |= HOLD_STEPS;
 	s->req = req;
 	if (entry->type->each_pool) entry->type->each_pool(entry, add_pool, s);

@@ -22,9 +22,9 @@ static inline bool entry_has_databases(const struct route *entry)
 	return entry != NULL && entry == entry->pool->root && pool_is_single(entry->pool->spec);
 }
 
-/* True if the listener that the client connected to leads directly to a pool with
- * `distribution: single`. If SELECT has switched the client to another pool (option `databases`),
- * that does not affect the result. */
+/* True if the listener that the client connected to leads directly to a pool with `distribution:
+ * single`. The result stays the same after SELECT has switched the client to another pool (option
+ * `databases`). */
 static inline bool client_has_databases(const struct client_conn *c)
 {
 	return entry_has_databases(worker_entry(c->worker, c->home));

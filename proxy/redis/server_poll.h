@@ -17,11 +17,11 @@ struct poll_ops {
 	bool (*on_reply)(void *owner, struct slice reply);
 	/* Called once, when the poll ends. The worker's paused clients resume afterwards. */
 	void (*on_end)(void *owner);
-	/* Set it if the owner can do without a reply. It has three effects:
+	/* Set it if the caller can continue even when no server replies. It has three effects:
 	 * - An error does not count as a failure of the server.
 	 * - A server that is known to close the connection on unknown commands is not asked.
-	 * - If a server fails, the request does not wait for a new primary, unless that server is
-	 *   the pool's only one (leaf_makes_wait()). */
+	 * - If a server fails, the request normally does not wait for a new primary. It waits only
+	 *   in a pool of one server (leaf_makes_wait()). */
 	bool is_optional;
 };
 

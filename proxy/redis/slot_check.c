@@ -39,8 +39,9 @@ bool slot_check_passes(const struct route *leaf, const struct request *req, stru
 	struct cluster_map *told =
 	    cluster_map_read(redis_info_text(reply), d->server->spec->endpoint.host, NODES_BY_IP);
 	const uint32_t server = leaf->leaf - leaf->pool->dest_base;
-	/* If the reply cannot be parsed, the check passes. The main thread could not parse it
-	 * either, so waiting for a newer slot map would be useless.
+	/* If the reply cannot be parsed, the check passes. After a failed check, the caller would
+	 * wait for the main thread to read a newer slot map. But the main thread would be unable to
+	 * parse that node's reply too.
 	 *
 	 * If the node's id is not the expected one, the check fails. A different id means that
 	 * there was a failover during the scan. The new primary has then continued from the old

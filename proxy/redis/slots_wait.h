@@ -2,13 +2,13 @@
  *
  * While the map is unknown, a request with keys waits in the retry queue of its slot
  * (retry/slot_policy.h). WATCH and the commands that go to all shards have no such queue. A client
- * that sends one of them is paused instead, for at most as long as a request may wait in a retry
- * queue.
+ * that sends one of these commands is paused instead. The pause has the same time limit as the wait
+ * in a retry queue.
  *
  * Threads:   the worker's own.
- * Ownership: a wait ends with its command or its client.
- * Errors:    none. When the time is over the command continues, and fails because there is no slot
- *            map.
+ * Ownership: the state of a wait is freed when the command continues or the client closes.
+ * Errors:    none. When the time limit is reached, the command continues, and fails because there
+ *            is no slot map.
  */
 #ifndef TWINRING_PROXY_REDIS_SLOTS_WAIT_H
 #define TWINRING_PROXY_REDIS_SLOTS_WAIT_H

@@ -2,8 +2,8 @@
  * PAUSE.
  *
  * The clients are spread over the workers, and only a client's own worker may read that client's
- * state. So the command goes on a tour: it is passed from worker to worker, and then returns to the
- * worker that started it.
+ * state. So the command is passed from worker to worker, and finally returns to the first one. This
+ * round trip is called a tour.
  *
  * Threads:   the worker's own.
  */

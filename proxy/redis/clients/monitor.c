@@ -8,8 +8,8 @@
 
 enum {
 	ARGUMENT_SHOWN_BYTES = 4096,
-	/* The limit for the total size of the lines in one worker's mailbox. Further lines are
-	 * dropped, and that worker's monitors are disconnected. */
+	/* The limit for the total size of the lines in one worker's mailbox. Above the limit, new
+	 * lines are dropped, and that worker's monitors are disconnected. */
 	MAILED_BYTES_MAX = 64 * 1024 * 1024,
 };
 
@@ -96,8 +96,8 @@ static void put_argument(struct slice text, struct scratch *out)
 	scratch_puts(out, SLICE("\""));
 }
 
-/* Appends the command's arguments, without passwords. For HELLO only the version is shown, because
- * a password may be anywhere after it. */
+/* Appends the command's arguments, without passwords. For HELLO, only the protocol version is
+ * shown, because any later argument may be a password. */
 static void put_arguments(const struct command *cmd, struct scratch *out)
 {
 	struct resp_cursor rest;
@@ -112,8 +112,8 @@ static void put_arguments(const struct command *cmd, struct scratch *out)
 	}
 }
 
-/* As in Redis, administrative commands are not shown. Here those are CONFIG and the commands that
- * the proxy refuses. Their arguments may contain passwords. */
+/* As in Redis, administrative commands are not shown. Their arguments may contain passwords. Here,
+ * CONFIG and all commands that the proxy refuses count as administrative. */
 static bool is_shown(const struct op_info *info)
 {
 	return info->route != OP_REFUSED && info->id != RESP_MONITOR &&

@@ -1,7 +1,7 @@
-/* monitor.h - MONITOR: shows a client the commands that this proxy's clients send to its pool.
+/* monitor.h - MONITOR: lets a client see all commands that go to its pool through this proxy.
  *
  * A monitor is a client that has sent MONITOR. A worker formats a line for each command, and sends
- * it to every worker that has a monitor.
+ * the line to every worker that serves a monitor.
  *
  * Threads:   the worker's own, except for the counters that are marked as atomic.
  * Ownership: a line belongs to the worker that receives it.

@@ -12,7 +12,7 @@
 void pause_begin(struct worker *w, const char *pool, bool for_all, uint64_t end_us);
 void pause_cancel(struct worker *w, const char *pool);
 void pauses_free(struct worker *w);
-/* For a new client: pause it if the clients of its pool are paused. */
+/* Call it for a new client. If the client's pool is paused, this pauses the client too. */
 void client_join_pause(struct client_conn *c);
 /* For a client whose writes are paused (HOLD_WRITES): true if this command must wait. */
 bool client_pause_stops(const struct command *cmd);

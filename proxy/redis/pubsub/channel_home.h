@@ -2,12 +2,13 @@
  *
  * A Cluster passes each PUBLISH on to all its nodes, so a proxy that subscribed at every node would
  * get each message many times. Instead, all proxies subscribe and publish at one node: the owner of
- * the highest assigned slot. That also makes the subscriber counts of PUBLISH and PUBSUB correct. A
- * shard channel (SSUBSCRIBE) is at the node that owns the channel's slot. Keyspace notifications do
- * not leave their node, so the proxy subscribes to them at every node.
+ * the highest assigned slot. A node counts only its own subscribers, so this also makes the counts
+ * of PUBLISH and PUBSUB correct. Two kinds of channel use other nodes. For a shard channel
+ * (SSUBSCRIBE), the proxy uses the node that owns the channel's slot. Keyspace notifications do not
+ * leave their node, so the proxy subscribes to them at every node.
  *
  * When the highest slot moves to another node, the subscriptions at the old node keep working,
- * because the Cluster passes each PUBLISH on to that node too.
+ * because the Cluster still passes each PUBLISH on to the old node.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the pool.
@@ -24,8 +25,8 @@ static inline uint32_t channel_slot(const struct pool_slots *slots, struct slice
 	return is_shard_channel ? slot_of_key(name) : slots->channels_slot;
 }
 
-/* A result of channel_home() that matches no server. It is used until the Cluster has reported its
- * slots. */
+/* A result of channel_home() that matches no server. channel_home() returns it until the Cluster
+ * has reported its slots. */
 #define CHANNEL_HOME_UNKNOWN UINT64_MAX
 
 /* Returns the pool_server.id of the channel's node. Returns 0 if the pool is not a Cluster;

@@ -22,9 +22,9 @@ bool channel_may_notify(struct slice name, bool is_pattern)
 	return is_pattern && at < name.n && memchr("*?[\\", name.p[at], 4) != NULL;
 }
 
-/* True for an expiry event. The notifications that a key-moving script causes are hidden, except
- * for expiries. Redis may expire a key when the script accesses it, but the key would have expired
- * without the script too. */
+/* True for an expiry event. While a script moves keys, all notifications except expiries are
+ * hidden. When the script accesses a key whose TTL has run out, Redis expires the key. Clients must
+ * hear of that, because the key would have expired without the script too. */
 static bool is_expiry(struct slice event)
 {
 	return slice_begins(event, SLICE("expired")) || slice_begins(event, SLICE("hexpired"));

@@ -1,12 +1,12 @@
 /* hidden_channel.h - hides Twinring's internal pub/sub traffic from subscribers.
  *
  * Twinring uses channels of its own. Proxies publish on "twinring:copies" before they send WAIT
- * (server/conn/conn_confirm.h, wait_replicas.c). The scripts that move keys between servers publish
- * on "twinring:quiet" (REDIS_QUIET_CHANNEL) when they begin and end. No client gets these messages,
- * and PUBSUB does not show the channels.
+ * (server/conn/conn_confirm.h, wait_replicas.c). Each script that moves keys between servers
+ * announces its start and its end on "twinring:quiet" (REDIS_QUIET_CHANNEL). No client gets these
+ * messages, and PUBSUB does not show the channels.
  *
- * Two kinds of keyspace notification are hidden too: those about the keys that Twinring keeps for
- * itself, and those caused by the scripts that move keys.
+ * Two kinds of keyspace notification are hidden too: those about Twinring's internal keys, and
+ * those caused by the scripts that move keys.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept.
@@ -21,8 +21,8 @@
 bool channel_is_hidden(struct slice name);
 
 /* True if a subscription to `name` may get keyspace notifications. The proxy must then subscribe to
- * REDIS_QUIET_CHANNEL first. That channel tells it when a script is moving keys, so that it can
- * hide the script's notifications. */
+ * REDIS_QUIET_CHANNEL first. Messages on REDIS_QUIET_CHANNEL show when a script is moving keys, so
+ * that the proxy can hide the notifications that the script causes. */
 bool channel_may_notify(struct slice name, bool is_pattern);
 
 /* Returns true if clients must not get the message. Call it for each complete message that arrives

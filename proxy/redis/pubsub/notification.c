@@ -35,7 +35,7 @@ bool notification_read(struct slice channel, struct slice text, struct notificat
 	return slice_number(out->digits, &out->database);
 }
 
-/* Append `text`. If `key` points into it, leave out the first `skipped` bytes of the key. */
+/* Append `text`. If `key` points into `text`, leave out the first `skipped` bytes of the key. */
 static void put_without(struct slice text, struct slice key, size_t skipped, struct scratch *out)
 {
 	const size_t before = (uintptr_t)key.p - (uintptr_t)text.p;
@@ -65,12 +65,12 @@ struct notification_forms notification_forms_new(const struct notification *n,
 						 const struct pool_spec *home, uint32_t number)
 {
 	struct notification_forms forms = { 0 };
-	/* The text of a __subkeyevent begins with the length of the whole key. Removing a prefix
-	 * would make that length wrong. */
+	/* The text of a __subkeyevent begins with the length of the whole key. Removing the key's
+	 * prefix would make that length wrong, so the prefix stays. */
 	const bool may_cut = number == 0 && !slice_begins(n->channel, SLICE("__subkeyevent@"));
-	/* Clients may also subscribe with the server's real database number, unless that number
-	 * means another database to them. 0 is always taken, and so is each number in the option
-	 * `databases`. */
+	/* Clients may also subscribe with the server's real database number. But that number may be
+	 * "taken": clients may already use it for a database of the proxy. Then no form is added
+	 * for it. 0 is always taken, and so is each number in the option `databases`. */
 	bool is_taken = n->database == 0;
 	for (uint32_t i = 0; i < home->database_count; i++) {
 		const struct database_spec *d = &home->databases[i];

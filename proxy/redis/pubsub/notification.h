@@ -1,10 +1,10 @@
-/* notification.h - translates keyspace notifications from the server's form to the clients'.
+/* notification.h - translates keyspace notifications into the form that clients expect.
  *
  * A server's notification names the server's real database, and the whole key. Clients may know
  * that database by another number (option `redis_db`). And the option `databases` can map a
- * database number to a key prefix. For example, if database 1 has the prefix "a:", the server's key
- * "a:x" is the clients' key "x" in database 1. `databases` can also map a database number to
- * another pool, which clients then reach with SELECT.
+ * database number to a key prefix. For example, if database 1 has the prefix "a:", clients know the
+ * server's key "a:x" as "x" in database 1. `databases` can also map a database number to another
+ * pool, which clients then reach with SELECT.
  *
  * Threads:   any.
  * Ownership: a struct notification borrows from the message.
@@ -21,16 +21,16 @@
 
 struct notification {
 	struct slice channel, text;
-	/* These point into `channel` or `text`. `key` begins with the key's name, and `event`
-	 * begins with the event's name. In a notification about the fields of a hash, more text may
-	 * follow the name: for example, `key` may be "KEY|FIELDS". */
+	/* These point into `channel` or `text`. Normally `key` is just the key's name, and `event`
+	 * is just the event's name. In a notification about the fields of a hash, more text may
+	 * follow either name: for example, `key` may be "KEY|FIELDS". */
 	struct slice key, event;
 	struct slice digits; /* the database's number as text, inside `channel` */
 	uint64_t database;
 };
 
-/* Parses a message. Returns false if it is not a keyspace notification. It also knows the
- * notifications about the fields of a hash (__subkey...), which came with Redis 8.8. */
+/* Parses a message. Returns false if it is not a keyspace notification. This function also parses
+ * the notifications about the fields of a hash (__subkey...), which came with Redis 8.8. */
 bool notification_read(struct slice channel, struct slice text, struct notification *out);
 
 /* True if notifications may need translating for the clients of this pool. */
@@ -50,9 +50,9 @@ struct notification_forms {
 };
 
 /* Returns all forms in which clients may expect the notification `n`. A form is a channel name and
- * a message text. `home` is the pool that the clients connect to. If the server that sent `n`
- * belongs to `home`, `number` is 0. Otherwise `number` is the database number that clients SELECT
- * to reach that server's pool. */
+ * a message text. `home` is the pool that the clients connect to. `number` is the database that
+ * they SELECT to reach the pool whose server sent `n`. If that pool is `home` itself, `number` is
+ * 0. */
 struct notification_forms notification_forms_new(const struct notification *n,
 						 const struct pool_spec *home, uint32_t number);
 void notification_forms_free(struct notification_forms *forms);

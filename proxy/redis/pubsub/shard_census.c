@@ -13,8 +13,8 @@ struct shard_census {
 	struct scratch error;
 };
 
-/* Add one node's subscriber counts. All nodes list the same names in the same order, each followed
- * by its count. */
+/* Add one node's subscriber counts. All nodes list the same channels in the same order, and each
+ * channel's name is followed by its count. */
 static void add_counts(struct shard_census *c, struct slice pairs)
 {
 	struct scratch sums = { 0 };

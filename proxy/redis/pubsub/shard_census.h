@@ -4,8 +4,8 @@
  * their answers are merged.
  *
  * Threads:   the worker's own.
- * Ownership: the state is freed with the last answer.
- * Errors:    if a node fails, the client gets that error.
+ * Ownership: the state is freed when the last node has answered.
+ * Errors:    if a node fails, the client gets that node's error.
  */
 #ifndef TWINRING_PROXY_REDIS_PUBSUB_SHARD_CENSUS_H
 #define TWINRING_PROXY_REDIS_PUBSUB_SHARD_CENSUS_H

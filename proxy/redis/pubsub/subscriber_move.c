@@ -86,8 +86,8 @@ struct move_word {
 	char channel[MOVE_CHANNEL_BYTES];
 };
 
-/* Handles the reply to PUBLISH. CUT must reach two subscribers, the old and the new process. If the
- * reply counts fewer, the move has failed. */
+/* Handles the reply to PUBLISH. CUT must reach two subscribers, the old and the new process. If
+ * PUBLISH reports fewer receivers, the move has failed. */
 static void on_published(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct worker *w = f->owner;

@@ -1,19 +1,20 @@
 /* subscriber_move.h - hands a subscribed client over to a new proxy process, for example in an
  * upgrade. The client gets each message exactly once.
  *
- * The two processes talk on a pub/sub channel that is used only for this subscriber's move: the
- * move's channel. A feed is a connection on which one server delivers messages.
+ * One such handover is called a move. For each move, the two processes talk on a separate pub/sub
+ * channel, the move's channel. A feed is a connection on which one server delivers messages.
  *
  * - Step 1: the old process subscribes to the move's channel, and hands the client over. The old
  *   process stays subscribed to the client's channels, and records their messages.
  * - Step 2: the new process subscribes to the move's channel and to all the client's channels. Then
- *   it publishes the marker CUT to the move's channel, on every server. In a Redis Cluster it uses
- *   one node, which passes the marker on.
- * - Step 3: a server sends its messages to both processes in the same order. The old process
- *   records the messages before that server's CUT, and the new process keeps those after it.
+ *   it publishes the marker CUT to the move's channel, on every server. In a Redis Cluster it
+ *   publishes on only one node, which passes CUT on to the others.
+ * - Step 3: a server sends its messages to both processes in the same order. So CUT divides that
+ *   server's messages: the old process records those that come before CUT, and the new process
+ *   keeps those that come after CUT.
  * - Step 4: when every server has delivered CUT, the old process publishes its recorded messages in
- *   one message, called REST. The client gets the messages in REST, then the messages that the new
- *   process has kept, and then new messages as they come.
+ *   one message, called REST. The new process gives the client first the messages from REST, then
+ *   the messages that it has kept itself, and then new messages as they come.
  *
  * Threads:   the worker's own.
  * Ownership: the subscriber owns its struct subscriber_move, until subscriber_move_free().
@@ -48,17 +49,18 @@ struct subscriber_move {
 	struct io_timer timer; /* for the use of pubsub.c */
 };
 
-/* `token` identifies the move, and is part of its channel's name. The old process passes 0 to
- * generate one, and the new process passes the old one's token. */
+/* `token` identifies the move, and is part of its channel's name. The old process passes 0, and
+ * this function then generates a token. The new process passes the token that the old process has
+ * generated. */
 struct subscriber_move *subscriber_move_new(uint64_t token);
 void subscriber_move_free(struct subscriber_move *m);
 
 bool subscriber_move_is_cut(const struct subscriber_move *m, uint64_t feed);
 /* Handle CUT or REST, which the feed `feed` has delivered on the move's own channel. */
 void subscriber_move_on_word(struct subscriber_move *m, uint64_t feed, struct slice text);
-/* Handle a message for the subscriber. The old process keeps it if it came before the feed's CUT,
- * and the new process if it came after. Returns false if the kept messages would exceed their
- * limit. */
+/* Handle a message for the subscriber. The old process keeps a message that comes before the feed's
+ * CUT. The new process keeps a message that comes after that CUT. Returns false if the kept
+ * messages would exceed their limit. */
 bool subscriber_move_keep(struct subscriber_move *m, uint64_t feed, struct slice message);
 /* Old process: publish REST on the server `d`. The worker does not exit before the server has
  * answered. */

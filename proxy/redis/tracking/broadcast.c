@@ -12,10 +12,10 @@
 
 enum {
 	LINK_PREFIXES_MAX = 64, /* the server compares every changed key with each prefix */
-	/* A client without BCAST listens to all keys after certain scripts (script_reads.h). If it
-	 * gets this many reports without running another such script, it stops listening, and is
-	 * told to invalidate everything. Without this limit, it would get all reports of the server
-	 * forever. */
+	/* A client without BCAST listens to all keys after certain scripts (script_reads.h). This
+	 * limit keeps it from getting all reports of the server forever. After this many reports
+	 * since its last such script, the client stops listening, and is told to invalidate
+	 * everything. */
 	REPORTS_AFTER_SCRIPT = 10000,
 };
 
@@ -25,8 +25,8 @@ struct broadcast {
 	UT_hash_handle hh;
 	uint64_t id; /* twice the server's id, plus 1 for the link with all keys */
 	struct key_prefixes prefixes;
-	/* The number of the PING that was sent after the last prefix. Once that PING is answered,
-	 * the server has registered all prefixes. */
+	/* The sequence number of the PING that was sent after the latest prefix. Once that PING is
+	 * answered, the server has registered all prefixes. */
 	uint64_t ready_ping;
 	uint64_t replies; /* how many replies the server had sent to all workers at the last tick */
 	LIST_HEAD(, listening) listenings;
@@ -40,9 +40,10 @@ struct listening {
 	struct broadcast *source;
 	struct slice database; /* the database's key prefix; the text is stored after this struct */
 	bool has_gap;
-	/* 0 for BCAST. If the client listens because of a script, this is the value of
-	 * tracking.generation when the script began. If tracking.generation is higher now, the
-	 * client has since been told to invalidate everything. */
+	/* 0 for BCAST. If the client listens because of a script, this is the value that
+	 * tracking.generation had when the script began. If tracking.generation has risen since,
+	 * the client was told to invalidate everything, so its cache does not have the script's
+	 * result. */
 	uint64_t script_generation;
 	uint32_t reports_left;
 };
@@ -85,11 +86,11 @@ static void on_up(struct report_link *l)
 	for (uint32_t i = 0; i < b->prefixes.count; i++) ask_for_prefix(b, b->prefixes.items[i]);
 }
 
-/* Invalidates the key in the proxy's local cache. That cache has its own link, whose report may
- * come later than this one. A client that has just been told of the change could otherwise read the
- * stale value from the local cache. If key.p is NULL, any key of the server may have changed. The
- * local cache then serves no value of that server until a PING on the cache's own link proves that
- * all earlier reports have arrived. */
+/* Invalidates the key in the proxy's local cache. That cache has its own link, where the report of
+ * the same change may arrive later. Without this function, a client could get the invalidation,
+ * read the key again, and get the stale value from the local cache. If key.p is NULL, any key of
+ * the server may have changed. The local cache then serves no value of that server until a PING on
+ * the cache's own link proves that all earlier reports have arrived. */
 static void outdate_local_cache(const struct broadcast *b, struct slice key)
 {
 	if (b->link.dest->pool->has_local_cache)
@@ -110,8 +111,8 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 	    (user && !redis_user_may_use_key(user, name)))
 		return;
 	/* With NOLOOP, the client is not told of its own write. But a replica's report is always
-	 * passed on: another connection of the client may have read a stale value there after the
-	 * client's own write. */
+	 * passed on. After the write, the application may have read the old value from the lagging
+	 * replica on another connection, and cached it. */
 	const struct server_copy *copy = b->link.dest->server->copy;
 	if ((copy && copy->is_replica) || !own_writes_check(t, &b->link, key, to->database.n))
 		notice_key(t, name, NOTICE_REPORTED);
@@ -150,7 +151,7 @@ static void on_change(struct report_link *l, struct slice key)
 /* True if the link's clients cannot miss any change: the link is ready, and no other worker has an
  * older configuration than this worker. Other workers matter because an application may get its
  * invalidations from this worker, but read its values through another. With an older configuration,
- * that worker may read from a server to which this worker has stopped listening. */
+ * the other worker may read from a server whose reports this worker has stopped receiving. */
 static bool is_complete(const struct broadcast *b)
 {
 	const struct worker *w = worker_of(b->link.core);
@@ -233,8 +234,8 @@ static struct broadcast *broadcast_of(struct dest *d, bool has_all_keys)
 	return b;
 }
 
-/* Registers `prefix` on the link, so that the server reports the keys that have it. Returns false
- * if the link already has a longer prefix that overlaps it, or has too many prefixes. */
+/* Registers `prefix` on the link, so that the server reports the keys that begin with it. Returns
+ * false if the link has too many prefixes, or has a longer prefix that begins with `prefix`. */
 static bool add_prefix(struct broadcast *b, struct slice prefix)
 {
 	if (key_prefixes_match(&b->prefixes, prefix)) return true;
@@ -253,7 +254,7 @@ static struct broadcast *broadcast_of_all_keys(struct dest *d)
 	return b;
 }
 
-/* Opens the link. Returns true if the caller should wait for it to become ready. */
+/* Opens the link. Returns true if the caller should wait until the link is ready. */
 static bool prepare_link(struct broadcast *b)
 {
 	return report_link_use(&b->link) && !is_ready(b) && !b->link.keeps_failing;
@@ -335,8 +336,8 @@ void broadcast_join(struct tracking *t)
 	const uintptr_t before = sum_of_links(t);
 	broadcast_leave(t);
 	client_each_database(t->client, visit_database, &walk);
-	/* If the client's links have changed, invalidate everything. Reports may still be in flight
-	 * on a link that it has left. */
+	/* If the client's links have changed, invalidate everything. The client will miss any
+	 * reports that are still in flight on a link that it has left. */
 	if (before != 0 && before != sum_of_links(t)) notice_all(t, NOTICE_REPORTED);
 }
 

@@ -92,8 +92,8 @@ void foreseen_writes_prepare(struct tracking *t, const struct route *entry,
 }
 
 /* The write also waits until own_writes.c has finished checking earlier writes. Such a check reads
- * the key to find out whether another client has changed it. If this write ran first, it could hide
- * that change from the check. */
+ * the key to find out whether another client has changed the key. If this write ran before that
+ * read, it could hide the other client's change. */
 uint64_t foreseen_writes_awaited_until(const struct tracking *t)
 {
 	const struct foresight *f = &t->foresight;

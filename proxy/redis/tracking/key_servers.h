@@ -13,8 +13,8 @@
 
 enum { KEY_SERVERS_MAX = 4 };
 
-/* Hashes of the configuration of all databases that a client can select. A changed hash shows that
- * a new configuration affects the client's tracked keys. */
+/* These hashes cover the configuration of all databases that a client can select. If a hash differs
+ * after a change of configuration, that change affects the client's tracked keys. */
 struct key_digests {
 	uint64_t names;	    /* covers the client's user, and the databases' pools and prefixes */
 	uint64_t servers;   /* covers the routes, the rings and their servers */
@@ -24,11 +24,11 @@ struct key_digests {
 /* Returns NULL if the keys behind `entry` can be tracked, or else the reason why not. */
 const char *key_servers_obstacle(const struct route *entry);
 /* Finds the servers at which the key can change, and returns their number. A key that is being
- * moved has two. Returns 0 if the key cannot be tracked. */
+ * moved has two servers. Returns 0 if the key cannot be tracked. */
 uint32_t key_servers_find(const struct snapshot_view *view, const struct route *entry,
 			  struct slice key, struct dest *out[KEY_SERVERS_MAX]);
-/* Calls `fn` for each server behind `entry` that is not ejected. It may call `fn` twice for one
- * server. */
+/* Calls `fn` for each server behind `entry`, except for ejected servers. One server may be visited
+ * twice. */
 void key_servers_each(const struct snapshot_view *view, const struct route *entry,
 		      void (*fn)(struct dest *d, void *ctx), void *ctx);
 struct key_digests key_servers_digests(const struct client_conn *c);

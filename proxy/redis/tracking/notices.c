@@ -33,8 +33,9 @@ static void add(struct tracking *t, struct slice key, enum notice_cause cause)
 }
 
 /* Replace all notices by a single notice for all keys. The new notice takes `after_us` and
- * `ahead_us` from the oldest one. If it took newer times, each replacement would postpone it again.
- * A client with a stalled request and frequently changing keys would then never get it. */
+ * `ahead_us` from the oldest queued notice. With newer times, each replacement would postpone the
+ * notice again. If a request stalled while keys kept changing, the client would then never get the
+ * notice. */
 static void drop_later_notices(struct tracking *t)
 {
 	struct notice n;
@@ -53,9 +54,9 @@ void notice_all(struct tracking *t, enum notice_cause cause)
 	add(t, (struct slice){ 0 }, cause);
 }
 
-/* NOTICES_MAX_BYTES applies only to clients that also get notices for keys that they have not read.
- * That happens with BCAST, and after a script that may have read undeclared keys. For other
- * clients, `tracking_max` and `pipeline_max` already limit the notices. */
+/* With BCAST, or after a script that may have read undeclared keys, a client also gets notices for
+ * keys that it has not read. This function applies NOTICES_MAX_BYTES only to such clients. For
+ * other clients, `tracking_max` and `pipeline_max` already limit the notices. */
 void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
 {
 	if (cause == NOTICE_OF_WAIT) resp_put_bulk(&t->after_wait, key);
@@ -111,8 +112,8 @@ void notices_place(struct tracking *t)
 	struct notice n;
 	if (t->after_wait.n > 0 && !c->waiter) end_wait(t);
 	/* Leave the notices to notices_send() if they are redirected, if the client speaks RESP2,
-	 * or if an EXEC is still in progress. Such an EXEC may add more of its results to the
-	 * replies. */
+	 * or if an EXEC is still in progress. Such an EXEC may still queue more results, and a
+	 * notice must not come between them. */
 	if (t->mode.redirect || c->session.resp != 3 || ((c->holds & HOLD_STEPS) && c->last))
 		return;
 	for (; t->placed_bytes < t->notices.n; t->placed_bytes += sizeof(n) + n.bytes) {
@@ -126,8 +127,8 @@ void notices_place(struct tracking *t)
 	scratch_fini(&text);
 }
 
-/* A blocking command that is waiting does not count as an unanswered request. Such a command is
- * always the client's last request. */
+/* A blocking command that is waiting, such as BLPOP, does not count as unanswered. It is always the
+ * client's last request, so if it is also the oldest, there is no other. */
 uint64_t notices_open_since_us(const struct tracking *t)
 {
 	const struct client_conn *c = t->client;
@@ -197,8 +198,8 @@ static void send_due(struct tracking *t)
 	scratch_fini(&keys);
 }
 
-/* True if the client has too many unread invalidations. Its other unread output does not count,
- * because large replies are no reason to disconnect a client. */
+/* True if the client has too many unread invalidations. The client's other unread output does not
+ * count, because large replies are no reason to disconnect a client. */
 static bool reads_too_slowly(struct tracking *t, size_t written)
 {
 	const struct client_conn *c = t->client;

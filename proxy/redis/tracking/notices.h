@@ -1,18 +1,19 @@
 /* notices.h - queues the invalidations for a client with CLIENT TRACKING, and sends them at the
  * right moment.
  *
- * A report is an invalidation that a server sends to the proxy. A notice is one that the proxy
- * sends to a client.
+ * A report is an invalidation that a server sends to the proxy. A notice is an invalidation that
+ * the proxy sends to a client.
  *
- * A report can overtake the reply that it invalidates. If the client got the notice first, it would
- * then cache the stale reply, and no further notice would come. So a notice waits until the client
- * has the replies to the commands that it has already sent. But while the notice waits, the client
- * may keep using an older value from its cache. So if those replies are slow, a copy of the notice
- * is sent ahead of them every TRACKING_TICK_US.
+ * Reports and replies use different connections. If a client reads a key and the key then changes,
+ * the report can reach the proxy before the reply. If the notice were sent at once, the client
+ * would cache the stale reply afterwards, and no further notice would come. So a notice waits until
+ * the client has the replies to all commands that it has already sent. But while the notice waits,
+ * the client may keep using an older value from its cache. So if those replies are slow, the client
+ * also gets an early copy of the notice every TRACKING_TICK_US.
  *
  * Threads:   the worker's own.
- * Errors:    if BCAST or scripts cause too many notices, they are replaced by one notice for all
- *            keys. A client that does not read its notices is disconnected.
+ * Errors:    if BCAST or scripts cause too many notices, the queued notices are replaced by one
+ *            notice for all keys. A client that does not read its notices is disconnected.
  */
 #ifndef TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
 #define TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
@@ -38,8 +39,9 @@ void notice_all(struct tracking *t, enum notice_cause cause);
 /* Returns the start time of the client's oldest unanswered request, or UINT64_MAX if there is
  * none. */
 uint64_t notices_open_since_us(const struct tracking *t);
-/* Queues each notice with the cause NOTICE_OF_COMMAND directly behind the reply to its command.
- * Call it before the client's next command begins. */
+/* Finds the notices whose cause is NOTICE_OF_COMMAND, and puts each into the client's queue of
+ * replies, directly after the reply to its command. Call it before the client's next command
+ * begins. */
 void notices_place(struct tracking *t);
 /* Call it before the clients' output is sent. Writes the notices that are due. May close
  * clients. */

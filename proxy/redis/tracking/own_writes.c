@@ -141,8 +141,9 @@ bool own_writes_check(struct tracking *t, const struct report_link *l, struct sl
 	memcpy(check->key, key.p + prefix_bytes, check->key_bytes);
 	t->open_checks++;
 	if (w->is_state) {
-		/* After a report, the server tracks the key again only once it is read. Not every
-		 * server counts a script's read for that, so send PTTL too. */
+		/* After a report, the server stops tracking the key until the link reads it again.
+		 * On some servers, a read inside a script does not restart tracking, so send PTTL
+		 * too. */
 		server_conn_ask_words(l->conn, on_tracked, NULL, RESP_WORDS(SLICE("PTTL"), key));
 		server_conn_ask_words(
 		    l->conn, on_value, check,

@@ -4,8 +4,8 @@
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/session/replies.h"
 
-/* The workers divide `tracking_max` among themselves. One key may take up to 1/16 of its worker's
- * part. */
+/* The workers divide `tracking_max` among themselves. A key that is longer than 1/16 of a worker's
+ * part is not tracked. */
 enum { KEY_SHARE = 16 };
 
 struct key_at_server {
@@ -21,9 +21,9 @@ struct read_key {
 	TAILQ_ENTRY(read_key) by_age;
 	TAILQ_ENTRY(read_key) by_read; /* in tracking.cached, while `generation` is not 0 */
 	struct tracking *owner;
-	/* The client's tracking.generation at its last read of the key. The generation rises
-	 * whenever the client is told to invalidate everything. 0 means that the client has not
-	 * cached the key. */
+	/* The value that tracking.generation had when the client last read the key. The generation
+	 * rises whenever the client is told to invalidate everything. 0 means that the client has
+	 * not cached the key. */
 	uint64_t generation;
 	uint64_t read_us, awaited_until_us;
 	uint16_t listener; /* the listener that leads to the key's pool */
@@ -60,8 +60,9 @@ static void set_uncached(struct read_key *k)
 	k->generation = 0;
 }
 
-/* Returns the client's entry for `key`, or NULL. The entry's name, which is the database number
- * followed by `key`, stays in worker_tracking.name for add() to reuse. */
+/* Returns the client's entry for `key`, or NULL. This function builds the entry's name, the
+ * database number followed by `key`, in worker_tracking.name. It leaves the name there for
+ * add(). */
 static struct read_key *find(const struct tracking *t, struct slice key)
 {
 	struct scratch *name = &all_of(t)->name;
@@ -128,10 +129,11 @@ static void on_event(struct tracked_key *tracked, enum track_event event)
 		if (t->is_waiting) client_look_again(t->client);
 		return;
 	}
-	/* The read has not been sent yet, so it will see this change. */
+	/* The client's read has not been sent yet, so it will return the changed value. */
 	if (tracked->state == TRACK_ASKED && !is_cached(k)) return;
-	/* With NOLOOP, the change may be the client's own write. The entry can stay, because
-	 * own_writes_check() reads the key, which makes the server track it again. */
+	/* With NOLOOP, the change may be the client's own write. own_writes_check() then reads the
+	 * key to find out. That read makes the server track the key again, so the entry can
+	 * stay. */
 	if (event == TRACK_CHANGED &&
 	    own_writes_check(t, tracked_key_link(tracked), name_of(k), k->prefix_bytes))
 		return;
@@ -236,8 +238,8 @@ void read_keys_forget(struct tracking *t, struct slice key)
 	if (k) drop(k);
 }
 
-/* True if the key still has the same, single server. A key with two servers is being moved, and a
- * step of the move may change the key without an invalidation. */
+/* True if the key had one server, and still has only that server. A key with two servers is being
+ * moved, and always gives false: a step of the move may change the key without an invalidation. */
 static bool has_same_server(const struct read_key *k)
 {
 	const struct worker *w = k->owner->client->worker;
