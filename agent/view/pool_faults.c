@@ -309,19 +309,38 @@ static void add_silent(struct store_client *c, const struct pool_view *v, const 
 
 /* --- servers that pass their probes, but fail clients' requests --------------------------- */
 
-/* True if some proxy of this agent may use the pool. A proxy's member "listens" lists the pools to
- * which a listener leads directly, but not those behind a route. So if the list is empty, assume
- * that the proxy's routes may use any pool. */
-static bool may_use_pool(const json_t *agent, const char *pool)
+/* True if a listener of `proxy` leads directly to the pool, and not through a route. */
+static bool has_listener_for(const json_t *proxy, const char *pool)
 {
-	const json_t *proxy = NULL, *name = NULL;
+	const json_t *name = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(proxy, "listens"), i, name)
+		if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0) return true;
+	return false;
+}
+
+static bool is_only_behind_routes(const json_t *agents, const char *pool)
+{
+	const json_t *agent = NULL, *proxy = NULL;
 	size_t i = 0, k = 0;
-	json_array_foreach (json_object_get(agent, "proxies"), i, proxy) {
-		if (json_array_size(json_object_get(proxy, "listens")) == 0) return true;
-		json_array_foreach (json_object_get(proxy, "listens"), k, name)
-			if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0)
-				return true;
-	}
+	json_array_foreach (agents, i, agent)
+		json_array_foreach (json_object_get(agent, "proxies"), k, proxy)
+			if (has_listener_for(proxy, pool)) return false;
+	return true;
+}
+
+/* True if the agent is live, and one of its proxies may use the pool. Proxies do not report which
+ * pools their routes use. So assume that all proxies use a pool that is only behind routes, and
+ * that a proxy without any direct listener uses all pools. */
+static bool may_use_pool(const json_t *agent, const char *pool, bool is_behind_routes)
+{
+	const json_t *proxy = NULL;
+	size_t i = 0;
+	if (!json_is_true(json_object_get(agent, "live"))) return false;
+	json_array_foreach (json_object_get(agent, "proxies"), i, proxy)
+		if (is_behind_routes || json_array_size(json_object_get(proxy, "listens")) == 0 ||
+		    has_listener_for(proxy, pool))
+			return true;
 	return false;
 }
 
@@ -330,8 +349,8 @@ uint32_t pool_host_count(const json_t *agents, const char *pool)
 	const json_t *agent = NULL;
 	size_t i = 0;
 	uint32_t count = 0;
-	json_array_foreach (agents, i, agent)
-		count += json_is_true(json_object_get(agent, "live")) && may_use_pool(agent, pool);
+	const bool is_behind_routes = is_only_behind_routes(agents, pool);
+	json_array_foreach (agents, i, agent) count += may_use_pool(agent, pool, is_behind_routes);
 	return count;
 }
 
@@ -339,12 +358,11 @@ static bool fails_on_most_hosts(const json_t *agents, const char *pool, const ch
 {
 	const json_t *agent = NULL;
 	size_t i = 0, failing = 0, others = 0;
+	const bool is_behind_routes = is_only_behind_routes(agents, pool);
 	json_array_foreach (agents, i, agent) {
 		const json_t *told = json_object_get(json_object_get(agent, "faults"), pool);
 		if (fault_list_find(json_object_get(told, "faults"), server) != NULL) failing++;
-		else
-			others += json_is_true(json_object_get(agent, "live")) &&
-				  may_use_pool(agent, pool);
+		else others += may_use_pool(agent, pool, is_behind_routes);
 	}
 	return failing > others;
 }

@@ -73,6 +73,27 @@ def test_status_tells_what_the_hosts_report(world):
     assert status(web1={}, web3={"away": True}).startswith("alpha OK ")
 
 
+@pytest.mark.parametrize("listens, users", [
+    ([["alpha"], ["alpha", "beta"], ["beta"]], 2),
+    ([["alpha"], [], ["beta"]], 2),  # the second proxy has only routes
+    ([["beta"], ["beta"], ["beta"]], 3),  # alpha is only behind routes
+])
+def test_status_counts_the_hosts_that_may_use_the_pool(world, listens, users):
+    files = FileTree(world)
+    files.alpha()
+    files.apply("alpha")
+    version = files.json("status")["version"]
+    for host, pools in zip(("web1", "web2", "web3"), listens, strict=True):
+        files.write(f"agents/{host}", json.dumps({"host": host, "proxies": [
+            {"name": "p1", "version": version, "state": "drained", "listens": pools}]}))
+        files.write(f"live/{host}", "{}")
+    files.write("pools/alpha/gutter/s2/web1",
+                json.dumps({"since": 1700000000000, "away": True, "notes": 0, "lost": False}))
+    text = " ".join(files.out("status", "--check", expect=FAILED).split())
+    assert f"at the gutter on 1 of {users} hosts" in text
+    assert "web1 cannot reach s2; other hosts may read stale values" in text
+
+
 def test_held_keys_stay_at_the_gutter(world):
     files = FileTree(world)
     files("init")
