@@ -217,9 +217,10 @@ void cost_text(const struct cost *cost, struct scratch *out)
 			scratch_printf(out, cost->indexes.server ? ", but no search index is"
 								 : ", none is lost");
 		else
-			scratch_printf(
-			    out, "; misses only if the move stalls for %u s, or servers are full",
-			    cost->carried_s);
+			scratch_printf(out,
+				       ". They are lost only if the move stalls for %u s, or if "
+				       "servers are full",
+				       cost->carried_s);
 		if (cost->script_risk != NULL)
 			scratch_printf(out, ", unless clients run scripts: %s", cost->script_risk);
 		if (cost->refuses_broadcasts)
