@@ -1,8 +1,9 @@
 /* certificates.h - keeps each pool's TLS context loaded for as long as the pool exists.
  *
  * The agent often opens and closes connections to servers. Without this module, each new connection
- * would read the certificate files itself, and fail if they are half written. A nanny (an agent
- * that health-checks servers) would then vote to eject healthy servers.
+ * would read the certificate files itself, and would fail while the files are half written. A nanny
+ * (an agent that health-checks servers) would blame the servers for such failures, and vote to
+ * eject them.
  *
  * Threads:   the agent's loop; blocks on the disk.
  * Ownership: struct certificates has one reference to each context.

@@ -12,8 +12,8 @@ struct walk {
 
 static void follow(struct walk w, const struct route_spec *s, struct slice key);
 
-/* Returns the part of `key` that the route `s` hashes. A route that leads to Redis pools uses the
- * settings of its first pool for this, such as the hash tag. */
+/* Returns the part of `key` that the route `s` hashes. With Redis, that part depends on the
+ * settings of the route's first pool, such as the hash tag. */
 static struct slice hashed_part(struct walk w, const struct route_spec *s, struct slice key)
 {
 	const struct pool_spec *p = route_spec_first_pool(w.request->topology, s);

@@ -29,7 +29,7 @@ struct sample_request {
 struct key_place {
 	const struct pool_spec *pool;
 	char *key;
-	bool after_miss; /* a read comes here only if the places before it do not have the key */
+	bool after_miss; /* a read comes here only after it has missed in the earlier places */
 };
 
 struct key_places {

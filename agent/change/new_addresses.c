@@ -65,9 +65,10 @@ static uint32_t count_repeats(const struct pool_spec *p, const struct server_spe
 }
 
 /* Refuse an edit that lists one address under a second name, because that could lead to stale
- * reads. If the old or the new ring repeats an address, a ring change takes effect at once, without
- * a transition. So when a key gets a new server, nothing deletes its value on the former server. If
- * a later change gives the key back to that server, clients read the stale value. */
+ * reads. If the old or the new ring repeats an address, a ring change skips the transition that
+ * normally moves the keys. A key that gets a new server thus leaves its value behind on the former
+ * server. If a later change gives the key back to the former server, clients read the stale
+ * value. */
 static bool check_repeats(const struct pool_spec *old, const struct pool_spec *wanted,
 			  struct err_at *at)
 {

@@ -43,7 +43,8 @@ static bool gains_hangup(const struct pool_spec *p, const struct pool_spec *in_f
 
 /* Returns a setting of ring format 6 or 7 that this change switches on, or NULL. Old programs
  * simply ignore these settings, so only the change that switches one on is checked. If every change
- * were checked, a host with old programs that joins later would block all edits of the pool. */
+ * were checked, and a host with old programs joined later, that host would block all edits of the
+ * pool. */
 static const char *gained_setting(const struct pool_spec *p, const struct pool_spec *in_force)
 {
 	if (gains_hangup(p, in_force)) return "gutter_on_hangup";

@@ -1,8 +1,8 @@
 /* old_agents.h - names the agents and proxies that are too old for a setting of a pool.
  *
  * Each agent's registration (its node agents/ID in the tree) gives the highest ring format that the
- * agent and its proxies can read. The ring format is the version number of the format in which the
- * tree stores a pool. Newer settings need a higher format.
+ * agent and its proxies can read. A ring format is a version of the encoding in which the tree
+ * stores a pool. Newer settings need a higher format.
  *
  * Threads:   one; the functions are pure.
  * Ownership: begin with old_agents_for(), and end with old_agents_fini().

@@ -14,8 +14,8 @@ enum {
 	FAMILY_SAMPLES_MIN = 8,
 };
 
-/* A "way in": the route and key prefix that a client's requests get, either before or after the
- * change. */
+/* A "way in": the route that a client's requests take, and the prefix that is added to their keys.
+ * It describes the state either before or after the change. */
 struct way_in {
 	const struct topology *topology;
 	const struct route_spec *route; /* NULL: the requests fail */
@@ -34,8 +34,8 @@ struct comparison {
 	 * number. */
 	json_t *infixes;
 	bool migrates;
-	/* For each pool of `from`: how many samples of the current family it stored, and how many
-	 * of those are lost. */
+	/* For each pool of `from`: how many samples of the current family the pool has before the
+	 * change, and how many of those the change loses. */
 	uint32_t *had, *lost;
 };
 
@@ -62,8 +62,8 @@ static void places_of(const struct way_in *s, struct sample_request request, con
 
 /* True if a read still finds a key that is stored at the place `old`. `before` and `after` are the
  * places that the read reaches before and after the change. The read must still reach `old` or an
- * equivalent place, and no new place may answer "no such key" first. Places are equivalent if the
- * read used to go to any one of them, as with racks. */
+ * equivalent place, and no new place may answer "no such key" first. Places are equivalent if any
+ * one of them could answer the read before the change, as racks can. */
 static bool read_finds(const struct key_place *old, const struct key_places *before,
 		       const struct key_places *after)
 {
@@ -82,12 +82,12 @@ static bool read_finds(const struct key_place *old, const struct key_places *bef
 }
 
 /* Before the change, a write of the key reached the place `old`, and reads of the key reached the
- * places in `read`. Now the write reaches the places in `after`. Returns true if that is harmless,
- * which it is in three cases:
+ * places in `read`. After the change, the write reaches the places in `after`. Returns true in the
+ * three cases in which the change is harmless:
  * - The write still reaches `old`.
- * - The write now fails and reaches no place, so the client sees an error.
- * - Reads never reached `old`, so no client depends on what is written there. The write must still
- *   reach some place. */
+ * - The write fails and reaches no place, so the client sees an error.
+ * - The write still reaches some place, and reads never reached `old`. No client then depends on
+ *   what is written to `old`. */
 static bool write_arrives(const struct key_place *old, const struct key_places *read,
 			  const struct key_places *after)
 {
@@ -132,8 +132,9 @@ static const struct pool_spec *key_lost_at(const struct comparison *c, const cha
 	return lost;
 }
 
-/* True if the change loses this key. A MigrateRoute may make a key unreachable only at a later
- * time. That counts as a loss too, unless the old routes would also have lost the key by then. */
+/* True if the change loses this key. A MigrateRoute switches to another child at a set time, so a
+ * key may be reachable today and unreachable later. That counts as a loss too, unless the old
+ * routes would eventually lose the key as well. */
 static bool key_is_lost(struct comparison *c, const char *key, uint32_t lot)
 {
 	const uint64_t now = clock_wall_us() / 1000000, end = UINT64_MAX;
@@ -179,8 +180,8 @@ static void note_route(struct comparison *c, const struct topology *t, const str
 	}
 }
 
-/* A route may rename a key before a later route tests it. Add the stems that a client's key needs
- * in order to match after the renaming. For example:
+/* A route may rename a key before a later route tests it. Add the stems with which a client's key
+ * must begin, so that the renamed key passes that test. For example:
  * - One route prepends "a:", and a later route tests for "a:b:". Add "b:".
  * - One route strips "a:", and a later route tests for "b:". Add "a:b:". */
 static void combine_stems(struct comparison *c)
@@ -335,8 +336,7 @@ static struct way_in select_database(struct way_in s, const struct database_spec
 }
 
 /* Compare the way in for each database. The clients of a route can select the databases of the
- * route's first pool. `was` is that pool before the change, and `is` is that pool after the
- * change. */
+ * route's first pool. The arguments `was` and `is` give that pool before and after the change. */
 static void compare_databases(const char *entry, struct way_in from, const struct pool_spec *was,
 			      const bool *stores, struct way_in to, const struct pool_spec *is,
 			      struct reach *out)

@@ -1,14 +1,14 @@
 /* reach.h - do clients still find their stored keys after a change of routes or `databases`?
  *
- * This module simulates requests for sample keys, for the clients of every pool, route and
- * database. For each key it finds the storage pool that the request reaches, and the name that the
- * key has there. It does so before and after the change, and compares the results. It does not
- * check which server of a pool has a key: see cost.h for that.
+ * This module simulates clients that send requests for sample keys to every pool, route and
+ * database. It finds the storage pool that each request reaches, and the name that the key has
+ * there. It compares the results before and after the change. It does not check which server of a
+ * pool has a key: see cost.h for that.
  *
  * Terms:
  * - A stem is a key prefix that some route tests or changes.
- * - An infix is a marker in a key that decides which part of the key is hashed. It is some pool's
- *   hash tag, or its hash stop (the text at which hashing ends).
+ * - An infix is a marker in a key that decides which part of the key is hashed. It is a pool's hash
+ *   tag or hash stop (the text at which hashing ends).
  * - A family is a group of sample keys with the same stem and infix. Plain keys have neither.
  * - A place is a pool, together with the name that a key has there.
  *
@@ -26,11 +26,11 @@
 struct reach_loss {
 	/* the pool or route that those clients use, such as "route main" or "pool p, database 2" */
 	char *entry;
-	/* a lost sample key of the affected family; NULL if plain keys are affected */
+	/* a lost sample key from the first family that loses keys; NULL if these are plain keys */
 	char *example;
-	double percent; /* the percentage of the affected family that is lost */
-	/* True if the loss concerns only keys with a certain prefix or infix. It is not known what
-	 * fraction of all stored keys these are. */
+	double percent; /* the percentage of that family's samples that is lost */
+	/* True if the loss concerns only keys with a certain prefix or infix. Their share of all
+	 * stored keys is unknown. */
 	bool is_part;
 	/* For each pool of the old topology: the fraction of its samples that is lost, 0 to 1. */
 	double *shares;

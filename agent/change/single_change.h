@@ -1,8 +1,8 @@
 /* single_change.h - which changes a pool with `distribution: single` allows.
  *
  * Such a pool uses all databases of one server, but a transition can move the keys of only one
- * database. So the pool never has a transition. Therefore no change may replace the pool's server,
- * not even the change that sets or removes `distribution: single`.
+ * database. So the pool never has a transition, and no change may replace its server. This includes
+ * the change that sets or removes `distribution: single`.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -14,9 +14,9 @@
 #include "common/base/err.h"
 #include "common/model/pool/topology.h"
 
-/* Checks a change of a pool from `from` (NULL for a new pool) to `to`. Returns false if either has
- * `distribution: single`, and the change alters the pool's servers. A change of replicas is
- * allowed. */
+/* Checks a change of a pool from `from` (NULL for a new pool) to `to`. If `from` or `to` has
+ * `distribution: single`, the servers must stay the same; returns false if they do not. A change of
+ * replicas is allowed. */
 bool single_change_keeps_server(const struct pool_spec *from, const struct pool_spec *to,
 				struct err_at *why_out);
 

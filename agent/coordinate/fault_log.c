@@ -113,8 +113,8 @@ static void tell_ended(struct managed_pool *mp, const struct diagnosis_context *
 	}
 }
 
-/* Announce when the hit rate collapses, and when it recovers. During a collapse `now` has the entry
- * "hits". That entry has no "is_told", so tell_ended() ignores it. */
+/* Announce a collapse of the hit rate, and its end. During a collapse, add the entry "hits" to the
+ * pool's present faults, `now`. That entry has no "is_told", so tell_ended() ignores it. */
 static void tell_hits(struct managed_pool *mp, const json_t *reports, const json_t *before,
 		      json_t *now)
 {

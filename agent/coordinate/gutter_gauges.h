@@ -1,8 +1,8 @@
 /* gutter_gauges.h - adds up what the hosts report in pools/P/gutter, for the coordinator's metrics.
  *
  * The node pools/P/gutter/SERVER/AGENT in the tree says whether that agent's host sends the
- * server's keys to the gutter ("away"). It also says how many pending deletes the host holds for
- * that server ("notes").
+ * server's keys to the gutter, the fallback cache (field "away"). The node also says how many
+ * deletes the host holds until that server returns (field "notes").
  *
  * Threads:   the agent's loop.
  * Ownership: arguments are borrowed.

@@ -22,7 +22,7 @@ struct nanny_candidate {
 	bool is_nanny;	       /* the agent is one of the present nannies */
 };
 
-/* True if `c` is among `chosen`. With `by_rack`: true if it shares a rack with one of them. */
+/* True if `c` is among `chosen`. With `by_rack`: true if `c` shares a rack with a chosen agent. */
 static bool is_like_one(const struct nanny_candidate *c, const struct nanny_candidate *chosen,
 			uint32_t count, bool by_rack)
 {

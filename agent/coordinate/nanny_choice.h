@@ -1,5 +1,5 @@
-/* nanny_choice.h - chooses the nannies, the agents that probe servers. It does so only if no live
- * agent is configured with `nanny: true`.
+/* nanny_choice.h - chooses the nannies, the agents that probe servers. If a live agent is
+ * configured with `nanny: true`, this module chooses none.
  *
  * The coordinator stores its choice in the tree, in the node lock/nannies, where
  * health/nanny_duty.h reads it. The choice stays there when the coordinator changes.

@@ -25,8 +25,8 @@ static void on_pod_news(void *ctx)
 }
 
 /* Add the pod name of each server of `ring` to `pods`, until `pods` has `room` entries. `before`
- * has the pod names that are now in the tree. Use those where DNS gives no name, because DNS may
- * have forgotten a pod. */
+ * has the pod names that are now in the tree. If DNS gives no name for a server, keep the name in
+ * `before`, because DNS may have forgotten the pod. */
 static void add_pods(struct origins_node *o, const struct pool_spec *ring, const json_t *before,
 		     size_t room, json_t *pods)
 {

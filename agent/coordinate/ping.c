@@ -10,8 +10,8 @@ static void on_written(void *ctx, enum store_rc rc, const struct store_stat *sta
 }
 
 /* The coordinator creates the node, and empties it after each ping. An agent deletes the node when
- * it stops being the coordinator. Otherwise a successor of an older release, which does not answer
- * pings, would seem dead. */
+ * it stops being the coordinator. The next coordinator may run an older release, which ignores
+ * pings. If the node remained, that coordinator would seem dead. */
 static void on_read(void *ctx, enum store_rc rc, struct slice data, const struct store_stat *stat)
 {
 	const struct ping *p = ctx;

@@ -25,7 +25,7 @@ struct pod_names *pod_names_new(struct io_loop *l, void (*on_news)(void *ctx), v
 /* Returns the name of the pod at `address`, or NULL if DNS has given none yet. The result is valid
  * until the next iteration of the event loop. Also begins a lookup if one is due. */
 const char *pod_names_ask(struct pod_names *names, const char *address);
-/* Forget the addresses that were not passed to pod_names_ask() since the previous sweep. */
+/* Forget the addresses that were not passed to pod_names_ask() since the previous call. */
 void pod_names_sweep(struct pod_names *names);
 /* Sets *names to NULL; NULL is a no-op. */
 void pod_names_free(struct pod_names **names);

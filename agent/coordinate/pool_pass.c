@@ -32,8 +32,8 @@ enum pass_next {
 	PASS_END,    /* skip the status, too */
 };
 
-/* Write the state back to the tree if agents have a newer one, as they do after the tree was
- * restored from a backup. */
+/* After the tree was restored from a backup, agents may have a newer state of the pool than the
+ * tree has. Write that newer state back to the tree. */
 static enum pass_next restore_newer_state(struct pool_pass *p)
 {
 	if (newer_put_back(p->mp, p->spec, p->state)) return PASS_GO_ON;
@@ -114,8 +114,8 @@ static void judge_servers(struct pool_pass *p)
 	if (options_in_force(p->mp)) ejector_judge(p->mp, p->state, &p->barrier);
 }
 
-/* Apply the edits of replicas that are allowed during a transition (moving_edits.h). Returns true
- * if their write has begun. */
+/* Some changes of the servers' replicas are allowed during a transition (moving_edits.h). Apply
+ * those changes. Returns true if a write to the tree has begun. */
 static bool edit_replicas(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
@@ -135,9 +135,9 @@ static void walk(struct pool_pass *p)
 	else if (options_in_force(mp) && !edit_replicas(p)) walker_run(mp, p->state, &p->barrier);
 }
 
-/* Set the flag `labelled` in the state once a storage pool's servers have labels. The flag tells a
- * proxy that starts without its agent to refuse any server that has no label. It stays set until
- * the pool is no longer a storage pool. */
+/* Set the flag `labelled` in the state once a storage pool's servers have labels. If a proxy starts
+ * without its agent, the flag makes that proxy refuse any server that has no label. The flag stays
+ * set as long as the pool is a storage pool. */
 static void note_labels(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
@@ -220,9 +220,9 @@ static enum pass_next run_steps(struct pool_pass *p)
 	return PASS_REPORT;
 }
 
-/* True if further passes over this pool would decide the same, and so can be skipped. They are
- * skipped until one of the pool's timers expires, or until there is a change in a node that this
- * pass has read. A pool that shares servers with other pools is never skipped. */
+/* True if further passes over this pool would decide the same, and so can be skipped. Passes resume
+ * when one of the pool's timers expires, or when a node changes that this pass has read. A pool
+ * that shares servers with other pools is never skipped. */
 static bool may_rest(const struct pool_pass *p)
 {
 	const struct managed_pool *mp = p->mp;
@@ -241,8 +241,8 @@ static void take_turn(struct managed_pool *mp)
 	p.spec = mirror_data(mp->c->mirror, spec_path);
 	p.state = mirror_data(mp->c->mirror, state_path);
 	/* The coordinator remembers which nodes a pool's last pass has read, and skips an idle pool
-	 * until one of them changes (may_rest()). Read the node "cluster" only so that a change of
-	 * it also wakes this pool. The coordinator parses that node elsewhere. */
+	 * until one of them changes (may_rest()). A change of the node "cluster" must also wake
+	 * this pool, so read that node here, although it is parsed elsewhere. */
 	mirror_data(mp->c->mirror, "cluster");
 	mp->is_at_rest = false;
 	spec_loss_note(mp, p.spec, p.state);

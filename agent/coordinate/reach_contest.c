@@ -104,9 +104,9 @@ static void judge_as_coordinator(struct reach_contest *c, const struct reach_res
 	const bool has_missed = json_object_size(r->missed) > 0;
 	const uint64_t now_us = clock_now_us();
 	publish(c, QUESTIONS, has_missed ? json_pack("{s:O}", "servers", r->missed) : NULL);
-	/* Resign only if the better answer existed before our own probes began. Otherwise the
-	 * answer may be higher merely because a server came back between our probes and those of
-	 * the other agent. */
+	/* Resign only if the higher answer existed before our own probes began. A later answer
+	 * proves nothing: a server may have been down during our probes, and have come back before
+	 * the other agent probed it. */
 	if (!has_missed || c->rival_count <= r->reached_count ||
 	    read_best_answer(c) <= r->reached_count ||
 	    (c->yielded_us != 0 && now_us - c->yielded_us < YIELD_AGAIN_US))

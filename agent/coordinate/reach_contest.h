@@ -1,13 +1,13 @@
 /* reach_contest.h - a coordinator resigns if another agent reaches more servers.
  *
  * To promote a replica, or to flush or clean up a server, the coordinator must reach at least one
- * instance of that server (its primary or a replica). If it reaches none, it asks whether another
- * agent would do better:
- * 1. The coordinator lists the servers that it cannot reach in the node lock/unreached/ID, where ID
- *    is its agent id. This is the "question".
+ * instance of that server (its primary or a replica). If some server has no reachable instance, the
+ * coordinator asks whether another agent would do better:
+ * 1. In the node lock/unreached/ID, where ID is its agent id, the coordinator lists the servers
+ *    that it cannot reach. This is the "question".
  * 2. The other electable agents probe these servers. One set of probes is a "round".
  * 3. If an agent reaches one of them, it also probes the other servers that a coordinator needs
- *    (REACH_ALL in reach_round.h). It writes the total number of servers that it reaches to
+ *    (REACH_ALL in reach_round.h). It counts all servers that it reaches, and writes the total to
  *    lock/reach/ID. This is its "answer".
  * 4. The coordinator also counts the servers that it reaches. If its number is lower than an
  *    answer, it resigns and goes to the end of the election queue.

@@ -46,7 +46,7 @@ static bool is_told_elsewhere(const struct managed_pool *mp, const char *server)
 	       (options_is_store(mp) || pool_is_replicated(mp->body->pools));
 }
 
-/* Announce new restarts. Those before `since_ms` (Unix time) are remembered, but not announced. */
+/* Announce new restarts. A restart before `since_ms` (Unix time) is only remembered. */
 static void tell_new(struct restart_log *l, const struct coordination *c, json_int_t since_ms)
 {
 	const json_t *restart = NULL;

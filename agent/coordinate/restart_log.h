@@ -1,8 +1,8 @@
 /* restart_log.h - announces each restart of a server in the log and through the webhooks. It does
  * so only once, even if several nannies saw the restart.
  *
- * Each nanny lists the restarts that it has seen in its node agents/ID in the tree. The coordinator
- * merges these lists.
+ * A nanny is an agent that probes servers. Its node agents/ID in the tree lists the restarts that
+ * it has seen. The coordinator merges these lists.
  *
  * Threads:   the event loop's thread.
  * Ownership: begin with a zeroed struct; restart_log_forget() frees what it holds.

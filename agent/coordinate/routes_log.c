@@ -41,7 +41,7 @@ static bool has_unread_pool(const struct coordination *c)
 	return false;
 }
 
-/* Log that the routes are refused. `is_read` says that the node could be parsed, and only some
+/* Log that the routes are refused. `is_read` is true if the node could be parsed, but some of its
  * routes are invalid. */
 static void tell_refusal(struct coordination *c, const struct err_at *at, bool is_read)
 {

@@ -1,9 +1,9 @@
 /* routes_log.h - writes each change of the tree's node `routes` to the decision log, in which
  * operators read what the coordinator has done.
  *
- * Agents follow that node by themselves, so the coordinator decides nothing here. It only logs
- * whether the agents will apply or refuse the new routes. Edits that were made to the node by hand
- * are logged too.
+ * Agents read `routes` by themselves, so the coordinator decides nothing here. It only logs whether
+ * the agents will apply or refuse the new routes. Edits that were made to the node by hand are
+ * logged too.
  *
  * Threads:   the event loop's thread.
  * Ownership: begin with a zeroed struct; routes_log_forget() frees what it holds.

@@ -51,8 +51,8 @@ static bool gutter_covers_pool(struct managed_pool *mp, struct evidence *ev)
 	return ev->has_gutter;
 }
 
-/* Does some host report failed requests during this server's silence? That can happen with Redis,
- * because the gutter handles only string commands. */
+/* Does some host report that requests fail while this server is silent? With Redis they can fail
+ * despite the gutter, because the gutter handles only string commands. */
 static bool fails_requests(struct managed_pool *mp, const char *server)
 {
 	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
@@ -71,11 +71,11 @@ static bool fails_requests(struct managed_pool *mp, const char *server)
 }
 
 /* Read a nanny's vote. False if the vote does not count:
- * - The vote is about another machine, which had this server's name before.
+ * - The vote is about another machine, which used to have this server's name.
  * - The vote is "presumed", and the server is in the ring. After an ejection or a brief silence, a
- *   nanny votes against the server until enough probes have succeeded. While no probe is failing,
- *   that vote is called presumed. Such a vote can delay the return of an ejected server, but must
- *   not cause an ejection.
+ *   nanny votes against the server until enough probes have succeeded. If the probes already
+ *   succeed, but are still too few, the vote is called presumed. Such a vote can delay the return
+ *   of an ejected server, but must not cause an ejection.
  * - The silence is brief, and the gutter stands in for the server. */
 static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, const char *votes,
 			       const char *nanny, const struct verdict_server *s,

@@ -6,11 +6,12 @@
  * decides which servers are ejected, and which return to the ring.
  *
  * A nanny marks its vote as brief if the server has been silent only for a short time (nanny.h). A
- * brief vote is ignored as long as the gutter can serve all requests for that server, on all hosts.
+ * brief vote is ignored as long as the gutter (the fallback cache on the other servers) can serve
+ * all requests for that server, on all hosts.
  *
  * Terms:
  * - A member is a server of the pool's ring, or of the next ring during a transition.
- * - The mirror is the agent's cache of the tree's nodes. It reads them asynchronously.
+ * - The mirror is the agent's cache of the tree's nodes. It is filled asynchronously.
  * - A pass is one run of the coordinator over its pools, after a change in the tree or a timer.
  *
  * Threads:   the agent's loop.

@@ -79,7 +79,7 @@ struct flushing {
 	struct probe *probe; /* the flush in flight, or NULL */
 	bool clean;
 	bool is_unflushed; /* the server has refused the flush, but has no keys */
-	/* does the work of flushing_set_up(); NULL while that is not running */
+	/* does the work of flushing_set_up(); NULL before and after that work */
 	struct mover *set_up;
 	uint64_t set_up_until_us; /* the deadline of the set-up; 0 until it begins */
 	uint64_t retry_us;	  /* the next attempt starts no earlier, by clock_now_us() */

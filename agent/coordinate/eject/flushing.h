@@ -17,17 +17,17 @@
  * flushed, or swept of stale keys. */
 bool flushing_is_allowed(const struct managed_pool *mp, const struct server_spec *s);
 /* Flush the server `s`, which belongs to the pool `of`. `of` is either `mp` itself, or a pool that
- * takes over keys from `mp`. `name` is the name by which ejections refer to the server (members.h).
- * Returns true once the server is empty. */
+ * takes over keys from `mp`. The argument `name` is the name by which ejections refer to the server
+ * (members.h). Returns true once the server is empty. */
 bool flushing_run(struct managed_pool *mp, struct managed_pool *of, const char *name,
 		  const struct server_spec *s);
 bool flushing_is_done(const struct managed_pool *mp, const char *name);
 /* True if some server has refused the flush, but counts as flushed because it has no keys. */
 bool flushing_was_refused(const struct managed_pool *mp);
 bool flushing_has_failed(const struct managed_pool *mp, const char *name);
-/* Set up an ejected server after its flush: copy function libraries and the like from the other
- * servers, but no keys. Call it in each pass. Returns true once the set-up has finished or timed
- * out. */
+/* Set up an ejected server after its flush: give it what the other servers have apart from keys,
+ * such as Redis function libraries. Call it in each pass. Returns true once the set-up has finished
+ * or timed out. */
 bool flushing_set_up(struct managed_pool *mp, const struct pool_member *m);
 /* Forget past flushes of the server `name` of `pool`, so that flushing_run() flushes it again. If
  * `name` is NULL, do so for all servers of `pool`. If `pool` is NULL, do so for all pools. */

@@ -64,8 +64,8 @@ static bool has_ended(struct notes_reading *r, const char *agent)
 
 /* True if this server may be flushed now. One host may lose pending deletes for all servers, and
  * flushing all at once would overload the database behind the cache. So each server needs a turn,
- * which lasts TURN_MS. A third of the servers can have a turn at the same time, or two servers in a
- * small pool. */
+ * which lasts TURN_MS. At most a third of the servers have a turn at the same time, but two are
+ * always allowed. */
 static bool has_turn(struct notes_reading *r, const char *server)
 {
 	json_t *turns = r->notes->turns_us, *began = NULL;
@@ -100,9 +100,9 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 		       const struct mirror_node *n)
 {
 	const bool is_live = mirror_lists(r->live, agent);
-	/* A live agent that has lost nothing needs no action, so skip the parsing. That saves much
-	 * time while a server is down: every host then has a node, and the coordinator checks all
-	 * nodes whenever one of them changes. */
+	/* A live agent that has lost nothing needs no action, so skip the parsing. While a server
+	 * is down, every host has a node, and the coordinator checks all nodes whenever one of them
+	 * changes. Parsing them all would take much time. */
 	if (is_live && memmem(n->data.p, n->data.n, "\"lost\":false", 12)) return;
 	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
 	const struct pool_member *m = member_at(r->all, out_string(doc, "address"));
@@ -112,9 +112,9 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 	/* The grace period applies only to a server in the ring. An ejected server will be flushed
 	 * anyway. */
 	const bool serves = m && pool_state_serves(&r->mp->state, m->name);
-	/* There is no grace period during a ring change, which would meanwhile copy the stale
-	 * values to other servers. The exception is a transition that brings back ejected
-	 * servers. */
+	/* There is no grace period during a transition: while the coordinator waited, the
+	 * transition would copy the stale values to other servers. The exception is a transition
+	 * that brings back ejected servers. */
 	const struct pool_state *s = &r->mp->state;
 	const bool may_wait = serves && (!s->transition || pool_state_is_returning(s));
 	if (!is_lost && (is_live || (may_wait && !has_ended(r, agent)))) return;

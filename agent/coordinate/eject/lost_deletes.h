@@ -8,16 +8,16 @@
  * Agent A reports its host's pending deletes for server S in the node pools/P/gutter/S/A. The
  * deletes are lost in two cases:
  * - The node says "lost".
- * - The node has pending deletes, and its agent has had no session for a grace period of some
- *   seconds.
+ * - The node has pending deletes, and its agent has had no ZooKeeper session for a grace period of
+ *   some seconds.
  *
  * The grace period lets an agent restart, or reconnect after an outage of ZooKeeper. The period
  * begins when the present coordinator finds the session missing. After a long outage of ZooKeeper,
  * a coordinator is elected anew, so the period starts again. While the ring changes, there is no
  * grace period.
  *
- * When deletes are lost, the coordinator keeps the agent's node until the server has been ejected,
- * or has been flushed without an ejection. Then it deletes the node.
+ * When deletes are lost, the coordinator either ejects the server, or flushes it without an
+ * ejection. Only afterwards does the coordinator delete the agent's node.
  *
  * Threads:   the agent's loop.
  * Ownership: begin with a zeroed struct, and end with lost_deletes_forget().
@@ -36,8 +36,8 @@ struct lost_deletes {
 	/* the servers to flush, from the last read: {SERVER: {"why", "nodes": {PATH: version}}} */
 	json_t *found;
 	/* The servers that are flushed without an ejection: {SERVER: {"nodes", "is_told"}}. "nodes"
-	 * lists the agents' nodes whose lost deletes the flush makes up for. "is_told" is set once
-	 * the flush has been announced. */
+	 * lists the agents' nodes that caused the flush. "is_told" is set once the flush has been
+	 * announced. */
 	json_t *emptied;
 };
 
@@ -49,8 +49,8 @@ bool lost_deletes_read(struct lost_deletes *l, struct managed_pool *mp, const st
  * next lost_deletes_read(). */
 const char *lost_deletes_why(const struct lost_deletes *l, const char *server);
 /* Flush a server that has missed deletes, and leave it in the ring. This is for a server that
- * cannot be ejected, such as the last one. Call it in each pass of the coordinator over the
- * pool. */
+ * cannot be ejected, such as the last server in the ring. Call it in each pass of the coordinator
+ * over the pool. */
 void lost_deletes_flush_in_place(struct lost_deletes *l, struct managed_pool *mp,
 				 const struct pool_member *m);
 void lost_deletes_forget(struct lost_deletes *l);

@@ -1,9 +1,9 @@
 /* address_set.h - the addresses of a ring's servers, in a form that is quick to compare. It helps
  * to find pools that share a server.
  *
- * For each primary and each replica, a set stores only a hash of the address and the protocol. So
- * when a function here finds no match, there certainly is none. When it finds one, the caller must
- * still compare the servers and their databases.
+ * For each primary and each replica, a set stores only a hash of the address and the protocol. So a
+ * match may be false, and the caller must still compare the servers and their databases. A result
+ * of "no match" is certain.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: a zeroed set is empty; address_set_fini() frees one.

@@ -32,9 +32,9 @@ static bool has_replicas(const struct pool_spec *pool)
 	return pool && pool_is_coordinated(pool) && pool_is_replicated(pool);
 }
 
-/* Returns the server `name` of `pool`, or NULL. Always returns NULL for a Redis Cluster pool. Its
- * servers are only seed nodes, and the promoter must never manage them. That holds even if the pool
- * had a server of the same name before it became a Redis Cluster pool. */
+/* Returns the server `name` of `pool`, or NULL. Always returns NULL for a Redis Cluster pool. Such
+ * a pool lists only seed nodes. The promoter must never manage a seed node, even one that has the
+ * name of a server from before the pool's switch to Redis Cluster. */
 static const struct server_spec *server_in(const struct pool_spec *pool, const char *name)
 {
 	return pool && !pool_is_cluster(pool) ? pool_spec_server(pool, name) : NULL;
@@ -198,9 +198,9 @@ void replicas_update(struct managed_pool *mp, const struct spec *in_force,
 		     const struct spec *wanted)
 {
 	struct replicas *r = mp->replicas;
-	/* A pending spec reaches replicas_admit() only if no earlier check has refused the spec, as
-	 * admit_servers() can. If the spec did not get that far in the last pass, do not touch its
-	 * servers. */
+	/* Other checks, such as admit_servers(), can refuse a pending spec before replicas_admit()
+	 * is called. So if the last pass did not call replicas_admit(), do not touch the servers of
+	 * the pending spec. */
 	if (!r->is_asked) wanted = NULL;
 	r->is_asked = false;
 	r->may_set_up = false;

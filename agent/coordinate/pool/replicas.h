@@ -4,13 +4,14 @@
  * - A pending spec is one that is in the tree, but has not been applied yet. The options in force
  *   are those of the spec that was applied last.
  * - An instance is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. It names the primary and its replicas.
+ * - A server's record is its entry in the tree, which names the primary and its replicas.
  * - A pass is one run of the coordinator over the pool.
  *
  * The promoter sets up replication and promotes replicas. It runs one state machine, a "driver",
  * for each server with replicas. The drivers have their own timers. This module only supplies their
- * input: the nannies' votes, and the servers that the pool's rings or a pending spec list. So a
- * promotion never waits for other agents, for a transition, or for a write of the pool's state.
+ * input: the votes of the nannies (agents that probe servers), and the servers in the pool's rings
+ * or in a pending spec. Because the drivers run by themselves, a promotion never waits for other
+ * agents, for a transition, or for a write of the pool's state.
  *
  * Threads:   the agent's loop.
  * Ownership: the coordinator owns the struct, and frees it after the store.
@@ -36,10 +37,10 @@ void replicas_update(struct managed_pool *mp, const struct spec *in_force,
 
 enum replicas_verdict { REPLICAS_READY, REPLICAS_NOT_YET, REPLICAS_REFUSED };
 
-/* Check the instances that the pending spec `wanted` adds. If the spec gives a server its first
- * replicas, also choose that server's primary, and write the label to it. The label is the key by
- * which proxies recognize a primary. Call this function in each pass until the spec is applied.
- * With REPLICAS_REFUSED, *where_out says why. */
+/* Check the instances that are added by the pending spec `wanted`. If the spec gives a server its
+ * first replicas, also choose that server's primary, and write the label to the primary. The label
+ * is the key by which proxies recognize a primary. Call this function in each pass until the spec
+ * is applied. With REPLICAS_REFUSED, *where_out says why. */
 enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec *in_force,
 				     const struct spec *wanted, struct err_at *where_out);
 /* Returns the problem that blocks all promotions in this pool, or NULL if there is none. */

@@ -36,7 +36,7 @@ bool stopped_host_is_excused(struct managed_pool *mp, const char *agent)
 	json_decref(host);
 	/* A tree that was restored from a backup may have an outdated state of the pool. The
 	 * coordinator then replaces that state with a newer one from an agent, and sets `put_back`.
-	 * In that case keep waiting for the stopped host, because it may know an even newer
+	 * In that case keep waiting for the stopped host, because that host may have an even newer
 	 * state. */
 	return is_stopped && !mp->put_back && is_cache(mp);
 }

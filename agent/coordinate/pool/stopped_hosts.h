@@ -1,4 +1,4 @@
-/* stopped_hosts.h - lets a ring change of a cache go on without a host that was stopped cleanly.
+/* stopped_hosts.h - in a cache pool, a ring change does not wait for a cleanly stopped host.
  *
  * A ring change normally waits until each registered host has applied each step. It need not wait
  * for a stopped host, because no proxy runs there. When that host starts again, its proxies wait

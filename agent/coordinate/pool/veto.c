@@ -12,7 +12,7 @@ static bool is_listed(const struct mirror_node *list, const char *name)
 }
 
 /* After a promotion, the nannies need some time to find the new primary, which `record` names.
- * Returns true if they probably still probe a previous primary. The coordinator runs the same
+ * Returns true if they are probably still probing a previous primary. The coordinator runs the same
  * search for the primary as the nannies do (primary_watch.h). So if its own search has not found
  * the new primary yet, assume that the nannies have not found it either. */
 static bool is_unknown_to_nannies(const struct managed_pool *mp, const struct server_spec *server,

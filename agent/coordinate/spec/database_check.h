@@ -1,5 +1,5 @@
 /* database_check.h - asks a pool's primary which databases have keys, before the pool drops
- * `distribution: single`. Keys outside database 0 would become unreachable.
+ * `distribution: single`. Without that option, clients cannot reach keys outside database 0.
  *
  * Threads:   the agent's loop.
  * Ownership: the check borrows its pool. It has a connection only while a question is in flight.
@@ -14,8 +14,8 @@ struct database_check;
 
 /* Call it in each pass of the coordinator over the pool. Returns true if the primary has said
  * within the last second that only database 0 has keys. Returns false while the answer is
- * outstanding. Also returns false if the answer forbids the change; the function then marks the
- * spec as refused. It creates *slot if that is NULL. */
+ * outstanding. If the answer forbids the change, marks the spec as refused and returns false. If
+ * *slot is NULL, the check is created there. */
 bool database_check_allows(struct database_check **slot, struct managed_pool *mp);
 /* Sets *slot to NULL; does nothing for NULL. */
 void database_check_free(struct database_check **slot);

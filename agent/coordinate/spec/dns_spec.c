@@ -60,8 +60,8 @@ static void set_servers(struct dns_spec *d, struct server_set servers)
 }
 
 /* True if the spec's `confirm_shrink_to` has been used up. That option confirms one large drop in
- * the number of servers, but it stays in the spec afterwards. It must not allow a second drop to
- * the same number, long after the pool has grown again. */
+ * the number of servers, but it stays in the spec afterwards. The pool may grow again, and much
+ * later DNS may drop to the same number. The old option must not confirm that second drop. */
 static bool confirmation_is_used(const struct managed_pool *mp, const struct mirror_node *node)
 {
 	const struct spec *in_force = options_in_force(mp);
@@ -105,8 +105,8 @@ static bool is_turning_back(const struct managed_pool *mp)
 	return mp->state.undone[0] != '\0' && options_refusal(mp)->why[0] == '\0';
 }
 
-/* Decide whether the spec gets the servers `found`. They are those of the new DNS answer, after
- * dns_spelling_apply(). */
+/* Decide whether to put `found` into the spec. `found` has the servers of the new DNS answer, as
+ * adjusted by dns_spelling_apply(). */
 static void judge_servers(struct managed_pool *mp, const struct dns_news *news,
 			  struct server_set found)
 {

@@ -1,8 +1,8 @@
 /* dns_spec.h - fills in the servers of a spec that has `dns`, from the answers of DNS.
  *
  * The spec in the tree stays as the operator wrote it; only the coordinator's copy changes. The
- * coordinator treats a new answer of DNS like an edit of `servers`, so an ordinary ring change
- * follows. A new answer counts only once it has been stable for a while. Until then, the
+ * coordinator treats a new answer of DNS like an edit of `servers`, which starts an ordinary ring
+ * change. A new answer counts only after it has been stable for a while. Until then, the
  * coordinator's copy of the spec keeps its previous servers. A newly elected coordinator starts
  * with the servers that the pool has in the tree.
  *
