@@ -5,7 +5,7 @@
  * CLIENT TRACKING. replica_reads.h has the rules.
  *
  * Threads:   the worker's own.
- * Ownership: a worker creates the table when it first has a pool that reads from replicas.
+ * Ownership: a worker creates its table with replica_readers_begin().
  * Errors:    none.
  */
 #ifndef TWINRING_PROXY_RETRY_REPLICA_READERS_H
@@ -13,8 +13,9 @@
 
 #include "proxy/server/destination.h"
 
-/* Call it when the worker has a pool that reads from replicas. Until then the other functions do
- * nothing. */
+/* Creates the table. Call it when the worker has a pool that reads from replicas, or a Redis pool
+ * with a gutter. Before this call, the other functions do nothing, except replica_readers_find(),
+ * which must not be called. */
 void replica_readers_begin(struct core *core);
 void replica_readers_fini(struct core *core);
 /* Call it once a second. Removes the clients that no longer need an entry. */
@@ -28,8 +29,9 @@ void replica_readers_on_reply(struct core *core, const struct request *req);
 void replica_readers_note_write(struct core *core, uint32_t client);
 void replica_readers_note_watch(struct core *core, uint32_t client, bool is_watching);
 
-/* A callback for a client with CLIENT TRACKING. It is called when the primary has failed and a
- * replica has answered `command` instead, just before the client gets that reply. */
+/* A callback for a client with CLIENT TRACKING. Such a client's reads go to the primary first. If
+ * the primary fails and a replica answers the read `command` instead, the callback runs just before
+ * the client gets that reply. */
 typedef void replica_answer_fn(struct core *core, uint32_t client, const struct server_pool *pool,
 			       struct slice command);
 /* Call it when a client with CLIENT TRACKING sends a read whose reply the client may cache. Pass

@@ -46,7 +46,7 @@ static bool replica_can_answer(const struct dest *d, const struct request *req)
 	if (d->pool->slots != NULL && !reply_shows_misses(req)) return false;
 	/* The cursor of a command such as HSCAN is valid only on the instance that issued it. TOUCH
 	 * and the two OBJECT commands update or read a key's LRU or LFU data. That data matters
-	 * only at the primary, because only the primary evicts. */
+	 * only at the primary, because only the primary evicts keys. */
 	return !info->has_cursor && info->id != RESP_TOUCH && info->id != RESP_OBJECT_IDLETIME &&
 	       info->id != RESP_OBJECT_FREQ;
 }
@@ -98,8 +98,8 @@ static void send_try(struct read_entry *e, uint32_t place)
 	e->place = place;
 	try->keeps_dest = true;
 	if (find_place(e, place + 1) != NO_PLACE) try->retry_mode = RETRY_MODE_ONE_TRY;
-	/* `timeout_ms` includes extra time for a busy primary. A replica gets only
-	 * `plain_timeout_ms`, which leaves that extra time out. */
+	/* `timeout_ms` includes extra time, in case the primary is busy with a slow command. A
+	 * replica gets only `plain_timeout_ms`, which leaves that extra time out. */
 	const uint32_t ms = e->primary->pool->plain_timeout_ms;
 	if (place != e->preferred && ms < e->primary->pool->spec->timeout_ms)
 		try->deadline_us = core_now(e->primary->core) + ms * UINT64_C(1000);
@@ -132,7 +132,8 @@ static void pin_before_write(const struct dest *d, const struct request *write)
 	}
 }
 
-/* Pin this read and the client's later reads of the same slot, which must not overtake it. */
+/* Pin the read `first`. Also pin the client's later reads of the same slot, so that they do not
+ * overtake `first`. */
 static void pin_slot(struct retry_entry *first)
 {
 	for (struct retry_entry *e = first; e != NULL; e = TAILQ_NEXT(e, link))
@@ -152,8 +153,8 @@ static bool copy_has_failed(const struct answer *a)
 	return a->kind == REPLY_ERROR && slice_begins(a->bytes, SLICE("-BUSY "));
 }
 
-/* In a Cluster, true if a read that was tried at a replica must now be pinned to the primary. There
- * are two cases:
+/* True if a read that was tried at a replica must be pinned to the primary. That happens only in a
+ * Cluster. There are two cases:
  * - The replica has reported a miss. The miss may be false: see reply_shows_misses().
  * - The replica is unreachable, and no other instance is left to try. The read then waits for a
  *   primary, as it would in a pool without replica reads. */

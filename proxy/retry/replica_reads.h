@@ -2,19 +2,20 @@
  * retry policy (queue.h): it keeps the client's read, and sends a copy, called a *try*, to one
  * instance after another.
  *
- * Routes always choose the primary. This module sees each request before it is sent there, and may
- * take it over. A read then tries the instances in this order until one answers: the replicas that
- * the option `reads` prefers, the primary, and the other replicas. A client always starts with the
- * same replica, so that it does not see older data after newer data.
+ * Routes always choose the primary. This module sees each request before it is sent to the primary,
+ * and may take over a read. The read then tries the Redis instances in this order until one
+ * answers: the preferred replicas (chosen by the option `reads`), the primary, and the other
+ * replicas. A client always starts with the same replica, so that it does not see older data after
+ * newer data.
  *
- * The primary answers all reads of a client that has written within the last second, or that
- * watches keys. If a client writes while one of its reads is still in flight at a replica, that
+ * If a client has written within the last second, or watches keys with WATCH, the primary answers
+ * all its reads. If a client writes while one of its reads is still in flight at a replica, that
  * read is sent again to the primary, ahead of the write. Otherwise the read could see the later
  * write.
  *
- * After a client with CLIENT TRACKING has sent a read that it may cache, its reads try the primary
- * first for one second. A replica may still have an old value after the primary has sent the
- * invalidation, so the client must not cache a replica's reply.
+ * A client with CLIENT TRACKING must not cache a replica's reply, because a replica may still have
+ * an old value after the primary has sent the invalidation. So when such a client sends a read
+ * whose reply it may cache, its reads try the primary first for the next second.
  *
  * In a Redis Cluster, a read that misses at a replica is repeated at the primary. If no replica of
  * the Cluster's shard can answer a read, the read waits for a primary.

@@ -17,9 +17,9 @@ enum {
 	TARGET_US = 1000000,
 };
 
-/* An entry has a "doubt" while the reply to its script looks like a redirection, but has not been
- * checked. Either the node has redirected the script, or the script has run and returned that
- * text. */
+/* An entry (a queued request) has a "doubt" if it is a script whose reply looks like a redirection,
+ * and the check has not been answered yet. Either the node has really redirected the script, or the
+ * script has run and returned that text. */
 struct doubt {
 	struct scratch reply, check;
 	uint64_t node; /* pool_server.id of the node that sent the reply */
@@ -182,9 +182,9 @@ static bool entry_follow(struct slot_entry *e, const struct redirection *r)
 	return true;
 }
 
-/* Call it when the node has certainly refused a try. Scripts in the queue may be waiting for a
- * check of whether their redirections were real. Since the node does refuse requests, assume that
- * those redirections were real, and cancel the checks. */
+/* Call it when the node has certainly refused a try. Scripts in the queue may be waiting for the
+ * checks that would show whether their redirections were real. Since the node does refuse requests,
+ * assume that those redirections were real, and cancel the checks. */
 static void queue_believe_node(struct slot_queue *q)
 {
 	q->refuser = q->base.dest->id;
@@ -220,8 +220,9 @@ static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struc
  * - the node is already known to refuse requests;
  * - the try followed an ASK to this node, which is importing the slot; or
  * - the node redirects back to the node that last refused a try.
- * A check could mislead in these cases, because the node may begin to serve the slot between the
- * script and its check. The check would then succeed, although the script has not run. */
+ * A check could mislead in these cases. The node may really refuse the script, and then begin to
+ * serve the slot just before the check arrives. The check would succeed, although the script has
+ * not run. */
 static bool queue_expects_refusal(const struct slot_queue *q, const struct redirection *r)
 {
 	const struct dest *d = q->base.dest;
@@ -233,8 +234,9 @@ static bool queue_expects_refusal(const struct slot_queue *q, const struct redir
 	return named != NULL && named->id == q->refuser;
 }
 
-/* If the request is a script that may have returned this redirection itself, make the check its
- * next try, and return true. The check goes to the node that sent the reply. */
+/* A script may have returned this redirection as its own result. If that is possible for this
+ * request, arrange for its next try to be the check, and return true. The check goes to the node
+ * that sent the reply. */
 static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const struct redirection *r)
 {
 	struct slot_queue *q = queue_of(e);
@@ -250,7 +252,8 @@ static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const st
 	return true;
 }
 
-/* The node serves the script's keys. So the script has run, and the error is its result. */
+/* Call it when the node has proved to serve the script's keys. The script has then run, so the
+ * error that looked like a redirection is the script's result. */
 static void entry_answer_as_run(struct slot_entry *e, const char *server)
 {
 	struct doubt *doubt = entry_take_doubt(e);

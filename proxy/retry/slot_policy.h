@@ -7,8 +7,8 @@
  * A script can write, and then return an error that looks like a redirection. Retrying that script
  * would run it twice. So if the reply to a script is a redirection that the proxy did not expect,
  * the proxy first sends the same node a *check*: an EXISTS of the script's keys. If the EXISTS
- * succeeds, the node does serve those keys, so the redirection was not real. In that case the
- * script has run, and its client gets the error as the script's result.
+ * succeeds, the node does serve those keys, so the redirection was not real: the script has run,
+ * and has returned that error. The client then gets the error as the script's result.
  *
  * Threads:   the worker's own.
  * Ownership: as queue.h.
@@ -22,9 +22,9 @@
 
 extern const struct retry_policy slot_policy;
 
-/* True for a multi-key request or a transaction. While the slot is migrating, a node may refuse
- * such a request, because the node has only some of the keys. The node may still run the client's
- * next request, which has then overtaken the refused one. */
+/* True for a multi-key request or a transaction. Such a request can be overtaken while its slot is
+ * migrating: a node that has only some of the keys refuses the request, but may still run the
+ * client's next request. */
 static inline bool slot_request_is_wide(const struct request *req)
 {
 	return req->key_count > 1 || req->info->shape == REPLY_T_EXEC;

@@ -102,11 +102,11 @@ void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uin
 }
 
 /* Call it only if the current primary is the process that ran the write. Returns true if that
- * process has been the primary ever since the write. Either of two facts proves that:
- * - The term has grown by at most one. To lose and regain the role takes two promotions, and each
- *   promotion increments the term.
- * - The process still has the replication id that it had at the write, as master_replid or
- *   master_replid2. So it has not replicated from another primary. */
+ * process has been the primary ever since the write. Either of two facts is enough as proof:
+ * - The term has grown by at most one. Each promotion increments the term, and the process would
+ *   need two promotions to lose the role and regain it.
+ * - The process still has the replication id that it had when it ran the write. INFO shows that id
+ *   as master_replid or master_replid2. So the process has not replicated from another primary. */
 static bool has_stayed_primary(const struct write_findings *found, const struct write_origin *write)
 {
 	if (found->label.term <= write->term + 1) return true;

@@ -3,29 +3,30 @@
  *
  * A *write check* sends INFO replication and GET twinring:label. The *label* is a key in which the
  * coordinator records the primary's run_id and its *term*, a number that each promotion increments
- * (common/model/pool/label.h). The proxy treats both requests like writes, and accepts their
- * replies only once they are confirmed in the same way as a write. A write check that succeeds
- * therefore proves that enough instances have all data of this primary. That data includes the
- * write in either of two cases:
+ * (common/model/pool/label.h). The proxy accepts the replies to both requests only after it has
+ * confirmed the requests in the same way as writes. A write check that succeeds therefore proves
+ * that enough instances have all data of this primary. That data includes the write in question in
+ * either of two cases:
  *
  * - The primary is the process that ran the write, and it has not been a replica of another primary
  *   since then.
- * - The primary has replaced that process in a planned promotion.
+ * - The primary has replaced the process that ran the write, and did so in a planned promotion.
  *
  * With `distribution: single`, there is a second method, which works after any kind of promotion.
  * Each connection stores its *position* on the server: how much of the connection's byte stream the
- * server has run (server/conn/conn_position.h). The write check reads that position, and compares
- * it with the write's offset in the stream.
+ * server has run (server/conn/conn_position.h). The write check reads the position of the
+ * connection that sent the write. If that position is past the write's offset in the stream, the
+ * primary has the write.
  *
  * Write checks are used only in pools with a coordinator.
  *
  * After a server's last replica was removed, the run_id in its label can be outdated, for example
- * because Redis has restarted since. So for a server without replicas, the write check also reads
- * the actual run_id from INFO, and compares it with the run_id in the label.
+ * because Redis has restarted after the removal. So for a server without replicas, the write check
+ * also reads the actual run_id from INFO, and compares it with the run_id in the label.
  *
  * Threads:   the worker's own.
  * Ownership: the caller keeps the struct until `on_end` was called.
- * Errors:    a write check that fails has no findings.
+ * Errors:    if a write check fails, `on_end` gets NULL instead of a result.
  */
 #ifndef TWINRING_PROXY_RETRY_WRITE_CHECK_H
 #define TWINRING_PROXY_RETRY_WRITE_CHECK_H

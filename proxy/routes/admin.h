@@ -2,7 +2,7 @@
  *
  * It answers mcrouter's admin requests, `get __mcrouter__.NAME`. If such a request fails, the error
  * is returned as the key's value: "ERROR: ...". The route also passes every request through
- * dialect.h, which counts it and words its errors as mcrouter does.
+ * dialect.h, which counts requests and formats errors as mcrouter does.
  *
  * Threads:   any; the route never changes once it is built.
  * Ownership: part of a snapshot.

@@ -25,16 +25,17 @@ static const struct cluster_route *cluster_of(const struct route *r)
 
 /* --- one slot, or one node ----------------------------------------------------------------- */
 
-/* The slow path, which serves reads from the local cache if possible. Reads of a slot that is
- * moving bypass the cache. A client may create a key of that slot at the new node, and the old node
- * would send no invalidation for that key. */
+/* The slow path, which serves reads from the local cache if possible. While a slot is moving
+ * between nodes, its keys are not read from the cache. The reason is that a client may create a key
+ * of that slot at the new node, and the old node would send no invalidation for that key. */
 static __attribute__((noinline)) void send_with_care(struct dest *d, struct request *req)
 {
 	if (d->cache == NULL || req->info->access != OP_READ) {
 		dest_send(d, req);
 	} else if (pool_slot_is_moving(d->pool->slots, req->slot - 1U)) {
-		/* Read from the primary. The cache may already have returned a newer value than a
-		 * replica has, and the client must not see an older one afterwards. */
+		/* Read from the primary. The client may already have got a value from the cache
+		 * that is newer than a replica's value. The client must not see the older value
+		 * afterwards. */
 		req->prefers_primary = true;
 		dest_send(d, req);
 	} else if (!d->cache->take_read(d->cache, req)) {
@@ -74,9 +75,9 @@ static bool is_for_shard(const struct op_info *info)
 }
 
 /* Send a request without keys to one node. A request about a shard's data, such as DBSIZE, is
- * assigned one of the shard's slots. If the primary fails, the request then waits for the failover,
- * as a request with a key does. Any other request, such as INFO, is about the node itself, and gets
- * no slot. */
+ * assigned one of the shard's slots. With a slot, it behaves like a request with a key: if the
+ * primary fails, the request waits for the failover. Any other request, such as INFO, is about the
+ * node itself, and gets no slot. */
 static void node_send(const struct route *r, struct request *req)
 {
 	struct dest *d = req->view->dests[r->leaf];
@@ -170,9 +171,9 @@ const struct route *route_cluster_shard(const struct route *root, struct slice k
 	return &cluster_of(root)->shards[root->pool->slots->owners[slot_of_key(key)]];
 }
 
-/* Call `fn` for each node. Until the slots are known, `fn` is not called at all. The pool then has
- * only its seed nodes, which may be any subset of the Cluster, so a command such as DBSIZE would
- * return a wrong sum. */
+/* Call `fn` for each node. Until the slots are known, `fn` is not called at all. During that time
+ * the pool has only its seed nodes, which may be any subset of the Cluster, so a command such as
+ * DBSIZE would return a wrong sum. */
 static void cluster_each(const struct route *r, void (*fn)(const struct route *, void *), void *ctx)
 {
 	for (uint32_t i = 0; r->pool->slots->are_known && i < r->pool->spec->server_count; i++)

@@ -26,7 +26,7 @@ struct gate_visit {
  * A pool has one version in each snapshot, and during a ring change it has a second version with
  * the future ring. The argument `pool` may be any of these. We need the version that is in the
  * request's snapshot and has the current ring. Usually that is req->pool. But if a route has
- * forwarded the request to another pool, the version is looked up by name. */
+ * forwarded the request from req->pool to a different pool, the version is looked up by name. */
 static struct gate_visit visit_begin(const struct server_pool *pool, const struct request *req)
 {
 	struct gate_visit v = { .pool = req->pool, .req = req };
@@ -55,8 +55,9 @@ static bool is_flush(const struct gate_visit *v)
 	return id == RESP_FLUSHALL || id == RESP_FLUSHDB;
 }
 
-/* True if the request is a flush that has the same effect when it is replayed later. A flush with a
- * delay does not qualify, and neither does a flush while keys move between servers. */
+/* True if the request is a flush that the proxy may acknowledge at once, and replay on the server
+ * later. The late replay must have the same effect. That rules out a flush with a delay, and any
+ * flush while keys move between servers. */
 static bool is_flush_for_later(const struct gate_visit *v)
 {
 	const struct slice head = v->req->head;
@@ -65,8 +66,8 @@ static bool is_flush_for_later(const struct gate_visit *v)
 		slice_eq(head, SLICE("flush_all\r\n")) || slice_eq(head, SLICE("flush_all 0\r\n")));
 }
 
-/* The index of the server `d` in the pool, if `d` owns the key and the key is not moving to another
- * server. Otherwise RING_NONE. */
+/* If the server `d` owns the key, and the key is not moving to another server, returns the index of
+ * `d` in the pool. Otherwise returns RING_NONE. */
 static uint32_t resting_place(const struct gate_visit *v, const struct dest *d, struct slice key)
 {
 	const struct route *leaf = route_locate(v->pool->root, key, &d->core->rng);
@@ -104,8 +105,9 @@ static bool is_taken(const struct gate_visit *v, const struct dest *d)
  * script that should have released a lock. The key's gutter value is now stale, so this function
  * expires that value at once.
  *
- * A pending delete for the gutter value would not be safe. A pending delete may be sent twice, and
- * the second delete could remove a lock that another client has taken since. */
+ * Using a pending delete instead would not be safe, because a pending delete may be sent twice.
+ * Another client could take the lock between the two deletes, and the second delete would remove
+ * that client's lock. */
 static void end_gutter_value(const struct gate_visit *v, struct slice key)
 {
 	const struct gutter_way way = gutter_way_of(v->pool, key);
@@ -120,9 +122,9 @@ static void end_gutter_value(const struct gate_visit *v, struct slice key)
  * A write that was refused has changed nothing, so it gets no pending delete. This keeps a counter
  * or a lock from being deleted needlessly.
  *
- * There is one exception. If the proxy, and not the server, has refused a write that replaces the
- * whole value, such as `set`, the key does get a pending delete. The client meant to overwrite the
- * previous value, so that value is stale. */
+ * There is one exception. The key does get a pending delete if the refusal came from the proxy, not
+ * from the server, and the write replaces the whole value, as `set` does. The client meant to
+ * overwrite the previous value, so that value is stale. */
 static void record_changes(const struct gate_visit *v, enum err e, struct slice error)
 {
 	const bool is_refused = e == ERR_NONE || answer_says_try_again(e, error);
@@ -182,8 +184,10 @@ static bool keeps_away(struct dest *d, const struct request *req)
 
 static bool ends_early(const struct dest *d, const struct request *req)
 {
-	/* A request with `skips_gutter` is already at a gutter server. If gutter_route.c has sent
-	 * it for a client, the request can fail over to the next gutter server. */
+	/* Returns true if the request should stop waiting for the unavailable server `d`. A request
+	 * with `skips_gutter` is already at a gutter server. It stops waiting only if
+	 * gutter_route.c has sent it for a client, because only then can it go on to the next
+	 * gutter server. */
 	if (req->skips_gutter) return fan_is_child(req);
 	struct gate_visit v = visit_begin(d->pool, req);
 	const bool ends = is_taken(&v, d) || (has_fallback(req) && has_resting_keys(&v, d));

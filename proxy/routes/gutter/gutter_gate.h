@@ -8,8 +8,9 @@
  *
  * A server counts as unavailable in three cases: some worker has marked it down; it has missed a
  * flush that has not been replayed yet; or a write that has timed out may still run there
- * (server/conn/late_writes.h). In these cases, client requests go straight to the gutter. A request
- * whose connection fails goes there too, even if its server still counts as available.
+ * (server/conn/late_writes.h). In these cases, client requests go straight to the gutter. If a
+ * request's connection fails, the request goes to the gutter too, even if its server still counts
+ * as available.
  *
  * The gutter does not handle:
  * - commands that it does not support (gutter_keys.h);

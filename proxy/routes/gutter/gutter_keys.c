@@ -25,7 +25,8 @@ uint64_t gutter_mc_ttl_ms(struct slice exptime)
 	return left_s > 0 ? (uint64_t)left_s * 1000 : 0;
 }
 
-/* Record the TTL that the command sets. An expiry time in the past counts as a delete. */
+/* Record the TTL that the command sets. If the expiry time is in the past, the command counts as a
+ * delete. */
 static void set_ttl(struct gutter_key *k, struct slice exptime)
 {
 	k->ttl_ms = gutter_mc_ttl_ms(exptime);

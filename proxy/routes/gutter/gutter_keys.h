@@ -30,10 +30,10 @@ struct gutter_key {
 	struct slice key;
 	enum key_change change;
 	bool replaces; /* the command overwrites the whole value unconditionally, as SET does */
-	/* A write that the gutter does not support, such as a script that releases a lock. It makes
-	 * the key's gutter value stale. */
+	/* True for a write that the gutter does not support, such as a script that releases a lock.
+	 * Such a write makes the key's gutter value stale. */
 	bool invalidates_value;
-	uint64_t ttl_ms; /* the new TTL, if the command sets one without writing a value; else 0 */
+	uint64_t ttl_ms; /* the new TTL, for a command that sets only the TTL; else 0 */
 };
 
 struct gutter_keys {

@@ -39,7 +39,8 @@ static bool prolongs(const struct op_info *info, struct slice flag)
 	       gutter_mc_ttl_ms((struct slice){ flag.p + 1, flag.n - 1 }) > 0;
 }
 
-/* Append `head` with the gutter key, and without the flags that only extend the TTL. */
+/* Append `head`, with its key replaced by the gutter key. Leave out the flags that could extend the
+ * TTL without writing a value. */
 static void put_renamed(const struct pool_spec *pool, const struct op_info *info, struct slice head,
 			const struct gutter_keys *keys, struct scratch *out)
 {
@@ -78,8 +79,8 @@ const struct op_info *gutter_mc_put_request(const struct pool_spec *pool,
 
 /* --- replies ------------------------------------------------------------------------------- */
 
-/* Append the VALUE blocks in `rest` with the client's keys. memcached returns the values in the
- * order of the requested keys, so one pass is enough. */
+/* Append the VALUE blocks in `rest`, and replace each gutter key by the client's key. memcached
+ * returns the values in the order of the requested keys, so one pass is enough. */
 static void put_values(const struct pool_spec *pool, const struct gutter_keys *keys,
 		       struct slice rest, struct scratch *out)
 {
@@ -98,9 +99,9 @@ static void put_values(const struct pool_spec *pool, const struct gutter_keys *k
 	scratch_fini(&name);
 }
 
-/* Append the reply to a meta command with the client's key. The reply has the gutter key either in
- * base64 or as plain text, depending on how the item was stored. The client's key replaces it in
- * the same encoding. */
+/* Append the reply to a meta command, and replace the gutter key by the client's key. The reply has
+ * the gutter key either in base64 or as plain text, depending on how the item was stored. The
+ * client's key gets the same encoding. */
 static bool put_meta(const struct pool_spec *pool, const struct op_info *info, struct slice key,
 		     struct slice reply, struct scratch *out)
 {

@@ -20,9 +20,9 @@
  * has the type that the client expects, so it needs no rewriting. */
 void gutter_redis_put_request(const struct pool_spec *pool, const struct request *req,
 			      struct scratch *out);
-/* For a transaction that was split over several gutter servers: append the replies that a single
- * server would have sent for `request`. They are +OK for MULTI, +QUEUED for each command, and
- * `results`, the merged reply to EXEC. */
+/* Call it if the transaction `request` was split over several gutter servers. Appends the replies
+ * that a single server would have sent: +OK for MULTI, +QUEUED for each command, and finally
+ * `results`, which is the merged reply to EXEC. */
 void gutter_redis_put_transaction_reply(struct slice request, struct slice results,
 					struct scratch *out);
 

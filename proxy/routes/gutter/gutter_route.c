@@ -18,8 +18,9 @@ struct gutter_route {
 	struct route leaves[]; /* one for each server; `leaf` is the server's index in its pool */
 };
 
-/* One attempt to run a request at one server. It is the private state of a fan (../fan.h), the
- * object that holds the client's request while we send requests on its behalf. */
+/* One attempt to run a request at one server. This struct is the private state of a fan (../fan.h).
+ * A fan is an object that holds the client's request while we send requests on the client's
+ * behalf. */
 struct gutter_try {
 	const struct server_pool *pool;
 	uint32_t server;
@@ -187,8 +188,8 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
 }
 
 /* Prepare the gutter server `d` for the request. For a write, record pending deletes for the
- * unavailable servers that will miss it. If `d` has a stale gutter value of a key, send its delete
- * ahead of the request.
+ * unavailable servers that will miss the write. If `d` has a stale gutter value of a key, send a
+ * delete of that value ahead of the request.
  *
  * Returns false if the request must not go to `d`: a key now has another gutter server, or its
  * stale gutter value cannot be deleted. */
@@ -208,12 +209,12 @@ static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 	return true;
 }
 
-/* Write a marker key that says that this server has gutter values. With `broadcast_scripts`, the
- * proxy deletes all gutter values before it runs a client's script on all servers. That cleanup
- * skips the servers without a marker.
+/* Write a marker key, which says that this server has gutter values. With the option
+ * `broadcast_scripts`, the proxy can run a client's script on all servers, and first deletes all
+ * gutter values. That cleanup skips the servers without a marker.
  *
- * The marker must not expire before the gutter value. So it is written after the value, with the
- * longest TTL that a gutter value can have. */
+ * The marker must not expire before the gutter value. So the marker is written after the value,
+ * with the longest TTL that a gutter value can have. */
 static void write_gutter_marker(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);

@@ -64,7 +64,8 @@ void gutter_record_key(const struct server_pool *pool, const struct core *core, 
 
 /* As soon as a skipped server returns, writes of the key go to that server, and the value on the
  * current gutter server becomes stale. So each pending delete also names the current gutter server
- * (`gutter_at`). When the pending delete completes, the gutter value is deleted there. */
+ * (`gutter_at`). When the pending delete has run on the skipped server, the proxy also deletes the
+ * gutter value on `gutter_at`. */
 void gutter_record_skipped(const struct server_pool *pool, const struct core *core,
 			   const struct gutter_key *k, const struct gutter_way *way)
 {
@@ -87,9 +88,10 @@ void gutter_record_failed(const struct server_pool *pool, const struct core *cor
 }
 
 /* Normally the gutter value is deleted when the key's pending delete completes. But that pending
- * delete may have completed while this write was in flight. The gutter server may then have run the
- * delete first, and this write afterwards. So if the key has no pending delete any more, record one
- * for the new gutter value. */
+ * delete may have completed while this write was in flight. The gutter server may then have deleted
+ * the gutter value first, and run this write afterwards, so that nothing would delete the new
+ * value. So if the key has no pending delete any more, record a pending delete for the new gutter
+ * value. */
 void gutter_record_written(const struct server_pool *pool, struct slice key, uint32_t server)
 {
 	const struct pending_name name = { PENDING_KEY, key };

@@ -12,8 +12,8 @@
  * Threads:   any worker. Another worker may mark a server down or up at any moment.
  * Ownership: `pool` is borrowed, and must have a gutter. During a ring change a pool has two
  *            versions; pass the one with the current ring.
- * Errors:    if the memory for pending deletes is full, a new one is dropped, and counted in a
- *            metric.
+ * Errors:    if the memory for pending deletes is full, a new pending delete is dropped, and
+ *            counted in a metric.
  */
 #ifndef TWINRING_PROXY_ROUTES_GUTTER_GUTTER_WAY_H
 #define TWINRING_PROXY_ROUTES_GUTTER_GUTTER_WAY_H
@@ -25,8 +25,8 @@
 enum { GUTTER_SKIPPED_MAX = 8 };
 
 struct gutter_way {
-	/* The servers that the search has skipped. The first is the key's own server. The others
-	 * are candidates for the key's gutter server that are unavailable too. */
+	/* The servers that the search has skipped. The first is the key's own server. Each of the
+	 * others would have been the key's gutter server, but is unavailable too. */
 	uint32_t skipped[GUTTER_SKIPPED_MAX];
 	uint32_t skipped_count;
 	uint32_t server; /* the gutter server; RING_NONE: there is none */

@@ -1,6 +1,6 @@
 /* fan_keys.h - lists the keys of a request that is sent to several racks. A fan (../fan.h) is the
- * state of such a request. It keeps the request's bytes, so the keys can be listed even after the
- * client has got its reply.
+ * state of such a request. The fan keeps the request's bytes, so the keys can be listed even after
+ * the client has got its reply.
  *
  * Threads:   the worker's own.
  * Ownership: the keys point into the fan. Call fan_keys_fini() after the last use.

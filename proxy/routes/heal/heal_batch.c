@@ -26,11 +26,12 @@ enum {
 	SLOW_STEP_US = 250000,
 	CALL_KEYS_MIN = 16,
 	CALL_KEYS_MAX = 2 * HEAL_BATCH_KEYS, /* a scan may return more keys than it was asked for */
-	/* After we have written a key to the target, this placeholder stands for the target's
-	 * state. The next check then does not mistake our own write for a client's change. */
+	/* After we have written a key to the target, we store this placeholder instead of the key's
+	 * state on the target. The next check then does not mistake our own write for a client's
+	 * change. */
 	OUR_STATE = '!',
-	/* Keys are also checked when a quorum read finds that they differ (batches_suspect()). This
-	 * limits the number of those checks per rack and second. */
+	/* Keys are also checked when a quorum read finds that they differ (batches_suspect()). At
+	 * most this many such keys are queued per rack and second. */
 	SUSPECTS_MAX = 64,
 };
 
@@ -45,8 +46,9 @@ struct heal_batch {
 	TAILQ_ENTRY(heal_batch) entry;
 	struct healer *healer;
 	struct batch_order order;
-	/* `era` is healer.era when the batch was made. If the two differ, keys may have new
-	 * servers, and the batch is abandoned. `pending` counts the requests in flight. */
+	/* `era` is the value that healer.era had when the batch was made. If healer.era has changed
+	 * since, keys may have new servers, and the batch is abandoned. `pending` counts the
+	 * requests in flight. */
 	uint32_t era, pending;
 	enum key_step step; /* the step that the requests in flight belong to */
 	bool is_due;	    /* the batch has work, and waits until it may run */
@@ -96,10 +98,10 @@ static void begin_look(const struct heal_batch *b, struct looked_key *k)
 	k->due = b->healer->all;
 	k->changed = 0;
 	/* Filling normally copies a key first, and checks it afterwards. That check skips the
-	 * source, which was read a moment ago for the copy. The check still reads all other racks.
-	 * If a client has changed the key since the copy, a rack that is neither source nor target
-	 * shows that: its value differs from the source's earlier answer. If the source and the
-	 * target are the only racks, the source is not skipped. */
+	 * source, which was read a moment ago for the copy. A client may have changed the key since
+	 * the copy, but the check detects that without the source: the value in a third rack then
+	 * differs from the source's earlier answer. If there is no third rack, the source is not
+	 * skipped. */
 	if (order->source != HEAL_NO_SOURCE && b->healer->rack_count > 2 && k->looks == 0 &&
 	    k->waits == 0 && k->is_written)
 		k->due &= ~rack_bit(order->source);
@@ -159,8 +161,9 @@ void batches_free(struct healer *h)
 	TAILQ_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
-/* True if filling must check the key in all racks before it copies the key. That is needed if some
- * rack other than the target may have a wrong value, or if the source is being filled too. */
+/* True if filling must check the key in all racks before it copies the key. The early check is
+ * needed if some rack other than the target may have a wrong value, or if the source is being
+ * filled too. */
 static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
 {
 	struct key_missed missed = { 0 };
@@ -245,8 +248,8 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 }
 
 /* Read the start of a reply, which describes the server, into `*out`. Returns false if the server
- * has restarted since its last poll. Such a server cannot be trusted: it may have lost data, but no
- * poll has given it a mark yet. */
+ * has restarted since its last poll. Such a server cannot be trusted: it may have lost data, and no
+ * poll has marked it for filling or comparison yet. */
 static bool take_server(struct heal_server *s, struct slice *reply, struct looked_replica *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {

@@ -12,12 +12,13 @@
  * - A key's state is a short text that changes whenever its value or expiry changes.
  *
  * Each key goes through these steps. After each check, heal_plan.h chooses the next step.
- * - A check (a "look" in the code) reads the key's state and its hints from all racks, and is
- *   repeated a second later. If nothing has changed, the key is idle. The wait gives all workers
- *   time to tell the servers about earlier writes. So each write from before the first check has
- *   reached all racks, has left a hint, or is known to be still in flight (heal_in_flight.h).
- * - A copy reads the key from a source rack. It writes the key to the target only if the key has
- *   changed in neither rack since the check.
+ * - A check (a "look" in the code) reads the key's state and hints from all racks, and is repeated
+ *   a second later. If nothing has changed, the key counts as idle. The wait gives all workers time
+ *   to tell the servers about earlier writes. So by the second check, each write that began before
+ *   the first check has reached all racks, or has left a hint, or is known to be still in flight
+ *   (heal_in_flight.h).
+ * - A copy reads the key from a source rack. If the key is unchanged in both source and target
+ *   since the check, the copy then writes the key to the target.
  * - Another check follows each copy. This check is needed because a copy can bring back a deleted
  *   key. Suppose that the target does not have the key, and a client deletes the key just after the
  *   source was read. The delete changes nothing on the target, so the target still accepts the
@@ -55,9 +56,9 @@ void heal_batch_add(struct heal_batch *b, struct slice key);
  * `fn` may be NULL. */
 void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx);
 
-/* A quorum read has found that `rack` differs from the majority in `key`. Queue a check of that
- * key. One read does not prove that the rack is wrong: for example, a write may still have been in
- * flight to that rack. */
+/* Call it when a quorum read has found that the value of `key` in `rack` differs from the
+ * majority's value. Queue a check of that key. One read does not prove that the rack is wrong: for
+ * example, a write may still have been in flight to that rack. */
 void batches_suspect(struct healer *h, uint32_t rack, struct slice key);
 void batches_on_tick(struct healer *h);
 /* Free all batches of `h`. None of them may have a request in flight. */

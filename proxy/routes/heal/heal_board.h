@@ -1,5 +1,6 @@
 /* heal_board.h - the board: memory that all workers share. Only the first worker polls the servers
- * of racks, and it publishes what it finds about each server (the server's "facts") here.
+ * of racks, and it publishes the results on the board. The results for one server are that server's
+ * "facts".
  *
  * Terms (healer.h has more):
  * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
@@ -45,10 +46,12 @@ struct heal_facts {
 	bool is_away, refuses_polls;
 	/* The server is marked for filling, or the next poll will mark it. */
 	bool is_filling;
-	/* Three sets of racks: those about which the server holds hints, reports and flags. */
+	/* Three sets of racks. The server holds hints about the racks in `hinted`, reports about
+	 * those in `reported`, and flags about those in `flagged`. */
 	uint32_t hinted, reported, flagged;
-	/* Two sets of racks as in struct heal_list, but they apply to all keys of the server. The
-	 * sets are used if the server has a flag, or more hints than `list` can hold. */
+	/* Two sets of racks, packed as in struct heal_list, that apply to all keys of the server.
+	 * They are used when the affected keys are not known: the server has a flag, or has more
+	 * hints than `list` can hold. */
 	uint64_t of_all_keys;
 	struct heal_list *list; /* one reference; or NULL */
 };
@@ -65,11 +68,11 @@ struct heal_entry {
 	uint64_t id;
 	uint32_t refs;
 	uint32_t serial; /* atomic; incremented whenever `facts` is written */
-	/* Atomic. Any worker sets it to have the server compared, and the first worker clears
-	 * it. */
+	/* Atomic. Any worker may set this field to request a comparison of the server. The first
+	 * worker clears it. */
 	bool wants_compare;
-	/* Atomic; a set of racks. When a worker stores a hint on this server, it adds the rack that
-	 * the hint is about. The first worker clears the set at each poll. */
+	/* Atomic; a set of racks. When a worker stores a hint on this server, the worker adds the
+	 * rack that the hint is about. The first worker clears the set at each poll. */
 	uint32_t named;
 	struct heal_facts facts;
 };

@@ -96,16 +96,17 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 }
 
 /* heal_put.lua is the only script that writes clients' keys, and those keys must not move during
- * the write. So its request holds a reference to the worker's current snapshot of the
- * configuration, which makes a ring change wait until the write is answered. */
+ * the write. So the script's request holds a reference to the worker's current snapshot of the
+ * configuration. A ring change waits for that reference to be released, which happens when the
+ * write is answered. */
 static void send_command(struct heal_call *call, unsigned id, struct slice command)
 {
 	struct dest *d = call->server->dest;
 	const struct frame bottom = { .reply = on_answer, .owner = call };
 	struct request *req = request_new_own(d->core, &resp_command_at(id)->op, bottom, command);
 	req->retry_mode = RETRY_MODE_NONE;
-	/* Use a separate connection for reads. Their dumps may take long on a slow link, and other
-	 * requests must not wait behind them. */
+	/* Use a separate connection for heal_look.lua. The dumps in its replies may take long on a
+	 * slow link, and other requests must not wait behind them. */
 	if (call->script == lua_heal_look) req->via = lane_look(2);
 	if (call->script != lua_heal_put) {
 		dest_send_direct(d, req);
@@ -150,8 +151,9 @@ void heal_call(struct heal_server *s, const char *script, struct heal_args *args
 	call->script = script;
 	call->args = *args;
 	/* Send scripts as text until the server has answered its first poll (heal_poll.lua). That
-	 * poll checks whether the server is empty, so it must run before any client's write. If it
-	 * were sent by digest and got NOSCRIPT, its retry would run after those writes. */
+	 * poll checks whether the server is empty, so it must run before any client's write. If the
+	 * poll were sent by digest, it could get NOSCRIPT, and clients' writes could overtake its
+	 * retry. */
 	call->is_by_digest = !s->refuses_digests && s->facts.run_id[0] != '\0';
 	*args = (struct heal_args){ 0 };
 	send_script(call);

@@ -1,14 +1,16 @@
 /* heal_call.h - runs one of the scripts heal_*.lua on a server, and reads its reply. Healing uses
  * these scripts to repair the writes that a rack of Redis servers has missed.
  *
- * A script is sent by its digest, and as text only if the server does not have it.
+ * A script is normally sent by its digest (EVALSHA). If the server does not have the script, its
+ * text is sent.
  *
  * A node is a proxy that runs as Dynomite, in front of its own server. A node reaches another
  * node's server only through that other node. So a script call may pass through another node. It
  * does not matter which version the other node runs.
  *
  * Threads:   the worker's own.
- * Ownership: a call counts in heal_server.users, and frees itself after its callback.
+ * Ownership: a call holds a reference to its server (heal_server.users), and frees itself after its
+ *            callback.
  * Errors:    the callback gets them.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_CALL_H
@@ -21,9 +23,9 @@
  * Any other node answers with an error. */
 #define HEAL_QUESTION "twinring_heals"
 
-/* The dummy key of each call of heal_look.lua, the script that reads and dumps keys. A node that
- * sees this key forwards the script on a separate connection (LANE_LOOK), so that slow dumps do not
- * delay clients. */
+/* The dummy key of each call of heal_look.lua, the script that reads and dumps keys. When a node
+ * sees this key, it forwards the script on a separate connection (LANE_LOOK), so that slow dumps do
+ * not delay clients. */
 #define HEAL_LOOK_KEY "twinring-look"
 
 struct heal_args {
