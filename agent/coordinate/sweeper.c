@@ -34,8 +34,8 @@ struct sweep {
 
 struct sweeper {
 	struct managed_pool *mp;
-	/* What decided the owners of the keys when these sweeps began: the epoch, the ejections and
-	 * so on. put_about() prints this text, and sweeper_follow() compares it. */
+	/* The epoch, the ejections and all else that decides which server owns a key, as of the
+	 * start of these sweeps. put_about() prints this text, and sweeper_follow() compares it. */
 	struct scratch about;
 	struct sweep *sweeps; /* one for each member */
 	uint32_t count;
@@ -100,8 +100,8 @@ static struct topology *copy_ring(const struct managed_pool *mp, bool is_next)
 	return tree_ring_copy(&mp->state, ring, is_next ? mp->next_body->pools : ring, is_next);
 }
 
-/* Returns the set of servers whose keys a sweep looks for, or NULL if the sweep deletes all keys
- * that the swept server does not own.
+/* Returns a set of servers: the sweep deletes only copies of their keys. NULL means that the sweep
+ * deletes all keys that the swept server does not own.
  *
  * The result is a set only if all stale copies were left by the return of ejected servers. For
  * example, if only A has returned, the sweep needs to delete only copies of A's keys. If other
@@ -118,9 +118,9 @@ static const json_t *owners_to_sweep(const struct managed_pool *mp)
 
 /* Start a mover that sweeps the member `m`.
  *
- * The sweep also deletes the copies that `m` has of held keys. `m` may be about to take over those
- * keys, and must not serve their old values. The mover treats those copies as stale because its
- * rings still name the ejected server as their owner. */
+ * While an ejected server's keys are held, the mover's rings still name that server as their owner.
+ * So the sweep also deletes any copies of held keys from `m`. This is intended: `m` may be about to
+ * take over those keys, and must not serve their old values. */
 static void sweep_begin(struct sweep *s, const struct pool_member *m)
 {
 	static const struct mover_events events = { sweep_may_go_on, sweep_on_progress, NULL,
@@ -197,8 +197,8 @@ static struct sweeper *sweeper_follow(struct sweeper **slot, struct managed_pool
 }
 
 /* Pass changed speed limits to the running movers. Ignore the latency limit while an ejected
- * server's keys are held. Other servers can take over those keys only after the sweep, so clients
- * gain more from a fast sweep. */
+ * server's keys are held. Requests for those keys fail until the sweep has ended, so a fast sweep
+ * matters more than latency. */
 static void sweeper_set_limits(struct sweeper *w)
 {
 	const struct moving_spec *moving = options_moving(w->mp);
@@ -213,9 +213,9 @@ static void sweeper_set_limits(struct sweeper *w)
 		if (w->sweeps[i].mover) mover_throttle(w->sweeps[i].mover, &w->limits);
 }
 
-/* True if the member still needs a sweep. A server of a storage pool never does, because its keys
- * change servers only in a transition. An ejected server needs no sweep if the pool flushes each
- * server before its return. */
+/* True if the member still needs a sweep. A storage pool needs no sweeps, because its keys change
+ * servers only in a transition. An ejected server needs no sweep if the pool flushes each server
+ * before its return. */
 static bool is_unswept(const struct sweep *s, const struct pool_member *m)
 {
 	const struct managed_pool *mp = s->sweeper->mp;

@@ -1,20 +1,20 @@
-/* sweeper.h - deletes stale copies from a cache. They are left behind by a transition, or by the
+/* sweeper.h - deletes the stale copies that remain in a cache after a transition, or after the
  * return of an ejected server.
  *
  * A stale copy is a key on a server that no longer owns that key. The pool's state in the tree
  * lists the servers that may have stale copies: they are "unswept". On each unswept server, the
- * sweeper deletes the keys that proxies now read from other servers. It then takes the server off
- * the list. A new coordinator continues from the list.
+ * sweeper deletes the keys for which proxies go to other servers. It then takes the server off the
+ * list. A new coordinator sweeps the servers that are still listed.
  *
  * A stale copy does no harm while it waits for the sweep, because no proxy reads it. If a
- * transition gives keys to an unswept server, it first deletes the stale copies there, in its phase
- * PREPARE. For ejections see eject/stale_copies.h.
+ * transition gives keys to an unswept server, the transition first deletes that server's stale
+ * copies, in the phase PREPARE. For ejections see eject/stale_copies.h.
  *
  * Terms:
  * - The mover is the part of the coordinator that copies and deletes keys on the servers.
  * - A member is a server of the pool's ring, or of the next ring during a transition.
- * - An ejected server's keys are "held" while no other server may take them over yet. Requests for
- *   held keys fail. An ejection usually begins in this state (ejector.h).
+ * - An ejected server's keys are usually "held" at first (ejector.h): no other server may take them
+ *   over yet, and requests for them fail.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller keeps the pointer; sweeper_run() makes and frees the sweeper as needed.

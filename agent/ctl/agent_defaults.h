@@ -1,5 +1,4 @@
-/* agent_defaults.h - reads the defaults of twinringctl from the configuration file of this host's
- * agent.
+/* agent_defaults.h - twinringctl takes its defaults from the local agent's configuration file.
  *
  * Only three settings are read: `source` (where the tree is), `digest_file` (the ZooKeeper login)
  * and `run_dir`. All others are ignored. So the file may be written for a newer release, and it may

@@ -10,8 +10,8 @@
 
 #include "agent/ctl/ctl.h"
 
-/* Returns CTL_REFUSED if the pool `now` is a Redis Cluster. It looks at the pool's spec, or at its
- * current ring if `now` has no spec. */
+/* Returns CTL_REFUSED if the pool is a Redis Cluster. The spec in `now` decides that; if there is
+ * no spec, the current ring does. */
 enum ctl_exit cluster_guard(const struct ctl_command *command, const struct pool_view *now);
 
 /* Warn if the change from `from` to `to` replaces all seeds of a Redis Cluster, because the new

@@ -65,7 +65,8 @@ bool command_is_group(const struct ctl_command *const commands[], const char *wo
 
 /* Returns the command that is most like `word`, or NULL. Hidden commands are skipped. If `group` is
  * not NULL, consider only the commands of that group, and compare `word` with their second word.
- * Otherwise `pool create` would match `pool set` just because both begin with "pool". */
+ * Compared as whole names, `pool create` would match `pool set` just because both begin with
+ * "pool". */
 static const char *nearest(const struct ctl_command *const commands[], const char *group,
 			   const char *word)
 {
@@ -119,7 +120,7 @@ static const char *meaning(const struct ctl_command *const commands[], const cha
 	return found != NULL ? found : nearest(commands, group, verb);
 }
 
-/* Returns the visible command whose second word is `verb`, or NULL unless there is exactly one. */
+/* If exactly one visible command has `verb` as its second word, returns that command; else NULL. */
 static const char *only_one_with_verb(const struct ctl_command *const commands[], const char *verb)
 {
 	const char *found = NULL;

@@ -1,7 +1,7 @@
 /* command_hint.h - suggests a command when the user has typed an unknown one.
  *
- * It knows the verbs of other tools (`pool create`), their word order (`create pool`), and typing
- * mistakes.
+ * It recognizes typos, the verbs of other tools (`pool create`), and their word order (`create
+ * pool`).
  *
  * Threads:   one.
  * Ownership: arguments are borrowed.

@@ -2,10 +2,10 @@
  *
  * An SRV target is a fully qualified name. So it normally gets a final dot, which stops the
  * resolver from trying the search list of resolv.conf. There are two exceptions:
- * - A server that the pool already has without the dot keeps that spelling, because another
- *   spelling would count as another machine.
- * - No new server gets the dot while any registered agent or proxy is too old for it. In such a
- *   program, the TLS handshake fails if the host name ends in a dot.
+ * - If a server is already in the pool without the dot, it keeps that spelling. With the dot, it
+ *   would count as another machine.
+ * - In old agents and proxies, the TLS handshake fails if the host name ends in a dot. So while
+ *   such a program is registered, no new server gets the dot.
  *
  * Threads:   the agent's loop.
  * Ownership: everything is borrowed for the call.

@@ -1,8 +1,8 @@
 /* dropped_servers.h - finds out whether a server that DNS no longer lists is still running.
  *
  * Kubernetes can terminate a pod before DNS drops it. The ring change that removes the pod would
- * then wait for a dead server. The nannies' votes do not solve that, because DNS may drop more
- * servers than votes are allowed to eject. So the coordinator probes each dropped server that is
+ * then wait for a dead server. Health checks can eject a dead server, but only a limited number of
+ * servers, and DNS may drop more than that. So the coordinator probes each dropped server that is
  * still in one of the pool's rings. As long as the server answers, its keys are moved as usual.
  * After three failed probes in a row the server is "gone": probing stops, and the server is treated
  * as if an operator had ejected it.

@@ -10,8 +10,8 @@
 
 enum { TIMEOUT_MS = 2000, ANSWER_MAX = 65536 };
 
-/* A ring change closes client connections on the servers, but spares those whose client name has
- * the coordinator's prefix. */
+/* During a ring change, the coordinator kills the servers' client connections. This name's prefix
+ * exempts a connection from that. */
 #define CLIENT_NAME COORDINATOR_CLIENT_PREFIX "-names"
 
 struct held_name {

@@ -101,8 +101,8 @@ void moving_edits_fini(struct moving_edits *e)
 
 /* --- what is refused ----------------------------------------------------------------------- */
 
-/* True if no edited server shares an address with another server of `ring`. The checks of the spec
- * do not cover this, because a server that is leaving is in the ring but no longer in the spec. */
+/* True if no edited server shares an address with another server of `ring`. Checking the spec is
+ * not enough: a server that is leaving is still in the ring, but not in the spec. */
 static bool has_own_addresses(const struct moving_edits *e, const struct pool_spec *ring,
 			      struct err_at *why_out)
 {
@@ -165,9 +165,9 @@ bool moving_edits_are_due(const struct managed_pool *mp, const struct moving_edi
 			  bool is_acked)
 {
 	const enum phase lead = transition_lead(mp->state.transition->rules.phases);
-	/* An edit that neither adds a first replica nor removes a last one is due at once, in any
-	 * phase. It must not wait for the end of HOLD, because the write of the mark in that phase
-	 * may itself be waiting for a replica. */
+	/* Only an edit that adds a first replica, or removes a last one, has to wait. Other edits
+	 * are due at once, even in the phase HOLD. There, the write of the mark may be stuck until
+	 * an edit supplies a replica. */
 	if (!e->gives_first && !e->takes_last) return true;
 	return is_acked && lead != PHASE_DRAIN && lead != PHASE_DRAIN_R;
 }

@@ -9,15 +9,15 @@
  * - A step is a write of the pool's state that all agents must then apply.
  *
  * Most edits of a spec wait until a running transition has ended. Edits of replicas must not wait,
- * because the transition itself may be waiting for a replica. So the coordinator copies them from
- * the spec into both the old and the new ring, in one step. The rest of the spec waits.
+ * because the transition itself may be waiting for a replica. So the coordinator copies these edits
+ * from the spec into both the old and the new ring, in one step. The rest of the spec waits.
  *
  * `local_cache` is applied in the same way, because the fix for a hot key or for stale values
  * cannot wait for hours either.
  *
  * Adding a server's first replica, or removing its last, changes how the mover and the proxies
  * write to that server. So such an edit waits until all agents have applied the latest step that
- * the coordinator has written. After the edit, the transition repeats its phase HOLD, in which the
+ * the coordinator has written. After the edit, the transition repeats its phase HOLD, so that the
  * mover writes a new mark on the servers.
  *
  * Threads:   the agent's loop.
@@ -39,9 +39,9 @@ struct moving_edits {
 	bool keeps_replicas;	      /* only `local_cache` is taken from the spec */
 };
 
-/* Find the edits in the spec `wanted`. Returns false if the pool is not in transition, or if there
- * are no such edits. After true, the caller must call moving_edits_fini(). `in_force` and `wanted`
- * may be NULL. */
+/* Find the two kinds of edits in the spec `wanted`. Returns false if there are none, or if the pool
+ * is not in transition. If the result is true, the caller must call moving_edits_fini(). `in_force`
+ * and `wanted` may be NULL. */
 bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
 		       const struct spec *wanted, struct moving_edits *out);
 void moving_edits_fini(struct moving_edits *e);
@@ -49,7 +49,7 @@ void moving_edits_fini(struct moving_edits *e);
 enum replica_edits_verdict moving_edits_check(const struct managed_pool *mp,
 					      const struct moving_edits *e, struct err_at *why_out);
 /* True if the step with these edits may be written now. `is_acked` says that all agents have
- * applied the step before it. */
+ * applied the previous step. */
 bool moving_edits_are_due(const struct managed_pool *mp, const struct moving_edits *e,
 			  bool is_acked);
 /* Begin to write the step with these edits. */

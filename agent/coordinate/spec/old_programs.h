@@ -1,8 +1,8 @@
 /* old_programs.h - which registered agents and proxies are too old for a spec.
  *
- * Each agent has a registration, the node agents/ID in the tree. There it reports the highest ring
- * format that it and its proxies can read. The ring format is the version number of the format in
- * which the tree stores a pool. A program that reports no format is too old for any spec with
+ * Each agent has a registration, the node agents/ID in the tree. The registration gives the highest
+ * ring format that the agent and its proxies can read. A ring format is a version of the encoding
+ * in which the tree stores a pool. A program that reports no format is too old for any spec with
  * replication settings.
  *
  * Threads:   the agent's loop.

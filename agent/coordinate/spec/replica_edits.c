@@ -15,14 +15,15 @@ static bool uses_sentinel(const struct pool_spec *p)
 	return pool_promoted_by(p) == PROMOTED_BY_SENTINEL;
 }
 
-/* Compare a server of the pool `current` (`was`) with the server of the same name in `wanted`
- * (`is`). True if they are the same server, with the same keys. */
+/* The arguments `was` and `is` are the servers of one name in `current` and in `wanted`. True if
+ * they are the same server, with the same keys. */
 static bool is_same_server(const struct pool_spec *current, const struct server_spec *was,
 			   const struct spec *wanted, const struct server_spec *is)
 {
 	if (uses_sentinel(current) || servers_share_data(current, was, is)) return true;
 	/* No address is the same as before. That can happen when a managed service moves all
-	 * instances. The operator must confirm with `has_data` that they still have the keys. */
+	 * instances. The operator must confirm with `has_data` that the new addresses have the
+	 * keys. */
 	return was->replicas.count > 0 && !pool_is_coordinated(current) &&
 	       !pool_is_coordinated(wanted->pool) && spec_has_data(wanted, is);
 }
@@ -102,8 +103,8 @@ __attribute__((format(printf, 2, 3))) static void refuse(struct check *c, const 
 static bool find_primary(const struct check *c, const struct server_spec *s,
 			 struct replica_spec *out)
 {
-	/* Prefer the record in the tree, because a promotion is recorded there before the servers
-	 * show it. */
+	/* Prefer the record in the tree, because a promotion is recorded there before the Redis
+	 * instances change their roles. */
 	const struct primary_record *record = primaries_find(&c->records, s->ring_name);
 	if (record) return replica_spec_parse(record->primary.address, out) == NULL;
 	const struct primary_place *place = primary_watch_find(c->mp->primary_watch, s);

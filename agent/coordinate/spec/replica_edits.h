@@ -2,9 +2,9 @@
  * instance is one Redis of the server: its primary or a replica.
  *
  * Such edits add or remove replicas, change racks, or put another instance into the server's `host`
- * field. They come into force at once. If the same spec also needs a transition, they are applied
- * before it. If a transition is already running, they are applied to both its rings
- * (moving_edits.h). So a server that is in both rings has the same instances in both.
+ * field. They come into force at once. If the same spec also needs a transition, these edits are
+ * applied first. If a transition is already running, they are applied to its old and its new ring
+ * (moving_edits.h). So a server has the same instances in both rings.
  *
  * Threads:   the agent's loop.
  * Ownership: see replica_edits_apply(); everything else is borrowed for the call.

@@ -1,8 +1,9 @@
 /* spec_guard.h - would a new spec make clients look for stored keys in another pool, or under
  * another name?
  *
- * A spec can do that by changing `databases`. It can also do it by changing `hash_tag`, because a
- * Redis route that chooses among several pools by a hash of the key uses that tag too.
+ * A spec can do that by changing `databases`. A change of `hash_tag` can have the same effect: a
+ * Redis route may hash the key to choose among several pools, and it uses a pool's hash tag for
+ * that.
  *
  * Threads:   the agent's loop.
  * Ownership: arguments are borrowed.

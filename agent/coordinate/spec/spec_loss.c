@@ -35,8 +35,8 @@ void spec_loss_note(struct managed_pool *mp, const struct mirror_node *spec,
 		*loss = (struct spec_loss){ .had_spec = true };
 		return;
 	}
-	/* A missing spec is a loss only if the pool had one. If the pool has a state node, it had a
-	 * spec, even if the spec was deleted before this agent was elected. */
+	/* A missing spec is a loss only if the pool once had a spec. A state node proves that it
+	 * had, even if the spec was deleted before this agent was elected. */
 	if (!loss->had_spec && state->state != MIRROR_OK) return;
 	snprintf(path, sizeof(path), "removed/%.200s", mp->name);
 	const struct mirror_node *tombstone = mirror_data(mp->c->mirror, path);

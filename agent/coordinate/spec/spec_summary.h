@@ -12,9 +12,9 @@
 
 #include "common/model/pool/spec.h"
 
-/* Describe a change. `from` and `to` are the pool before and after the change. `was` and `is` are
- * the spec before and after; they supply the options that are not part of the pool. A pair is
- * compared only if neither of its two arguments is NULL. */
+/* Describe a change. The pair (`from`, `to`) gives the pool before and after the change. The pair
+ * (`was`, `is`) gives the spec before and after, for the options that are not in struct pool_spec.
+ * A pair with a NULL is skipped. */
 char *spec_summary(const struct pool_spec *from, const struct pool_spec *to, const struct spec *was,
 		   const struct spec *is);
 /* Describe a change of the node `routes`. */

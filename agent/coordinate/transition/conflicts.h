@@ -1,13 +1,14 @@
 /* conflicts.h - finds the keys of a storage pool that have two values, for the pool's status.
  *
  * A transition may move a key to a server that already has a key of that name. This is a conflict.
- * The server then keeps both values (common/proto/redis/redis_import.h), until an operator deletes
- * the value that was moved there.
+ * Clients then see the existing value. The server also keeps the moved value
+ * (common/proto/redis/redis_import.h), until an operator deletes it.
  *
  * This module asks each server for its conflicts: repeatedly while keys move, and once afterwards.
  * From then on it keeps asking only the servers that have conflicts.
  *
- * Threads:   the loop's; nothing blocks. on_change comes from the loop, never from within a call.
+ * Threads:   the loop's; nothing blocks. on_change is called by the loop, never by the functions
+ *            here.
  * Ownership: pools are borrowed for the call.
  * Errors:    a server that does not answer is asked until it does.
  */

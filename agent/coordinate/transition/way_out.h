@@ -26,10 +26,10 @@ struct way_out_facts {
 	/* the pool as the spec in the tree describes it; NULL if the spec cannot be parsed */
 	const struct pool_spec *wanted;
 	const struct moving_spec *moving;
-	/* a target that must get a replica in sync before the move continues, or NULL */
+	/* a target that needs an in-sync replica before the move continues, or NULL */
 	const char *unprotected;
 	const char *agent; /* an agent that has not acknowledged the present step, or NULL */
-	/* a server that the job needs and that does not answer; NULL or "" if there is none */
+	/* a server that does not answer, although the job needs it; NULL or "" if there is none */
 	const char *silent;
 	/* a server that blocks the job because it has no replica in sync; NULL: none */
 	const char *lacks_replica;

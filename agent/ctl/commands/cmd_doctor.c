@@ -1,5 +1,5 @@
-/* cmd_doctor.c - twinringctl doctor: checks, read-only, whether a proxy's configuration file fits
- * the keys on its servers. */
+/* cmd_doctor.c - twinringctl doctor: checks, read-only, whether Twinring would find the keys that
+ * are on the servers, if it ran with a given configuration file. */
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/doctor/findings.h"
@@ -30,7 +30,7 @@ static bool read_number(const struct args *a, const char *option, uint32_t most,
 	return text == NULL || args_number(option, text, 1, most, number_out);
 }
 
-/* Append the options that the user gave to `out`, for use in a suggested command. Entries before
+/* Append the user's options to `out`, for use in a suggested command. Entries before
  * doctor_options[first] are skipped. The result is a C string, quoted for a shell. */
 static void put_options(const struct args *a, size_t first, struct scratch *out)
 {

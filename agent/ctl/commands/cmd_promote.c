@@ -79,9 +79,9 @@ static bool report_names_primary(const struct promotion *p)
 	return names;
 }
 
-/* For --if-primary: cancel the promotion unless the option names the current primary. The primary
- * may change right after this check. That does no harm: our request names the checked primary by
- * its run_id, and the coordinator leaves any other primary in place. */
+/* For --if-primary: cancel the promotion if the option does not name the current primary. The
+ * primary may change right after this check. That does no harm: our request contains the run_id of
+ * the checked primary, and the coordinator replaces only a primary with that run_id. */
 static enum ctl_exit spare_other_primary(struct promotion *p, const struct server_spec *s,
 					 const char *primary)
 {
@@ -222,8 +222,8 @@ static enum ctl_exit await_answer(struct promotion *p, uint64_t limit_us)
 	return CTL_OK;
 }
 
-/* Wait for the coordinator's report, so that `servers` shows the new primary right after this
- * command. */
+/* Wait for the coordinator's report, so that `twinringctl servers` shows the new primary right
+ * after this command. */
 static void await_report(const struct promotion *p)
 {
 	const uint64_t end_us = clock_now_us() + REPORT_US;

@@ -217,8 +217,8 @@ static bool rack_named(const struct racks_job *j, const char *name, uint32_t *in
 	return false;
 }
 
-/* Move the rack that --from names to the front of the list. If --to is given, keep only that first
- * rack and the racks that --to lists. */
+/* Put the rack named by --from first in the list. If --to is given, keep only that first rack and
+ * the racks listed in --to. */
 static bool choose_racks(struct racks_job *j, const char *from, const char *to)
 {
 	bool stays[RACKS_MAX] = { true }, is_good = true;
@@ -394,9 +394,9 @@ static bool repair_passes(struct racks_job *j)
 	return true;
 }
 
-/* Run a read-only pass, and print what the repair would overwrite or delete. With --from, refuse
- * the repair if the source seems to have a wrong value, unless `lose_keys` is set. A value seems
- * wrong if a majority of the racks or a hint (a record of a missed write) contradicts it. */
+/* Run a read-only pass, and print what the repair would overwrite or delete. With --from, a value
+ * of the source may be contradicted by a majority of the racks, or by a hint (a record of a missed
+ * write). The repair is then allowed only if `lose_keys` is set. */
 static enum ctl_exit count_losses(struct racks_job *j, bool lose_keys)
 {
 	const struct sweep_plan plan = j->plan;

@@ -3,7 +3,8 @@
  *
  * An instance is a primary or a replica of one Redis server. For each server, the coordinator keeps
  * two things in the tree: a "report" on the state of each instance, and a "record" that names the
- * primary and its replicas. The label is a key in each instance that names its pool and server. */
+ * primary and its replicas. Each instance has a key, the "label", that names the instance's pool
+ * and server. */
 #include <stdio.h>
 
 #include "agent/ctl/args.h"
@@ -107,8 +108,8 @@ static enum readiness judge_copy(const struct known_server *s, const struct redi
 }
 
 /* Returns the current ring for index 0, and the next ring of a transition for index 1. Returns NULL
- * if there is no such ring. Callers search both, because a server that joins or leaves is in only
- * one. */
+ * if there is no such ring. Callers search both rings, because a joining or leaving server is in
+ * only one. */
 static const struct pool_spec *ring_at(const struct pool_view *v, int index)
 {
 	if (index == 0) return view_pool(v);
@@ -178,8 +179,8 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 
 /* --- servers ------------------------------------------------------------------------------- */
 
-/* True if the coordinator reports the server as protected, and the instances confirm that. Each
- * instance that the report lists as primary or as in sync is queried. */
+/* True if the coordinator reports the server as protected, and the instances confirm that. The
+ * function queries each instance that the report lists as primary or as in sync. */
 static bool is_protected(const struct known_server *s, char *text)
 {
 	struct redis_query looks[REPLICAS_MAX + 1] = { 0 };
@@ -247,7 +248,7 @@ static enum ctl_exit ask_protected(struct ctl *c, const struct args *a, char *te
 /* --- the commands -------------------------------------------------------------------------- */
 
 /* Run the check `ask`, and print the result. With --wait, repeat it until the answer is yes. With
- * --json, `key` names the member that holds the answer. */
+ * --json, the answer goes into the JSON field named `key`. */
 static enum ctl_exit answer(struct ctl *c, const struct args *a, question_fn ask, const char *key)
 {
 	const bool waits = args_option(a, "wait") != NULL;

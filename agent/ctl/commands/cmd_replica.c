@@ -58,7 +58,7 @@ static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct
 }
 
 /* The common part of `replica add` and `replica remove`. The caller has set the members of `s` that
- * differ between the two, such as the success message. */
+ * depend on the command, such as the success message. */
 static enum ctl_exit replica_run(const struct args *a, struct replica_change *change,
 				 struct spec_change s)
 {
@@ -167,8 +167,9 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 		return CTL_REFUSED;
 	}
 	/* The primary must not be removed. If the coordinator manages the replicas,
-	 * replica_guard_spec() checks that. It reads the coordinator's record of the primary, which
-	 * is newer than the status report. For all other pools, check the status report here. */
+	 * replica_guard_spec() enforces this rule. That function reads the coordinator's record of
+	 * the primary, which is more up to date than the status report. For all other pools, check
+	 * the status report here. */
 	if (!is_coordinated && is_primary(change, now->name)) {
 		ctl_say("%s: %s is the primary of %s: first let another instance take over",
 			now->name, change->address, change->server);

@@ -15,16 +15,16 @@ enum { PASSES_MAX = 10 };
 /* --- the agents ---------------------------------------------------------------------------- */
 
 /* Returns STORE_REFUSED, and prints why, if closing the tree would lock this agent out. The ACL of
- * the agent's node live/ID shows which digest the agent has. Agents of every release restrict that
- * node to their own digest, or leave it open if they have none. */
+ * the agent's node live/ID shows which digest the agent has. In every release, an agent with a
+ * digest restricts that node to its digest, and an agent without one leaves the node open. */
 static enum store_rc check_agent(struct ctl *c, const char *agent)
 {
 	char *path = xasprintf("live/%s", agent);
 	struct client_node node;
 	client_access_many(c->client, &path, 1, &node);
 	const enum store_access access = node.stat.access;
-	/* To detect an agent with another digest than ours, read the node's data: ZooKeeper then
-	 * refuses the read. The read of the ACL above is not enough, because old releases of
+	/* Also read the node's data. If the agent's digest differs from ours, ZooKeeper refuses
+	 * this read. It may not have refused the read of the ACL above, because old releases of
 	 * ZooKeeper show ACLs to everybody. */
 	if (node.rc == STORE_OK) node = client_get(c->client, path, CLIENT_ONCE);
 	enum store_rc rc = node.rc;
@@ -169,8 +169,8 @@ static enum store_rc close_below(struct closing *s, const char *path)
 }
 
 /* Close `cluster` first, because agents create open nodes for as long as `cluster` is open
- * (zk_open_tree.h). Close the root last, so that `status` still warns of an open tree if this run
- * is interrupted. If other programs share the root, leave it open. */
+ * (zk_open_tree.h). Close the root last: if this run is interrupted, `twinringctl status` then
+ * still warns of an open tree. If other programs share the root, leave it open. */
 static enum store_rc closing_pass(struct closing *s)
 {
 	s->seen = s->closed = 0;

@@ -49,8 +49,8 @@ static struct topology *find_primaries(const struct topology *t, uint32_t timeou
 }
 
 /* Point the sample at the Redis or memcached behind a Dynomite node. The file gives that server's
- * address only for the own node. For the other nodes it gives the proxy's address, so assume that
- * the server runs on the same host as its proxy. */
+ * address only for the own node. For the other nodes the file has only the address of Dynomite's
+ * proxy, so assume that the server runs on that proxy's host. */
 static void aim_at_store(const struct checkup *c, const struct server_spec *server,
 			 uint16_t store_port, struct server_sample *s)
 {

@@ -7,7 +7,7 @@
  *
  * Threads:   one; checkup_take() blocks.
  * Ownership: the configuration is borrowed. checkup_fini() frees all else.
- * Errors:    are stored in the `why` of the sample or pool.
+ * Errors:    stored in the field `why` of the sample or pool.
  */
 #ifndef TWINRING_AGENT_CTL_DOCTOR_CHECKUP_H
 #define TWINRING_AGENT_CTL_DOCTOR_CHECKUP_H
@@ -40,7 +40,7 @@ struct checked_pool {
 
 struct checkup {
 	const struct config *config;
-	/* A copy of the pools in which each server has its primary's address. */
+	/* A copy of the pools, with each server's address replaced by that of its primary. */
 	struct topology *primaries;
 	struct route_roots routes;
 	struct checked_pool *pools;

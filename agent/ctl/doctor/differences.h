@@ -2,7 +2,7 @@
  * that it replaces.
  *
  * The parsers of mcrouter's and Dynomite's files already warn of settings that have no effect. This
- * module lists the differences that no parser warns of.
+ * module lists only the remaining differences.
  *
  * Threads:   one.
  * Ownership: the result is a new reference.

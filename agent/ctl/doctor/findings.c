@@ -94,8 +94,8 @@ static json_t *key_json(const struct pool_spec *pool, const struct found_key *k)
 	return key;
 }
 
-/* Returns up to `most` examples of misplaced keys. Keys with no known cause come first. Only every
- * n-th key is taken, so that the examples come from all servers. */
+/* Returns up to `most` examples of misplaced keys. Keys with no known cause come first. The
+ * examples are taken at even intervals, so that they come from all servers. */
 static json_t *examples_json(const struct checked_pool *pool, const struct placement *p,
 			     uint32_t most)
 {

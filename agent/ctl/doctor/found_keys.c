@@ -7,9 +7,9 @@
 
 enum { SELECTED_MAX = 4000 };
 
-/* Even a wrong ring finds some keys by chance. So a ring fits only if it also finds more than this
- * fraction of the keys that chance would miss. For example, if chance would find 200 of 1000 keys,
- * the ring must find more than 200 + 0.25 * 800 = 400.
+/* Even a wrong ring finds some keys by chance. To fit, a ring must find that many keys, plus more
+ * than this fraction of the rest. For example, if chance would find 200 of 1000 keys, the ring must
+ * find more than 200 + 0.25 * 800 = 400.
  *
  * A statistical test would accept too many rings, because keys are not independent: with FNV or a
  * hash tag, keys with similar names share their server. */
@@ -125,17 +125,17 @@ bool found_keys_show_one_server(const struct found_keys *keys)
  * frees the array.
  *
  * The fractions are measured with the sampled keys. Each server's theoretical share of the ring
- * could be far off, because some rings send nearly all keys of one pattern to one server. But if
- * just one server was sampled, its keys do not represent the pool. In that case the theoretical
- * shares are used instead. */
+ * could be far off, because some rings send nearly all keys of one pattern to one server. The
+ * theoretical shares are used only if just one server was sampled, because that server's keys do
+ * not represent the pool. */
 static double *parts_by(const struct found_keys *keys, const struct ring *ring)
 {
 	const uint32_t server_count = keys->pool->spec->server_count;
 	double *parts = xcalloc(server_count, sizeof(*parts));
 	if (server_count == 1) {
-		/* With one server, every ring finds every key, so only a route can misplace a key.
-		 * Such a route chooses among two or more pools, so assume that it sends half of all
-		 * keys to this pool by chance. */
+		/* With one server, every ring finds every key, and a key is misplaced only if a
+		 * route sends it to another pool. Such a route chooses among two or more pools, so
+		 * assume that even a wrong route would send half of all keys to this pool. */
 		parts[0] = 0.5;
 	} else if (found_keys_show_one_server(keys)) {
 		double *percent = ring_shares(ring, server_count);

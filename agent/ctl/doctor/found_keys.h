@@ -1,5 +1,5 @@
-/* found_keys.h - compares where the sampled keys of one pool were found with where the proxy's
- * configuration file expects them.
+/* found_keys.h - were the sampled keys of one pool found on the servers where the proxy's
+ * configuration file expects them?
  *
  * A "place" is the index of a server in the pool. Servers that are really the same process and
  * database share one place. A key is "in place" if it was found where the proxy would look for it.
@@ -53,9 +53,9 @@ struct found_keys found_keys_select(const struct found_keys *keys,
 
 /* True if fewer than two servers of the pool were sampled. */
 bool found_keys_show_one_server(const struct found_keys *keys);
-/* True if `ring` "fits" the keys. A ring "finds" a key if it maps the key to the server on which
- * the key was sampled. The ring fits if it finds clearly more keys than an unrelated ring would
- * find by chance. */
+/* A ring "finds" a key if it maps the key to the server on which the key was sampled. True if
+ * `ring` "fits" the keys, that is, if it finds clearly more keys than an unrelated ring would find
+ * by chance. */
 bool found_keys_fit(const struct found_keys *keys, const struct ring *ring);
 
 #endif

@@ -1,7 +1,7 @@
 /* leftovers.c - searches for absences that explain misplaced keys.
  *
- * - An "absence" is a time when one or two servers were out of the ring. It explains a key if the
- *   ring without those servers puts the key where it was found.
+ * - An "absence" is a time when one or two servers were out of the ring. An absence explains a key
+ *   if the ring without those servers maps the key to the server on which it was found.
  * - A misplaced key is "open" while no absence explains it.
  * - A key's "owner" is the server where the full ring puts it. */
 #include "agent/ctl/doctor/leftovers.h"
@@ -57,8 +57,8 @@ static struct ring *ring_without(const struct pool_spec *pool, const struct abse
 	return ring;
 }
 
-/* Absences of one server sort before those of two. Within each group, the servers that own the most
- * open keys come first. */
+/* Absences of one server sort before those of two. Within each group, an absence comes earlier if
+ * its servers own more open keys. */
 static int absence_compare(const void *left, const void *right)
 {
 	const struct absence *a = left, *b = right;
@@ -164,7 +164,7 @@ struct absence_search {
 
 /* Returns the absence that explains the most open keys, or NULL. Absences that were already chosen
  * are skipped. Absences of two servers are considered only if no absence of one server qualifies.
- * Frees the rings that explain no key. */
+ * If an absence explains no key, its ring is freed. */
 static struct absence *find_best(struct absence_search *s)
 {
 	struct absence *best = NULL;
@@ -189,7 +189,7 @@ static struct absence *find_best(struct absence_search *s)
  *
  * In a pool with few servers, many misplaced keys look like leftovers by chance. With two servers
  * all of them do, because there is only one wrong server. So if the pool's ring does not fit the
- * keys, the absences must explain nearly all open keys. */
+ * keys, the result is trusted only if the absences explain nearly all open keys. */
 static bool choose(struct absence_search *s)
 {
 	const bool may_unite =

@@ -1,5 +1,5 @@
-/* The keys are listed with `metadump hash`. If that lists nothing or is unknown, `metadump all`
- * walks the LRUs instead.
+/* The keys are listed with `metadump hash`. If that command lists nothing, or the server does not
+ * know it, `metadump all` is used, which walks the LRUs.
  *
  * A server sends only one dump at a time. Asking for a second dump meanwhile would stall other
  * clients of the server. So this module waits while another client is receiving a dump.

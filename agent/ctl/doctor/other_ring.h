@@ -1,9 +1,8 @@
-/* other_ring.h - searches for ring settings that match the placement of a pool's keys better than
- * the settings in the proxy's configuration file do.
+/* other_ring.h - would other ring settings find more of a pool's keys than the settings in the
+ * proxy's configuration file?
  *
  * It tries every distribution with every hash, and the usual hash tags. The servers' names also
- * shape the ring. So besides the file's names, it tries servers without names, and servers named
- * HOST:PORT.
+ * shape the ring. So the search tries the names in the file, no names, and HOST:PORT as each name.
  *
  * Threads:   one.
  * Ownership: arguments are borrowed.

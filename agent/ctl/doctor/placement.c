@@ -43,9 +43,9 @@ static bool explain_keys(struct placement *p)
 	return fits;
 }
 
-/* True if ejections can explain the leftovers. That needs `auto_eject_hosts`. Also, each server
- * that was out of the ring must have keys, because an ejected server gets keys again after its
- * return. */
+/* True if ejections can explain the leftovers. The pool must have `auto_eject_hosts`. Also, each
+ * server that was out of the ring must have keys: an ejected server would have received keys after
+ * its return. */
 static bool may_show_ejections(const struct placement *p)
 {
 	const struct checked_pool *pool = p->keys.pool;

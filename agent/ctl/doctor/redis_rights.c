@@ -25,8 +25,8 @@ static const char *const features[NEED_MAX] = {
 };
 
 /* redis_needed_command() has a table of the commands that a ring change needs, but without EVAL.
- * The coordinator tests many of those commands in a script, so its test fails anyway if EVAL is
- * denied. This module runs no script, so it checks EVAL explicitly. */
+ * The coordinator does not need that entry: it tests many of those commands in a script, which
+ * fails if EVAL is denied. This module runs no script, so it must check EVAL explicitly. */
 static const struct needed_command eval = { "EVAL", " return 0", NEED_ALWAYS, ALONE };
 
 static const struct needed_command *row_at(size_t index)
@@ -114,8 +114,8 @@ static void on_replicaof(void *ctx, const struct server_answer *a)
 }
 
 /* Handle the reply to the first ACL DRYRUN, which tests whether the user may run ACL DRYRUN at all.
- * The other ACL DRYRUN commands are sent only if it succeeds. Otherwise each of them would be
- * refused too, and would add an entry to the server's ACL LOG. */
+ * If not, send no further ACL DRYRUN: each would be refused too, and would add an entry to the
+ * server's ACL LOG. */
 static void on_first(void *ctx, const struct server_answer *a)
 {
 	struct sample_visit *v = ctx;

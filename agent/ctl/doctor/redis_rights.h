@@ -1,5 +1,5 @@
-/* redis_rights.h - finds out with ACL DRYRUN which features of Twinring the pool's Redis user is
- * not permitted to use. The results go into v->sample.
+/* redis_rights.h - uses ACL DRYRUN to find the features of Twinring for which the pool's Redis user
+ * lacks permissions. The results go into v->sample.
  *
  * Threads:   one.
  * Ownership: the `struct sample_visit` must last until its connection is freed.
