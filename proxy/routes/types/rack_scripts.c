@@ -18,8 +18,8 @@ struct script_check {
 };
 
 /* Gets each replica's reply to SCRIPT EXISTS, and finally the reply to the EVALSHA itself. If a
- * replica fails to answer SCRIPT EXISTS, it is ignored: that replica would miss the EVALSHA anyway,
- * whether or not it has the script. */
+ * replica fails to answer SCRIPT EXISTS, that replica is ignored: it would not get the EVALSHA
+ * either, whether or not it has the script. */
 static void check_on_answer(struct fan *f, const struct answer *a)
 {
 	struct script_check *check = fan_state(f);
@@ -78,9 +78,9 @@ static void ask_replicas(struct fan *f, const struct rack_plan *plan, struct sli
 		const struct route *pool = tree_descend(plan->replicas[i].route, &ask);
 		req->key_count = 1;
 		req->retry_mode = RETRY_MODE_NONE;
-		/* While a pool's keys move, we cannot tell which server will run the script, and
-		 * the same goes for a replica that is not a plain pool. Treat the script as
-		 * missing, so that the client sends its text with EVAL. */
+		/* If a pool's keys are moving, or the replica is not a plain pool, we cannot tell
+		 * which server will run the script. Treat the script as missing, so that the client
+		 * sends its text with EVAL. */
 		if (tree_of(pool) != NULL || pool->pool->in_transition)
 			request_say_later(f->core, req, REPLY_HIT, SLICE(RESP_SCRIPT_MISSING));
 		else route_send(pool, req);

@@ -1,12 +1,13 @@
-/* rack_scripts.h - lets an EVALSHA run only if every replica has the script. It is used by the
- * routes that send each write to several children, called replicas (rack_plan.h).
+/* rack_scripts.h - lets an EVALSHA run only if every replica has the script. Some routes send each
+ * write to several children, which are called replicas here (rack_plan.h). Those routes use this
+ * module.
  *
  * If the proxy knows a script's text, it loads the script on each server that needs it. But a
  * script whose text the proxy does not know may exist in only some replicas. Those replicas would
  * run it, while the client gets -NOSCRIPT from another replica. The client would retry with EVAL,
- * and the replicas that had the script would run it a second time. So for such a script, the proxy
- * first sends SCRIPT EXISTS to the key's server in each replica. If all of them have the script,
- * the proxy remembers the result.
+ * and the replicas that had the script would run it a second time. To prevent that, the proxy
+ * first checks such a script: it sends SCRIPT EXISTS to the key's server in each replica. If all of
+ * them have the script, the proxy remembers the result.
  *
  * Threads:   any; `found` is accessed atomically.
  * Ownership: a struct rack_scripts is part of its route.

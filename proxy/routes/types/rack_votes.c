@@ -66,7 +66,8 @@ static bool has_text(struct slice reply, const char *text)
 }
 
 /* True if an error reply says that the request may have run. The replica may be behind another
- * proxy, which reports a timeout or a lost connection to its own server as an error text. */
+ * proxy. If that proxy times out or loses the connection to its server, we see only the text of its
+ * error reply. */
 static bool error_is_in_doubt(struct slice error)
 {
 	return slice_begins(error, SLICE("-UNCONFIRMED ")) ||

@@ -43,7 +43,7 @@ void rack_votes_init(struct rack_votes *v, const struct rack_plan *plan, const s
 		     void *memory);
 /* Release all replies. */
 void rack_votes_fini(struct rack_votes *v);
-/* Release the good replies, and keep the errors. */
+/* Release the replies of the replicas that have succeeded (VOTE_GOOD). Keep the error replies. */
 void rack_votes_drop_values(struct rack_votes *v);
 
 static inline struct rack_vote *rack_votes_of_key(const struct rack_votes *v, uint32_t key)
@@ -51,7 +51,7 @@ static inline struct rack_vote *rack_votes_of_key(const struct rack_votes *v, ui
 	return &v->votes[(size_t)key * v->replica_count];
 }
 
-/* A replica's state, which is the same for all keys. */
+/* Returns the state of a replica's votes. That state is the same for all keys. */
 static inline enum vote_state rack_votes_state(const struct rack_votes *v, uint32_t replica)
 {
 	return v->votes[replica].state;
@@ -64,7 +64,7 @@ void rack_votes_take(struct rack_votes *v, const struct fan *f, uint32_t replica
 		     const struct request *req, const struct answer *a);
 void rack_votes_keep(struct rack_votes *v, const struct fan *f, uint32_t replica,
 		     const struct answer *a);
-/* Forget a replica's answer, because it is asked again. */
+/* Forget a replica's answer, because the request is sent to that replica again. */
 void rack_votes_reopen(struct rack_votes *v, uint32_t replica);
 
 /* True if two replicas have given different answers for some key. Only replicas below an

@@ -6,8 +6,8 @@ struct rate_state {
 };
 
 /* Each allowed request reserves the next free time slot. A slot lasts 1/rate seconds (`step`), and
- * `taken_until_ns` is the end of the last reserved slot. A request is allowed only if its own slot
- * would end at most `burst` slots from now. */
+ * `taken_until_ns` is the end of the last reserved slot. If a request's slot would end more than
+ * `burst` slots from now, the request is refused. */
 static bool rate_allows(const struct tree_route *t, const struct op_info *info, uint64_t now_us)
 {
 	struct rate_state *state = t->state;

@@ -2,7 +2,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: the words are copied.
- * Errors:    are delivered like any other answer.
+ * Errors:    an error is delivered like any other answer.
  */
 #ifndef TWINRING_PROXY_ROUTES_TYPES_REDIS_REQUEST_H
 #define TWINRING_PROXY_ROUTES_TYPES_REDIS_REQUEST_H

@@ -218,9 +218,9 @@ static uint32_t operation_shortcut(const struct tree_route *t, const struct ask 
 	return has_modes ? t->count : operation_choose(t, ask);
 }
 
-/* For a command that goes to all servers, such as FLUSHDB: returns the one child that gets it, or
- * t->count if all children get it. The command goes to one child only if a policy names the command
- * explicitly. Under the default policy, all children get it. */
+/* Chooses the children for a command that goes to all servers, such as FLUSHDB. If a policy names
+ * the command explicitly, returns that policy's child. Otherwise returns t->count, which means all
+ * children. */
 static uint32_t operation_child_for_all(const struct tree_route *t, const struct op_info *info)
 {
 	const uint32_t i = policy_child(t, info);

@@ -21,8 +21,8 @@ struct slow_read {
 	struct server_warmth *server;
 };
 
-/* A cold server gets at least this share of its reads. Without any reads, we could not see that it
- * has become warm. */
+/* A cold server gets at least this share of its reads. If the server got no reads, we could not see
+ * its hit rate recover. */
 static const double SHARE_MIN = 0.01;
 
 /* Count a read. The counts are halved regularly, so that old reads lose their weight. The hit rate
@@ -37,8 +37,8 @@ static void warmth_add(const struct fan *f, struct server_warmth *w, bool is_hit
 	__atomic_store_n(&w->hits, hits / 2, __ATOMIC_RELAXED);
 }
 
-/* True if this read should skip the server. A cold server still gets a random share of its reads,
- * which grows with its hit rate. */
+/* True if this read should skip the server. A cold server still gets a random share of its reads.
+ * That share grows with the server's hit rate. */
 static bool is_spared(const struct fan *f, struct server_warmth *w)
 {
 	const struct route_warmth *s = &f->by->spec->options.slow_warm_up.warmth;
@@ -53,8 +53,8 @@ static bool is_spared(const struct fan *f, struct server_warmth *w)
 			      (share > SHARE_MIN ? share : SHARE_MIN);
 }
 
-/* A read that returns a cas token always goes to the first child. The client's `cas` will go there,
- * and only a token from the same server can match. */
+/* A read that returns a cas token always goes to the first child. The client's `cas` will go to
+ * that child, and can succeed only with a token from the same server. */
 static bool may_read_elsewhere(const struct tree_route *t, const struct op_info *info)
 {
 	if (tree_is_redis(t)) return route_kind_of(t, info) == ROUTE_GETS;

@@ -3,15 +3,15 @@
  *
  * A *lane* is an index in a worker's array of connections to one server (../dest_lanes.h). Most
  * connections are shared by many clients. A shared connection selects its database once, in its
- * handshake. A later SELECT would be unsafe: the server could refuse it, for example with -BUSY,
- * and then run the following requests in the wrong database.
+ * handshake. A later SELECT would be unsafe. The server could refuse it, for example with -BUSY,
+ * and would then run the requests pipelined behind it in the wrong database.
  *
  * So each database in use has its own *group* of lanes. A group has the lanes of the shared
  * connections, and one more lane called the *bypass*. Reads use the bypass while a WAIT blocks
  * their shared connection (retry/gate.h). Each of these lanes exists once for RESP2 and once for
- * RESP3. When a group has no connections, it can be reused for another database. If the server
- * refuses to select a database, the connection is closed. So clients cannot use up memory by
- * selecting many invalid databases.
+ * RESP3. When a group has no connections, it can be reused for another database. A connection is
+ * closed if the server refuses its SELECT, so the group of an invalid database soon becomes
+ * reusable. Clients therefore cannot use up memory by selecting many invalid databases.
  *
  * Threads:   its worker's own.
  * Ownership: the state is dest.databases.
@@ -27,7 +27,7 @@
 enum { DATABASE_ANY = -1 };
 
 /* Gives the database a group, if it has none. The caller must open a connection in that group at
- * once, or the group may be reused. */
+ * once, because a group without connections may be given to another database. */
 void database_lanes_reserve(struct dest *d, uint16_t database);
 /* Returns the lane for a request of `client`. `via` gives the request's database, RESP version and
  * kind of lane. Returns UINT32_MAX if via.database has no group. */

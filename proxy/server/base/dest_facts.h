@@ -4,9 +4,9 @@
  * A *label* is a key in which the coordinator records which ring the server belongs to
  * (common/model/pool/label.h). It lets a proxy detect that its own topology is outdated.
  *
- * Each RESP3 connection begins with HELLO 3. The proxy trusts the reply until that connection has
- * closed and the reply is at least a second old. After that it asks again, because a different
- * server may be running at the same address.
+ * Each RESP3 connection begins with HELLO 3. The proxy trusts the reply while that connection is
+ * open, and for at least a second. After that the proxy asks again, because a different server may
+ * be running at the same address.
  *
  * Threads:   a worker's own.
  * Ownership: the state is dest.told, dest.meta and dest.resp3.
@@ -34,12 +34,12 @@ void dest_tell_label(const struct dest *d);
  * just one step behind. */
 bool label_is_of_next_step(const struct label *l, const struct server_pool *pool);
 /* Start waiting for the server's label. This increments core.servers.labels_awaited, and
- * dest_on_label() decrements it again. At start, clients wait for that count to reach 0
- * (core_parts.h). Returns false if the label is known, or is already awaited. */
+ * dest_on_label() decrements it again. When the proxy starts, clients wait for that count to reach
+ * 0 (core_parts.h). Returns false if the label is known, or is already awaited. */
 bool dest_await_label(struct dest *d);
 /* Call it when the server has reported its label, or when the request for the label has failed. */
 void dest_on_label(struct dest *d);
-/* Call it when another server may have taken over the address. */
+/* Call it when a different server may be running at the address. */
 void dest_forget_label(struct dest *d);
 void dest_facts_fini(struct dest *d);
 
@@ -65,8 +65,8 @@ void dest_resp3_end_question(struct dest *d);
 /* Record the server's reply to HELLO 3. Returns true if the server does not speak RESP3. */
 bool dest_resp3_on_hello(struct dest *d, struct slice reply);
 
-/* The version of a Redis server, encoded as in redis_version.h. It comes from the reply to HELLO
- * 3. */
+/* The version of a Redis server, encoded as in redis_version.h. It comes from the reply to HELLO 3,
+ * or from INFO (see below). */
 uint32_t dest_redis_version(const struct dest *d);
 /* Returns true if the caller must send INFO to learn the version, because the server has refused
  * HELLO 3. Pass the reply to dest_resp3_on_info(). */

@@ -6,9 +6,9 @@
  * began after the call of dial_begin() for this connection. If DNS does not answer in time, the
  * connection is used without that confirmation (host_name_request()).
  *
- * The worker first connects to an address from a recent lookup, which may have begun up to
- * HOST_NAME_RECENT_US before dial_begin(). It asks for the fresh lookup only once the connection
- * has opened. So a server that refuses connections does not cause a lookup for each attempt.
+ * Connecting needs only a recent lookup, which may have begun up to HOST_NAME_RECENT_US before
+ * dial_begin(). The worker asks for the fresh lookup only once the connection has opened. Otherwise
+ * each attempt to reach a server that refuses connections would cause a lookup.
  *
  * Threads:   the worker's own.
  * Ownership: part of a connection, which calls dial_fini().

@@ -2,12 +2,13 @@
  * is a higher layer.
  *
  * While a server is unavailable, the pool's other servers act as a fallback cache for its keys, the
- * *gutter*. A *pending delete* is a delete that the proxy sends later, to remove a stale value from
- * a server that has missed a write. routes/gutter/gutter_gate.h has the details.
+ * *gutter*. The unavailable server misses the writes to those keys, so its values become stale. The
+ * proxy removes each stale value later, with a *pending delete*. routes/gutter/gutter_gate.h has
+ * the details.
  *
  * The hooks are called only for servers with a list of pending deletes (pool_server.notes). They
- * are not called for a request that a connection has created itself; such a request has no `view`.
- * The request's `head` and `body` are valid during the call.
+ * are not called for a connection's own requests, such as probes, which have no `view`. While a
+ * hook runs, the `head` and `body` of its request are valid.
  *
  * Threads:   the worker's own.
  * Ownership: core.routes.gutter points to a constant table.
@@ -26,8 +27,8 @@ struct gutter_hooks {
 	 * gutter or the request's route can serve it elsewhere. */
 	bool (*ends_early)(const struct dest *d, const struct request *req);
 	/* Called when `req` has failed, and is in no connection's queue. Records pending deletes
-	 * for its writes. Returns true if the gutter has taken the request, which is then answered
-	 * later. */
+	 * for the keys that `req` writes. Returns true if the gutter has taken the request, which
+	 * is then answered later. */
 	bool (*on_failure)(struct dest *d, struct request *req, enum err e);
 	/* Records pending deletes for the writes of a failed request, but does not take the
 	 * request. If the server has refused the request, `e` is ERR_NONE and `error` is the

@@ -18,8 +18,8 @@
 struct host_name;
 struct mailbox;
 
-/* A lookup that began at most this long ago is recent enough to start connecting. So a server that
- * is down causes at most ten lookups a second. */
+/* A worker may start to connect with the result of a lookup that began at most this long ago. So
+ * the attempts to reach a server that is down cause at most ten lookups a second. */
 enum { HOST_NAME_RECENT_US = 100000 };
 
 /* --- the main thread ----------------------------------------------------------------------- */
@@ -45,14 +45,14 @@ bool host_name_set(struct host_name *name, const struct resolver_answer *answer)
  * lookup began, or 0 if no lookup has finished yet. */
 uint64_t host_name_read(struct host_name *name, struct address_list *list_out);
 
-/* Ask for a lookup that begins no earlier than `since_us`, and no earlier than the last loss of a
- * connection. Returns the time until which to wait for that lookup. Returns 0 if such a lookup has
- * already finished, or the wait is over.
+/* Ask for a lookup that begins no earlier than `since_us`, and no earlier than the last call of
+ * host_name_on_loss(). Returns the time until which to wait for that lookup. Returns 0 if such a
+ * lookup has already finished, or the wait is over.
  *
  * The wait counts from when the first worker asked for the lookup, and normally lasts
  * `short_wait_us`. If the server has failed and no connection has opened since, its address may
- * well have changed. The wait then lasts RESOLVER_PATIENCE_MS, unless DNS did not answer the last
- * lookup. */
+ * well have changed. The wait then lasts RESOLVER_PATIENCE_MS. But if DNS did not answer the last
+ * lookup, the wait is always the short one. */
 uint64_t host_name_request(struct host_name *name, uint64_t since_us, uint64_t short_wait_us);
 
 /* Call it when a connection is lost, or has reached the wrong kind of server, such as a replica.

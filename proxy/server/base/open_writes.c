@@ -119,9 +119,10 @@ bool request_may_write(const struct request *req, enum protocol protocol)
 {
 	const uint16_t id = req->info->id;
 	if (protocol == PROTOCOL_REDIS) {
-		/* Exclude the proxy's own commands. They either have no `view`, or have the route
-		 * OP_REFUSED so that clients cannot send them. They write only the twinring:* keys,
-		 * or keys that are moving between servers, and the local cache holds neither. */
+		/* Exclude the proxy's own commands. Such a command either has no `view`, or has the
+		 * route OP_REFUSED, which keeps clients from sending it. These commands write only
+		 * the twinring:* keys, or keys that are moving between servers, and the local cache
+		 * holds neither. */
 		return req->info->access == OP_WRITE && req->view && req->info->route != OP_REFUSED;
 	}
 	if (id != MC_MG) return req->info->access == OP_WRITE || id == MC_GAT || id == MC_GATS;

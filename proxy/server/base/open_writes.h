@@ -2,11 +2,10 @@
  * serve their keys meanwhile.
  *
  * Each key has a *stamp*, a counter that tells the local caches of all workers about writes
- * (shared/write_stamps.h). For writes whose keys are unknown, there is also a stamp for each server
- * and for each slot of a Cluster. Until a write is answered, its stamps are *marked*: they show a
- * write in flight. The marking is done in the connection, because that is the one place that sees
- * every write, including those that routes and retries create. Only pools with a local cache use
- * this module.
+ * (shared/write_stamps.h). Each server and each slot of a Cluster also has a stamp, which is used
+ * for writes whose keys are unknown. Until a write is answered, its stamps are *marked*: they show
+ * a write in flight. The connection does the marking, because only the connection sees every write,
+ * including those that routes and retries create. Only pools with a local cache use this module.
  *
  * Threads:   the worker's own.
  * Ownership: the connection owns the struct.

@@ -152,8 +152,8 @@ static bool contains(struct slice text, const char *part)
 	return memmem(text.p, text.n, part, strlen(part)) != NULL;
 }
 
-/* True if the server has stopped a script by refusing one of its writes. The text may be anywhere
- * in the error, because Redis 6 adds a prefix. */
+/* True if the server has stopped a script by refusing one of its writes. The refusal's text may be
+ * anywhere in `error`, because Redis 6 adds a prefix. */
 static bool has_stopped_script(struct slice error)
 {
 	return contains(error, "READONLY You can't write") ||
@@ -175,8 +175,8 @@ static enum err refusal_of_script(struct slice error)
 	return has_stopped_script(error) ? ERR_UNCONFIRMED_SCRIPT : ERR_NONE;
 }
 
-/* True for FCALL, and for a script that begins with "#!". These declare whether they write, so
- * Redis refuses them before they start to run. */
+/* True for FCALL, and for a script that begins with "#!". These declare whether they write. So if
+ * Redis refuses one, it does so before the script starts to run. */
 static bool declares_flags(const struct request *req, struct scripts *scripts)
 {
 	struct script_digest digest;
@@ -239,8 +239,9 @@ enum err outcome_of_node_refusal(const struct request *req, struct slice reply)
 {
 	if (req->view == NULL) return ERR_NONE;
 	const enum err e = outcome_of_refusal(req, reply, req->view->core->scripts);
-	/* A node normally redirects what it cannot serve, so only these two refusals count here.
-	 * READONLY comes from a replica, for a write without keys, which it cannot redirect. */
+	/* A node normally redirects what it cannot serve, so only LOADING and READONLY count here.
+	 * A replica answers READONLY to a write without keys, because it cannot redirect such a
+	 * write. */
 	return e == ERR_LOADING || e == ERR_READONLY ? e : ERR_NONE;
 }
 

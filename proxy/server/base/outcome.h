@@ -23,8 +23,8 @@ enum effect {
 };
 
 /* Returns what the request can change. A transaction has the strongest effect of its commands. This
- * function reads the request's bytes, so call it only while they are available. They are available
- * just before and just after the request is queued on a connection. */
+ * function reads the request's bytes, so call it only while they are valid. They are valid just
+ * before and just after the request is queued on a connection. */
 enum effect outcome_effect(const struct request *req);
 
 /* True if the time and memory that the request needs are roughly bounded by the request's own size.
@@ -54,9 +54,9 @@ enum err outcome_of_refusal(const struct request *req, struct slice reply, struc
 /* Like outcome_of_refusal(), for a node of a Redis Cluster. Redirections are not handled here: see
  * redirection.h. */
 enum err outcome_of_node_refusal(const struct request *req, struct slice reply);
-/* True if `reply` proves that the request has changed nothing. That is so if a plain command has
- * got an error, or if a transaction was discarded. The error of a script proves nothing, because a
- * script can write first and fail later. */
+/* True if `reply` proves that the request has changed nothing. That is so if a command other than a
+ * script has got an error, or if a transaction was discarded. The error of a script proves nothing,
+ * because a script can write first and fail later. */
 bool outcome_is_unchanged(const struct request *req, struct slice reply, enum reply_kind kind);
 
 #endif

@@ -1,11 +1,11 @@
 /* progress.h - how a worker increments a primary's progress counter, the key twinring:progress. The
- * counter is incremented after writes. So in a failover it shows which instance has the newest data
- * (redis_progress.h).
+ * counter is incremented after writes, and is replicated with them. So in a failover, the instance
+ * with the highest counter has the newest data (redis_progress.h).
  *
  * The worker normally uses INCR. The server refuses INCR if it is out of memory, or if the Redis
  * user lacks the permission. The worker then falls back to a script. If the server refuses the
- * script too, the worker stops counting. A while after any refusal, it tries INCR again, because
- * the cause may have gone.
+ * script too, the worker stops counting. Some time after a refusal of either kind, the worker tries
+ * INCR again, because the cause may have gone.
  *
  * Threads:   the worker's own.
  * Ownership: the state is dest.counter.

@@ -65,8 +65,8 @@ bool quirks_is_stray_redirection(const struct server_pool *pool, const struct op
 {
 	if (pool->slots != NULL || pool->codec->protocol != PROTOCOL_REDIS) return false;
 	const enum redirection_kind kind = redirection_read(error).kind;
-	/* Return false for scripts and transactions. A script may return any error text itself, and
-	 * a transaction has several replies. */
+	/* Return false for a script, because it may return any error text itself. Return false for
+	 * a transaction too, because it has several replies. */
 	return (kind == REDIRECTION_MOVED || kind == REDIRECTION_ASK) &&
 	       info->shape != REPLY_T_EXEC && info->id != RESP_LEARNT &&
 	       resp_command_of(info)->rule != RULE_SCRIPT;

@@ -16,7 +16,7 @@
 
 struct quirks {
 	struct handshake_quirks handshake;
-	/* The omitted handshake steps that we have already logged, as bits of enum
+	/* The handshake steps whose omission we have already logged, as bits of enum
 	 * handshake_step. */
 	uint8_t logged_steps;
 	bool has_logged_password;
@@ -55,8 +55,9 @@ bool quirks_is_stray_redirection(const struct server_pool *pool, const struct op
  * server is a replica. The server's address may lead to the new primary by now.
  *
  * If the new connection reaches a replica again, the proxy must not reconnect in a tight loop. So
- * for 250 ms after returning true, the function returns false for all connections that were opened
- * since. `opened_us` is when the caller's connection was opened. */
+ * after each true result there is a pause of 250 ms. For a connection that was opened during the
+ * pause, the function returns false until the pause ends. `opened_us` is when the caller's
+ * connection was opened. */
 bool quirks_close_for_readonly(struct quirks *q, const struct server_pool *pool,
 			       const struct pool_server *server, struct slice error,
 			       uint64_t opened_us);

@@ -55,7 +55,8 @@ static bool is_script(const struct request *req)
 
 /* True if the reply looks like a redirection, but a script may have faked it. A script may write,
  * and then return any error text. So if the request is a script, we treat the reply as a real
- * redirection only if it is exactly what the server would have sent. */
+ * redirection only if it is exactly what the node itself would send to redirect or refuse this
+ * request. */
 static bool may_be_of_script(const struct request *req, const struct redirection *r,
 			     struct slice reply)
 {

@@ -34,10 +34,10 @@ struct redirection redirection_read(struct slice reply);
  * fakes a redirection: see redirection_put_check(). */
 struct redirection redirection_of_request(const struct request *req, struct slice reply);
 /* A script can run and then return an error that looks like a redirection, such as "-MOVED ...". So
- * call this function when `reply` looks like a redirection of `req`. It returns true if a script
- * may have faked `reply`, and then appends an EXISTS of the script's keys to `out`. The caller
- * sends that EXISTS to the same node. The redirection was real only if the node redirects the
- * EXISTS too. */
+ * call this function when `reply` looks like a redirection of `req`. If a script may have faked
+ * `reply`, the function appends an EXISTS of the script's keys to `out`, and returns true. The
+ * caller sends that EXISTS to the same node. The redirection was real only if the node redirects
+ * the EXISTS too. */
 bool redirection_put_check(const struct request *req, struct slice reply, struct scratch *out);
 /* The pool's primary at the address in the redirection, or NULL if there is none. `teller` is the
  * node that sent the redirection. */

@@ -2,8 +2,8 @@
  * (retry/queue.h), which are a higher layer.
  *
  * A retry queue keeps a client's requests while they wait for a primary, or may have to be sent
- * again. It sends a copy of each request, called a *try*. The hooks are called only for servers
- * with replicas and for the nodes of a Redis Cluster.
+ * again. The queue keeps the original of each request, and sends a copy, called a *try*. The hooks
+ * are called only for servers with replicas and for the nodes of a Redis Cluster.
  *
  * Threads:   the worker's own.
  * Ownership: core.retry.hooks points to a constant table.
@@ -20,8 +20,9 @@ struct conn;
  * connection may send *markers* between its writes. A request's *offset* is the number of bytes
  * that its connection has queued before it; this is not Redis's replication offset. A marker is a
  * script that stores its own offset in Redis, which replicates that value like any other. If the
- * value on the new primary is greater than `offset`, that primary has the write. If the value is
- * less than `marker`, it does not (conn/conn_position.h). */
+ * stored value on the new primary is greater than `offset`, a marker after the write has arrived,
+ * so that primary has the write. If the value is less than `marker`, even the marker before the
+ * write is missing, so the write is missing too (conn/conn_position.h). */
 struct write_position {
 	uint64_t connection; /* the connection's id; 0: not known */
 	uint64_t offset;     /* the write's offset; 0: the write has got no reply */
@@ -39,8 +40,8 @@ struct early_reply {
 	uint16_t tag;
 	/* The request wrote nothing. Its reply is held only because of `reads: confirmed`. */
 	bool has_not_written;
-	/* True if the primary may never have sent the write to a replica. There are two signs of
-	 * that:
+	/* True if the primary may never have sent the write to a replica. Either of these signs is
+	 * enough:
 	 * - The reply came late. The primary has stalled, and may have lost its replicas meanwhile.
 	 * - The primary stayed up, but no replica confirmed the write. */
 	bool lacks_copy;
@@ -57,8 +58,8 @@ struct retry_hooks {
 	/* `req` is about to be sent to `d`. Returns true if the hook takes the request, which is
 	 * then answered later. */
 	bool (*take)(struct dest *d, struct request *req);
-	/* The requests in the queue of `c` may be about to fail. The hook may put copies in their
-	 * place in the queue, and keep the originals to retry them later. */
+	/* The requests in the queue of `c` may be about to fail. The hook may replace them in that
+	 * queue with copies, and keep the originals to retry them later. */
 	void (*on_trouble)(struct conn *c);
 	/* A Cluster's node has redirected or refused `req`, which has just left the queue of `c`.
 	 * Returns the request that the caller must give the reply to: either `req`, or a try that

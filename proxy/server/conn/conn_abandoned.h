@@ -18,8 +18,8 @@
 uint64_t conn_server_id(const struct conn *c);
 void conn_drop_server_id(struct conn *c);
 /* Record the replies to CLIENT ID and INFO server. If they show that the server has restarted, the
- * abandoned connections from before the restart are forgotten. The new process reuses their ids, so
- * CLIENT KILL could hit other clients. */
+ * abandoned connections from before the restart are forgotten. Otherwise CLIENT KILL could hit
+ * other clients, to which the new process has given the same ids. */
 void conn_learn_server_id(struct conn *c, uint64_t id);
 void conn_learn_process(struct conn *c, struct slice info);
 

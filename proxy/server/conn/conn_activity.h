@@ -68,8 +68,8 @@ static inline void conn_note_progress(struct conn *c, uint64_t now_us)
 	c->activity.owed_us = now_us;
 }
 
-/* Call it when the worker itself has stalled for `stall_us`. That time is not counted as the
- * server's silence. */
+/* Call it when the worker itself has stalled for `stall_us`. The stall is not counted as silence of
+ * the server. */
 static inline void conn_excuse_stall(struct conn *c, uint64_t stall_us, uint64_t now_us)
 {
 	c->activity.owed_us = MIN(c->activity.owed_us + stall_us, now_us);

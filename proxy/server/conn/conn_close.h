@@ -9,8 +9,8 @@
 
 #include "proxy/server/conn/conn_state.h"
 
-/* Fail the unanswered requests with `e`, and close the connection. If `e` is the server's fault, it
- * counts towards marking the server down. */
+/* Fail the unanswered requests with `e`, and close the connection. If `e` is the server's fault,
+ * the failure counts towards marking the server down. */
 void conn_close(struct conn *c, enum err e);
 /* Make the connection take no more requests. It closes when all outstanding replies have come, or
  * after `grace_us` at the latest. */

@@ -72,11 +72,11 @@ struct conn_confirm {
 	bool has_unchecked_queue;
 	/* The last check has failed, or the server refuses writes. Another WAIT would probably
 	 * block the connection for a long time. So the next check is not sent together with the
-	 * writes. It is sent only when a reply has arrived that needs confirmation. */
+	 * writes, but only after a reply that needs confirmation has arrived. */
 	bool is_failing;
 	bool is_dismissed; /* see conn_confirm_is_dismissed() */
 
-	/* The next three members say whether a count is needed. */
+	/* The next three members say whether a count (an INCR of twinring:progress) is needed. */
 	bool has_uncounted_queue; /* a write that needs a check was queued since the last count */
 	bool has_uncounted_held;  /* a held write has not been followed by a successful count yet */
 	bool has_uncounted_loose; /* a write that needs no check was queued since the last count */
@@ -84,8 +84,8 @@ struct conn_confirm {
 	 * the counter. */
 	bool check_cannot_count;
 	/* The server has refused the count of the check in flight. The check's WAIT therefore
-	 * proves nothing. Without the count, it may not cover the changes of other connections, on
-	 * which held replies may depend. */
+	 * proves nothing. Held replies may depend on the changes of other connections, and without
+	 * the count the WAIT may not cover those changes. */
 	bool check_is_void;
 
 	struct conn_position position;
@@ -207,9 +207,9 @@ bool conn_confirm_is_dismissed(const struct conn *c)
 
 /* True for a command that is part of moving a key from a source server to its new server. All these
  * commands need confirmation. The move ends with an UNLINK at the source. If a failover lost that
- * UNLINK, the stale value would reappear at the source. Even the dump of a key, which only reads,
- * needs confirmation: it may report the key as missing because of an UNLINK that a failover could
- * still undo. */
+ * UNLINK, the stale value would reappear at the source. Even the command that dumps a key needs
+ * confirmation, although it only reads. It may report the key as missing because of an UNLINK that
+ * a failover could still undo. */
 static bool is_import(const struct op_info *info)
 {
 	return (resp_command_of(info)->flags & RESP_IMPORTS) != 0;
@@ -220,8 +220,8 @@ static bool confirms_reads(const struct dest *d)
 	return d->pool->spec->reads == READS_CONFIRMED;
 }
 
-/* A request without a `view` was created by the connection itself, like a probe or a check. Such a
- * request needs no check. */
+/* A request without a `view` was created by the connection itself: for example, a probe or a
+ * command of a check. Such a request needs no check. */
 bool conn_confirm_needs_check(const struct dest *d, const struct request *req)
 {
 	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
@@ -239,12 +239,12 @@ static bool request_is_counted(const struct dest *d, const struct request *req)
 }
 
 /* True for a poll that does not remove its result from the server. For example, LMOVE puts the
- * popped element into another list. After a failover, the proxy may deliver the reply to such a
- * poll only if it can prove that the new primary has the poll's change. A marker gives that proof:
- * it is a write that records how many bytes of this connection the server has processed
- * (conn_position.h). The marker must be sent right after the poll. If the proxy waited for the
- * poll's reply first, the primary might begin to shut down meanwhile, and would not accept the
- * marker. */
+ * popped element into another list. Suppose that a failover happens while the reply to such a poll
+ * is held. Before the proxy delivers the reply, it must prove that the new primary has the poll's
+ * change. A marker gives that proof. A marker is a write that records how many bytes of this
+ * connection the server has processed (conn_position.h). The marker must be sent right after the
+ * poll. If the proxy waited for the poll's reply first, the primary might begin to shut down
+ * meanwhile, and would not accept the marker. */
 static bool needs_marker(const struct dest *d, const struct request *poll)
 {
 	const enum resp_id id = poll->info->id;
@@ -331,9 +331,9 @@ static void queue_get_copies(struct conn *c)
 
 /* Returns how long a WAIT may block: half of the time that the oldest request has left until its
  * deadline. If no replica answers, the WAIT must return before that deadline. Otherwise the request
- * would time out, and the proxy would count that as a failure of the healthy primary. Half of
- * `timeout_ms` could be too long, because the request may already have waited for an earlier
- * WAIT. */
+ * would time out, and the proxy would count that as a failure of the healthy primary. Simply using
+ * half of `timeout_ms` would not be safe, because the request may already have waited for an
+ * earlier WAIT. */
 static uint64_t wait_ms(const struct conn *c)
 {
 	const uint64_t timeout_ms = c->dest->pool->spec->timeout_ms;
@@ -438,7 +438,7 @@ static void replace_answer(struct frame *f, struct request *req, const struct an
 	request_reply(req, &failure);
 }
 
-/* Give the reply `h` to its request. That is the first request in the queue after those whose
+/* Give the reply `h` to its request. In the queue, that request directly follows those whose
  * replies are still held. */
 static void deliver(struct conn *c, struct held_reply *h)
 {
@@ -452,7 +452,8 @@ static void deliver(struct conn *c, struct held_reply *h)
 		if (req->view && fault_of_error(h->err) == FAULT_UNCONFIRMED)
 			faults_count_server(c->dest->server->stats, c->core->index,
 					    FAULT_UNCONFIRMED);
-		/* Do not count a request twice: one that has timed out was counted at that time. */
+		/* Do not add a request to the metric twice: if it has timed out, it was added at
+		 * the timeout. */
 		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) && !req->is_retry)
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
@@ -550,8 +551,8 @@ static void check_on_count(struct conn *c, enum resp_id id, struct slice reply)
 	}
 }
 
-/* WAIT has returned 0: no replica has the writes yet. There may be no held replies left: they were
- * already delivered if the check's GET has shown that one instance is enough. */
+/* WAIT has returned 0: no replica has the writes yet. There may be no held replies left: if the
+ * check's GET has shown that one instance is enough, the replies were already delivered. */
 static void check_on_no_replica(struct conn *c)
 {
 	struct conn_confirm *state = c->confirm;
@@ -642,7 +643,7 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 	h->needs_check = !h->has_not_written || confirms_reads(d);
 	/* `is_write_check` marks a query with which a retry queue asks whether the primary has some
 	 * earlier, unconfirmed writes (retry/write_check.h). Like a client's request, that query is
-	 * confirmed by a check. It only reads, but is treated as a write here, because those
+	 * confirmed by a check. The query only reads, but is treated as a write here, because those
 	 * earlier writes still need a count. */
 	h->has_not_written |=
 	    confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE && !req->is_write_check;
@@ -650,9 +651,9 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 		c->confirm->has_uncounted_held = progress_is_kept(d);
 }
 
-/* Keep the bytes of a reply that has to wait. When memory is short, a large reply is dropped, as it
- * would be for a slow client. The reply to a pop is always kept, because its element must not be
- * lost. */
+/* Keep the bytes of a reply that has to wait. When memory is short, a large reply is dropped, just
+ * as the proxy drops the large replies of a slow client. The reply to a pop is always kept, because
+ * its element must not be lost. */
 static void keep_bytes(struct conn *c, const struct request *req, struct held_reply *h)
 {
 	const bool is_large = h->bytes.n >= LARGE_REPLY_BYTES;

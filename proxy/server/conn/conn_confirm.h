@@ -12,18 +12,18 @@
  *   found that the primary alone is enough (twinring:copies is 1).
  *
  * Since Redis 7.2, WAIT waits only for the changes that its own connection has made. But a reply
- * may also depend on changes that other connections have made. The INCR solves that. It is a change
- * by this connection, so the WAIT waits until a replica has the INCR. Replication keeps the order,
- * so that replica then has all earlier changes too.
+ * may also depend on changes that other connections have made. The INCR solves that. The INCR is a
+ * change by this connection, so the WAIT waits until a replica has the INCR. Replication keeps the
+ * order, so that replica then has all earlier changes too.
  *
- * A check has no INCR if it confirms only reads, or if the pool keeps no counter. Such a check
- * publishes an empty message on the channel twinring:copies instead. PUBLISH is replicated too, and
- * so has the same effect on WAIT.
+ * A check has no INCR if it confirms only reads, or if the pool keeps no counter. Before its WAIT,
+ * such a check publishes an empty message on the channel twinring:copies instead. PUBLISH is
+ * replicated too, and so has the same effect on WAIT.
  *
  * A successful check confirms all replies that arrived before it. But if the pool keeps a counter,
- * a write also needs a successful count after it. If the check had none, for example because it was
- * sent for reads only, the replies wait for the next check. A connection has at most one check in
- * flight; later writes share the next one.
+ * each write must also be followed by a successful count. So if a check had no count, for example
+ * because it was sent for reads only, a write's reply waits for the next check. A connection has at
+ * most one check in flight; later writes share the next one.
  *
  * Writes that need no check (`write_copies: 1`) are still followed by a count, but their replies do
  * not wait for it.
@@ -31,13 +31,13 @@
  * The twinring:* keys are in database 0, so a connection in another database reaches them through
  * scripts.
  *
- * A request whose reply is held stays in the connection's queue. So it times out, and fails with
- * its connection, like any other request. A reply that needs no check is delivered at once, even
- * while earlier replies are held.
+ * A request whose reply is held stays in the connection's queue. So, like any other request, it can
+ * time out, and it fails if its connection closes. A reply that needs no check is delivered at
+ * once, even while earlier replies are held.
  *
- * A connection *lags* while its WAIT is slow. No worker then sends writes to that server
- * (retry/gate.h). Such writes would be stuck behind the WAIT. Their clients might time out and send
- * them again, and the server would then run them twice. If a WAIT fails because the replica is
+ * A connection *lags* while its WAIT is slow. Meanwhile, no worker sends writes to that server
+ * (retry/gate.h), because they would be stuck behind the WAIT. Their clients might time out and
+ * send them again, and the server would then run them twice. If a WAIT fails because the replica is
  * dead, the coordinator soon sets twinring:copies to 1. Until then the connection lags, and keeps
  * sending checks.
  *
@@ -74,7 +74,7 @@ void conn_confirm_on_flush(struct conn *c);
  * The server then closes the connection without running any later request. */
 bool conn_confirm_is_dismissed(const struct conn *c);
 /* Call it when the connection has waited RETRY_SILENCE_US for its next reply. If that reply belongs
- * to a WAIT command, returns the command's timeout in microseconds. Otherwise returns 0. */
+ * to the check's WAIT, returns the command's timeout in microseconds. Otherwise returns 0. */
 uint64_t conn_confirm_on_slow(struct conn *c);
 /* Call it when `stand_in` has replaced `req` in the connection's queue. */
 void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in);
