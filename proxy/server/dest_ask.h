@@ -14,9 +14,9 @@
  * core.servers.on_meta is called when the server has answered, or has proved unreachable. */
 void dest_ask_meta(struct dest *d);
 /* Ask for the server's label, if the server has not reported one yet. The label is a Redis key that
- * the coordinator writes on each server of a storage pool (label.h). It names the pool's current
- * ring, so the proxy can tell whether its own ring is outdated. core.servers.labels_awaited counts
- * the servers that have not answered. */
+ * the coordinator writes on each server of a storage pool (label.h). The label names the pool's
+ * current ring, so the proxy can tell whether its own ring is outdated. core.servers.labels_awaited
+ * counts the servers that have not answered. */
 void dest_ask_first(struct dest *d);
 /* Returns whether the server speaks RESP3. Asks the server if there is no recent answer. */
 enum resp3_verdict dest_resp3_verdict(struct dest *d);

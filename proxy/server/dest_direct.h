@@ -14,8 +14,8 @@
  * is set afterwards, the request has failed without reaching a connection. */
 void dest_send_direct(struct dest *d, struct request *req);
 /* Only for a pool with a gutter. Returns true if `req` must not go to this server, because the
- * server is unavailable or may have a stale value. `req` has then been failed, so that the gutter
- * can take it. */
+ * server is unavailable or may have a stale value. In that case the function also fails `req`, so
+ * that the gutter can take it. */
 bool dest_keeps_away(struct dest *d, struct request *req);
 /* Fail `req`, because the server is ejected and must get no requests. The gutter may take `req`. */
 void dest_fail_held(struct dest *d, struct request *req);

@@ -1,10 +1,10 @@
 /* dest_health.h - feeds events to a server's health state machine (health/health.h), and carries
  * out the results.
  *
- * This module updates the metrics, logs, tells the other threads, and sends the *probes*: requests
- * that test whether a server is back. When a server goes down, its connections go into
- * *quarantine*. They take no new requests, but stay open while replies are outstanding, because the
- * server may still run their requests.
+ * This module updates the metrics, writes to the log, tells the other threads, and sends the
+ * *probes*: requests that test whether a server is back. When a server goes down, its connections
+ * go into *quarantine*. Quarantined connections take no new requests, but stay open while replies
+ * are outstanding, because the server may still run their requests.
  *
  * Each worker has its own struct dest (a *destination*) for each server, and sends its own probes.
  * So a worker can check a server's state without reading memory that other threads write.
@@ -21,8 +21,8 @@
 
 void dest_health_init(struct dest *d);
 void dest_unref(struct dest *d);
-/* The functions of health.h take the result of dest_health_input(). Pass the step that they return
- * to dest_take_step(). */
+/* To feed an event to the state machine, call a function of health.h with the result of
+ * dest_health_input(). Then pass the returned step to dest_take_step(). */
 struct health_input dest_health_input(const struct dest *d);
 void dest_take_step(struct dest *d, struct health_step step);
 

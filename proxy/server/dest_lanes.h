@@ -24,7 +24,7 @@ struct conn *dest_open_conn(struct dest *d, uint32_t lane, enum err *err_out);
 /* Close all connections of a destination that is being freed. */
 void dest_close_conns(struct dest *d);
 /* Pass the unanswered requests of all connections to the gutter. Call it before a new request goes
- * to the gutter, so that older requests arrive first. */
+ * to the gutter, so that the older requests reach the gutter first. */
 void dest_give_back_open(struct dest *d);
 /* Call it when the requests on the connections of `d` may have to be sent again. Retry queues then
  * take them over (retry_hooks.on_trouble). */
@@ -36,8 +36,8 @@ void dest_close_own_lanes(struct dest *d, uint32_t first);
  * Also updates the gauges of queued bytes, which would be too costly to update for each request. */
 void dests_on_second(struct core *core);
 
-/* Call it when the server has been renamed, and so has new metrics in `to`. Moves the gauges of its
- * connections and requests there. */
+/* Call it when the server has been renamed, and so has a new set of metrics, `to`. Moves the gauges
+ * of the server's connections and requests to that set. */
 void dest_move_gauges(struct dest *d, struct server_slot *to);
 
 uint32_t dest_choose_lane(const struct dest *d, uint32_t client, struct lane_choice via);

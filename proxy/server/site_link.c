@@ -36,7 +36,7 @@ enum {
 
 enum site_link_state {
 	LINK_STRAIGHT,
-	/* A node has been asked to forward. New writes are held until it has agreed, and all
+	/* A node has been asked to forward. New writes are held until the node has agreed and all
 	 * straight writes are answered. */
 	LINK_HANDSHAKE,
 	LINK_FORWARDS,
@@ -171,8 +171,8 @@ static bool has_connection(const struct site_link *l)
 	return c != NULL && c->is_site_link && l->forwarder->last_snapshot == NULL;
 }
 
-/* Close with a TCP reset, so that neither the kernel nor the forwarder still delivers writes that
- * we have reported as failed. */
+/* Close with a TCP reset, because otherwise the kernel or the forwarder could still deliver writes
+ * that we have reported as failed. */
 static void close_connection(struct conn *c)
 {
 	if (c == NULL || !c->is_site_link) return;
@@ -387,9 +387,9 @@ static void on_barrier(struct frame *f, struct request *req, const struct answer
 	request_drop(l->core, req);
 }
 
-/* Send SCRIPT EXISTS as a barrier. The forwarder passes it to every node of its site, behind the
- * writes that it still has for them. So the reply shows that those writes have arrived. For
- * memcached no barrier is sent, because it has no such command. */
+/* Send SCRIPT EXISTS as a barrier. The forwarder passes this command to every node of its site,
+ * behind any writes that are still queued for that node. So the reply shows that those writes have
+ * arrived. For memcached no barrier is sent, because memcached has no such command. */
 static void send_barrier(struct site_link *l)
 {
 	if (l->forwarder->pool->codec->protocol != PROTOCOL_REDIS || !has_connection(l)) return;

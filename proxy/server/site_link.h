@@ -2,12 +2,13 @@
  * rack of that site.
  *
  * As in Dynomite, each rack has a copy of all keys, and a *node* is a proxy in front of one server
- * of a rack. For each write, a route creates one request per rack. It marks the requests for racks
- * in other sites with site_mark_write(). The worker keeps one *link* for each of those sites. The
- * link sends just one of the marked requests, on a separate connection. That request goes to a node
- * of the site, called the *forwarder*. The forwarder writes to all racks of its site, and answers
- * when one of them has the write. All marked requests get that answer. From then on the forwarder
- * is responsible for delivering the write to the remaining racks.
+ * of a rack. For each write, a route creates one request per rack. The route calls
+ * site_mark_write() for each request that goes to a rack in another site. The worker keeps one
+ * *link* for each of those sites. The link sends just one of the marked requests, on a separate
+ * connection. That request goes to a node of the site, called the *forwarder*. The forwarder writes
+ * to all racks of its site, and answers as soon as one rack has the write. All marked requests get
+ * that answer. From then on the forwarder is responsible for delivering the write to the remaining
+ * racks.
  *
  * If no node agrees to forward, the requests go *straight*: each to its own rack. A node refuses if
  * its version is too old, or if its configuration of racks and tokens differs from ours.
@@ -54,9 +55,9 @@ bool site_link_take(struct dest *d, struct request *req);
 
 enum { SITE_WORDS_MAX = 32 };
 
-/* Builds the command that asks a node to become the forwarder. A link sends it first on its
- * connection. The returned text is stored in `room`. `digest` is pool_spec.site_digest, with which
- * the node checks that it has the same racks and tokens. */
+/* Builds the command that asks a node to become the forwarder. It is the first command that a link
+ * sends on its connection. The returned text is stored in `room`. `digest` is
+ * pool_spec.site_digest, with which the node checks that it has the same racks and tokens. */
 struct slice site_link_words(uint32_t digest, char room[SITE_WORDS_MAX]);
 /* Returns a standard command whose reply has the same form as the reply to site_link_words(). The
  * codec then parses the node's reply as if that standard command had been sent. */

@@ -18,8 +18,9 @@ static void conn_count_refusal(const struct conn *c, const struct request *req, 
 	const struct dest *d = c->dest;
 	const enum fault f = faults_note_reply(d->server->stats, error);
 	if (!req->view || (req->flags & REQ_EXPIRED)) return;
-	/* A refused EVALSHA is expected while keys move between servers, and is not counted. The
-	 * proxy tries EVALSHA for its own scripts, and falls back to EVAL. */
+	/* To move keys between servers, the proxy first tries its own scripts with EVALSHA, and
+	 * falls back to EVAL. So while keys move, a refused EVALSHA is expected, and is not
+	 * counted. */
 	if (req->pool->in_transition && redis_digest_read(error) == DIGEST_REFUSED) return;
 	faults_count_server(d->server->stats, c->core->index, f);
 	/* Errors are normally counted for the pool when the client gets them. But if the server has
@@ -44,9 +45,9 @@ static void conn_note_error(struct conn *c, const struct request *req, struct sl
 		return;
 	/* The server has answered -READONLY, so it has become a replica, and the proxy reconnects.
 	 * Normally the new connection sends CLIENT KILL with the old connection's id, so that no
-	 * write from the old one can run late (conn_abandoned.h). But here the new connection may
-	 * reach a different Redis, the new primary, where the same id belongs to some other client.
-	 * So forget this connection's id. */
+	 * write from the old connection can run late (conn_abandoned.h). But here the new
+	 * connection may reach a different Redis, the new primary, where the same id belongs to
+	 * some other client. So forget this connection's id. */
 	conn_drop_server_id(c);
 	d->address_skip = 1; /* another address of the DNS name may be the primary */
 	dest_doubt_address(d);

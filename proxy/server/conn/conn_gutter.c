@@ -156,8 +156,8 @@ static bool may_wait_long(const struct conn *c)
 							 : c->lane == d->pool->lanes - 1;
 }
 
-/* True if the pool has another server that can act as the gutter. Without one, it is pointless to
- * end a request before its timeout. */
+/* True if the pool has another server that can act as the gutter. Without such a server, it is
+ * pointless to end a request before its timeout. */
 static bool has_gutter_server(const struct pool_spec *spec)
 {
 	uint32_t serving = 0;
@@ -167,17 +167,17 @@ static bool has_gutter_server(const struct pool_spec *spec)
 }
 
 /* True if there is a reason to stop waiting for a silent server after `hangup_silence_us`, instead
- * of the usual `silence_us`. The reasons are: a worker has marked the server down, a write to it
- * has timed out, or a waiting client has disconnected. A client that has only half-closed its
- * connection counts too, because TCP does not tell the two apart. */
+ * of the usual `silence_us`. The reasons are: a worker has marked the server down, a write to the
+ * server has timed out, or a waiting client has disconnected. A client that has only half-closed
+ * its connection counts too, because in TCP a half-close looks like a full close. */
 static bool is_given_up(const struct conn *c)
 {
 	if (dest_alarms(c->dest) & ALARMS_DOWN) return true;
 	if (!c->core->departures) return false;
-	/* While this connection to the server is still opening, any disconnected client counts,
-	 * because a client can wait for this connection without having a request in its queue. For
-	 * example, the proxy answers a client's HELLO 3 only after it has learned from the servers
-	 * whether they speak RESP3. */
+	/* While this connection to the server is still opening, any disconnected client counts. The
+	 * reason is that a client can wait for this connection without having a request in the
+	 * connection's queue. For example, the proxy answers a client's HELLO 3 only after it has
+	 * learned from the servers whether they speak RESP3. */
 	if (c->state != CONN_READY) return true;
 	for (const struct request *req = c->head; req; req = req->dest_next)
 		if (req->view && departure_is_listed(c->core, req->lane)) return true;

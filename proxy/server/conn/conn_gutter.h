@@ -5,8 +5,8 @@
  * - The *gutter* is a fallback cache. While a server is unavailable, the pool's other servers hold
  *   values for its keys.
  * - To *give back* a request is to take it off this connection, so that the gutter can answer it.
- * - A *pending delete* is a delete that the proxy sends later, to remove a stale value from a
- *   server that has missed a write.
+ * - A *pending delete* is a delete that the proxy sends later to a server that has missed a write.
+ *   It removes the server's stale value.
  *
  * The gutter needs the bytes of a request that is given back. So the connection keeps the bytes of
  * each sent request until its reply has come. That costs a few instructions for each write to the
@@ -26,8 +26,8 @@
 struct conn_gutter *conn_gutter_new(const struct dest *d);
 /* Call it when the connection is closed, and its requests have been answered. */
 void conn_gutter_end(struct conn *c);
-/* Call it when the first `bytes` of conn.out have been sent. Removes them from conn.out, and keeps
- * them until their requests are answered. */
+/* Call it when the first `bytes` of conn.out have been sent. Removes those bytes from conn.out, and
+ * keeps them until their requests are answered. */
 void conn_keep_sent(struct conn *c, size_t bytes);
 /* Call it after a read. Drops the kept bytes of the requests that are answered. */
 void conn_forget_answered(struct conn *c);
@@ -35,8 +35,8 @@ void conn_forget_answered(struct conn *c);
 /* An iterator that finds the bytes of a connection's requests, from older to newer ones. It reads
  * the segments that were sent, and then those in conn.out. */
 struct sent_reader {
-	/* `seg` is the current segment. `unsent` is the first segment of conn.out; it becomes NULL
-	 * when the iterator reaches that segment. */
+	/* `seg` is the current segment. `unsent` is the first segment of conn.out, or NULL once the
+	 * iterator has reached conn.out. */
 	const struct seg *seg, *unsent;
 	uint64_t seg_at; /* the offset of `seg` in the connection's byte stream */
 	uint64_t end;
@@ -50,10 +50,10 @@ void sent_reader_fini(struct sent_reader *r);
  * the request cannot go to the gutter. */
 bool sent_reader_restore(struct sent_reader *r, const struct conn *c, struct request *req);
 
-/* Ask whether the gutter takes a request that is failing with `e`. Call sent_reader_restore()
- * first. If conn_offer() returns true, the caller removes `req` from the queue and passes it to
- * conn_give_back(). Otherwise conn_offer() records pending deletes for the request's writes, and
- * the caller fails the request as usual. */
+/* conn_offer() asks whether the gutter takes a request that is failing with `e`. Call
+ * sent_reader_restore() first. If conn_offer() returns true, the caller removes `req` from the
+ * queue and passes it to conn_give_back(). Otherwise conn_offer() records pending deletes for the
+ * request's writes, and the caller fails the request as usual. */
 bool conn_offer(const struct conn *c, const struct request *req, enum err e);
 void conn_give_back(const struct conn *c, struct request *req, enum err e);
 /* Call it when the server has answered `req` with an error. If `req` is a write, the gutter may

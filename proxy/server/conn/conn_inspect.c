@@ -17,8 +17,8 @@ static void conn_queue_asking(struct conn *c, const struct request *req)
 		       SLICE(RESP_REQUEST_ASKING), 0);
 }
 
-/* If the request may have to be sent again, after a failover or a redirection, all its bytes are
- * kept in req->sent. */
+/* A failover or a redirection may make it necessary to send a request again. If that can happen to
+ * `req`, all its bytes are kept in req->sent. */
 void conn_queue_inspected(struct conn *c, struct request *req)
 {
 	if (c->owes_login) conn_login_before(c, req);

@@ -4,8 +4,8 @@
  * Before the request, a connection may have to log in again, load scripts, or send ASKING. It may
  * have to reread the key twinring:label, which shows whether our topology is outdated. It may also
  * have to schedule a WAIT for the replicas, keep the request's bytes for a retry, or tell the local
- * cache about a write. Connections that need these steps have the flag `inspects_requests`, so the
- * other connections pay only for testing that flag.
+ * cache about a write. A connection that needs any of these steps has the flag `inspects_requests`.
+ * For all other connections, the only cost is a test of that flag.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept here.

@@ -41,9 +41,9 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 void conn_login_before(struct conn *c, const struct request *req)
 {
 	struct dest *d = c->dest;
-	/* A request without a `view` was created by the connection itself. Several such requests
-	 * may have to be sent with no other command between them. So postpone AUTH until a client's
-	 * request is queued. */
+	/* A request without a `view` was created by the connection itself. Such requests may form a
+	 * sequence that no other command may interrupt. So postpone AUTH until a client's request
+	 * is queued. */
 	if (req->view == NULL) return;
 	c->owes_login = false;
 	if (c->is_site_link || (d->quirks.handshake.left_out & HANDSHAKE_AUTH)) return;

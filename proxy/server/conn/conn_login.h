@@ -16,7 +16,7 @@
 #include "proxy/server/conn/conn_state.h"
 
 /* Call it on a reload, before `d` is switched to `pool` and `server`. If the password has changed,
- * it sets `owes_login` on all connections of `d`. */
+ * the function sets `owes_login` on all connections of `d`. */
 void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 			  const struct pool_server *server);
 /* Call it for an error reply. If the error asks for a login, `c` and all later connections send

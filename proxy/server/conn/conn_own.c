@@ -32,9 +32,9 @@ static void on_label_reread(struct frame *f, struct request *req, const struct a
 {
 	struct dest *d = f->owner;
 	struct label label;
-	/* The GET has timed out, and is still in the queue. Have this callback called again if the
-	 * reply arrives after all. The label still matters, because the server may then also answer
-	 * the requests that were sent after the GET. */
+	/* The GET has timed out, and is still in the queue. Arrange for this callback to run again
+	 * if the reply arrives after all. A server that answers the GET late may also answer the
+	 * requests behind it, so the label still matters. */
 	if (req->flags & REQ_QUEUED) {
 		req->wants_late = true;
 		req->top = &req->bottom;

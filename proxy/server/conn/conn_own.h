@@ -19,8 +19,9 @@
 struct request *conn_queue_own(struct conn *c, const struct op_info *info, struct frame bottom,
 			       struct slice head, uint64_t deadline_us);
 /* Make the connection read the label periodically. Call it if the coordinator cannot close this
- * connection with CLIENT KILL. Other connections need not poll: after changing the label, the
- * coordinator closes them, and their replacements read the label when they open. */
+ * connection with CLIENT KILL. Other connections need not poll. After the coordinator has changed
+ * the label, it closes them, and the connections that replace them read the label in their
+ * handshake. */
 void conn_begin_rereading(struct conn *c);
 /* Queue GET twinring:label, if that is due. Only for a connection that reads the label
  * periodically. */

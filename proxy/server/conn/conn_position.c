@@ -21,8 +21,8 @@ bool conn_position_is_marker(const struct request *req)
 	return req->bottom.reply == on_marker_answer;
 }
 
-/* A connection that is reserved for one client, as after WATCH, sends no markers. It may be
- * short-lived, and its writes are never retried. */
+/* A connection that is reserved for one client, as after WATCH, sends no markers. Such a connection
+ * may be short-lived, and its writes are never retried. */
 static bool sends_markers(const struct conn *c, const struct conn_position *p)
 {
 	const struct dest *d = c->dest;

@@ -11,10 +11,10 @@
  * - If the stored offset is less than a marker's offset, the instance has none of the writes that
  *   were sent after that marker.
  *
- * A missing field proves nothing. The second rule would be wrong if the server could refuse a
- * marker and still run the write after it. So the marker's script is designed to run even on a
- * server that is out of memory. And if the proxy sees that a marker was refused, it does not rely
- * on that marker.
+ * If the hash has no field for the connection, that proves nothing. The second rule would be wrong
+ * if the server could refuse a marker and still run the write after it. So the marker's script is
+ * designed to run even on a server that is out of memory. And if the proxy sees that a marker was
+ * refused, it does not rely on that marker.
  *
  * Threads:   the worker's own.
  * Ownership: the caller keeps the struct, and zeroes it before its first use.
@@ -48,8 +48,8 @@ struct write_position conn_position_of(const struct conn_position *p, const stru
  *
  * The function stops at the first write that is not simple (outcome_is_simple()), such as a script.
  * That write may have crashed the primary, and could crash the new primary too. If `is_host_silent`
- * is true, the function goes on: the whole host has then stopped answering, so no write is to
- * blame. */
+ * is true, the function does not stop at such a write. The whole host has then stopped answering,
+ * so no write is to blame. */
 void conn_position_share(const struct conn *c, const struct conn_position *p,
 			 const struct request *first, bool is_host_silent);
 

@@ -55,9 +55,10 @@ static void witness_open(struct conn *c)
 
 /* --- what the kernel knows ------------------------------------------------------------------ */
 
-/* True if the connection may be closed when it is found dead. It must stay open if `write_extra_ms`
- * applies, because that option lets writes wait for the end of a network outage. It must also stay
- * open during a ring change, which waits for the replies to all requests that were sent. */
+/* True if the proxy may close the connection when it turns out to be dead. If `write_extra_ms`
+ * applies, the connection must stay open, because that option lets writes wait for the end of a
+ * network outage. The connection must also stay open during a ring change, because the change waits
+ * for the replies to all requests that were sent. */
 static bool may_be_given_up(const struct conn *c)
 {
 	return c->state == CONN_READY && c->head->deadline_us != 0 &&
@@ -70,7 +71,7 @@ static bool may_be_given_up(const struct conn *c)
  * Without TLS, that is so exactly if the count of unacknowledged bytes equals the size of all
  * unanswered requests. With TLS the count includes overhead, so it can exceed that size even if
  * some bytes were acknowledged. That happens when a live server stops reading, and its receive
- * window fills up. So a larger count means a loss only if the server's kernel has also left a
+ * window fills up. So if the count is larger, we also require that the server's kernel has left a
  * packet unanswered (io_awaits_ack()). */
 static bool has_lost_oldest(const struct conn *c)
 {
@@ -81,8 +82,9 @@ static bool has_lost_oldest(const struct conn *c)
 }
 
 /* Record whether the server is still reading the request that it will answer next. Even a stalled
- * server accepts the first bytes of a request, until its socket buffer is full. So new bytes count
- * as progress only if an earlier call has already seen part of this request delivered. */
+ * server accepts the first bytes of a request, until its socket buffer is full. So the first bytes
+ * that we see delivered are no progress. Only further bytes of the same request count, which a
+ * later call finds delivered. */
 static void follow_request(struct conn *c, uint64_t delivered, uint64_t now_us)
 {
 	const struct request *req = conn_next_answered(c);

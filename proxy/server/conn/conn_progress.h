@@ -24,8 +24,8 @@
  * only a few times per `timeout_ms`. */
 void conn_progress_look(struct conn *c, uint64_t now_us);
 /* Returns the request that is still being transferred, or NULL. A request counts as being
- * transferred if part of it, or part of its reply, has moved within the last `pause_us`. A request
- * for which no client waits is never returned. */
+ * transferred if part of it was sent, or part of its reply has arrived, within the last `pause_us`.
+ * The function returns only requests for which a client waits. */
 const struct request *conn_moving_request(const struct conn *c, uint64_t now_us, uint64_t pause_us);
 /* True if the oldest request is due to time out, and the connection is dead. */
 bool conn_is_dead(const struct conn *c, uint64_t now_us);

@@ -19,13 +19,14 @@ void conn_queue_plain(struct conn *c, struct request *req);
 void conn_queue_as_it_is(struct conn *c, struct request *req, bool keeps);
 /* A cas token must be valid only on the memcached process that issued it. So the proxy gives
  * clients each token XORed with conn.tag, a number that identifies that process. This function XORs
- * conn.tag into the tokens of all queued requests, before they are sent. A token that this
- * memcached has issued gets its original value back. Any other token does not, so its `cas` fails.
- * Calling the function a second time restores the clients' tokens, as is needed when the requests
- * move to another connection. */
+ * conn.tag into the tokens of all queued requests, before they are sent. If this memcached has
+ * issued a token, the second XOR restores the token's original value. A token from any other
+ * process gets a wrong value, so its `cas` fails. Calling the function a second time restores the
+ * clients' tokens, as is needed when the requests move to another connection. */
 void conn_tag_queue(struct conn *c);
-/* Call it when the output cannot be sent for now. A few unsent bytes may keep a large buffer in
- * use. This function copies such bytes, so that the large buffers can be freed. */
+/* Call it when the output cannot be sent for now. The output refers to the buffers that hold the
+ * requests, so a few unsent bytes may keep a large buffer in use. This function copies such bytes,
+ * so that the large buffers can be freed. */
 void conn_settle(struct conn *c);
 /* True if the connection has sent writes that are not answered yet. */
 bool conn_has_writes(const struct conn *c);

@@ -1,11 +1,11 @@
 /* conn_scripts.h - sends a Redis server the scripts that it may not have, before the request that
  * needs them.
  *
- * EVALSHA names a script by its digest. A server that has joined or restarted since the client
- * loaded the script does not have it. So on each connection, the first EVALSHA of a script is
- * preceded by a SCRIPT LOAD, if the proxy has the text (scripts.h). A server runs the requests of a
- * connection in order. So the EVALSHA need not wait for the load, is never sent twice, and also
- * works inside MULTI.
+ * EVALSHA names a script by its digest. If a server has joined or restarted since the client loaded
+ * the script, that server lacks the script. So if the proxy has the script's text (scripts.h), each
+ * connection sends a SCRIPT LOAD before its first EVALSHA of that script. A server runs the
+ * requests of a connection in order. So the EVALSHA need not wait for the load, is never sent
+ * twice, and also works inside MULTI.
  *
  * Threads:   the worker's own.
  * Ownership: the state is conn.scripts, which is freed with the connection.
@@ -17,7 +17,8 @@
 #include "proxy/server/conn/conn_state.h"
 
 /* Call it before a request with op_info.scripts is queued. Remembers the scripts whose text the
- * request contains, and queues a load of those that the server may not have. */
+ * request contains, and queues a SCRIPT LOAD for each needed script that the server may not
+ * have. */
 void conn_look_for_scripts(struct conn *c, const struct request *req);
 /* Call it when a request with op_info.scripts has got an error reply. NOSCRIPT means that the
  * server's script cache was flushed, so each script will be loaded again. */

@@ -32,8 +32,8 @@ enum err conn_socket_open(struct conn *c, io_fn on_event, bool *is_pending_out);
 void conn_socket_on_connected(struct conn *c);
 /* conn_socket_hold_name() records the IP address of this connection. The process can then keep
  * using that address if the server's name disappears from DNS (common/net/open_names.h). Call
- * conn_socket_doubt_name() when the connection has broken. It makes the process forget that
- * address, because other connections to it may be dead too. */
+ * conn_socket_doubt_name() when the connection has broken. The process then forgets the address,
+ * because other connections to that address may be dead too. */
 void conn_socket_hold_name(struct conn *c);
 void conn_socket_doubt_name(const struct conn *c);
 void conn_socket_close(struct conn *c);
@@ -41,8 +41,8 @@ void conn_socket_close(struct conn *c);
  * pool's options, so call this again after a reload. */
 void conn_outlast_outages(struct conn *c);
 /* If a server reads nothing, its TCP window fills up, and the kernel eventually closes the
- * connection. While `is_awaited` is true, this function prevents that, as long as the server's host
- * still answers. Call it periodically while a reply is late. */
+ * connection. If `is_awaited` is true, this function keeps the connection open for as long as the
+ * server's host still answers. Call the function periodically while a reply is late. */
 void conn_outlast_full_window(const struct conn *c, bool is_awaited);
 uint32_t conn_connect_timeout_ms(const struct conn *c);
 

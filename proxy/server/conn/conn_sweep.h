@@ -1,4 +1,5 @@
-/* conn_sweep.h - the sweep: a timer that checks all waiting server connections for timeouts.
+/* conn_sweep.h - the sweep: a timer that looks for timeouts on all connections that are waiting for
+ * their server.
  *
  * Threads:   a worker's own.
  * Ownership: the timer is in core.conns.

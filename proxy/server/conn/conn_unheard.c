@@ -66,10 +66,10 @@ bool conn_takes_unheard(struct conn *c, const struct request *req)
 		c->unheard.sum = c->unheard.largest = 0;
 	}
 	const char *limit = conn_unheard_limit(c, req->unheard_bytes);
-	/* unheard.bytes is only an upper bound: decrementing it for each reply would slow down
-	 * every request. So when the bound reaches a limit, recompute the exact value from the
-	 * queue. Only a reply makes the bound inexact, so this is needed only if a reply has come
-	 * since the last recomputation. */
+	/* unheard.bytes is only an upper bound. It is not decremented for each reply, because that
+	 * would slow down every request. So when the bound reaches a limit, recompute the exact
+	 * value from the queue. If no reply has come since the last recomputation, the bound is
+	 * still exact, so skip this step. */
 	if (limit && c->unheard.from != oldest_at) {
 		c->unheard.from = oldest_at;
 		c->unheard.bytes = 0;
@@ -91,8 +91,8 @@ bool conn_takes_unheard(struct conn *c, const struct request *req)
 }
 
 /* A connection with unanswered writes normally stays open, because those writes could otherwise run
- * after newer writes on the next connection. It may be closed if its CLIENT ID is known, because
- * the next connection then begins with a CLIENT KILL of that id. */
+ * after newer writes on the next connection. But if its CLIENT ID is known, the connection may be
+ * closed, because the next connection then begins with a CLIENT KILL of that id. */
 bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n)
 {
 	if (conn_is_awaited(req)) return false;

@@ -1,9 +1,9 @@
 /* handshake.h - what a new server connection sends and learns before it carries requests.
  *
  * The handshake begins with the protocol's own steps, such as the login
- * (common/proto/handshake_steps.h). What follows depends on the server. If a client has used meta
- * commands, the proxy asks a memcached for its version. If the pool may be managed by an agent
- * (`checks_labels`), the proxy sends a Redis these commands:
+ * (common/proto/handshake_steps.h). What follows depends on the server. A memcached is asked for
+ * its version, if a client has used meta commands. A Redis gets these commands, if an agent may
+ * manage its pool (`checks_labels`):
  *
  *   CLIENT ID            the id that the server has given this connection
  *   CLIENT KILL ID max   no connection has the id INT64_MAX, so this closes nothing. It tests
@@ -48,10 +48,10 @@ bool handshake_pauses(const struct conn *c);
 void handshake_resume(struct conn *c);
 
 /* Call it when the server has closed a connection that has carried no request yet. Some servers do
- * that when they do not know one of the handshake's commands. Returns true if that may be the
- * cause; the next handshake then omits the suspected command. After true, the caller should connect
- * again. But if the connection cannot work without that command, *err_out is set, and the caller
- * should close the connection with that error. */
+ * that when they do not know one of the handshake's commands. If that may be the cause, the
+ * function returns true. Normally the caller should then connect again, and the next handshake
+ * omits the suspected command. But if the connection cannot work without that command, the function
+ * also sets *err_out, and the caller should close the connection with that error. */
 bool handshake_on_hangup(struct conn *c, enum err *err_out);
 /* Call it when the server fails on a connection that has carried no request yet. */
 void handshake_on_failure(const struct conn *c);

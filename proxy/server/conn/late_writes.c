@@ -9,7 +9,8 @@ enum {
 	 * detects the server's return sooner than the old connection would, because TCP waits
 	 * longer and longer between retransmissions. */
 	OVERDUE_US = 1000000,
-	/* The next two say how long a server must answer probes after a write was lost. */
+	/* The next two say how long a server must answer probes before writes resume, after the
+	 * proxy has closed a connection with a late write. */
 	/* For a server that had stalled. Each of its threads needs time to process its backlog. */
 	WAKING_SERVER_US = 1000000,
 	/* For a server that kept running. It only needs time to notice the TCP reset. */

@@ -1,15 +1,15 @@
 /* late_writes.h - keeps a write that has timed out from running after a newer one.
  *
  * A write that has timed out is *late*: its server may still run it. A server keeps the order of
- * requests only within one connection. So while a connection has a late write, all other
- * connections to that server, in all workers, take no writes. Reads continue.
+ * requests only within one connection. So while a connection has a late write, no other connection
+ * to that server takes writes, in any worker. Reads continue.
  *
  * A write stops being late when its reply arrives, or when the server closes the connection. If the
- * proxy itself closes the connection, the write is called *lost*. The server may have received it
- * already, so it may still run, but no reply will show when. The worker then marks the server down,
- * and sends it probes (test requests). Writes stay blocked until the server has answered probes for
- * a while. A server that has been working for that long has either run the lost write, or will
- * never run it.
+ * proxy itself closes the connection, the write is called *lost*. The server may have received the
+ * write already, and may still run it, but no reply will show when. The worker then marks the
+ * server down, and sends it probes (test requests). Writes stay blocked until the server has
+ * answered probes for a while. A server that has been working for that long has either run the lost
+ * write, or will never run it.
  *
  * These rules apply to pools whose failure policy has `blocks_late_writes`: core/failure_policy.h.
  *

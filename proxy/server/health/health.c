@@ -10,8 +10,8 @@ enum {
 	PROBE_AGAIN_MS = 50,
 	/* The minimum delay between a refused connection and the next attempt. */
 	TRY_AGAIN_US = 10000,
-	/* Frequent probes have a short connect timeout. Every 8th gets the full timeout, in case
-	 * the server's latency is high. */
+	/* Frequent probes have a short connect timeout. If the server's latency may be high
+	 * (`is_near` is false), every 8th probe gets the full timeout. */
 	FAR_PROBES = 8,
 };
 
@@ -171,8 +171,8 @@ struct health_step health_on_new_policy(struct health *h, struct health_input in
 	return probe_after(h, first_probe_us(h, in));
 }
 
-/* This worker does not mark the server up yet, but probes it, because its own old connections may
- * still be waiting for replies. */
+/* This worker's old connections may still be waiting for replies. So the worker only probes the
+ * server, and does not mark it up yet. */
 struct health_step health_on_up_elsewhere(struct health *h, struct health_input in)
 {
 	struct health_step step = no_step(h);
@@ -221,9 +221,9 @@ struct health_step health_plan_probe(struct health *h, struct health_input in)
 		return probe_after(h,
 				   waited_us < GUTTER_PROBE_US ? GUTTER_PROBE_US - waited_us : 0);
 	/* One worker's late write (see health.h) blocks the writes of all workers to this server.
-	 * The block may last until a probe succeeds, so backing off would prolong it. Therefore
-	 * keep the initial delay if probes time out. Waiting for each timeout already limits the
-	 * rate of probes. */
+	 * The block may last until a probe succeeds, so backing off would prolong it. So if probes
+	 * time out, keep the initial delay. Such probes cannot become too frequent, because each
+	 * one lasts until its timeout. */
 	if (in.has_late_writes &&
 	    (h->last_error == ERR_TIMEOUT || h->last_error == ERR_CONNECT_TIMEOUT))
 		h->probe_delay_ms = MIN(h->probe_delay_ms, in.policy->probe_initial_ms);
@@ -236,7 +236,8 @@ struct health_step health_on_answered_probe(struct health *h, struct health_inpu
 	struct health_step step = no_step(h);
 	h->failures = 0;
 	/* With a gutter, tell the other workers at the first answer. Each worker has to probe for
-	 * `wait_us` before it uses the server. Telling them early lets these waits overlap. */
+	 * `wait_us` before it uses the server. If the other workers are told early, they all probe
+	 * during the same period. */
 	step.tells_workers = in.policy->has_gutter && !h->heard_up;
 	h->heard_up |= step.tells_workers;
 	if (h->answered_us == 0) h->answered_us = in.now_us;
@@ -266,8 +267,8 @@ bool health_on_probing_request(struct health *h, struct health_input in, bool is
 	return true;
 }
 
-/* The server keeps stale values until it gets the deletes that it has missed. So while deletes
- * fail, the delay between probes is reset to its initial value. */
+/* The server keeps stale values until it gets the deletes that it has missed. So its return should
+ * be noticed soon: while deletes fail, the delay between probes is reset to its initial value. */
 struct health_step health_on_refused_delete(struct health *h, struct health_input in)
 {
 	const uint32_t first_ms = in.policy->probe_initial_ms;

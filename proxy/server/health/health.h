@@ -6,15 +6,15 @@
  * health_on_failure(). The states are:
  *
  *   DEST_READY    Requests go to the server.
- *   DEST_TKO      The server is marked down, so requests fail at once. With `write_extra_ms` it
- *                 may still take writes; a reply to one of them counts as a successful probe.
- *   DEST_FENCED   The server's label, a key that the coordinator writes, shows that our topology
+ *   DEST_TKO The server is marked down, so requests fail at once. With `write_extra_ms`, writes may
+ *   still be sent; a reply to one counts as a successful probe. DEST_FENCED The server's label, a
+ *   key that the coordinator writes, shows that our topology
  *                 is outdated. Requests fail at once.
  *
  * Terms:
  * - A *probe* is a request that tests whether the server is back.
  * - A *late write* has timed out, but the server may still run it.
- * - The *gutter* is the other servers of the pool, which stand in for a server that is down.
+ * - The *gutter* is a fallback cache: the pool's other servers stand in for a server that is down.
  *
  * Threads:   a worker's own. Each worker has its own state for each server.
  * Ownership: struct health is private to this module. The caller zeroes it before its first use.
@@ -119,9 +119,10 @@ struct health_step health_on_up_elsewhere(struct health *h, struct health_input 
 /* Call it when a connection that was open before the server failed has got all its outstanding
  * replies. */
 struct health_step health_on_drained(const struct health *h, struct health_input in);
-/* With a gutter: call it when a connection has opened, which took `took_us`. Returns true if this
- * worker is sending frequent probes. These may have a short connect timeout, so if the connection
- * is a probe, the caller must give it the usual timeout for its handshake. */
+/* With a gutter: call it when a connection has opened. `took_us` is how long connecting took.
+ * Returns true if this worker is sending frequent probes, which may have a short connect timeout.
+ * If the result is true and the connection is a probe, the caller must restore the usual timeout
+ * for the handshake. */
 bool health_on_connected(struct health *h, uint64_t took_us);
 /* With `write_extra_ms`, a server that is down still takes writes, which wait for its return. Call
  * this when those writes have failed. The server then takes no more writes. */
@@ -143,10 +144,9 @@ struct health_step health_on_answered_probe(struct health *h, struct health_inpu
 struct health_step health_end_probes(struct health *h, struct health_input in, bool is_clear);
 
 /* True if a request may trigger a probe and wait for it, instead of failing at once. The first
- * request after the server's return then succeeds. This is allowed only if the last failure was a
- * refused connection: if the server is still down, it then refuses the probe at once, so the
- * request hardly waits. Once a server has failed often enough to be ejected, only the timer probes
- * it. */
+ * request after the server's return then succeeds. The last failure must have been a refused
+ * connection. If such a server is still down, it refuses the probe at once, so the request hardly
+ * waits. Once a server has failed often enough to be ejected, only the timer probes it. */
 static inline bool health_lets_requests_probe(const struct health *h,
 					      const struct failure_policy *p)
 {
@@ -156,8 +156,8 @@ static inline bool health_lets_requests_probe(const struct health *h,
 /* Call it for a request if health_lets_requests_probe() is true. Returns true if a probe should be
  * sent now. Normally probes pause for a short time after a failure, and requests fail meanwhile.
  * `is_unheard` means that no client waits for the reply. If such a request fails, it is lost,
- * because no client knows to repeat it. So its pause ends earlier: it counts from the start of the
- * last probe, not from the last failure. */
+ * because no client knows to repeat it. So for such a request the pause ends earlier: the pause is
+ * measured from the start of the last probe, not from the last failure. */
 bool health_on_probing_request(struct health *h, struct health_input in, bool is_unheard);
 /* Call it when a delete has failed at once, because the server is down. */
 struct health_step health_on_refused_delete(struct health *h, struct health_input in);

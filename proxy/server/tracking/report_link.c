@@ -33,9 +33,9 @@ static void link_on_unsent(void *ctx)
 	l->core->conns.dirty_links = l;
 }
 
-/* True if a wait needs a new PING, and one may be sent now. Only a few PINGs may be in flight,
- * because ping_us has room for the send times of only TIMED_PINGS. Without its send time, a PING
- * could not advance fresh_us. */
+/* True if a wait needs a new PING, and one may be sent now. Only a few PINGs may be in flight. The
+ * reply to a PING advances fresh_us to that PING's send time, and ping_us holds only the last
+ * TIMED_PINGS send times. */
 static bool link_owes_ping(const struct report_link *l)
 {
 	return l->is_ready && l->awaited_ping > l->ping_count &&
@@ -168,8 +168,8 @@ void report_link_ask(struct report_link *l, server_answer_fn fn, const struct sl
 
 /* Set fresh_us to the time when the PING was sent, not to the time when its reply has arrived. Say
  * the server answers the PING at time 1, a key changes at time 2, and the reply reaches us at time
- * 3, behind many earlier reports. The report of that change comes after the reply, so at time 3 we
- * have not seen it yet. */
+ * 3, behind many earlier reports. The report of the change at time 2 comes after the reply, so at
+ * time 3 we have not seen that report yet. */
 static void link_on_pong(void *ctx, const struct server_answer *a)
 {
 	struct report_link *l = ctx;
@@ -260,8 +260,8 @@ static bool is_denied_by_dns(const struct dest *d)
 }
 
 /* A server is fenced (taken out of use) when its label, a key that the coordinator writes, shows
- * that our topology is outdated. Its keys may have moved to another server, and this link would not
- * report changes there. */
+ * that our topology is outdated. The server's keys may then have moved to another server, and this
+ * link would not report changes on that other server. */
 static bool link_is_fenced(const struct report_link *l)
 {
 	return l->guards_caches && dest_state(l->dest) == DEST_FENCED;

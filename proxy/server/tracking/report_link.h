@@ -1,9 +1,10 @@
-/* report_link.h - a *link* is an extra RESP3 connection that uses CLIENT TRACKING. On it, a Redis
- * server tells one worker which keys have changed. A *report* is one such invalidation message.
+/* report_link.h - a *link* is an extra RESP3 connection that uses CLIENT TRACKING. Over this
+ * connection, a Redis server tells one worker which keys have changed. A *report* is one such
+ * invalidation message.
  *
  * The link's *owner* is the module that opens the link and chooses the keys to track. Links have
- * two uses: they invalidate caches, and they wake blocking commands that wait for a key. A link
- * closes a few seconds after its owner has stopped using it, unless `keeps_id` is set.
+ * two uses: they invalidate caches, and they wake blocking commands that wait for a key. Unless
+ * `keeps_id` is set, a link closes a few seconds after its owner has stopped using it.
  *
  * The server sends reports and replies in order. So the reply to a PING proves that all changes
  * before that PING have been reported.
@@ -64,19 +65,21 @@ struct report_link {
 	bool is_ready; /* the server has accepted CLIENT TRACKING on this connection */
 	/* True if the link's latest connection has shown that the server supports tracking. With
 	 * `guards_caches`, accepting CLIENT TRACKING is enough. Otherwise the server must also have
-	 * answered the EXISTS with which tracker.c tracks a key. Unlike `is_ready`, this stays true
-	 * when the connection closes, unless an error reply was the cause. */
+	 * answered the EXISTS with which tracker.c tracks a key. An error reply clears this flag.
+	 * Unlike `is_ready`, it stays true if the connection closes for any other reason. */
 	bool has_worked;
-	/* Requests should not wait for this link, because it is silent or never got ready. */
+	/* The link is silent, or has failed before it became ready. So requests should not wait for
+	 * it. */
 	bool keeps_failing;
 	bool lacks_field_ttls; /* the server has rejected HPTTL on this connection */
 	bool has_warned_of_hashes;
 	char *refusal;	   /* the error with which the server has refused tracking; or NULL */
 	uint64_t fresh_us; /* all changes before this time have been reported */
 	uint64_t ping_count, pong_count;
-	/* How many reports the server has sent, and how many reads the local cache has answered for
-	 * it. tracking_table.c compares the two, and pauses the cache if BCAST costs the server
-	 * more than the cache saves. */
+	/* How many reports the server has sent, and how many reads the local cache has answered in
+	 * the server's place. In BCAST mode, the server also reports keys that are not cached. So
+	 * tracking_table.c compares the two counts, and pauses the cache if the reports cost the
+	 * server more than the cache saves. */
 	uint64_t push_count, hit_count;
 	/* After a failure the connection is freed only at the next `tick`, because a connection
 	 * must not be freed from its own callbacks. */
