@@ -19,8 +19,8 @@ void fleet_query_paths(const struct ctl *c, const char *socket, struct client_na
  * describes. Other hosts may hide key names in their answers; the key names of this host are always
  * shown.
  *
- * To refresh the figures, call this function again with the same `f`. Only the first call waits for
- * hosts that have not answered yet, for some seconds. Call fleet_usage_end() after the last
+ * To refresh the figures, call this function again with the same `f`. The first call waits some
+ * seconds for the hosts to answer; later calls do not wait. Call fleet_usage_end() after the last
  * call. */
 enum ctl_exit fleet_query(struct ctl *c, struct fleet_usage *f, json_t **out);
 

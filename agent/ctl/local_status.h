@@ -16,8 +16,8 @@ bool local_status_has_proxies(const struct ctl *c);
 enum local_rates { LOCAL_NO_RATES, LOCAL_WITH_RATES /* measuring request rates takes a second */ };
 
 /* Query the proxies, and set *out to the document of local_report(). If `socket` is NULL, query all
- * control sockets in the run directory. If `pool` is NULL, report all pools. The call fails if any
- * proxy does not answer, because that proxy's clients may get no answer either. */
+ * control sockets in the run directory. If `pool` is NULL, report all pools. If even one proxy does
+ * not answer, the call fails, because that proxy's clients may get no answer either. */
 enum ctl_exit local_status_read(struct ctl *c, const char *socket, const char *pool,
 				enum local_rates rates, json_t **out);
 

@@ -8,9 +8,9 @@
 
 enum { LOOK_MS = 2000 }; /* short, so that a dead server delays `init` only briefly */
 
-/* Returns STORE_NO_NODE if the server has no tree. Only the node `cluster` or a pool proves a tree,
- * because only an operator creates those. An agent creates other nodes on any ZooKeeper that it
- * reaches. */
+/* Returns STORE_NO_NODE if the server has no tree. A tree exists if there is a pool or the node
+ * `cluster`, because only an operator creates those. Other nodes prove nothing: an agent creates
+ * them on any ZooKeeper that it reaches. */
 static enum store_rc look_for_tree(struct store_client *client)
 {
 	struct client_node node = client_get(client, "cluster", CLIENT_ONCE);

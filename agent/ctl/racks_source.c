@@ -72,8 +72,8 @@ static void set_of_route(struct rack_pools *out, const struct topology *t, const
 }
 
 /* Find the route with the most racks, and put its racks into *out. If `member` is given, consider
- * only routes that lead to that pool. Returns false if another route has racks that are missing
- * from *out, because the operator must then choose a route. */
+ * only routes that lead to that pool. Returns false if another route has a rack that is not in
+ * *out. The operator must then choose a route. */
 static bool set_of_any_route(struct rack_pools *out, const struct topology *t,
 			     const struct pool_spec *member)
 {
@@ -145,8 +145,8 @@ static enum ctl_exit racks_make(struct racks_source *s, const struct topology *t
 
 /* Set the two addresses of a node: `door` is its proxy, and `store` is the server behind that
  * proxy. On entry `door` has the address from the rack's pool. For most nodes that is already the
- * proxy's address. But for the node that the file configures (`is_own`), it is the server's
- * address, and must be replaced. */
+ * proxy's address. But for the node that the file configures (`is_own`), it is the address of the
+ * server behind the proxy, and must be replaced. */
 static void node_set_ways(struct rack_node *n, const struct dynomite_file *f, bool is_own,
 			  uint16_t store_port)
 {

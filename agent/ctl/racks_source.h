@@ -20,7 +20,7 @@ struct racks_source {
 	struct config *config; /* the parsed file; NULL if the racks come from the tree */
 	struct pool_views views;
 	struct pool_spec *pools; /* shallow copies of the pools in `views` */
-	struct racks racks;	 /* if the file names its host's rack, that rack comes first */
+	struct racks racks;	 /* the rack of the file's host, if known, comes first */
 	const char *site;	 /* the site of the file's host, or NULL */
 	uint64_t checked_us;
 };

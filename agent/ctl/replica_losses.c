@@ -30,9 +30,9 @@ static const json_t *data_of(const json_t *report, const char *address)
 	return NULL;
 }
 
-/* How many more batches of writes the instance `a` has than `b`. Returns 0 if they cannot be
- * compared: their terms differ, or one of them has no progress counter (the key that counts these
- * batches). */
+/* How many more batches of writes the instance `a` has than `b`. Each instance counts these batches
+ * in a key, its progress counter. Returns 0 if one instance has no counter, or if their terms
+ * differ. */
 static long long batches_ahead(const json_t *a, const json_t *b)
 {
 	if (number_in(a, "term") != number_in(b, "term") || number_in(a, "progress") == 0 ||

@@ -6,7 +6,7 @@
 #include "agent/server/redis_memory.h"
 #include "common/proto/redis/redis_replies.h"
 
-/* One page of SCAN blocks the server for about 0.1 ms, and only one is in flight. */
+/* A SCAN with this COUNT blocks the server for about 0.1 ms. Only one SCAN is in flight. */
 #define PAGE_KEYS "250"
 /* These limit the number of SCAN calls. A call returns few keys if the hash table is sparse or many
  * keys have expired, so the limit assumes only PAGE_KEYS_LEAST keys per call. */

@@ -6,7 +6,7 @@
 #include "common/model/routes/topology_routes.h"
 
 /* Limits on the search. Choices beyond DEPTH_MAX are ignored. If all ways together have more than
- * CHOICES_MAX, every key counts as reaching the pool. */
+ * CHOICES_MAX choices, every key counts as reaching the pool. */
 enum { DEPTH_MAX = 32, CHOICES_MAX = 1024 };
 
 /* For memcached, a HashRoute hashes only the part of a key before "|#|". This must match tree_cut()

@@ -1,12 +1,12 @@
 /* route_ways.h - decides whether the routes of a configuration file can send a given stored key to
  * a pool.
  *
- * A "way" is a path through the routes, from a listener to the pool. It is stored as the list of
- * choices that prefix and hash routes must make along it. Routes of other types are assumed to lead
- * to all their children.
+ * A "way" is a path through the routes, from a listener to the pool. A prefix route or a hash route
+ * chooses one child by the key, and a way is stored as the list of these choices. Routes of other
+ * types are assumed to lead to all their children.
  *
- * If a route on the way renames keys, the earlier choices on that way are ignored. They depend on
- * the key's original name, but a stored key shows only its new name.
+ * If a route on the way renames keys, the choices before that route are ignored. These choices
+ * depend on the key's original name, but a stored key shows only its new name.
  *
  * Threads:   one.
  * Ownership: `route_ways` points into `route_roots`, which points into the configuration.
@@ -18,8 +18,8 @@
 #include "common/model/config.h"
 #include "common/model/routes/route_spec.h"
 
-/* The routes at which ways begin: those that listeners use, or all routes if the file has no
- * listeners. */
+/* Ways begin at the routes that listeners use. If the file has no listeners, ways begin at all
+ * routes. */
 struct route_roots {
 	const struct config *config;
 	struct route_spec **items;

@@ -7,9 +7,9 @@
 #include "common/base/memory.h"
 #include "common/model/pool/own_names.h"
 
-/* Besides `wanted_count`, two more limits end the listing. One is on the bytes of all key names,
- * because Redis keys can be very long. The other is on the number of Twinring's internal keys,
- * because a server may have mostly those. */
+/* Besides `wanted_count`, two more limits end the listing. The total size of the key names is
+ * limited, because Redis keys can be very long. The number of Twinring's internal keys is limited,
+ * because most of a server's keys may be internal. */
 enum { NAMES_MAX_BYTES = 64 << 20, OWN_PER_WANTED_MAX = 10 };
 
 bool sample_is_full(const struct server_sample *s)

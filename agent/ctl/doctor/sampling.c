@@ -44,8 +44,7 @@ static void visit_on_down(void *ctx, const char *why)
 }
 
 /* Open the connection. Log in to a memcached only after it has demanded authentication. The login
- * is a `set` command, so a server that runs without authentication (-Y) would store the login as a
- * key. */
+ * is a `set` command, so a memcached that was started without -Y would store the login as a key. */
 static void visit_connect(struct sampling *run, struct sample_visit *v)
 {
 	static const struct server_conn_events events = { visit_on_up, visit_on_down };

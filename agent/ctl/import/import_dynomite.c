@@ -16,9 +16,9 @@
 enum { SETTLE_MS = 200, PROGRESS_US = 2000000 };
 
 /* `confirm_loss` lets the coordinator overwrite the keys of the future replicas. While the pool is
- * new, any value but 0 gives that permission. The option then stays in the spec, and would permit
- * another loss if the pool's epoch (the number of its ring changes) reached that value. No pool
- * ever reaches the epoch 4294967295, so this value cannot confirm a later loss by accident. */
+ * new, any value but 0 gives that permission. Later, the option permits a loss only if it equals
+ * the pool's epoch (the number of its ring changes), but it stays in the spec. No pool ever reaches
+ * the epoch 4294967295, so this value cannot confirm a later loss by accident. */
 #define FIRST_START_ONLY                                                              \
 	"# For the first start only: the replicas give up the keys that they have.\n" \
 	"confirm_loss: 4294967295\n"
@@ -200,9 +200,9 @@ enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_f
 
 /* --- are the racks equal? ------------------------------------------------------------------ */
 
-/* Rebuild one rack, as a pool, from the storage pool `store`. The rack has one instance of each
- * server. `copy` is the index of that instance: 0 for the primary, and 1 or more for a replica. The
- * caller frees out->servers. */
+/* Make a pool that describes one rack of the storage pool `store`. The rack has one Redis of each
+ * server, and `copy` selects which: 0 is the primary, and 1 or more is a replica. The caller frees
+ * out->servers. */
 static void pool_of_copy(const struct pool_spec *store, uint32_t copy, struct pool_spec *out)
 {
 	*out = (struct pool_spec){ .name = store->name,

@@ -18,9 +18,9 @@ static bool is_value(struct store_link *link, const struct server_answer *a, con
 	return !links_failed(link->set);
 }
 
-/* Read the run id and the eviction state from INFO. The server may refuse INFO. Without the run id,
- * though, the repair cannot tell whether the server has restarted since it stored a hint. Its hints
- * then do not prove which rack is right. */
+/* Read the run id and the eviction state from INFO. If the server refuses INFO, the repair
+ * continues. But without the run id, the repair cannot tell whether a hint is older than the
+ * server's last restart. That server's hints then do not prove which rack is right. */
 static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct rack_node *n = ctx;

@@ -8,8 +8,8 @@
  *   missed a write to any key that the server owns.
  * - A mark says that a server has restarted, or is being filled from other racks.
  *
- * common/proto/redis/redis_heal.h has the details. There are no such records with memcached, or
- * with more racks than healing supports.
+ * common/proto/redis/redis_heal.h has the details. These records exist only for Redis, and only
+ * with at most HEAL_RACKS_MAX racks.
  *
  * Threads:   one; calls block, except hints_ask().
  * Ownership: the caller frees the hints of a key with hints_free().
@@ -42,9 +42,9 @@ bool hints_read_servers(struct racks *r);
 /* The racks that may have missed a write to this key, according to flags. One bit for each rack. */
 uint32_t hints_flagged(const struct racks *r, struct slice key);
 
-/* Request all hints and reports for `key`. In each rack, the node that owns the key is asked. But
- * in the rack of `holder`, which may be NULL, `holder` is asked instead. The values in the returned
- * list are filled in during links_wait(). */
+/* Request all hints and reports for `key`. In each rack, the node that owns the key is asked. If
+ * `holder` is not NULL, that node is asked in place of the owner in its rack. The values in the
+ * returned list are filled in during links_wait(). */
 struct key_hint *hints_ask(struct racks *r, struct slice key, struct rack_node *holder);
 void hints_free(struct key_hint *hints);
 
@@ -52,9 +52,9 @@ void hints_free(struct key_hint *hints);
  * is not deleted. */
 void hints_clear(const struct racks *r, struct slice key, const struct key_hint *hints);
 bool hints_flush(struct racks *r);
-/* Call this after a complete scan of the keys. It deletes the flags of each node whose keys were
- * all equal in all racks, and then calls hints_read_servers() again. A flag that has changed since
- * it was read is kept. */
+/* Call this after a complete scan of the keys. If none of a node's keys differed between the racks,
+ * the node's flags are deleted. Then hints_read_servers() is called again. A flag that has changed
+ * since it was read is kept. */
 bool hints_clear_flags(struct racks *r);
 
 #endif

@@ -11,8 +11,8 @@
 
 enum repair_rule {
 	REPAIR_FROM_FIRST, /* the first rack is right, whatever the others have */
-	/* The first rack is right, unless a majority of the racks or a record of a missed write
-	 * says otherwise. */
+	/* The first rack is right, unless it is contradicted by a majority of the racks, or by a
+	 * record of a missed write. */
 	REPAIR_SPARE_MAJORITY,
 	/* No rack is preferred. The right rack is chosen separately for each key, from the records
 	 * of missed writes or by a vote of the racks (verdict.h). */

@@ -90,8 +90,8 @@ static void on_login(void *ctx, const struct server_answer *a)
 		snprintf(l->why, sizeof(l->why), "it refuses the password");
 }
 
-/* Authenticate with the server behind a proxy. The AUTH that was sent on connecting has reached
- * only the proxy. The proxy and the server have the same password. */
+/* Authenticate with the server behind a proxy. The connection's first AUTH reached only the proxy,
+ * so send the same password again. */
 static void log_in(struct store_link *l, const struct server_login *login)
 {
 	if (login->user == NULL) server_conn_command(l->conn, on_login, l, "AUTH", login->password);

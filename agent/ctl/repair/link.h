@@ -33,11 +33,11 @@ struct store_link {
 	struct links *set;
 	struct server_conn *conn;
 	char *name;   /* for messages */
-	bool is_open; /* the link has connected, so a disconnect now fails the whole set */
+	bool is_open; /* has connected; a later disconnect is a failure of the whole set */
 	/* The link is connected to a proxy, which relays all requests to the server behind it
 	 * (store_access.h). */
 	bool is_proxy;
-	bool is_filling; /* that proxy was refusing reads when the link was opened */
+	bool is_filling; /* at link_open(), that proxy refused reads: its server lacked keys */
 	char why[LINK_WHY_MAX];
 };
 

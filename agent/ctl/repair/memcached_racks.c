@@ -40,8 +40,9 @@ static bool memcached_count(struct rack_node *node, uint64_t *keys_out)
 	return is_good;
 }
 
-/* memcached's crawler holds locks while it waits for a slow reader. So the whole list goes into a
- * file first. Each entry is one byte with the key's length, and then the key. */
+/* memcached's crawler holds locks while it waits for a slow reader. So the list of keys is read at
+ * full speed into a file, and processed from there. Each entry is one byte with the key's length,
+ * and then the key. */
 struct dumping {
 	struct store_link *link;
 	FILE *file;

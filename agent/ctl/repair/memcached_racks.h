@@ -1,9 +1,9 @@
 /* memcached_racks.h - lists, compares and copies memcached items for the repair of racks.
  *
- * It needs `lru_crawler metadump` and the meta commands of memcached 1.6. Copying an item to a
- * target server never overwrites a client's newer write. If the target did not have the item at the
- * last comparison, the item is stored with an add. Otherwise it is stored with a set that must
- * match the cas from that comparison.
+ * It needs `lru_crawler metadump` and the meta commands of memcached 1.6. When an item is copied to
+ * a target server, a client's newer write is never overwritten. If the target did not have the item
+ * at the last comparison, the item is stored as by `add`. Otherwise it is stored as by `cas`, with
+ * the cas token from that comparison.
  *
  * Threads, ownership and errors: as repair_ops.h says.
  */

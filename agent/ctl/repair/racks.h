@@ -7,10 +7,10 @@
  * - pass: one scan of all keys of all racks (sweep.h).
  * - source: the rack whose value a repair copies to the others.
  * - filling: the state of a node that started empty, and does not have all its keys yet.
- * - hint, report, flag: records of missed writes, which the proxies' automatic repair (healing)
- *   keeps in the servers (hints.h). A hint or a report says that a rack has missed a write of one
- *   key. A flag names no key. If a server holds a flag for rack R, then R may have missed a write
- *   of any key on that server.
+ * - hint, report, flag: records of missed writes (hints.h). The proxies' automatic repair (healing)
+ *   keeps them in the servers. A hint or a report says that a rack has missed a write of one key. A
+ *   flag names no key. If a server holds a flag for rack R, then R may have missed a write of any
+ *   key on that server.
  *
  * Threads:   one; racks_connect() blocks.
  * Ownership: pools are borrowed, and must outlast the racks.
@@ -29,8 +29,8 @@ struct server_facts {
 	struct scratch fields; /* healing's state: the reply to HGETALL of REDIS_HEAL_KEY */
 	uint32_t flagged;      /* bit set of the racks for which this server holds a flag */
 	/* The racks in `flagged` whose flag was set since this server's last restart. An older flag
-	 * does not prove that this server is ahead of that rack, because the restart may have lost
-	 * the writes that the rack missed. */
+	 * does not prove that this server has newer data than the rack: in the restart, this server
+	 * may have lost the writes that the rack had missed. */
 	uint32_t proven;
 	bool is_filling, has_restarted, has_evicted;
 	bool evicts_any; /* if false, the server evicts only keys with a TTL */
@@ -91,9 +91,9 @@ void racks_remove(struct racks *r, uint32_t rack);
 
 /* Opens a link to every node. */
 bool racks_connect(struct racks *r);
-/* Send `words`, a request from common/proto/store_access.h, to the node's proxy. *was_filling_out
- * says whether the proxy was refusing reads before this request, as it does while its node is
- * filling. Returns false if the node has no proxy that accepts the request. */
+/* Send `words`, a request from common/proto/store_access.h, to the node's proxy. A proxy refuses
+ * reads while its node is filling; *was_filling_out says whether it did so before this request.
+ * Returns false if the node has no proxy that accepts the request. */
 bool rack_node_tell(struct racks *r, const struct rack_node *n, const char *words,
 		    bool *was_filling_out);
 

@@ -197,8 +197,8 @@ static void part_fetch(struct key_write *p)
 	link_ask_redis(o->source->link, left, 2, on_left, p);
 }
 
-/* Queue the commands that rename the temporary key and set its TTL. Skip them if the source's value
- * changed while it was read in pages, because the copy may then mix old and new data. */
+/* Queue the commands that rename the temporary key and set its TTL. If the source's value changed
+ * while it was read in pages, the copy may mix old and new data, so queue nothing. */
 static void part_queue_staged(struct key_write *p)
 {
 	char ttl[NUMBER_CHARS];
@@ -294,8 +294,8 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (p->is_left_out) continue;
-		/* If DUMP and PTTL disagree on whether the key exists, it was created or deleted
-		 * between them. Skip such a key; it is compared again later. */
+		/* If DUMP and PTTL disagree on whether the key exists, the key was created or
+		 * deleted between the two commands. Skip such a key; it is compared again later. */
 		if (p->staged[0] != '\0') part_queue_staged(p);
 		else if ((p->dump.n == 0) != (p->left_ms == -2)) continue;
 		else if (p->target->refuses_scripts) part_queue_dump(p);

@@ -4,8 +4,8 @@
  * transaction under WATCH, so that a client's concurrent write is not overwritten.
  *
  * If a value is large, or the target cannot read its dump, the value is instead copied a few
- * elements at a time (in "pages"). It is built on the target under a temporary ("staged") key,
- * which the transaction then renames.
+ * elements at a time (in "pages"). The value is assembled on the target under a temporary
+ * ("staged") key. The transaction then renames that key.
  *
  * Keys that begin with "twinring:" are left alone.
  *

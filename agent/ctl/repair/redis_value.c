@@ -138,8 +138,8 @@ static void string_ask(struct redis_reading *r)
 	ask_range(r, STRING_PAGE_BYTES);
 }
 
-/* Leave a HyperLogLog's cached count out of the digest, because it can differ between equal values.
- * PFCOUNT updates the cached count. But PFCOUNT is routed as a read, so it reaches only one
+/* Leave a HyperLogLog's cached count out of the digest, because equal values can have different
+ * cached counts. PFCOUNT updates the cache, but is routed as a read, and so reaches only one
  * rack. */
 static void string_take(struct redis_reading *r, struct slice answer)
 {
@@ -299,8 +299,8 @@ static void on_stream_groups(void *ctx, const struct server_answer *a)
 		digest_add_facts(ctx, resp_next_value(&rest));
 }
 
-/* Request a page that begins with the last entry of the previous page, because Redis 5 has no
- * exclusive ranges. stream_take() skips that entry. */
+/* Redis 5 has no exclusive ranges, so each page begins with the last entry of the previous page.
+ * stream_take() skips that entry. */
 static void stream_ask(struct redis_reading *r)
 {
 	char count[NUMBER_CHARS];

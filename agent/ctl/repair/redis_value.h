@@ -24,8 +24,8 @@ struct redis_reading {
 	struct slice key;
 	struct rack_state *state_out;
 	/* If `builder` is set, the value is also copied to that server, under the temporary key
-	 * `staged`. That key must not exist yet. A value with state_out->needs_dump is not
-	 * copied. */
+	 * `staged`. That key must not exist yet. A value that only DUMP can copy is skipped, and
+	 * state_out->needs_dump is set. */
 	struct store_link *builder;
 	struct slice staged;
 

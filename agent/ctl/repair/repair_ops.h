@@ -18,9 +18,9 @@
  * the first use. Free it with listing_fini(). */
 struct listing {
 	struct rack_node *node;
-	/* NULL lists all keys of the node. For Redis, this may instead be the pool name of a rack.
-	 * The listing then has only the keys in the node's "reports" about that rack. A report says
-	 * that the rack has missed a write which the proxies could not repair (hints.h). */
+	/* NULL to list all keys of the node. For Redis, this may instead be the pool name of a
+	 * rack, to list only the keys in the node's "reports" about that rack. A report says that
+	 * the rack has missed a write, and that the proxies could not repair the key (hints.h). */
 	const char *reported;
 	uint64_t cursor; /* Redis: the cursor of the scan */
 	FILE *keys;	 /* memcached: the whole list */
@@ -50,8 +50,8 @@ struct repair_order {
 	struct rack_node *source;
 	/* The key's states at the last comparison. */
 	const struct rack_state *at_source, *at_target;
-	/* Redis only: the key changes often, so copy it even if the target has changed since that
-	 * comparison. */
+	/* Redis only: the key changes often, so copy it even if its value on the target has changed
+	 * since the last comparison. */
 	bool is_hasty;
 	/* The outcome. If neither member is set, a client has written the key meanwhile. */
 	bool is_done;

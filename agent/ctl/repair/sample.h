@@ -35,12 +35,12 @@ static inline bool node_needs_filling(const struct rack_node *n)
 
 /* True if the node seems to be "filling": it is still waiting for its keys to be copied from the
  * other racks. Any one of these signs is enough:
- * - The proxy through which we reach the node refuses reads, as it does during a fill.
+ * - The node's proxy refuses reads, which a proxy does while its node is filling.
  * - The node's pool has the option `filling`.
  * - At least SAMPLE_ENOUGH keys were looked up on the node, and most were missing.
  *
- * The server may also store a mark that says that it is filling (hints.h). This function ignores
- * that mark. */
+ * This function ignores the "filling" mark that the proxies may have stored in the server
+ * (hints.h). */
 static inline bool node_seems_filling(const struct rack_node *n)
 {
 	return n->link->is_filling || n->rack_pool->filling ||

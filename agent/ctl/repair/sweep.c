@@ -1,4 +1,5 @@
-/* sweep.c - compares and repairs the keys of racks. In names, a "look" is one check of a key. */
+/* sweep.c - compares and repairs the keys of racks. In identifiers, a "look" is one check of a
+ * key. */
 #include "agent/ctl/repair/sweep.h"
 
 #include <stdlib.h>
@@ -22,9 +23,9 @@ enum {
 	EQUAL_LOOKS = 3,
 	LOOKS_MAX = 200, /* give up on a key that still changes after this many checks */
 	LOOKS_AFTER_STOP = 25,
-	/* Some listed keys need no comparison. For example, a key that was already compared when an
-	 * earlier rack was listed needs only an EXISTS. The rate limit counts this many such keys
-	 * as one key. */
+	/* Some listed keys need no comparison. For example, if EXISTS finds a key in an earlier
+	 * rack, the key was compared when that rack was listed. For the rate limit, this many
+	 * skipped keys count as one compared key. */
 	EXISTS_PER_KEY = 10,
 	SEEN_SLOTS_MAX = 1 << 24,
 	EXAMPLE_CHARS = 200,
@@ -235,8 +236,7 @@ static void key_count_losses(const struct rack_sweep *s, const struct swept_key 
 	}
 }
 
-/* Count the key as different. Returns false if a server has listed the key twice, and the first
- * listing was already counted. */
+/* Count the key as different. Returns false for a duplicate: a server can list a key twice. */
 static bool key_count(struct rack_sweep *s, struct swept_key *k)
 {
 	if (k->is_counted) return true;
@@ -295,8 +295,8 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 		return false;
 	}
 	if (k->looks >= LOOKS_MAX || k->why_not != NULL) {
-		/* Give up on the key. List it as an example only if it was counted as different. An
-		 * uncounted key was equal in some checks, so it merely changes often. */
+		/* Give up on the key. List it as an example only if it was counted as different. A
+		 * key that was never counted was equal in some checks, so it only changes often. */
 		if (k->is_counted)
 			key_give_example(s, k, k->why_not ? k->why_not : "it keeps changing");
 		key_free(s, k);
@@ -451,9 +451,9 @@ static void on_listed(void *ctx, struct slice key)
 	if (!seen_has(&s->reported, key)) batch_add(s, key_new(s, key));
 }
 
-/* Add a reported key to the batch, unless it was seen before. After a ring change, the report may
- * be on a node that no longer owns the key. The key is then added in any case, because the earlier
- * check did not read this node's report, and so cannot delete it. */
+/* Add a reported key to the batch, unless it was seen before. After a ring change, a node may have
+ * a report for a key that it no longer owns. Such a key is added even if it was seen before. The
+ * earlier check did not read this node's report, and so could not delete the report. */
 static void on_reported(void *ctx, struct slice key)
 {
 	struct rack_sweep *s = ctx;

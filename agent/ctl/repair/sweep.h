@@ -11,16 +11,17 @@
  * - The key has not changed in any rack during `settle_ms`. Then no write is in flight, and the
  *   source's value is no older than any acknowledged write. The copy is conditional, so it does not
  *   overwrite a later write.
- * - The key keeps changing. It is copied anyway ("in haste"), which may overwrite a write that has
- *   not reached the source yet. So the key is checked and copied again until it is equal. If a pass
- *   has copied any key in haste, the caller must wait `settle_ms` and then run another pass.
+ * - The key keeps changing. It is copied anyway ("in haste"). A client's write may have reached the
+ *   target but not yet the source, and the copy then overwrites that write. So the key is checked
+ *   and copied again until it is equal. If a pass has copied any key in haste, the caller must wait
+ *   `settle_ms` and then run another pass.
  *
  * The racks are equal when a pass finds no key that differs.
  *
  * The proxies record missed writes as hints, and repair most of them automatically. They "report"
  * the keys that they cannot repair (hints.h). A pass that repairs begins with those reported keys.
- * It reads a key's hints before it checks the key. It deletes the hints only if the key turns out
- * equal in all racks, and this pass has not written the key.
+ * The pass reads a key's hints, and then checks the key. If the key is equal in all racks, the pass
+ * deletes the hints. But if the pass has itself written the key, the hints stay until a later pass.
  *
  * Threads:   one; sweep_run() blocks.
  * Ownership: the caller frees the tally with sweep_tally_fini().
@@ -82,8 +83,8 @@ struct sweep_plan {
 	/* Called often. If it returns false, the pass takes no more keys. It only verifies the keys
 	 * that it has already written, and then ends. */
 	bool (*goes_on)(void *ctx);
-	/* Called before each group of writes; may be NULL. If it returns false, it must also call
-	 * links_fail(). */
+	/* Called before each group of writes; may be NULL. To forbid the writes, it must call
+	 * links_fail() and return false. */
 	bool (*may_write)(void *ctx);
 	void *ctx;
 };

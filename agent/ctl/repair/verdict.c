@@ -19,12 +19,11 @@ struct key_ballot {
 	struct heal_evidence all; /* `stores` plus the key's hints */
 	uint32_t absent;	  /* racks that do not have the key */
 	uint32_t missed;	  /* racks that have certainly missed an acknowledged write */
-	/* Racks that may have missed a write, according to a report or flag that is too old to be
-	 * proof. */
+	/* Racks that may have missed a write, according to a report or flag from before its
+	 * holder's last restart. Such a record is no proof. */
 	uint32_t old_lacking;
 	uint32_t in_doubt; /* racks that have marked their own value as unverified */
-	/* Racks that hold a hint which says that some rack has missed a write. Reports do not
-	 * count. */
+	/* Racks whose server holds a hint about a missed write. Reports do not count. */
 	uint32_t claimants;
 	/* Racks that seem to have lost their data, according to sampling or to an operator
 	 * (node_seems_filling()). A rack that healing has already marked as being filled is left
@@ -79,9 +78,9 @@ static void add_store(struct key_ballot *b, uint32_t rack, uint32_t tolerance_ms
 /* Add one hint or report to the evidence.
  *
  * A report is "old" (HINT_OLD) if its holder has restarted since the report was written. An old
- * report may be obsolete: the holder may have deleted the report, and then loaded it again from a
- * snapshot. So if an old report says that a rack has missed a write, that rack keeps its vote, and
- * a majority can overrule the report. */
+ * report may be obsolete: the report may have been deleted, and have come back when the holder
+ * restarted from a snapshot. So if an old report says that a rack has missed a write, that rack
+ * keeps its vote, and a majority can overrule the report. */
 static void add_hint(struct key_ballot *b, const struct key_hint *n)
 {
 	const unsigned kinds = kinds_of(n);
@@ -101,8 +100,8 @@ static uint32_t equal_to(const struct key_ballot *b, uint32_t rack)
 	return equal;
 }
 
-/* True if the rack may vote. It loses its vote if a rack with a different value is clearly the more
- * likely source, or if the evidence rules it out as a source altogether. */
+/* True if the rack may vote. A rack has no vote if the evidence rules it out as the source. Nor
+ * does it have one if a rack with a different value is clearly the more likely source. */
 static bool has_vote(const struct key_ballot *b, uint32_t rack)
 {
 	bool is_clear = false;
@@ -120,21 +119,21 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 	b->stores.filling |= b->suspects;
 	const uint32_t flagged = hints_flagged(b->racks, b->verdict->key);
 	b->is_reported = flagged != 0;
-	/* If a flag's holder has restarted since it set the flag, it may have lost the writes that
-	 * the flagged rack missed. So that flag does not prove that the holder has the newer
-	 * value. */
+	/* A flag's holder may have restarted since the flag was set. In the restart, the holder may
+	 * have lost the writes that the flagged rack had missed. So that flag does not prove that
+	 * the holder has the newer value. */
 	b->old_lacking = flagged & ~b->stores.barred;
 	b->all = b->stores;
 	for (const struct key_hint *n = b->hints; n->node != NULL; n++) add_hint(b, n);
 	/* A flag names no keys, so a flagged rack loses its vote on every key, even on keys for
-	 * which it has missed no write. If no rack is then left to vote, ignore the flags. That is
-	 * safe only if writes need a quorum, because a majority then has each acknowledged
-	 * write. */
+	 * which it has missed no write. That may leave no rack with a vote. If writes need a
+	 * quorum, ignore the flags in this case: a majority has each acknowledged write, so a vote
+	 * is safe. */
 	if (b->racks->writes_need_quorum &&
 	    (b->all.lacking | b->all.barred | b->all.filling) == b->all.seen)
 		b->all.barred = 0;
 	/* heal_evidence_add() sets `deleters` only from hints that involve the "target", the one
-	 * rack that healing would overwrite. A vote has no target, so clear the member. */
+	 * rack that healing would overwrite. A vote has no target, so clear `deleters`. */
 	b->all.deleters = 0;
 	RACKS_FOREACH (rack, b->all.seen)
 		if (has_vote(b, rack)) b->voters |= rack_bit(rack);
@@ -188,12 +187,13 @@ static uint32_t common_source(const struct key_ballot *b, uint32_t among)
 	return among != 0 && (among & ~equal_to(b, first)) == 0 ? first : HEAL_NO_SOURCE;
 }
 
-/* True if the voters and the racks in b->suspects together form a quorum for a value other than
- * that of `source`. Suspects have no vote, because they look as if they were flushed. But clients
- * may simply have deleted most of their keys, so a suspect's value may be right.
+/* The racks in b->suspects have no vote, because they look as if they were flushed. But clients may
+ * simply have deleted most keys, so a suspect's value may be right. Returns true if suspects and
+ * voters together form a quorum for a value other than that of `source`.
  *
- * There is one exception: if `source` has every sampled key, ignore a quorum that lacks this key.
- * Otherwise racks that really were flushed would outvote a rack that has all its data. */
+ * There is one exception: if `source` has every sampled key, ignore a quorum of racks that do not
+ * have this key. Otherwise racks that really were flushed would outvote a rack that has all its
+ * data. */
 static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
 {
 	const uint32_t suspects = b->suspects & ~(b->all.lacking | b->all.barred | b->old_lacking);

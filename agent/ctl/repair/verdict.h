@@ -8,7 +8,8 @@
  *
  * Terms (hints.h has more):
  * - A rack is a pool that holds one replica of every key. A site is a group of racks.
- * - A hint says that a rack has missed a write to a key. The server that stores it is its holder.
+ * - A hint says that a rack has missed a write to a key. The hint's "holder" is the server that
+ *   stores the hint.
  * - A report is a hint that healing could not resolve.
  * - A flag is a hint that names no key. It says that a rack may have missed a write to any key of
  *   the holder.

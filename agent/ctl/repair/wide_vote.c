@@ -9,9 +9,8 @@ struct wide_ballot {
 	bool has_vote[RACKS_MAX];
 };
 
-/* The result of counting the votes for the value of one rack. `alike` counts the voters that have
- * the same value as this rack. `site_voters` and `site_alike` count only the voters in this rack's
- * site (data center). */
+/* The votes for the value of one rack. `alike` counts the voters that have the same value as this
+ * rack. `site_voters` and `site_alike` count only the voters in this rack's site (data center). */
 struct vote_count {
 	uint32_t voters, alike;
 	uint32_t site_voters, site_alike;
