@@ -21,8 +21,8 @@ static void on_key(void *ctx, const struct journal_entry *e, struct slice key)
 	/* If no replica had confirmed the write, any replica can hold the hint. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
 	/* The write may have been a pop whose client got no reply. Copying its result to the other
-	 * racks would lose the popped element. So unless the client was told that its write had
-	 * run, the key is only marked as unverified. */
+	 * racks would lose the popped element. So a repair is allowed only if the client was told
+	 * that its write had run. Otherwise the key is only marked as unverified. */
 	unsigned kinds = HINT_UNVERIFIED;
 	if (e->proof != PROOF_NONE && !h->has_older_peer)
 		kinds = e->proof == PROOF_CREATED ? HINT_CREATED : HINT_MISSED;

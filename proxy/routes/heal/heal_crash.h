@@ -13,8 +13,8 @@
  * holders of the new hints, and the other replicas are repaired from them. That is safe only if all
  * nodes run healing. While the crashed node was down, a node without healing may have written the
  * key again, without leaving a hint. A repair would then undo that newer write. So the proxy first
- * asks all other nodes whether they heal. If one of them does not, the hints only mark replicas as
- * unverified.
+ * asks all other nodes whether they heal. If any node does not heal, the new hints cause no repair,
+ * and only mark replicas as unverified.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the healer.

@@ -9,15 +9,15 @@
 #include "proxy/routes/heal/heal_missed.h"
 
 enum {
-	/* How long hints are collected before they are sent. Batching is worthwhile, because the
-	 * overhead of a script call equals the cost of storing 20 hints. The delay hardly matters,
+	/* How long hints are collected before they are sent. Batching is worthwhile, because a
+	 * script call by itself costs as much as storing 20 hints. The delay hardly matters,
 	 * because a repair takes at least a second. */
 	GATHER_US = 100000,
 	CALL_HINTS = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
-	/* How often we repeat to a server which racks are awaited. The server forgets them 10 s
-	 * after it was last told. */
+	/* While writes are in flight, we remind a server this often which racks have not answered
+	 * yet. The server forgets those racks 10 s after the last reminder. */
 	TELL_AGAIN_US = 3000000,
 };
 
@@ -128,9 +128,9 @@ static void put_queued_hints(const struct heal_server *s, struct heal_args *args
 }
 
 /* Append the racks to which this worker has writes in flight, each with the age of the oldest such
- * write. An empty age tells the server that a rack is no longer awaited. But the rack's writes may
- * have failed, and the server must have the hints about those failures before it stops awaiting the
- * rack. So an empty age is sent only in a request that empties the queue of hints. */
+ * write. When a rack has no such writes left, we send an empty age, and the server stops awaiting
+ * that rack. But those writes may have failed, and the server must get the hints about the failures
+ * first. So an empty age is sent only in a request that carries all remaining hints. */
 static void put_awaited(const struct heal_server *s, struct heal_args *args, struct hint_call *call)
 {
 	const struct healer *h = s->healer;
@@ -155,8 +155,9 @@ static bool has_news(const struct heal_server *s)
 				   core_now(s->healer->core) - s->told_us >= TELL_AGAIN_US);
 }
 
-/* Do not send hints to a server before its first poll, or while it is unreachable. The server may
- * have restarted and lost the writes that the hints refer to, and only a poll can show that. */
+/* Do not send hints to a server before its first poll, or while it is unreachable. A hint claims
+ * that its holder has a certain write. But the server may have restarted and lost that write, and
+ * only a poll can detect the restart. */
 static bool must_wait(const struct heal_server *s)
 {
 	return s->facts.polled_us == 0 || s->facts.is_away;
@@ -200,14 +201,16 @@ void hints_init(struct healer *h)
 }
 
 /* Add the hint to the journal, so that the next proxy can recreate it after a crash (heal_crash.c).
- * Returns NULL if there is no journal, if it is full, or if no client's write has caused the hint.
+ * Returns NULL if there is no journal, if the journal is full, or if the hint does not result from
+ * a client's write.
  *
- * The journal has entries only for writes, so this function makes up a write. From each entry, the
- * next proxy creates hints about the racks that were sent the write, but have not confirmed it. So
- * the entry says that the holder `s` has confirmed the write, and that the rack q->rack was sent it
- * too. A rack may also hold a hint about itself, to mark its own value as unverified. That cannot
- * be encoded in this way, so the entry says that all racks were sent the write. The next proxy then
- * marks all other racks as unverified instead, which also gets the racks compared. */
+ * The journal has entries only for writes, so this function records an imaginary write. From each
+ * entry, the next proxy creates hints about the racks that were sent the write, but have not
+ * confirmed it. So the entry says that the write was sent to the holder `s` and to the rack
+ * q->rack, and that only `s` has confirmed it. That encoding fails if the hint is about the
+ * holder's own rack, to mark the holder's value as unverified. In that case the entry says that the
+ * write was sent to all racks. The next proxy then marks all other racks as unverified instead. The
+ * effect is the same: the key is compared across the racks. */
 static struct journal_entry *journal_hint(const struct heal_server *s, const struct queued_hint *q,
 					  struct slice key)
 {
@@ -224,8 +227,8 @@ static struct journal_entry *journal_hint(const struct heal_server *s, const str
 	return e;
 }
 
-/* One server may use only half of the memory for queued hints. The queue of a dead server never
- * shrinks, and would otherwise leave no memory for the other servers. */
+/* One server may use only half of the memory for queued hints. Without that limit, the queue of a
+ * dead server, which never shrinks, would leave no memory for the other servers. */
 static void queue_hint(struct heal_server *s, struct queued_hint q, struct slice key)
 {
 	struct healer *h = s->healer;

@@ -16,8 +16,8 @@
  * Ownership: hints are queued in struct heal_server until they are stored. If a hint results from a
  *            client's write, it is also saved in a file, so that it survives a crash
  *            (heal_journal.h).
- * Errors:    a failed request is repeated every 250 ms. If the queue is full, the hint is dropped,
- *            and the holder gets a flag instead.
+ * Errors:    a failed request is repeated every 250 ms. If the queue is full, a new hint is
+ *            dropped, and the holder gets a flag instead.
  */
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_HINTS_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_HINTS_H
@@ -28,13 +28,13 @@
 enum hint_place {
 	PLACE_HINT,   /* as a hint, or as a flag if the holder's memory for hints is full */
 	PLACE_REPORT, /* as a report, or as a flag if that memory is full */
-	/* As a hint. If the holder's memory for hints is full, it drops the hint and sets no flag.
-	 * Instead, the server that the hint is about gets compared: all its keys are checked
-	 * against the other racks. */
+	/* As a hint. If the holder's memory for hints is full, the holder drops the hint and sets
+	 * no flag. Instead, the server that the hint is about gets compared: all its keys are
+	 * checked against the other racks. */
 	PLACE_SPARE,
-	/* Only updates a hint or report that the key got before heal_hint.start_us, and creates no
-	 * new one. The update adds the facts in heal_hint.kinds. For example, HINT_OVERWRITTEN says
-	 * that the rack which missed a write has since run a SET of the key. */
+	/* No new hint is stored. If the key already had a hint or report before heal_hint.start_us,
+	 * the holder adds heal_hint.kinds to it. For example, adding HINT_OVERWRITTEN says that the
+	 * rack which missed a write has since run a SET of the key. */
 	PLACE_OLDER,
 };
 
@@ -45,8 +45,8 @@ struct heal_hint {
 	unsigned kinds; /* what the hint says: a set of enum hint_kind (redis_heal.h) */
 	enum hint_place place;
 	/* When the write began. A holder that has restarted since then may have lost the write.
-	 * Such a holder's hint is weakened to HINT_UNVERIFIED, which only says that the replicas
-	 * may differ. Pass 0 if the holders are known to have the write now. */
+	 * That holder gets a weaker hint, HINT_UNVERIFIED, which only says that the replicas may
+	 * differ. Pass 0 if the holders are known to have the write now. */
 	uint64_t start_us;
 };
 

@@ -22,8 +22,9 @@ static void make_late(struct healer *h, struct heal_write *w)
 }
 
 /* A client normally gets the reply of one particular rack. If that rack has missed an earlier write
- * of the key, the client waits for the reply of another rack, the stand-in. If that stand-in has
- * gone silent, stop waiting for it, so that the client gets the normal rack's reply. */
+ * of the key, the client waits for the reply of another rack, the stand-in. If the stand-in's
+ * server is not up any more, stop waiting for the stand-in, so that the client gets the normal
+ * rack's reply. */
 static void skip_silent_stand_ins(struct healer *h)
 {
 	struct heal_write *w, *next;

@@ -7,9 +7,10 @@
  *
  * Suppose that rack A has run a write. The same write may reach rack B half a minute later, or
  * never. Until the write fails, no hint says that B has missed it. So a repair that copies from B
- * to A would undo the write. To prevent that, a write counts as late once it has been in flight for
- * 250 ms. The worker then tells the key's servers in the other racks that B has not answered yet.
- * Repairs (heal_batch.c) do not use B until the write has been answered or has failed.
+ * to A would undo the write. To prevent that, the worker watches for late writes: those that have
+ * been in flight for 250 ms. When the write becomes late, the worker tells the key's servers in the
+ * other racks that B has not answered yet. Repairs (heal_batch.c) do not use B until the write has
+ * been answered or has failed.
  *
  * Threads:   the worker's own.
  * Ownership: the writes belong to their requests.

@@ -26,8 +26,7 @@ _Static_assert(sizeof(struct journal_entry) == JOURNAL_SLOT_BYTES, "an entry fil
 struct journal_header {
 	char magic[24];
 	char boot[40];
-	/* The wall clock minus clock_now_us(). It is written only for release 0.3.0, which reads
-	 * it. */
+	/* The wall clock minus clock_now_us(). Only release 0.3.0 reads this field. */
 	uint64_t wall_ahead_us;
 };
 
@@ -115,7 +114,7 @@ static inline struct journal_entry *take_slot(struct heal_journal *j, struct sli
 	return e;
 }
 
-/* While an entry is in use, `next` of its first slot is the index of its last slot. */
+/* While an entry is in use, the field `next` in its first slot holds the index of its last slot. */
 void journal_add_key(struct heal_journal *j, struct journal_entry *e, struct slice key)
 {
 	struct journal_entry *slot;

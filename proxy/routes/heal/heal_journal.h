@@ -6,10 +6,10 @@
  * is repaired later (heal_hints.h). A write stays in the journal until all racks have answered and
  * all its hints are stored.
  *
- * The file is memory-mapped, so an entry costs no system call. Each worker locks its own journal,
- * so an unlocked journal belongs to a dead proxy. A proxy that finds such a journal for its own
- * racks creates hints from the entries. The file is never synced, so a journal from before the
- * host's last boot may be out of date, and is ignored.
+ * The file is memory-mapped, so an entry costs no system call. Each worker keeps its own journal
+ * locked while it lives, so an unlocked journal belongs to a dead proxy. A proxy that finds such a
+ * journal for its own racks creates hints from the entries. The file is never synced, so a journal
+ * from before the host's last boot may be out of date, and is ignored.
  *
  * Threads:   the worker's own.
  * Ownership: healer.journal. journal_close() deletes the file, unless it still has entries.
@@ -36,8 +36,9 @@ struct journal_entry {
 	uint64_t start_us;
 	uint32_t more; /* the index of the entry's next slot; 0: there is none */
 	uint32_t next; /* in a free slot: the index of the next free slot */
-	/* The racks to which the write was sent, as a bit mask. It is nonzero only in the first
-	 * slot of an entry that is in use, which is how a reader finds the entries. */
+	/* The racks to which the write was sent, as a bit mask. This field is nonzero only in the
+	 * first slot of an entry that is in use. A reader finds the entries by looking for such
+	 * slots. */
 	uint32_t asked;
 	uint32_t confirmed; /* the racks that have run the write */
 	uint8_t first_rack; /* the rack that gets the hint if no rack has confirmed the write */
@@ -56,7 +57,7 @@ struct heal_journal *journal_open(const char *folder, uint64_t racks, const char
 void journal_close(struct heal_journal *j);
 
 /* Returns a new entry with this key, or NULL if the file is full. journal_read() ignores the entry
- * until the caller has set its `asked`. */
+ * until the caller has set the field `asked`. */
 struct journal_entry *journal_add(struct heal_journal *j, struct slice key);
 void journal_add_key(struct heal_journal *j, struct journal_entry *e, struct slice key);
 void journal_remove(struct heal_journal *j, struct journal_entry *e);

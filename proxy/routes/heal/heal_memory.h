@@ -4,7 +4,7 @@
  * A proxy reads the file when it starts. The run ids show which servers have restarted while the
  * proxy was down; those servers may have lost data. In a proxy that runs as Dynomite, the ranges
  * show which servers own more keys than before. Those servers must be filled: they get their keys
- * from the other racks, which are pools with replicas of the same keys.
+ * from the other racks. A rack is a pool that holds one replica of each key.
  *
  * Threads:   the first worker's own.
  * Ownership: healer.memory_path.

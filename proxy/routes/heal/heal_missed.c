@@ -10,13 +10,13 @@ void missed_add(struct healer *h, struct slice key, uint64_t bits)
 }
 
 /* True if the server may have missed writes whose hints we have not read yet. There are two cases:
- * - It is this node's own server, and the first polls have not ended. The server has missed the
- *   writes that were made while the node was down.
+ * - `s` is this node's own server, and the first polls after the node's start have not ended. The
+ *   server has missed the writes that were made while the node was down.
  * - The server has had an outage. The hints about that outage are stored on other servers, and at
  *   least one of those servers has not been polled since the outage ended.
  *
- * To compute `polled_us`, the caller takes the time of each reachable server's last poll, and
- * passes the earliest of those times. */
+ * `polled_us` is a time since which every reachable server has been polled: the earliest of their
+ * last polls. */
 static bool is_unknown(const struct heal_server *s, uint64_t polled_us)
 {
 	if (!s->healer->is_informed && s == s->healer->own_store) return true;
@@ -63,9 +63,10 @@ uint32_t missed_stand_ins(const struct healer *h, const struct key_missed *misse
 	const uint32_t verified = whole & ~missed->unverified;
 	const uint32_t best = verified & ~missed->restarted;
 	if (best != 0) return best;
-	/* An unverified rack is one whose value may differ from the others. It may answer only if
-	 * no verified rack can answer, and some rack is being filled. In that case a possibly stale
-	 * value is better than a miss from the server that is being filled. */
+	/* An unverified rack is one whose value may differ from the others. Such a rack may answer
+	 * only if two things hold: no verified rack can answer, and some rack is being filled. In
+	 * that case a possibly stale value is better than a miss from the server that is being
+	 * filled. */
 	return verified == 0 && missed->filling != 0 ? whole : verified;
 }
 

@@ -41,8 +41,8 @@ struct key_missed {
 	/* The racks whose owner has restarted with data, and has not yet been compared with the
 	 * other racks. */
 	uint32_t restarted;
-	/* The racks whose owner has been unreachable. No poll has shown yet which writes the owner
-	 * has missed. */
+	/* The racks whose owner is or was unreachable, and may have missed writes that no poll has
+	 * reported yet. */
 	uint32_t unknown;
 	uint32_t down;
 };
@@ -53,8 +53,8 @@ void missed_of_key(const struct healer *h, struct slice key, struct key_missed *
 uint32_t missed_stand_ins(const struct healer *h, const struct key_missed *missed);
 
 void missed_on_tick(struct healer *h);
-/* Update core.heal.is_wary. While it is true, each request calls missed_of_key() to find the racks
- * that it must avoid. It is false only if all racks are up to date for all keys. */
+/* Update core.heal.is_wary. While `is_wary` is true, each request calls missed_of_key() to find the
+ * racks to avoid. `is_wary` is false only if all racks are up to date for all keys. */
 void missed_update_wary(struct core *core);
 
 #endif

@@ -40,8 +40,9 @@ struct key_view {
 	uint32_t absent, large;
 	/* The racks that restarted later than the target, and have not been compared since. */
 	uint32_t younger;
-	/* The racks in which the check did not read the key, because the server's memory is full
-	 * and the key is rarely used. A read would have delayed the key's eviction. */
+	/* The racks in which the check did not read the key. A check leaves a key unread if the
+	 * server's memory is full and the key is rarely used. A read would have delayed the key's
+	 * eviction. */
 	uint32_t unused;
 	bool has_replaced; /* the target holds a hint for a write of the whole key, such as SET */
 	bool is_at_rest;
@@ -95,9 +96,9 @@ static bool are_equal(const struct looked_replica *a, const struct looked_replic
 	return have_same_writes(a, b) && (have_same_dump(a, b) || a->contents == b->contents);
 }
 
-/* True if exactly one of the two replicas exists, and an eviction can explain that. It is enough if
- * either server has evicted keys. The server without the key may not know of its own evictions,
- * because a restart resets the count. */
+/* True if exactly one of the two replicas exists, and an eviction can explain that. Evictions on
+ * either of the two servers count, because the server without the key may not know of its own
+ * evictions: a restart resets its counter. */
 static bool may_be_evicted(const struct looked_replica *a, const struct looked_replica *b)
 {
 	const uint8_t evicts = a->evicts > b->evicts ? a->evicts : b->evicts;
@@ -156,9 +157,10 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 	}
 	RACKS_FOREACH (rack, v->e.seen) add_replica(v, rack);
 	RACKS_FOREACH (rack, k->seen) add_hints(v, rack);
-	/* A target that can evict any key may also have evicted the hints that it held about other
-	 * racks. One of those hints may have said that the would-be source has missed a write. So
-	 * trust no rack fully as a source, and treat all racks as if they had evicted keys. */
+	/* If the target's eviction policy can evict any key, the target may also have evicted the
+	 * hints that it held about other racks. One of those hints may have said that the rack we
+	 * would choose as the source has missed a write. So trust no rack fully as a source, and
+	 * treat all racks as if they had evicted keys. */
 	if (k->replicas[target].evicts == 2 && !(v->e.filling & v->target) &&
 	    exists(&k->replicas[target]))
 		v->e.evicting |= v->e.seen;
@@ -219,8 +221,9 @@ static bool has_taken(const struct key_view *v)
 	return k->is_written && v->e.seen & rack_bit(k->source);
 }
 
-/* After a copy, give the target the source's hints about other racks. The target now has the writes
- * that those racks have missed, and the hints must survive if the source loses its data. */
+/* After a copy, give the target the source's hints about other racks. The target can hold these
+ * hints, because it now has the writes that those racks have missed. The hints then survive even if
+ * the source loses its data. */
 static void inherit_hints(const struct key_view *v, uint32_t source)
 {
 	const struct looked_replica *c = &v->key->replicas[source];
@@ -235,14 +238,16 @@ static void inherit_hints(const struct key_view *v, uint32_t source)
 
 /* --- JOB_HINTS and JOB_REPORTS --------------------------------------------------------------- */
 
-/* Returns the holders whose hint about the target can be deleted without copying the key. That is
- * so if the target has the same value as the holder. The target may also hold a hint about itself,
- * which says that it is unverified. That hint can be deleted only if all racks are equal. */
+/* Returns the holders whose hint about the target can be deleted without copying the key. A hint
+ * can be deleted if the target has the same value as the hint's holder. The target may also hold a
+ * hint about itself, which says that its own value is unverified. That hint can be deleted only if
+ * all racks are equal. */
 static uint32_t settled_by_comparison(const struct key_view *v)
 {
 	const bool is_sure = v->is_at_rest || v->key->equal_looks >= EQUAL_LOOKS;
-	/* If neither a holder nor the target has the key, they look equal. But that proves nothing
-	 * if the holder may have evicted the key, and some other rack still has it. */
+	/* If neither a holder nor the target has the key, they look equal. But if some other rack
+	 * still has the key, and the holder may merely have evicted the key, this equality proves
+	 * nothing. */
 	const uint32_t mute =
 	    v->absent != v->e.seen ? v->absent & v->e.evicting & ~v->e.deleters : 0;
 	const uint32_t others = (v->alike & ~v->blamers) | (is_sure ? v->exact & ~mute : 0);
@@ -267,9 +272,8 @@ static uint32_t hint_holders_for(const struct key_view *v, uint32_t rack)
  * hint, and we cannot tell which.
  *
  * A later check may get an answer from only one of these racks. That check would see no
- * disagreement, and could trust the rack as the source. To prevent that, make each possible source
- * count as unverified. Any rack that holds a HINT_OLD does, so store a HINT_OLD about the target in
- * each of them. */
+ * disagreement, and could trust the rack as the source. To prevent that, store a HINT_OLD about the
+ * target in each possible source. A rack that holds a HINT_OLD counts as unverified itself. */
 static void mark_divided_sources(const struct key_view *v, uint32_t behind)
 {
 	const struct heal_evidence *e = &v->e;
@@ -293,14 +297,14 @@ static void plan_repair(const struct key_view *v, enum heal_job job)
 	const uint32_t behind = v->e.lacking | v->e.failed | v->e.barred;
 	const bool may_repair = v->e.seen == v->healer->all && !v->healer->has_strays;
 	const uint32_t source = may_repair ? heal_proven_source(&v->e) : HEAL_NO_SOURCE;
-	/* A large key is not repaired. A check sees only its length, so it cannot prove that the
-	 * key is idle. */
+	/* A large key is not repaired. A check sees only the length of such a key, and so cannot
+	 * prove that the key is idle. */
 	if (source != HEAL_NO_SOURCE && v->is_at_rest && !(v->large & rack_bit(source))) {
 		if (has_taken(v) ||
 		    strcmp(k->replicas[source].state, k->replicas[v->e.target].state) == 0) {
 			/* The target now equals the source. If a third rack holds a hint that the
-			 * source has missed a write, the target is missing that write too. So that
-			 * rack's hint about the target must stay. */
+			 * source has missed a write, the target is missing that write too. So the
+			 * third rack's hint about the target must stay. */
 			const uint32_t kept = v->holders & hint_holders_for(v, source) & ~v->equal;
 			k->settled = v->holders & v->e.seen & ~kept;
 			k->reported = job == JOB_HINTS ? kept : 0;
@@ -349,19 +353,19 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 	} else if (peers & ~v->alike) {
 		/* The target differs from a rack that is not known to have missed a write, so
 		 * report the key. Normally nothing shows which rack is right, and the report gets
-		 * HINT_UNVERIFIED. But if the target has taken over keys in a ring change
-		 * (HEAL_MARK_RANGE), it has missed their earlier writes, and the report gets
-		 * HINT_OLD. */
+		 * HINT_UNVERIFIED. But the target may have taken over keys in a ring change
+		 * (HEAL_MARK_RANGE). It has then missed the earlier writes of those keys, so the
+		 * report gets HINT_OLD. */
 		const char *mark = v->key->replicas[e->target].server->facts.mark;
 		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
 			report(v, v->target,
 			       strstr(mark, HEAL_MARK_RANGE) ? HINT_OLD : HINT_UNVERIFIED);
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->unverified)) {
 		/* No trusted rack confirms the target's value, so the target may have lost writes.
-		 * But the target may hold hints that other racks have missed a write. Once the
-		 * comparison ends and the target's mark is removed, those hints would count as
-		 * proof that the target's value is right. To prevent that, add HINT_OLD to those
-		 * hints. */
+		 * But the target may hold hints which say that other racks have missed a write.
+		 * Once the comparison ends and the target's mark is removed, those hints would
+		 * count as proof that the target's value is right. To prevent that, add HINT_OLD to
+		 * those hints. */
 		hints_add(v->healer, name_of(v->key),
 			  (struct heal_hint){ v->target, e->lacking & ~v->equal, HINT_OLD,
 					      PLACE_HINT, 0 });
@@ -386,17 +390,18 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	/* The target already has a value that this batch did not write. If an up-to-date rack has
 	 * the same value, the target keeps it. Otherwise the racks vote.
 	 *
-	 * In a repeated walk, the target's value may be a copy that the earlier walk made. Racks
-	 * that may have lost or missed writes then have no vote. These are the racks in `unsure`,
-	 * and those that evict keys. */
+	 * In a repeated walk, the target's value may be a copy that the earlier walk made. In that
+	 * case, a rack has no vote if it may have lost or missed writes: if it is in `unsure`, or
+	 * evicts keys. */
 	if (e->digests[e->target] != 0 && !v->key->is_ours) {
 		const uint32_t same = v->equal & e->seen & ~v->target & ~e->filling & ~e->lacking;
 		if (same != 0) return (uint32_t)__builtin_ctz(same);
 		if (is_repeat) voters &= ~(unsure | e->evicting);
 	}
 	/* A server that restarted later than the target has no vote, because the restart may have
-	 * lost writes that the target has. Even the server from which we copied the target's value
-	 * is excluded: it may have restarted after our copy, and come back with an older value. */
+	 * lost writes that the target has. This applies even to the server from which we copied the
+	 * target's value. That server may have restarted after our copy, and come back with an
+	 * older value. */
 	if (e->digests[e->target] != 0) voters &= ~v->younger;
 	/* We copied the key, and it has since disappeared from all other racks. Choose one of them
 	 * as the source, which deletes the key from the target. The delete does no harm even if the
@@ -404,7 +409,7 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	if (v->key->is_ours && voters != 0 && (e->seen & ~v->absent) == v->target)
 		return (uint32_t)__builtin_ctz(voters);
 	/* A rack in `unsure` may have lost the key, or missed the write that created it. So if the
-	 * key is absent there, the rack has no vote. The exception is a rack with a hint that a
+	 * key is absent there, the rack has no vote. The exception is a rack whose hint says that a
 	 * client has deleted the key. */
 	voters &= ~(v->absent & unsure & ~e->deleters);
 	return heal_likely_source(e, voters, &is_majority);
@@ -442,9 +447,9 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
 	const bool is_plain = (e->lacking | e->failed | e->unverified) == 0;
-	/* The target's mark has changed, so the target has restarted again during this walk. We can
-	 * then no longer tell which sources have restarted since it lost its data. Leave the key to
-	 * the next walk. */
+	/* The target's mark has changed, so the target has restarted again during this walk. We
+	 * then cannot tell which sources have restarted since the target lost its data. Leave the
+	 * key to the next walk. */
 	if (strcmp(order->mark, k->replicas[e->target].server->facts.mark) != 0) {
 		k->is_gap = true;
 		return;
@@ -457,13 +462,14 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	 * For example, an earlier walk may have handled and reported the key, or the target may
 	 * have granted a lock (hint_divided_grant() in heal_request.c). */
 	if (v->holders & v->target & ~v->absent) return;
-	/* The scan found the key on the target itself. If the target holds a hint that other racks
-	 * have missed a write of the key, the target's value is the newer one, and stays. */
+	/* The scan found the key on the target itself. The target may hold a hint which says that
+	 * other racks have missed a write of the key. The target's value is then the newer one, and
+	 * stays. */
 	if (order->source == HEAL_NO_SOURCE && order->known != HEAL_NO_SOURCE && e->spared) return;
-	/* A client's delete may have reached the target just before our copy, which would then have
-	 * brought the key back. So the target's value counts as confirmed only if this check has
-	 * read the same value in another rack. An older answer from a skipped rack is not
-	 * enough. */
+	/* A client's delete may have reached the target just before our copy. The copy has then
+	 * brought the deleted key back. So the target's value counts as confirmed only if this very
+	 * check has read the same value in another rack. If the check has skipped a rack
+	 * (`unasked`), that rack's older answer does not count. */
 	const bool is_confirmed =
 	    (v->equal | (v->absent & v->target ? v->alike : 0)) & others & ~k->unasked;
 	if (is_plain && is_confirmed && (k->is_written ? v->alike : v->equal) == e->seen) return;
@@ -483,8 +489,8 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	} else if (!k->was_copied) {
 		copy_from(v, source);
 	} else {
-		/* The key keeps changing, or the target refuses it. Add a hint, so that it is
-		 * repaired later. */
+		/* The key keeps changing, or the target refuses the copy. Add a hint, so that the
+		 * key is repaired later. */
 		const uint32_t holders = others & ~e->filling ? others & ~e->filling : others;
 		hints_add(v->healer, name_of(k),
 			  (struct heal_hint){ holders, v->target, HINT_MISSED, PLACE_HINT, 0 });

@@ -30,7 +30,8 @@ struct batch_order {
 	uint32_t target; /* the rack that is repaired, filled or compared */
 	uint32_t source; /* JOB_FILL: the rack whose scan found the keys; or HEAL_NO_SOURCE */
 	/* A rack that this walk has already scanned, or HEAL_NO_SOURCE. If a key exists both in
-	 * that rack and on the target, the earlier scan has handled it, so the batch skips it. */
+	 * that rack and on the target, the earlier scan has already handled the key, so the batch
+	 * skips the key. */
 	uint32_t known;
 	bool is_repeat;	  /* JOB_FILL: an earlier walk may already have copied these keys */
 	const char *mark; /* JOB_FILL: the target's mark when the walk began; the walk owns it */
@@ -59,8 +60,8 @@ struct looked_replica {
 	/* 0 if the server has evicted nothing, 1 if it evicts only keys with a TTL, and 2 if it
 	 * evicts any key. */
 	uint8_t evicts;
-	/* Two sets of racks. This server has a flag about the racks in `flagged`. It has been told
-	 * that writes to the racks in `awaited` are still in flight. */
+	/* Two sets of racks. This server has a flag about the racks in `flagged`. Workers have told
+	 * this server that writes to the racks in `awaited` are still in flight. */
 	uint32_t flagged, awaited;
 	struct scratch hints; /* its hints for the key, as RESP pairs: a rack and a hint */
 };
@@ -84,8 +85,9 @@ struct looked_key {
 	bool is_written; /* the target has stored the copy, and the source has not changed since */
 	bool is_ours;	 /* this batch has written some value of the key to the target */
 
-	/* The result, at STEP_DONE. In the racks of `settled`, the batch deletes the key's hint
-	 * about the target. In the racks of `reported`, it turns that hint into a report. */
+	/* The result, at STEP_DONE. Both fields are sets of racks that hold a hint about the target
+	 * for this key. The batch deletes the hints in the racks of `settled`, and turns the hints
+	 * in the racks of `reported` into reports. */
 	uint32_t settled, reported;
 	bool is_gap; /* the key could not be handled, so the walk must be repeated */
 

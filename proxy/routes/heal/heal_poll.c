@@ -51,17 +51,17 @@ static void forget_list(struct heal_server *s)
 	s->version[0] = '\0';
 }
 
-/* True if `rack` is in the same site as `s`. Only then does a flag or a report on `s` divert reads
- * away from `rack`. Flags and reports may last for days, and reads must not go to a distant site
- * for that long. */
+/* True if `rack` is in the same site as `s`. A flag or a report on `s` can make other racks answer
+ * in place of `rack`, but only within one site. Flags and reports may last for days, and reads must
+ * not go to a distant site for that long. */
 static bool is_in_site(const struct heal_server *s, uint32_t rack)
 {
 	return (heal_site_of(s->healer, rack) & rack_bit(s->rack)) != 0;
 }
 
-/* Call this if `s` has a flag about `rack`, or too many hints about `rack` to list. We then do not
- * know which keys are affected, so the result applies to all keys of `s`. The result is one of
- * these two, encoded by heal_bits():
+/* Call this if `s` has a flag about `rack`, or has more hints about `rack` than a poll can return.
+ * We then do not know which keys are affected, so the result applies to all keys of `s`. The result
+ * is one of these two, encoded by heal_bits():
  * - HINT_MISSED: `rack` has missed writes, so other racks answer all reads of those keys.
  * - HINT_UNVERIFIED: `rack` may differ from the other racks.
  *
@@ -94,9 +94,10 @@ static uint64_t take_list(struct heal_server *s, bool evicts, uint32_t rack, enu
 			s->facts.list = xcalloc(1, sizeof(*s->facts.list));
 			s->facts.list->refs = 1;
 		}
-		/* A holder that evicts may have evicted the key before the write. After a write
-		 * such as HSET, it then has only part of the value. So the holder itself counts as
-		 * unverified, unless the write was of the whole key. */
+		/* If the holder evicts keys, it may have evicted this key before the write. After a
+		 * write such as HSET, the holder then has only part of the value. So the holder
+		 * itself counts as unverified. That does not apply if the write replaced the whole
+		 * key. */
 		const bool is_whole = !evicts || kinds & (HINT_REPLACED | HINT_OLD | HINT_CREATED);
 		key_table_add(&s->facts.list->keys, key_table_digest(key),
 			      heal_bits(rack_bit(rack), kinds) |
@@ -140,12 +141,12 @@ static void take_racks(struct heal_server *s, struct slice reply)
 	}
 }
 
-/* Have `s` filled if it was empty at its first poll, while another rack had keys. This detects a
- * restart that no proxy saw, because all proxies restarted too.
+/* If `s` was empty at its first poll while another rack had keys, mark `s` for filling. This
+ * detects a restart that no proxy saw, because all proxies restarted too.
  *
  * The first polls are not simultaneous. In a new installation, clients may write the first keys
- * after the poll of `s`, but before the poll of the other rack. So `s` is filled only if it is
- * still empty, or if the other rack has loaded its keys from disk. */
+ * after the poll of `s`, but before the poll of the other rack. `s` has then lost nothing. So `s`
+ * is filled only if it is still empty, or if the other rack has loaded its keys from disk. */
 static void fill_if_empty(struct heal_server *s, enum heal_wanted_mark wanted_mark)
 {
 	for (const struct heal_server *o = s->healer->servers; s->was_empty && o != NULL;
@@ -160,8 +161,8 @@ static void fill_if_empty(struct heal_server *s, enum heal_wanted_mark wanted_ma
 }
 
 /* Handle another node's answer to HEAL_QUESTION. An error means that the node does not run healing.
- * While we were down, our server may have missed writes from that node, and the node has left no
- * hints about them. So our server must be compared. */
+ * While we were down, that node's writes may not have reached our server, and that node has left no
+ * hints about those writes. So our server must be compared. */
 static void on_other_node(void *ctx, const struct heal_reply *reply)
 {
 	struct healer *h = ctx;
@@ -185,7 +186,8 @@ static void log_mark(const struct heal_server *s, struct slice mark)
 /* Detect that the server has evicted its own healing data. `birth` is a unique text, stored in the
  * same hash as the server's flags. The text changes when that hash is created again. If it changes
  * without a restart, the server has evicted the hash, and perhaps hints too. To replace what was
- * lost, the server gets a new flag about each rack that its hints, reports or flags were about. */
+ * lost, take each rack about which the server held a hint, report or flag, and give the server a
+ * new flag about that rack. */
 static void take_birth(struct heal_server *s, struct slice birth, bool is_same_run)
 {
 	const uint32_t named = __atomic_exchange_n(&s->entry->named, 0, __ATOMIC_RELAXED);
@@ -208,8 +210,8 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	if (!slice_eq(run_id, slice_of(facts->run_id))) {
 		/* The server has restarted; estimate when. A restart breaks our connections, so
 		 * requests that began after the last broken connection have reached the new
-		 * process. If the server is behind another node, none of our connections breaks,
-		 * and we can only use the current time. */
+		 * process. If we reach the server through another node, the restart breaks none of
+		 * our connections, and we can only use the current time. */
 		const bool has_broken = s->has_answered && s->dest->broken_us > s->answered_us;
 		if (facts->run_id[0] != '\0')
 			facts->run_us = has_broken ? s->dest->broken_us : core_now(h->core);
@@ -217,9 +219,9 @@ static void take_reply(struct heal_server *s, struct slice reply)
 		/* The server may have restarted in the middle of being filled. It may then have
 		 * loaded a snapshot with its old mark, and with some keys that were already copied.
 		 * Each mark contains a timestamp, so remember the old mark's timestamp. If the next
-		 * fill finds the same timestamp in the mark, it is a repeat (heal_walk.is_repeat).
-		 * It then does not overwrite the server's keys from racks that may have lost
-		 * writes: see fill_source() in heal_plan.c. */
+		 * fill finds the same timestamp in the mark, that fill counts as a repeat
+		 * (heal_walk.is_repeat). A repeat does not overwrite the server's keys with values
+		 * from racks that may have lost writes: see fill_source() in heal_plan.c. */
 		slice_number_after(slice_of(facts->mark), " ", &s->walked_ms);
 		s->settled = s->has_answered ? ~(facts->hinted | facts->reported) : 0;
 		heal_keep_text(facts->run_id, sizeof(facts->run_id), run_id);
@@ -305,8 +307,9 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 
 /* --- what a server is asked ------------------------------------------------------------------ */
 
-/* Returns the racks about which the poll asks `s` for all its hints. For the other racks, it asks
- * only for a sample. A rack is included if it has a reachable server that shares keys with `s`. */
+/* Returns the racks whose hints the poll fetches from `s` in full. For the other racks, the poll
+ * fetches only a sample of the hints. A rack is in the result if it has a reachable server that
+ * shares keys with `s`. */
 static uint32_t racks_to_list(const struct heal_server *s)
 {
 	uint32_t racks = 0;
@@ -336,13 +339,13 @@ static const char *lease_request(const struct heal_server *s)
  * the server had at our last poll.
  *
  * If the server has been unreachable since we started, we know no run id, and send our own uptime
- * instead. The server has restarted if its uptime is shorter. We cannot just test whether it is
- * empty, because clients may have written to it before this poll.
+ * instead. If the server's uptime is shorter than ours, the server has restarted. We cannot just
+ * test whether the server is empty, because clients may have written to it before this poll.
  *
  * Uptimes are in whole seconds, so the server's uptime may be too close to ours to tell which is
  * shorter. In that case, our own server counts as restarted. Another node's server counts as not
- * restarted. We reach that server only through its node. So it may have been unreachable merely
- * because its node was still starting. */
+ * restarted, because its outage has another explanation: we reach that server only through its
+ * node, and that node may still have been starting. */
 static void put_known_run(const struct heal_server *s, struct heal_args *args)
 {
 	const struct healer *h = s->healer;
@@ -350,8 +353,8 @@ static void put_known_run(const struct heal_server *s, struct heal_args *args)
 	    (int)((core_now(h->core) - h->began_us) / 1000000) + (s == h->own_store ? 2 : -1);
 	if (s->wanted_mark == WANT_COMPARE)
 		/* The server must be compared, for example because its rack was just added. The
-		 * script marks a restarted server for comparison, so send a limit that makes any
-		 * uptime look like a restart. */
+		 * script marks a restarted server for comparison, so send the largest possible
+		 * uptime as ours. Any server then looks as if it had restarted. */
 		age_s = INT32_MAX;
 	char young[16] = "";
 	if (s->is_of_start && s->facts.is_away && age_s > 0)

@@ -14,7 +14,7 @@
  *
  * Only the first worker polls. While all racks are healthy, a node polls only its own server. If
  * that server has hints or a mark, the node notifies the other nodes with HEAL_QUESTION
- * (heal_call.h), and they then poll all servers.
+ * (heal_call.h), and those nodes then poll all servers.
  *
  * Threads:   each worker's own; the results reach the other workers through heal_board.h.
  * Ownership: the results are in struct heal_server. The first worker sets the gauges.

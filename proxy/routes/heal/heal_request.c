@@ -8,8 +8,9 @@
 #include "proxy/routes/heal/heal_hints.h"
 #include "proxy/routes/heal/key_table.h"
 
-/* effect_on() parses the whole transaction once for each key, which takes quadratic time. For a
- * transaction with more keys than this, it assumes that each key is changed. */
+/* effect_on() parses the whole transaction once for each key, which takes quadratic time. If a
+ * transaction has more keys than this limit, effect_on() simply assumes that each key is
+ * changed. */
 enum { TRANSACTION_KEYS_MAX = 64 };
 
 /* --- who may answer -------------------------------------------------------------------------- */
@@ -189,9 +190,9 @@ static bool has_command(const struct fan *f, command_test_fn *passes)
 	return has;
 }
 
-/* True if harm is done when the command runs but its client gets no reply, as with a pop. This also
- * applies to a read inside a transaction, because the transaction may then delete the value that it
- * has read. */
+/* True if the command must not take effect without its client getting the reply. A pop is an
+ * example: the popped element would be lost. The result is also true for a read inside a
+ * transaction, because the transaction may go on to delete the value that it has read. */
 static bool needs_reply(const struct op_info *info, struct slice sent, uint32_t key_count)
 {
 	return key_count > 0 && (info->access == OP_READ || resp_needs_reply(info, sent));
@@ -291,8 +292,8 @@ static void hint_keys(const struct heal_write *w, struct heal_hint hint, bool ha
 	fan_keys_fini(&keys);
 }
 
-/* Mark the write's keys as unverified in each of these racks. Each rack stores a hint about itself,
- * which stays until all racks are found equal. */
+/* Mark the write's keys as unverified in each of these racks. Each rack stores a hint about itself.
+ * That hint stays until the key is found equal in all racks. */
 static void mark_unverified(const struct heal_write *w, uint32_t racks)
 {
 	RACKS_FOREACH (rack, racks)
@@ -302,8 +303,8 @@ static void mark_unverified(const struct heal_write *w, uint32_t racks)
 			  false);
 }
 
-/* The racks that have the write. If a script has failed in all racks, these are the racks that
- * returned the script's error, because a script may have written keys before it failed. */
+/* The racks that have the write. A script may write keys before it fails. So if a script has failed
+ * in all racks, the result is the racks that returned the script's error. */
 static uint32_t racks_with_write(const struct heal_write *w)
 {
 	return w->good != 0 || !resp_runs_script(w->fan->info) ? w->good : w->refused;
@@ -326,8 +327,8 @@ void heal_write_hint(struct heal_write *w)
 /* Add hints for a write whose client got an error. The client cannot know whether the write has
  * run, so either outcome is correct. Normally healing copies the result to the racks that have
  * missed the write. But the result of a pop or a similar write must not be copied, because the
- * client never got the element, and its retry must still find it. For such a write, the racks that
- * may have run it are only marked as unverified. */
+ * client never got the element, and the client's retry must still find that element. For such a
+ * write, the racks that may have run it are only marked as unverified. */
 static void hint_failed_write(const struct heal_write *w)
 {
 	const uint32_t holders = w->good != 0 ? w->good : w->in_doubt & -w->in_doubt;
@@ -375,9 +376,10 @@ static void hint_divided_grant(const struct heal_write *w)
 	 * - All grants come from the racks in `emptied`.
 	 * - At least one refusal (`idle`) comes from a rack that is not being filled. */
 	const bool has_winner = emptied != granters || (w->idle & ~missed.filling) == 0;
-	/* If this client did not get the lock, another client holds it. A rack that granted the
-	 * lock has then missed that other client's write. Add a hint about this rack, but only if
-	 * the rack is being filled or is already known to have missed a write.
+	/* If this client did not get the lock, another client holds it. Any rack that granted the
+	 * lock to this client has therefore missed the other client's write. Such a rack gets named
+	 * in a hint, but only if the rack is being filled or is already known to have missed a
+	 * write.
 	 *
 	 * If this client got the lock, filling must not overwrite the lock. So mark the key as
 	 * unverified in the racks in `emptied`: filling leaves such a key alone (plan_fill() in

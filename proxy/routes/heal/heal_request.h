@@ -8,7 +8,7 @@
  * - A replica is unverified if it may differ from the others, and nothing proves which is right.
  * - A server that has lost its data is filled: it gets all its keys from other racks.
  * - A stand-in is a rack that answers in place of a rack that has missed a write.
- * - A fan (../fan.h) is the state of a request for which a route sends requests of its own.
+ * - A fan (../fan.h) holds a client's request while a route sends copies of it to the racks.
  *
  * Racks are numbered in two ways. In the functions' arguments and results, a rack is called a
  * replica, and has its index among the route's replicas. In struct heal_write, a rack has its index
@@ -37,14 +37,14 @@
  * gets the first replica's answer. Different proxies may have different first replicas, so two
  * clients could then get the same lock.
  *
- * A tie-break is allowed only if all other replicas are known to be up to date. If such replicas
- * disagree, the only possible cause is that the request has raced with a write. A multi-key read
- * gets no tie-break, because the replica that is being filled may have only some of the keys. */
+ * A tie-break is allowed only if all other replicas are known to be up to date. Up-to-date replicas
+ * can disagree only because the request has raced with a write. A multi-key read gets no tie-break,
+ * because the replica that is being filled may have only some of the keys. */
 uint32_t heal_filling_replicas(const struct heal_replicas *replicas, const struct fan *f,
 			       bool *may_side_out);
-/* For requests without a quorum. Returns the replicas that should not answer, because they have
- * missed a write of a requested key or are being filled. `*stand_in_out` is set to the replica that
- * answers in their place. If no replica can be the stand-in, the result is 0. */
+/* Use it for requests that need no quorum. Returns the replicas that should not answer, because
+ * they have missed a write of a requested key or are being filled. `*stand_in_out` is set to the
+ * replica that answers in their place. If no replica can be the stand-in, the result is 0. */
 uint32_t heal_yielding_replicas(const struct heal_replicas *replicas, const struct fan *f,
 				uint32_t *stand_in_out);
 /* The replicas that are up to date for all keys of the request, and may acknowledge a write. */
@@ -53,8 +53,8 @@ uint32_t heal_complete_replicas(const struct heal_replicas *replicas, const stru
  * missed a write of the key, and a later child is both reachable and up to date. */
 bool heal_passes_child(const struct fan *f, uint32_t child);
 
-/* A quorum read has found that the replicas `outvoted` differ from the majority. `key` is the index
- * of the key in the request. */
+/* Call it when a quorum read has found that the replicas `outvoted` differ from the majority. `key`
+ * is the index of the key in the request. */
 void heal_outvoted(const struct heal_replicas *replicas, const struct fan *f, uint32_t key,
 		   uint32_t outvoted);
 
@@ -68,8 +68,8 @@ struct heal_write {
 	bool is_late;		      /* the write has been in flight for over 250 ms */
 	bool is_acknowledged;
 	uint64_t start_us;
-	/* The racks, grouped by their answers so far. The racks in `good` have run the write. The
-	 * other three sets match the values of enum heal_miss. `in_doubt` is a subset of
+	/* The racks, grouped by their answers so far. The racks in `good` have run the write. For
+	 * `refused`, `failed` and `in_doubt`, see enum heal_miss below. `in_doubt` is a subset of
 	 * `failed`. */
 	uint32_t good, refused, failed, in_doubt;
 	/* The hints that this write has created so far: `holders` hold them, and they are about the
@@ -92,8 +92,8 @@ struct heal_write {
 /* Call it before the write is sent to any replica. */
 void heal_write_begin(struct heal_write *w, const struct heal_replicas *replicas, struct fan *f);
 /* Record that the client waits for the reply of the replica `stand_in`. Call it if the replica that
- * normally answers the client has missed an earlier write. `fn` is called if the stand-in goes
- * silent. */
+ * normally answers the client has missed an earlier write. If the stand-in's server becomes
+ * unreachable during the wait, `fn` is called. */
 void heal_write_await(struct heal_write *w, uint32_t stand_in, void (*fn)(struct fan *f));
 
 /* Call it when the replica has run the write. */

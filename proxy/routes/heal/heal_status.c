@@ -2,9 +2,9 @@
 
 enum { CATCH_UP_TICKS = 60 * HEAL_TICKS_PER_S };
 
-/* When `rack` misses a write, several other racks store a hint about it. Adding up their hints
- * would count that key several times. So each gauge shows the count of the one rack that has the
- * most. */
+/* When `rack` misses a write of a key, several other racks each store a hint about that key. Adding
+ * up their hints would count the key several times. So each gauge shows only the largest count that
+ * any single rack has. */
 void status_set_gauges(const struct healer *h, uint32_t rack)
 {
 	uint64_t hints[HEAL_RACKS_MAX] = { 0 }, reports[HEAL_RACKS_MAX] = { 0 };
@@ -31,14 +31,14 @@ void status_begin_catch_up(struct healer *h)
 	h->catch_up_until = h->ticks + CATCH_UP_TICKS;
 }
 
-/* True if the node must report that it is not ready. That makes a rolling restart wait before it
- * stops the next node. Otherwise two replicas would be out of date at once, and perhaps no replica
- * would be left to repair them from.
+/* True if the node must report that it is not ready. A rolling restart then waits before it stops
+ * the next node. Without that wait, two replicas would be out of date at once, and perhaps no
+ * replica would be left to repair them from.
  *
  * The node is not ready before its first polls, or while its own server is unreachable. While its
  * server is catching up, the node reports that it is not ready only if another rack can serve its
  * clients:
- * - If the node's server is being filled, any rack that already has its keys will do.
+ * - If the node's server is being filled, the other rack can be any rack that is not being filled.
  * - If the node's server is only being repaired or compared, the other rack must be in the same
  *   site (data center), and must have all writes. */
 static bool local_server_is_behind(struct healer *h)

@@ -14,8 +14,8 @@ enum {
 	BATCHES_MAX = 64,
 	SCAN_FAILURES_MAX = 10 * HEAL_TICKS_PER_S,
 	/* After a walk that resolves no hint, the pause before the next walk doubles, up to
-	 * REST_TICKS_MAX. The pause is then extended by the servers' working time for the walk,
-	 * multiplied by REST_PER_WORK. */
+	 * REST_TICKS_MAX. On top of that, the pause grows by REST_PER_WORK times the time that the
+	 * servers have worked for the walk. */
 	REST_TICKS_MAX = 20 * HEAL_TICKS_PER_S,
 	REST_PER_WORK = 20,
 	OLD_MARK_MS = 2000,
@@ -48,8 +48,8 @@ static bool has_reports(uint32_t part)
 
 /* True if the walk must scan this part of `s`. Besides the other racks' keys, filling scans two
  * more things:
- * - The other racks' hints. The target must inherit all hints, and a scan of keys does not find the
- *   hint of a deleted key.
+ * - The other racks' hints. The target must get a copy of each hint. A scan of the keys alone would
+ *   miss the hints of deleted keys.
  * - The target's own keys. A write may have created a key there that the other racks do not
  *   have. */
 static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t part)
@@ -87,8 +87,8 @@ static struct heal_server *next_server(const struct heal_walk *w, const struct h
 
 /* Advance to the next part that must be scanned, starting at this server and part. Two batches must
  * not work on the same key at once. So if the next part may repeat keys that were already scanned,
- * the walk first waits for its running batches. That happens when the walk enters another rack, and
- * when filling reaches a list of hints. */
+ * the walk first waits for its running batches. Keys may repeat when the walk enters another rack,
+ * and when filling reaches a list of hints. */
 static void seek(struct heal_walk *w, struct heal_server *s, uint32_t part)
 {
 	const uint32_t parts = 1 + 2 * w->target->healer->rack_count;
@@ -239,9 +239,9 @@ static bool flag_names_only(const struct heal_server *holder, const struct heal_
 }
 
 /* Call it when the target has been filled. The target now has the writes that it missed, so delete
- * the other servers' flags that apply only to the target. Those servers may also have flags about a
- * third rack. The target has copied the writes that this third rack has missed, so the target gets
- * the same flags. */
+ * the other servers' flags that apply only to the target. One of those servers may also have a flag
+ * about a third rack, which says that the server has writes that the third rack has missed. The
+ * target has copied those writes, so the target gets the same flag. */
 static void settle_flags(struct heal_server *target)
 {
 	struct healer *h = target->healer;
@@ -258,9 +258,9 @@ static void settle_flags(struct heal_server *target)
 	}
 }
 
-/* True if some source has not been polled since the walk ended. We wait for that poll because it
- * shows whether the source has restarted empty during the walk, which would make the target
- * incomplete. */
+/* True if some source has not been polled since the walk ended. A source may have restarted empty
+ * during the walk, which would leave the target incomplete. We wait for the poll because it shows
+ * such a restart. */
 static bool awaits_polls(const struct heal_walk *w)
 {
 	for (const struct heal_server *s = w->target->healer->servers; s != NULL; s = s->next)
@@ -284,9 +284,9 @@ static bool has_full_source(const struct heal_walk *w)
  * filled itself.
  *
  * After filling, the target must still be compared in two cases: some racks did not take part, or
- * the target was filled because it had taken over more keys (HEAL_MARK_RANGE). Its mark is then
- * replaced by a mark for comparing. Reads avoid a server that is marked for filling, but use a
- * server that is marked for comparing. The comparison runs once all racks are up. */
+ * the target was filled because it had taken over more keys (HEAL_MARK_RANGE). The target's mark is
+ * then replaced by a mark for comparing. With that mark the server answers clients' reads again,
+ * which it does not while it is marked for filling. The comparison runs once all racks are up. */
 static bool end_mark(const struct heal_walk *w)
 {
 	struct heal_args args = { 0 };
@@ -319,7 +319,7 @@ static void end_strays(struct healer *h, uint32_t era)
 }
 
 /* True if a hint may still be on the former server of its key. Repairs must then wait, because that
- * hint may be the only evidence that a source has missed a write. They wait even if the former
+ * hint may be the only evidence that a source has missed a write. Repairs wait even if the former
  * server is unreachable. */
 static bool has_strays(const struct healer *h)
 {
@@ -366,7 +366,7 @@ static uint32_t first_rack(const struct heal_walk *w)
 }
 
 /* True if a server that shares keys with the target is being filled. A comparison waits until that
- * has ended, because an incomplete server cannot confirm the target's values. */
+ * server has been filled, because an incomplete server cannot confirm the target's values. */
 static bool has_empty_peer(const struct heal_server *target)
 {
 	for (const struct heal_server *s = target->healer->servers; s != NULL; s = s->next)
@@ -393,10 +393,10 @@ static void begin(struct heal_walk *w, enum heal_job kind, struct heal_server *t
 	}
 	uint64_t marked_ms = 0;
 	slice_number_after(slice_of(target->facts.mark), " ", &marked_ms);
-	/* The walk is a repeat if an earlier walk may already have copied keys under this mark.
-	 * That is possible if the mark was set before this proxy started. It is also possible if
-	 * the mark was set before the server restarted, which means that the server has loaded the
-	 * mark from a snapshot. In both cases we do not know how far filling has got, or which
+	/* The walk is a repeat if an earlier walk may already have copied keys since the target got
+	 * its mark. That is possible if the mark was set before this proxy started. It is also
+	 * possible if the mark is older than the server's last restart; the server has then loaded
+	 * the mark from a snapshot. In both cases we do not know how far filling has got, or which
 	 * sources have restarted since. */
 	const uint64_t known_us =
 	    h->began_us > target->facts.run_us ? h->began_us : target->facts.run_us;

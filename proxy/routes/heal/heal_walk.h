@@ -13,8 +13,8 @@
  *   or compared (its keys are checked against other racks).
  * - A server is ready if it is up, and healing may read and write its keys.
  *
- * A lease on each server ensures that only one proxy heals it. That proxy runs three walks for the
- * server:
+ * Only one proxy heals a server: the proxy that holds the server's lease. That proxy runs three
+ * walks for the server:
  * - One walk goes through the hints about the server.
  * - One walk goes through the reports about the server.
  * - One walk fills or compares the server. It scans the keys in all racks, and processes the keys
