@@ -35,8 +35,8 @@ uint32_t late_parts_find(const struct request *req, const struct command *cmd,
 	parser_fini(&p);
 
 	/* A route with `per_key` gets each command as a separate part, so several parts may reach
-	 * the same server. Those parts must keep their order. So if one of them is late, all that
-	 * follow it are late too. */
+	 * the same server. Those parts must keep their order. So once such a part is late, each
+	 * following part with `per_key` is late too. */
 	uint32_t count = 0;
 	bool is_behind = false;
 	for (uint32_t part = 0; part < part_count; part++) {

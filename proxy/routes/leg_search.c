@@ -19,8 +19,9 @@ struct key_set {
 
 /* A handle's choice for a key is one of these:
  * - The index of a child. The key goes to that child, and the handle is not involved any more.
- * - The index of a child, plus IN_LEG. The key goes to that child, but the handle must see each
- *   request that is sent to a server there, for example to fail over.
+ * - The index of a child, plus IN_LEG. The key goes to that child, but each request to a server
+ *   below that child must still pass through the handle, for example so that the handle can fail
+ *   over.
  * - STAYS. The search ends at this handle, which decides later what to do with the key. */
 enum { IN_LEG = 1 << 16, STAYS = 2 << 16 };
 
@@ -86,8 +87,8 @@ static struct known_way *known_way_of(struct known_way *known, const struct rout
 	return &known[(uintptr_t)below / sizeof(void *) % KNOWN_WAYS];
 }
 
-/* The keys have been searched below child number `child` of the handle `t`, and set->out has the
- * targets found there. But `t` must see the requests too, so wrap each target in a leg. For
+/* The search below child number `child` of the handle `t` has ended, and set->out has the targets
+ * found there. But the requests must also pass through `t`, so wrap each target in a leg. For
  * example, "server A" becomes "through `t` to server A". */
 static void put_into_legs(const struct tree_route *t, uint32_t child, const struct ask *ask,
 			  const struct key_set *set)
@@ -116,10 +117,11 @@ static const struct route *shared_way(const struct tree_route *t, struct ask *as
 	return choice == IN_LEG ? legs_through(ask->view->core, t, 0, below) : NULL;
 }
 
-/* The search at a failover handle. Such a handle sends a key to its first child, t->to[0], as long
+/* Search below a failover handle. Such a handle sends a key to its first child, t->to[0], as long
  * as the key's server below that child is up. So we begin by finding each key's server below the
  * first child. Keys that share a healthy server take the same path, so the handle is asked about
- * only one of them. If a server is down, the handle is asked about each of that server's keys. */
+ * only one of those keys. If a server is down, the handle is asked about each of that server's
+ * keys. */
 static void search_first_child(const struct tree_route *t, struct ask *ask,
 			       const struct key_set *set)
 {
@@ -141,7 +143,7 @@ static void search_first_child(const struct tree_route *t, struct ask *ask,
 
 /* --- handles that choose --------------------------------------------------------------------- */
 
-/* Continue the search for keys for which the handle `t` has made the same choice. */
+/* Continue the search for the keys in `set`. The handle `t` has made `choice` for all of them. */
 static void follow(const struct tree_route *t, uint32_t choice, struct ask *ask, struct key_set set)
 {
 	if (choice == STAYS && t->type->leg_group) {

@@ -12,8 +12,8 @@
  * The keys descend the tree together. Each handle chooses the child to which a key goes. If that
  * choice does not depend on the key, the handle is asked only once for all keys. Otherwise it is
  * asked for each key, and the keys are grouped by child. When a group reaches a pool, the pool
- * finds the servers of all its keys in one call. Each key gets the same target as from legs_find(),
- * which handles one key at a time.
+ * finds the servers of all its keys in one call. The result is the same as if legs_find() were
+ * called for each key.
  *
  * Threads:   the worker's own.
  * Ownership: see legs.h.

@@ -17,7 +17,7 @@
  * - A poll is a periodic request that reads a server's run id, mark, hints and flags. Only the
  *   first worker polls.
  * - A server is ready if it is up, and healing may read and write its keys.
- * - A server's lease gives one worker of one proxy the right to heal that server.
+ * - Each server has a lease. Only the worker that holds the lease may heal that server.
  * - A walk is a scan for the keys that need healing. It passes them on in batches, whose keys are
  *   checked and copied together.
  * - A view is a worker's snapshot of all pools and routes.
@@ -83,18 +83,18 @@ struct heal_server {
 	uint64_t answered_us;
 	uint64_t fastest_poll_us; /* an estimate of the network's round trip; 0: not known */
 	uint64_t flushes;	  /* calls of FLUSHALL and FLUSHDB, as of its last answer */
-	/* The server stores its flags in a Redis hash, whose field `birth` gets a unique value when
-	 * the hash is created. This is that value. If it changes without a restart, the server has
-	 * evicted that hash and created it again. */
+	/* The server stores its flags in a Redis hash. When that hash is created, its field `birth`
+	 * gets a unique value, of which this is a copy. If the value changes without a restart, the
+	 * server has evicted the hash and created it again. */
 	char birth[HEAL_TEXT_MAX];
 	/* A server that restarts from an old snapshot may load hints that were already resolved.
-	 * This is the set of racks about which the server held no hints just before its restart. So
-	 * any loaded hint about these racks is outdated. */
+	 * `settled` has the racks about which the server held no hints just before its restart. Any
+	 * hint about these racks that the server has loaded is therefore outdated. */
 	uint32_t settled;
 	enum heal_wanted_mark wanted_mark, sent_mark;
 	bool is_due; /* it must be polled soon, as after board_alarm() */
-	/* When healer.own_store has hints or a mark, this proxy notifies the other nodes. True if
-	 * it has notified the node in front of this server. */
+	/* When healer.own_store has hints or a mark, this proxy notifies the other nodes. `is_told`
+	 * is true once the node in front of this server has been notified. */
 	bool is_told;
 	bool leads; /* this worker has the server's lease */
 	/* `is_of_start`: the server was already in its pool when healing began. `has_answered`: it
@@ -114,10 +114,10 @@ struct heal_server {
 	uint32_t dropped;
 	bool is_sending_hints, refuses_hints;
 
-	/* heal_in_flight.c. A write is late once it has been in flight for one tick. These fields
-	 * are about the late writes of this server's keys. `awaited` is the set of racks that have
-	 * yet to answer one of those writes. The told_* fields record what we last told the server
-	 * about those writes, and when. */
+	/* heal_in_flight.c. A write is late once it has been in flight for one tick. The following
+	 * fields describe the late writes of this server's keys. `awaited` is the set of racks that
+	 * have yet to answer one of those writes. The told_* fields record what we last told the
+	 * server about those writes, and when. */
 	uint64_t late_us[HEAL_RACKS_MAX]; /* for each rack, when the newest such write began */
 	uint32_t awaited, told_awaited;
 	uint64_t told_oldest_us, told_us;
@@ -131,12 +131,12 @@ struct heal_server {
 		 * the last pause. */
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
-	/* The flag that this server had about the target's rack when the last fill began, or NULL.
-	 * It is saved so that it can be cleared after the fill. */
+	/* When filling of some target begins, this field saves the flag that this server has about
+	 * the target's rack, or NULL. The flag is cleared when the target has been filled. */
 	char *flag_before_fill;
-	/* Each mark has a timestamp. This is the timestamp of the mark for which a fill last copied
-	 * keys to this server. If the current mark has the same timestamp, some keys may already
-	 * have been copied. */
+	/* Each mark has a timestamp. When filling copies keys to this server, the timestamp of the
+	 * server's mark is saved here. If a later walk finds the same timestamp in the mark, some
+	 * keys may already have been copied. */
 	uint64_t walked_ms;
 	/* Both as of the last tick. `was_full` means that the server was ready, and not being
 	 * filled. */
@@ -148,8 +148,8 @@ struct heal_rack {
 	const struct route *root;     /* the route of the rack's pool, in the newest view */
 	struct heal_server **servers; /* in the same order as the servers of the pool */
 	uint64_t ring;		      /* a digest of the pool's ring; 0: none yet */
-	/* The value of `ring` when JOB_STRAYS last finished moving this rack's hints to their keys'
-	 * servers. */
+	/* After a ring change, JOB_STRAYS moves this rack's hints to the new servers of their keys.
+	 * This is the value that `ring` had when that job last finished. */
 	uint64_t tidy_ring;
 	bool was_moving; /* its keys were moving in the previous view */
 };
@@ -176,8 +176,9 @@ struct heal_walk {
 	uint64_t done_us; /* when the last batch ended; 0: not yet */
 	bool is_repeat;	  /* an earlier walk may already have filled some keys */
 	bool is_outdated; /* a server has become ready, or has been filled, since the walk began */
-	/* `must_drain`: the next scan waits until all batches have ended. `has_gap`: the walk has
-	 * skipped keys, and must be repeated. `has_settled`: it has resolved a hint. */
+	/* `must_drain`: the next scan request waits until all batches have ended. `has_gap`: the
+	 * walk has skipped keys, and must be repeated. `has_settled`: the walk has resolved a
+	 * hint. */
 	bool is_scanning, must_drain, has_gap, has_settled;
 };
 
@@ -230,7 +231,8 @@ struct healer {
 
 	/* heal_walk.c */
 	struct heal_walk walks[WALK_COUNT];
-	/* 1 + the era in which JOB_STRAYS last completed; 0 if that job must run again. */
+	/* The value of `era` when JOB_STRAYS last completed, plus 1; 0 if that job must run
+	 * again. */
 	uint32_t tidy_era;
 	bool had_work;	 /* this worker had the lease of some server at the last tick */
 	bool has_strays; /* a hint may still be on the former server of its key */
@@ -240,7 +242,8 @@ struct healer {
 	/* Batches that are talking to servers, or pausing between requests. */
 	uint32_t running;
 	uint32_t call_keys_max; /* the most keys in one request of a batch; 0: the default */
-	/* For each rack, a batch that collects outvoted keys. These batches start once a second. */
+	/* For each rack, a batch that collects the keys in which a quorum read has found the rack
+	 * to differ from the majority. These batches start once a second. */
 	struct heal_batch *suspects[HEAL_RACKS_MAX];
 
 	struct heal_journal *journal; /* or NULL */
@@ -322,8 +325,9 @@ static inline bool heal_server_is_up(const struct heal_server *s)
 }
 
 /* True if healing may read and write keys on the server. The server must be up, and must answer
- * polls. Its ring must not be changing. And all connections to it that the proxy has abandoned must
- * have closed, because a delayed write could still arrive on one of them. */
+ * polls. Its ring must not be changing. And if the proxy has abandoned any connections to the
+ * server, they must have closed, because a delayed write could still reach the server through
+ * them. */
 static inline bool heal_server_is_ready(const struct heal_server *s)
 {
 	return heal_server_is_up(s) && s->facts.polled_us != 0 && !s->facts.refuses_polls &&
@@ -337,7 +341,7 @@ static inline bool heal_server_is_filling(const struct heal_server *s)
 	       (s->healer->core->heal.own_store_fills && s == s->healer->own_store);
 }
 
-/* A connection has broken since the last poll, so the server may have restarted. */
+/* True if a connection has broken since the last poll. The server may then have restarted. */
 static inline bool heal_server_has_broken(const struct heal_server *s)
 {
 	return s->dest->broken_us > s->facts.polled_us;

@@ -88,9 +88,10 @@ static uint32_t count_shared(const struct heal_route *a, const struct heal_route
 	return count;
 }
 
-/* True if every route that shares a pool with `r` uses only pools of `r`. Only such a route gets a
- * healer. If two routes overlapped partly, the shared pool would be a replica in two different
- * groups, and a hint about it would not say which group it means. */
+/* True if `r` is the widest route of its group: any other route that shares a pool with `r` uses
+ * only pools of `r`. Only the widest route gets a healer. If two routes overlapped partly, the
+ * shared pool would be a replica in two different groups, and a hint about it would not say which
+ * group it means. */
 static bool is_widest(const struct heal_route *r, const struct core_heal *heal)
 {
 	for (const struct heal_route *o = heal->routes; o < heal->routes + heal->route_count; o++)
@@ -199,12 +200,13 @@ static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t
 }
 
 /* After a ring change, a server whose range has grown may be missing the keys that it has gained.
- * Its mark depends on whether those keys were moved to it. The first matching case applies:
+ * The server's mark depends on whether those keys were moved to the server. The first matching case
+ * applies:
  * - This proxy has seen the keys move. The server needs no mark.
  * - An agent manages the pool, so the keys have probably moved. The server is only compared.
  * - The ring was changed by reloading a configuration file, so no keys have moved. The server is
  *   filled, like an empty one.
- * The first loop below has the exceptions. */
+ * The first loop below may replace this choice with a stronger mark. */
 static void notice_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];
@@ -216,8 +218,8 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 	enum heal_wanted_mark wanted_mark = has_moved	       ? WANT_NONE
 					    : pool->cluster[0] ? WANT_COMPARE
 							       : WANT_RANGE;
-	/* A removed server takes its hints with it. `lost` has the racks that, according to those
-	 * hints, have missed writes. */
+	/* A removed server takes its hints with it. `lost` collects the racks that those hints were
+	 * about. */
 	uint32_t lost = 0;
 	rack->ring = ring;
 	rack->was_moving = is_moving;
@@ -227,8 +229,8 @@ static void notice_new_ring(struct healer *h, uint32_t index)
 		if (s->rack != index) continue;
 		/* The moved keys may have come from `s`. If `s` was still being filled, or was
 		 * removed while it was down, it could not hand over all keys. The servers that gain
-		 * keys must then be filled. If `s` has any other mark, its keys are unchecked, so
-		 * those servers must at least be compared. */
+		 * keys must then be filled. If `s` is marked for comparing, its keys are unchecked,
+		 * so the servers that gain keys must at least be compared. */
 		if (s->facts.is_filling || (s->dest == NULL && s->facts.is_away))
 			wanted_mark = WANT_RANGE;
 		else if (s->facts.mark[0] != '\0' && wanted_mark == WANT_NONE)
@@ -281,8 +283,8 @@ static uint32_t racks_of_last_view(const struct healer *h)
 	return racks;
 }
 
-/* Have the servers of a newly added rack filled or compared. Even if that rack has data, it has
- * received none of this worker's earlier writes. */
+/* Mark the servers of a newly added rack for filling or comparing. Even if that rack has data, it
+ * has received none of this worker's earlier writes. */
 static void notice_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
@@ -408,8 +410,9 @@ bool heal_has_hints(const struct core *core)
 void heal_on_drain(struct core *core, uint32_t timeout_ms)
 {
 	core->heal.wait_until_us = core_now(core) + timeout_ms * UINT64_C(1000) / 2;
-	/* Poll all servers now, because only a poll detects that a server is silent. The state may
-	 * be out of date, since a node polls only its own server while all racks are healthy. */
+	/* Poll all servers now, because only a poll detects that a server is silent. What we know
+	 * about the servers may be out of date, since a node polls only its own server while all
+	 * racks are healthy. */
 	if (core->heal.healers != NULL) board_alarm(core->heal.board);
 }
 

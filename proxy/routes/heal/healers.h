@@ -25,7 +25,7 @@ struct heal_route {
 	const void *route;
 	const struct route *pools[HEAL_RACKS_MAX];
 	uint32_t count;
-	/* This route handles the writes of some listener, and those writes need a quorum. */
+	/* True if some listener sends its writes to this route, and those writes need a quorum. */
 	bool is_quorum_write;
 	const struct heal_replicas *replicas; /* set by heal_adopt(); NULL: it is not healed */
 };
@@ -46,9 +46,9 @@ static inline const struct heal_replicas *heal_replicas_of(const struct core *co
 
 /* True while hints are being sent to the servers. */
 bool heal_has_hints(const struct core *core);
-/* The worker is shutting down, and has `timeout_ms` to finish. After half of that time, the worker
- * fails the writes that are still waiting for a silent server. That leaves time to save the hints
- * about those writes. */
+/* Call it when the worker begins to shut down, and has `timeout_ms` to finish. After half of that
+ * time, the worker fails the writes that are still waiting for a silent server. That leaves time to
+ * save the hints about those writes. */
 void heal_on_drain(struct core *core, uint32_t timeout_ms);
 /* Call it at shutdown, before the connections close. Healing sends nothing afterwards. */
 void heal_stop(struct core *core);

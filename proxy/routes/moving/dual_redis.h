@@ -32,9 +32,9 @@ void dual_redis_send(const struct dual_way *way, struct request *req);
  * keys. The phase must be DUAL, and read_run_takes_groups() must be true for the request. */
 void dual_redis_send_group(const struct dual_way *way, struct request *req);
 
-/* True if `req` could overtake other requests of its client by going straight to its server. `req`
- * then needs a flow to keep its place in the order, even if its key is not moving. There are two
- * cases:
+/* True if sending `req` straight to its server could let it overtake other requests of its client.
+ * `req` then needs a flow to keep its place in the order, even if its key is not moving. There are
+ * two cases:
  * - The client has an earlier flow.
  * - `req` is one part of a split request, whose other parts may need a flow. */
 bool dual_redis_must_wait(struct core *core, const struct request *req);
@@ -51,25 +51,26 @@ bool dual_redis_has_arrived(struct core *core, const struct dual_way *way, struc
 bool dual_redis_has_script(struct slice transaction);
 
 /* True if the ring change alters the pool's hash tag setting, and `req` runs a script, alone or in
- * a transaction. A script may use undeclared keys with the same tag. While the setting changes, the
- * undeclared keys may be on any server, even if the declared keys do not move. */
+ * a transaction. A script may use undeclared keys that have the same tag as its declared keys.
+ * While the hash tag setting changes, the undeclared keys may be on any server, even if the
+ * declared keys do not move. */
 bool dual_redis_is_retagged(const struct server_pool *pool, const struct request *req);
 /* Send a request that has one key. dual_redis_is_retagged() must be true for the request. Returns
  * false, and sends nothing, if the current phase needs no special handling for it. */
 bool dual_redis_send_retagged(const struct route *r, struct request *req);
 
 /* True if all keys of the command share one server in the old ring, and also share one server in
- * the new ring. While the hash tag setting is changing, a weaker condition is enough: the same
- * server is responsible for all the keys right now. */
+ * the new ring. While the hash tag setting is changing, a weaker condition is enough: one server
+ * must be responsible for all the keys at this moment. */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd);
 /* Send a request that has several keys, or that goes to all servers. This is
  * route_ops.send_keys. */
 bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd);
 /* Send a transaction (RESP_TRANSACTION_PARTS) whose keys all have the same owner. The keys are
- * first moved to that owner, and the commands then run there together. Returns false, and sends
- * nothing, if the transaction can take the normal path: for example, if none of its keys is moving
- * and its client has no earlier flow. */
+ * first moved to that owner, and the commands then run there together. If the transaction can take
+ * the normal path, this function sends nothing and returns false. That happens, for example, if no
+ * key is moving and the client has no earlier flow. */
 bool dual_redis_send_together(const struct route *r, struct request *req);
 
 #endif

@@ -14,14 +14,14 @@ struct flow_list {
 	uint32_t count;
 };
 
-/* The flows of a batch, grouped by what they do after an answer: take the next step, continue
- * alone, or end.
+/* The flows of a batch, grouped by what they do after an answer: take the batch's next step, leave
+ * the batch and import their key alone, or end.
  *
  * If the source does not have a key, a write of that key normally still needs a record at the
  * owner. The source could crash and load an old snapshot that has the key, and the record keeps the
- * owner from accepting that stale value. But the source may report that the key is unknown to its
- * snapshots too. The key's flow then goes into `unknown`. Such a key needs no record, so the flow
- * ends as if the key had one. */
+ * owner from accepting that stale value. But the source may report that none of its snapshots has
+ * the key either. Such a key needs no record. Its flow goes into `unknown`, and ends as if the key
+ * had a record. */
 struct batch_parts {
 	struct flow_list next_step, alone, ended, unknown;
 };
@@ -185,9 +185,9 @@ static bool has_ttls(struct resp_cursor results)
 	return false;
 }
 
-/* Handle the source's dumps. The source may not have a key at all. If a write is waiting for that
- * key, the restore step still runs, so that the owner gets a record of the key. tells_absence() in
- * import_key.c explains why. */
+/* Handle the source's dumps. The source may not have a key at all. If a write is waiting for such a
+ * missing key, the restore step still runs, so that the owner gets a record of the key.
+ * tells_absence() in import_key.c explains why. */
 static void on_dump(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *flows = (struct redis_flow *)flow;

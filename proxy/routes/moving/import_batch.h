@@ -16,7 +16,7 @@
  *
  * Short strings (called "texts" here) are read with plain commands instead of the dump script,
  * because plain commands are cheaper (redis_text_read.h). A batch with only one key may use the
- * plain commands too. If that key needs the dump script, it is imported alone.
+ * plain commands too. But if that key needs the dump script, import_key.h imports the key instead.
  *
  * Threads:   the worker's own.
  * Ownership: each flow leads the import of its key. The first flow of a batch sends the requests

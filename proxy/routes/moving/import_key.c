@@ -70,10 +70,10 @@ static void drop(struct redis_flow *f)
 	restore(f, &none, NULL);
 }
 
-/* Discard the value, but only after the client's earlier commands have run. A flow may begin its
- * import while those commands are still waiting (`is_early`), because moving a key does not change
- * their results. Discarding the value would change them. So an early flow stops here, and tries
- * again later. */
+/* Discard the value, but only after the client's earlier commands have run. A flow is "early"
+ * (`is_early`) if it has begun its import while those commands are still waiting. That is allowed
+ * because moving a key does not change their results. But discarding the value would change their
+ * results. So an early flow stops here, and tries again later. */
 static void drop_in_turn(struct redis_flow *f)
 {
 	if (f->base.is_early)
@@ -81,7 +81,7 @@ static void drop_in_turn(struct redis_flow *f)
 	else drop(f);
 }
 
-/* Call it when the owner cannot store the key, and has no record of it. `a` is the owner's
+/* Call it when the owner cannot store the key, and has no record of the key. `a` is the owner's
  * error. */
 static void leave_at_source(struct redis_flow *f, const struct answer *a)
 {
@@ -92,8 +92,8 @@ static void leave_at_source(struct redis_flow *f, const struct answer *a)
 
 /* True if the owner's script has failed because the owner is out of memory. The script looks for a
  * record of the key before it writes, and stops if there is one. So an OOM error proves that the
- * owner has no record, and that the value at the source is still valid. Other errors do not prove
- * that. */
+ * owner has no record, and that the value at the source is still valid. Other errors give no such
+ * proof. */
 static bool is_full(const struct answer *a)
 {
 	return resp_is_error(a->bytes) && memmem(a->bytes.p, a->bytes.n, "OOM ", 4);
@@ -165,10 +165,11 @@ static void on_piece_written(struct flow *flow, const struct answer *a)
 	else imports_fail_by_server(&f->key.turn, a);
 }
 
-/* Begin by asking the owner where the transfer of the pieces must start or resume. Ask even for a
- * read that could run at the source, because the answer also shows whether the owner has a record
- * of the key. If there is a record, the key has already moved. The source's value must then not be
- * read: it may be a stale one that the source has reloaded from a snapshot. */
+/* Begin by asking the owner where the transfer of the pieces must start or resume. Ask even if the
+ * client's command is a read, which could run at the source. The answer also shows whether the
+ * owner has a record of the key. If there is a record, the key has already moved. The read must
+ * then not run at the source, because the source may have reloaded a stale value from a
+ * snapshot. */
 static void begin_pieces(struct redis_flow *f, enum redis_import_result why)
 {
 	f->key.large = why == IMPORT_BIG;
@@ -229,23 +230,23 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
  *
  * For a write, the step always runs, because it creates the key's record. The record keeps the
  * owner from accepting a stale value later. Such a value can still arrive in two ways. The source
- * may crash and load an old snapshot. Or the source may have evicted the key just after another
- * process dumped it. Without the record, that value would be restored even after a client has
- * deleted the key at the owner.
+ * may crash and load an old snapshot. Or another process may have dumped the key just before the
+ * source evicted it, and may be about to restore that dump. Without the record, the stale value
+ * would be restored even after a client has deleted the key at the owner.
  *
  * For a read, the step runs only in a rollback. The owner is then the key's original server, and
- * may have to remove a stale value of its own. Or, if the source has lost the key, the owner must
- * bring back its kept copy. Outside a rollback, a read creates no record: records for all the
- * nonexistent keys that clients read would fill the owner's memory. */
+ * may have to remove a stale value of its own. And if the source has lost the key, the owner must
+ * bring the key back from its kept copy. Outside a rollback, a read creates no record: records for
+ * all the nonexistent keys that clients read would fill the owner's memory. */
 static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
 {
 	return dump->given || import_key_recalls(f, key_of(f)) || imports_has_writer(&f->key.turn);
 }
 
 /* Handle the owner's reply to release(). The only benefit of a release is that later commands need
- * no import. So a read may continue even if the release has failed. But if the reply says that the
- * record is gone, the owner may have lost both the record and the key in a crash. The import then
- * starts again. */
+ * no import. So a read may continue even if the release has failed. But the reply may say that the
+ * record is gone. The owner may then have lost both the record and the key in a crash, so the
+ * import starts again. */
 static void on_release(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
@@ -257,8 +258,9 @@ static void on_release(struct flow *flow, const struct answer *a)
 }
 
 /* Update the key's record to say that the key is released. Call it when the owner has a record of
- * the key, and the source has just answered that it does not have the key. This happens if another
- * proxy, or an agent of an older Twinring version, has moved the key without releasing it. */
+ * the key, and the source has just answered that it does not have the key. This happens if the key
+ * was moved but not released, either by another proxy or by an agent of an older Twinring
+ * version. */
 static void release(struct redis_flow *f)
 {
 	const struct redis_import im = redis_flow_import(f, key_of(f));

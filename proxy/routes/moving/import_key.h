@@ -21,12 +21,12 @@
  * left to do, and the source is not contacted.
  *
  * If a key is large, or if the owner cannot read its dump, the key is copied in pieces
- * (common/proto/redis/redis_pieces.h). Two kinds of command need not wait until a large key has
- * been copied: a read runs at the source instead, and a DEL discards the value instead of moving
- * it.
+ * (common/proto/redis/redis_pieces.h). Two kinds of command do not wait for the copy of a large
+ * key. A read runs at the source, and a DEL simply discards the value.
  *
- * A key that the owner cannot store stays at the source, where clients can still read it. In a
- * cache, a write of such a key first discards the value at the source, and then runs at the owner.
+ * A key that the owner cannot store stays at the source, where clients can still read it. If a
+ * client writes such a key in a cache pool, the proxy discards the value at the source, and then
+ * runs the write at the owner.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flow.

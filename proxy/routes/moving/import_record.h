@@ -23,9 +23,9 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* Ask for the record of the key whose import `f` leads. `done` gets the record later. In two cases
- * `done` is not called: if the import fails, or if the key has no record and import_batch() moves
- * it together with other keys. */
+/* Ask for the record of the key whose import `f` leads. `done` gets the record later. `done` is not
+ * called if the import fails. Nor is it called if the key has no record, and import_batch() moves
+ * the key in a batch. */
 void import_record_ask(struct redis_flow *f, record_done_fn done);
 
 #endif

@@ -165,7 +165,7 @@ static void on_step(struct flow *flow, const struct answer *a)
 	} else if (step == TAGS_TAKE) {
 		on_taken(f, &texts, a->buf);
 	} else if (texts.count == 0) {
-		/* The step has worked for no key of the batch, so move the keys one by one. */
+		/* No key of the batch has passed this step, so move the keys one by one. */
 		next_key(f);
 	} else if (step != TAGS_DUMP || !redis_tags_have_ttl(&texts) ||
 		   import_clock_stamp(&f->tag.turn, take)) {

@@ -13,8 +13,8 @@
  *
  * The coordinator has made a list of each tag's keys (common/proto/redis/redis_tags.h), and the
  * proxy takes the keys from that list in batches. Keys that cannot move in a batch go one by one
- * (import_key.h). If the coordinator runs an older Twinring version, it makes no list. The proxy
- * then finds the keys by scanning the source.
+ * (import_key.h). A coordinator of an older Twinring version makes no list. The proxy then finds
+ * the keys by scanning the source.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flow; import_tag_forget() frees it.
@@ -26,8 +26,8 @@
 #include "proxy/routes/moving/redis_flow.h"
 
 /* Move all keys of `tag` to f->base.owner, or wait for the flow that is already moving them. `done`
- * is called once. If it gets IMPORT_UNFINISHED, call this function again to resume the import. That
- * second call may call `done` before it returns. */
+ * is called once. If `done` gets IMPORT_UNFINISHED, call this function again to resume the import.
+ * That second call may call `done` before it returns. */
 void import_tag(struct redis_flow *f, const struct redis_key *tag, import_done_fn done);
 /* Call it before importing another tag, and at the end of the flow. */
 void import_tag_forget(struct redis_flow *f);

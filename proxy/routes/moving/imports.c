@@ -27,14 +27,14 @@ enum moved_kind {
 	MOVED_TAG, /* all keys of a hash tag; stored as MOVED_TAG + redis_key.slice */
 };
 
-/* An entry in the cache of completed imports: a key that the source was found not to have. While
- * the mark is the same, the key cannot reappear at the source: no proxy writes to the source, and
- * the source refuses requests that were delayed from an earlier stage. Only a later ring change can
- * bring the key back there. Cache pools have one exception: see moved_entry().
+/* An entry in the cache of completed imports: a key that the source was found not to have. Until
+ * the mark changes, the key cannot reappear at the source. No proxy writes the key there, and the
+ * source refuses delayed requests from an earlier stage of the ring change. Only a later ring
+ * change can bring the key back there. Cache pools have one exception: see moved_entry().
  *
  * The owner can still lose the key in a crash. A crash breaks the connections to the owner, so
- * `mark_hash` also includes the count of such breaks. After the next break, the entry no longer
- * matches. */
+ * `mark_hash` also includes the count of such breaks. When another connection breaks, the hash
+ * changes, and lookups stop finding this entry. */
 struct moved {
 	uint64_t key_hash, mark_hash;
 	uint64_t owner, source; /* dest.id, which is never reused for another server */
@@ -158,9 +158,10 @@ bool imports_has_writer(const struct import_turn *turn)
 	return false;
 }
 
-/* Pass the result to a follower. If the key stays at the source, and the follower's command cannot
- * run there, the follower starts an import of its own. That import may succeed where the leader's
- * did not. For example, the follower's command may be a DEL, which can simply discard the value. */
+/* Pass the result to a follower. The leader may have failed to move the key, which then stays at
+ * the source. If the follower's command cannot run at the source, the follower starts an import of
+ * its own, which may succeed. For example, the follower's command may be a DEL, which can simply
+ * discard the value. */
 static void tell_follower(struct import_turn *turn, const struct import_end *end)
 {
 	static const struct import_end again = { .how = IMPORT_UNFINISHED };

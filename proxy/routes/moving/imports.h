@@ -43,9 +43,9 @@ bool imports_has_writer(const struct import_turn *turn);
  * the key, and before the client's command is sent. The reply is ignored. In a storage pool this
  * does nothing.
  *
- * The restore step has already written the record, but a cache server may have evicted it.
- * Meanwhile another process may hold a dump of the key from before the source deleted it. Without
- * the record, that process could restore its stale dump over the client's write. */
+ * The restore step has already written the record, but a cache server may have evicted that record
+ * since. Another process may have dumped the key before the source deleted it. Without the record,
+ * that process could restore its stale dump over the client's write. */
 void imports_record_again(struct redis_flow *f);
 /* End the import. The leader and its followers may be freed by this call. */
 void imports_end(struct import_turn *turn, const struct import_end *end);
@@ -61,8 +61,8 @@ void imports_refuse(struct import_turn *turn, enum import_how how, const char *w
  * again. */
 void imports_fail_by_server(struct import_turn *turn, const struct answer *a);
 /* Call it between the steps of a long import, so that the import does not delay the ring change. If
- * the import has run for too long, or the configuration has changed, this ends it with
- * IMPORT_UNFINISHED and returns true. */
+ * the import has run for too long, or the configuration has changed, this function ends the import
+ * with IMPORT_UNFINISHED and returns true. */
 bool imports_yield(struct import_turn *turn);
 
 /* The worker's digests of import scripts. Call it only after imports_join(). */
@@ -70,8 +70,8 @@ struct redis_digests *imports_digests(struct core *core);
 
 /* Several flows can share one request for records (import_record.c). The flow that is about to send
  * the request stores itself in a table, so that later flows can find it and join. Returns the
- * table's entry for `owner`. Several servers may share an entry, so the flow in it may have another
- * owner. Call it only after imports_join(). */
+ * table's entry for `owner`. Several servers may share an entry, so the caller must check that the
+ * flow in the entry has the same owner. Call it only after imports_join(). */
 struct redis_flow **imports_open_question(struct core *core, const struct dest *owner);
 
 /* Call it once a second. If no pool's ring is changing, it frees the cache of completed imports. */

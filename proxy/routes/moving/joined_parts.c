@@ -67,8 +67,8 @@ static uint64_t put_arguments(struct scratch *out, const struct redis_flow *f)
 }
 
 /* Find the later parts that have the same owner as `first`, and append them to the list that starts
- * at `first`. Stop at a part that is not ready: the parts behind it must not overtake it, because
- * they may name the same key. */
+ * at `first`. Stop at the first part that is not ready. A later part may name the same key, and so
+ * must not overtake that part. */
 static void gather(struct redis_flow *first, bool (*is_ready)(const struct redis_flow *f))
 {
 	struct redis_flow *last = first;

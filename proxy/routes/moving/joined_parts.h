@@ -6,11 +6,11 @@
  * - A flow handles one client request that needs several requests to servers.
  * - A client's flows run in order. A flow "has its turn" when it is first in that order.
  *
- * During a ring change, MSET, MGET, DEL and similar commands are split into one part for each key,
- * so that their keys move in parallel. Each part has its own flow. Outside a ring change, each
- * server gets all its keys in one command, and runs it atomically. To preserve that atomicity, the
- * parts whose keys have arrived at one owner are joined again, and each part gets its share of the
- * reply.
+ * Normally each server gets all its keys of an MSET, MGET, DEL or similar command in one request,
+ * and runs that request atomically. During a ring change, such a command is split into one part for
+ * each key, so that the keys move in parallel. Each part has its own flow. To preserve the
+ * atomicity, the parts whose keys have arrived at the same owner are joined again, and each part
+ * gets its share of the reply.
  *
  * Threads:   the worker's own.
  * Ownership: the state is part of the flows.
@@ -21,9 +21,10 @@
 
 #include "proxy/routes/moving/redis_flow.h"
 
-/* `f` must have its turn. Send its command joined with later parts. A later part is included if it
- * has the same owner, and `is_ready` returns true for it. `done` is called later for each part.
- * Returns false, and sends nothing, if no later part can be included. */
+/* `f` must have its turn. Join the part `f` with later parts of the same command, and send the
+ * result. A later part is included if it has the same owner, and `is_ready` returns true for it.
+ * `done` is called later for each part. Returns false, and sends nothing, if no later part can be
+ * included. */
 bool joined_parts_send(struct redis_flow *f, bool (*is_ready)(const struct redis_flow *f),
 		       flow_answer_fn done);
 
