@@ -82,9 +82,9 @@ static bool has_lost_oldest(const struct conn *c)
 }
 
 /* Record whether the server is still reading the request that it will answer next. Even a stalled
- * server accepts the first bytes of a request, until its socket buffer is full. So the first bytes
- * that we see delivered are no progress. Only further bytes of the same request count, which a
- * later call finds delivered. */
+ * server accepts the first bytes of a request, until its socket buffer is full. So the call that
+ * first finds part of this request delivered records no progress. Progress is recorded when a later
+ * call finds that more bytes were delivered. */
 static void follow_request(struct conn *c, uint64_t delivered, uint64_t now_us)
 {
 	const struct request *req = conn_next_answered(c);

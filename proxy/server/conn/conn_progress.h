@@ -24,8 +24,8 @@
  * only a few times per `timeout_ms`. */
 void conn_progress_look(struct conn *c, uint64_t now_us);
 /* Returns the request that is still being transferred, or NULL. A request counts as being
- * transferred if part of it was sent, or part of its reply has arrived, within the last `pause_us`.
- * The function returns only requests for which a client waits. */
+ * transferred if, within the last `pause_us`, the server has received part of the request, or has
+ * sent part of the reply. The function returns only requests for which a client waits. */
 const struct request *conn_moving_request(const struct conn *c, uint64_t now_us, uint64_t pause_us);
 /* True if the oldest request is due to time out, and the connection is dead. */
 bool conn_is_dead(const struct conn *c, uint64_t now_us);
