@@ -16,9 +16,9 @@ void client_hold(struct request *req);
  * HOLD_STEPS if all the client's requests are answered. */
 bool client_is_held(struct client_conn *c);
 /* True if this memcached command is a `flush_all` that has to wait. While keys move between
- * servers, a `flush_all` could overtake the client's earlier requests. So during a move it waits
- * until those requests are answered. Call this again each time one of those requests is
- * answered. */
+ * servers, a `flush_all` could overtake the client's earlier requests. So during a move, the
+ * `flush_all` waits until those requests are answered. Call this function again each time one of
+ * those requests is answered. */
 bool client_flush_must_wait(const struct client_conn *c, const struct command *cmd);
 /* Some commands, such as KEYS, ask several servers in turn, and their client has HOLD_WALK
  * meanwhile. This function answers such a command, and ends that hold. */

@@ -46,7 +46,7 @@ void kept_info_give_up(struct kept_info *table, const struct info_claim *claim);
 
 /* Call it when a client has run a command that makes the stored INFO replies outdated, such as
  * FLUSHDB or CONFIG SET. Drops all stored answers. Answers that are still in flight will not be
- * stored. This applies to all pools, because pools can share servers. */
+ * stored. The call affects all pools, because pools can share servers. */
 void kept_info_forget(struct kept_info *table);
 
 #endif

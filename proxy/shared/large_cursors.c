@@ -15,7 +15,7 @@ struct kept_cursor {
 };
 
 /* A rank is the value of call_count at the entry's last use. Until a client has sent the ticket
- * back, the rank also has this bit, so that the entry is replaced last. */
+ * back, the rank also has this bit, so that all entries without the bit are replaced first. */
 static const uint64_t RANK_AWAITED = UINT64_C(1) << 63;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

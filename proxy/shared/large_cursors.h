@@ -2,12 +2,13 @@
  *
  * The proxy normally adds its own bits to a server's cursor, to record which server the scan has
  * reached. But Kvrocks and ElastiCache Serverless return cursors of up to 64 bits, which leave no
- * room. The proxy keeps such a cursor in this table, and gives the client a short random number
- * instead: a *ticket*.
+ * room for those bits. The proxy keeps such a cursor in this table, and gives the client a short
+ * random number instead: a *ticket*.
  *
- * The table has a fixed size. When it is full, it first forgets cursors whose ticket a client has
- * already sent back. So a fast scan does not displace the cursor that a slow scan still needs.
- * Among those used cursors, the oldest goes first, so a client can still repeat a recent SCAN call.
+ * The table has a fixed size. A cursor counts as used once a client has sent its ticket back. When
+ * the table is full, used cursors are forgotten first. So the many cursors of a fast scan do not
+ * displace the unused cursor that a slow scan still needs. Among the used cursors, the oldest goes
+ * first, so a client can still repeat a recent SCAN call.
  *
  * Threads:   any. Each call takes the table's lock. There is one table in the process.
  * Ownership: cursors are copied in and out.

@@ -1,11 +1,11 @@
-/* owed_pops.h - the keys of pops (such as LPOP) that have timed out, and that their server may
- * still run.
+/* owed_pops.h - a table of the keys on which a pop, such as LPOP, has timed out. The server may
+ * still run such a pop.
  *
  * The proxy implements a blocking command such as BLPOP by sending ordinary pops to the server
  * (redis/blocking/blocking.c). If the server stalls, these pops time out. When the server resumes,
- * it still runs them, and each one removes an element that no client is waiting for any more. To
- * limit that loss, workers send no further pops for blocking commands on a key while the key is in
- * this table.
+ * it still runs them, and each one removes an element that no client is waiting for any more. This
+ * table limits that loss: while a key is in the table, blocking commands send no further pops for
+ * that key, in any worker.
  *
  * Threads:   any. A lock guards the table; owed_pops_exist() takes no lock.
  * Ownership: the caller of owed_pop_new() frees the entry. Keys are copied.

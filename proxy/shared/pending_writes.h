@@ -1,7 +1,8 @@
 /* pending_writes.h - a table of writes that no client waits for any more, but that may still run.
  *
- * The application may already have reconnected, perhaps to another worker, and written the same key
- * again. That later write must wait until the write in this table has ended.
+ * Suppose that a write times out, or that its client disconnects before the write has run. The
+ * application may then reconnect, perhaps to another worker, and write the same key again. That
+ * later write must not overtake the first one, so it waits until the write in this table has ended.
  *
  * Threads:   any. One lock guards the table; pending_writes_exist() takes none.
  * Ownership: the worker that has added a write to the table frees that entry.
@@ -13,8 +14,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A value of write_ticket.server that matches every server. It is for a write that is not sent yet,
- * or may be sent again, so that its server is not known. */
+/* A value of write_ticket.server that matches every server. Use it if the write's server is not
+ * known, because the write is not sent yet or may be sent again. */
 #define ANY_SERVER UINT64_MAX
 
 /* Describes a write, either to add it to the table or to ask whether it must wait. */

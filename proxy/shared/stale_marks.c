@@ -4,12 +4,12 @@
 
 enum { MARKS = 1 << 14, LIFETIME_S = 60, SECOND_US = 1000000 };
 
-/* From the highest bit down, a mark consists of 16 bits of the key's hash, 16 bits of the second in
- * which the mark was set, and 32 bits of the cas token (0 until the token is known). */
+/* From the highest bit down, a mark consists of 16 bits of the key's hash, 16 bits of the time (in
+ * seconds) at which the mark was set, and 32 bits of the cas token (0 until the token is known). */
 static uint64_t marks[MARKS];
 
-/* Returns the 16 bits of the key's hash that a mark stores. They are never 0, so that they match no
- * empty place. */
+/* Returns the 16 bits of the key's hash that a mark stores. The result is never 0, because 0 would
+ * match an empty place in the table. */
 static uint64_t fingerprint(uint64_t key_hash)
 {
 	return key_hash >> 48 | 1;
@@ -34,7 +34,8 @@ uint64_t stale_mark_read(uint64_t key_hash, uint64_t now_us)
 	const uint64_t mark = __atomic_load_n(&marks[key_hash % MARKS], __ATOMIC_ACQUIRE);
 	if (mark >> 48 != fingerprint(key_hash)) return 0;
 	/* Add a second, because the thread that has set the mark may have read the clock later than
-	 * this thread. The age would then be negative, and wrap around. */
+	 * this thread. Without the extra second, the age could then be negative, and wrap
+	 * around. */
 	const uint16_t age_s = (uint16_t)(now_us / SECOND_US + 1 - (mark >> 32));
 	return age_s <= LIFETIME_S ? mark : 0;
 }

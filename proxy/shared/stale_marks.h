@@ -1,11 +1,11 @@
 /* stale_marks.h - marks the memcached items that this proxy knows to be stale. An item is *stale*
  * if it was invalidated with the meta flag I.
  *
- * memcached gives the right to recache a stale item to the first `mg` that reads it. That right
- * must go to a client, because the proxy cannot recache anything. So the proxy's local caches must
- * not fetch a marked item (cache/stale_items.h). A mark ends when the item's cas token changes, and
- * after a minute at the latest. If two keys hash to the same place in the table, the newer mark
- * overwrites the older. `key_hash` comes from stamp_hash().
+ * The first `mg` that reads a stale item wins the right to recache it, that is, to store a fresh
+ * value. That right must go to a client, because the proxy cannot recache anything. So the proxy's
+ * local caches must not fetch a marked item (cache/stale_items.h). A mark ends when the item's cas
+ * token changes, and after a minute at the latest. If two keys hash to the same place in the table,
+ * the newer mark overwrites the older. `key_hash` comes from stamp_hash().
  *
  * Threads:   any; marks are atomic.
  * Ownership: static memory, 128 KiB. It is not touched until a pool has a local cache.

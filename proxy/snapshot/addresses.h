@@ -23,7 +23,7 @@ struct addresses_events {
 	void *ctx;
 };
 
-/* Names are looked up again every `refresh_ms`, and when a worker asks for that by sending
+/* Names are looked up again every `refresh_ms`. A worker can also request a lookup, by sending
  * MAIN_LOOKUP to the main thread's mailbox `main`. */
 struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_t refresh_ms,
 				const struct addresses_events *events);
@@ -31,7 +31,7 @@ struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_
  * it. `before` is the `t` of the previous call, or NULL for the first call. */
 void addresses_want(struct addresses *a, const struct topology *t, const struct topology *before);
 /* addresses_hold() watches `servers` in addition to those of the topology. A server stays watched
- * until each of its holds has been undone by addresses_release(). */
+ * until each addresses_hold() for it has been undone by an addresses_release(). */
 void addresses_hold(struct addresses *a, struct server_set servers);
 void addresses_release(struct addresses *a, struct server_set servers);
 /* Stop watching the names that are no longer needed. Call it when a snapshot has been freed. */

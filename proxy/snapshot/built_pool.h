@@ -1,8 +1,8 @@
 /* built_pool.h - one pool, ready to route: its rings, its servers and the route to them.
  *
  * A snapshot is one version of the whole configuration, as the workers use it. Successive snapshots
- * share a built pool for as long as its inputs stay the same. So a new snapshot has to build only
- * the pools that have changed.
+ * share one struct built_pool for as long as the pool's inputs stay the same. So a new snapshot has
+ * to build only the pools that have changed.
  *
  * A destination is a server or replica to which workers send requests. Each has a number, which
  * indexes a worker's array of destinations.

@@ -59,10 +59,10 @@ static bool shard_lives(const struct cluster_map *map, const struct cluster_node
 	return !primary->has_failed;
 }
 
-/* True if the node owns slots, and both it and all its replicas have failed. The Cluster keeps a
- * node marked as failed for a while after it has come back, and the node may serve meanwhile. So it
- * is not enough that the Cluster calls the node failed (`is_condemned`): the node must also have
- * stopped answering (`is_silent`). */
+/* True if the node owns slots, and both it and all its replicas have failed. After a node has come
+ * back, it may already serve requests while the Cluster still marks it as failed. So it is not
+ * enough that the Cluster calls the node failed (`is_condemned`): the node must also have stopped
+ * answering (`is_silent`). */
 static bool shard_is_lost(const struct cluster_map *map, const struct cluster_node *node)
 {
 	return node->slot_count > 0 && node->is_condemned && node->is_silent &&
@@ -70,8 +70,9 @@ static bool shard_is_lost(const struct cluster_map *map, const struct cluster_no
 }
 
 /* Chooses the slot whose owner serves the pub/sub channels. It is the highest slot that belongs to
- * a live shard. A shard is live if its primary or one of its replicas has not failed. `redis-cli
- * --cluster rebalance` takes a node's lowest slots, so the highest slot seldom moves. */
+ * a live shard. A shard is a primary with its replicas, and is live if at least one of them works.
+ * `redis-cli --cluster rebalance` moves a node's lowest slots first, so the highest slot seldom
+ * moves. */
 static uint32_t channels_slot(const struct cluster_map *map)
 {
 	uint32_t slot = 0;
@@ -178,8 +179,8 @@ static void plan_replicas(struct cluster_plan *plan, const struct cluster_map *m
 }
 
 /* Fills in the server of each slot. If a slot has no owner, its requests go to the owner of the
- * next assigned slot. That node's reply then shows whether the slot has got an owner in the
- * meantime. */
+ * next assigned slot. That node's reply then shows whether the slot has been assigned since the map
+ * was read. */
 static void plan_slots(struct pool_slots *slots, const struct cluster_map *map,
 		       const uint16_t *server_of)
 {

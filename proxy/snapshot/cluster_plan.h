@@ -1,10 +1,10 @@
 /* cluster_plan.h - converts the map of a Redis Cluster into a plan, which describes the Cluster as
  * a pool.
  *
- * The map is what the Cluster's nodes report: its nodes, and the owner of each slot. The seeds are
- * the nodes that the configuration lists. In the plan, the Cluster's primaries are the pool's
- * servers, named by their addresses. Even a primary without slots is a server, because it may be
- * about to get slots.
+ * The map is what the Cluster's nodes report: the list of nodes, and the owner of each slot. The
+ * seeds are the nodes that the configuration lists. In the plan, the Cluster's primaries are the
+ * pool's servers, named by their addresses. Even a primary without slots is a server, because it
+ * may be about to get slots.
  *
  * Threads:   only the main thread makes, references and frees a plan. Workers read `slots` and the
  *            strings.

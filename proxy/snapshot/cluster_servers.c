@@ -60,8 +60,9 @@ void cluster_server_add(struct server_pool *pool, uint32_t i, const struct clust
 	copy->replica_dest_base = pool->dest_base + pool->dest_count;
 	add_replicas(pool, i, plan, in, true);
 	/* With READS_REPLICAS, all replicas have been added, and are preferred. Otherwise only
-	 * those in the proxy's own rack have been added. They are preferred unless the primary is
-	 * in that rack too: it is then just as near, and its data never lags behind. */
+	 * those in the proxy's own rack have been added. These replicas are normally preferred. But
+	 * if the primary is in that rack too, the primary is just as near, and its data never lags
+	 * behind. */
 	if (pool->spec->reads == READS_REPLICAS || !is_in_rack(server->spec, in->proxy->rack))
 		copy->preferred_count = copy->replica_count;
 	add_replicas(pool, i, plan, in, false);

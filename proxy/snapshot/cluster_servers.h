@@ -12,8 +12,8 @@
 #include "proxy/snapshot/cluster_plan.h"
 #include "proxy/snapshot/snapshot_input.h"
 
-/* Sets up server `i` of the pool as a primary of the Cluster, and adds its replicas that may serve
- * reads. Each replica gets the pool's next free index in the workers' arrays of servers
+/* Sets up server `i` of the pool as a primary of the Cluster, and adds those of its replicas that
+ * may serve reads. Each replica gets the pool's next free index in the workers' arrays of servers
  * (dest_numbers.h). */
 void cluster_server_add(struct server_pool *pool, uint32_t i, const struct cluster_plan *plan,
 			const struct snapshot_input *in);

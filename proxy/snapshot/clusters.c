@@ -46,7 +46,8 @@ static struct cluster *cluster_find(const struct clusters *all, const char *pool
 
 /* --- plans --------------------------------------------------------------------------------- */
 
-/* Replaces the Cluster's plan, and has the DNS names of its nodes watched. `plan` may be NULL. */
+/* Replaces the Cluster's plan, and starts periodic DNS lookups for the new plan's nodes. `plan` may
+ * be NULL. */
 static void cluster_set_plan(struct cluster *c, struct cluster_plan *plan)
 {
 	struct addresses *addresses = c->all->addresses;
@@ -86,8 +87,8 @@ static void log_servers(const struct cluster_plan *was, const struct cluster_pla
 
 /* Returns a hash that changes when a new plan is needed. The hash covers the map, and also
  * `is_down`, which means that the polled node says cluster_state:fail. A primary that is cut off
- * from the Cluster stops serving, but still reports the same map, so only `is_down` changes. That
- * needs a new plan too, so that the workers stop answering the pool's reads from the local
+ * from the Cluster stops serving, but still reports the same map, so only `is_down` changes. This
+ * change also needs a new plan, so that the workers stop answering the pool's reads from the local
  * cache. */
 static uint64_t cluster_digest(const struct cluster *c)
 {
@@ -103,8 +104,8 @@ static void cluster_plan_anew(struct cluster *c)
 	if (was != NULL && map != NULL) log_servers(was, plan);
 	if (was != NULL && map != NULL && was->slots.are_known) {
 		/* Record that slots have migrated. A failover also gives slots another owner, but
-		 * moves no key. So a new owner counts as a migration only if the set of primaries
-		 * is the same. */
+		 * moves no key. A failover changes the set of primaries, so a new owner counts as a
+		 * migration only if that set is unchanged. */
 		if (was->slots.digest != plan->slots.digest &&
 		    server_set_equal(server_set_of(&was->spec), server_set_of(&plan->spec)))
 			c->moved_us = clock_now_us();

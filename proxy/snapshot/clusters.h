@@ -5,7 +5,8 @@
  * - A topology describes all pools. A snapshot is built from it, and the workers route by the
  *   snapshot.
  * - The seeds of a Cluster are the nodes that the configuration lists as the pool's servers.
- * - A watch polls the Cluster for its map of nodes and slots. It survives changes of the topology.
+ * - A watch (struct cluster_watch) polls the Cluster for its map of nodes and slots. The watch
+ *   survives changes of the topology.
  * - A plan (cluster_plan.h) describes that map as a pool, whose servers are the primaries.
  *   Snapshots have these servers instead of the seeds.
  *
@@ -36,8 +37,8 @@ const struct cluster_watch *clusters_find(const struct clusters *all, const char
 struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool);
 
 /* Returns an environment entry ("NAME=VALUE") for a new process that takes over from this one. The
- * value lists a few current nodes of each Cluster, called spares. The new process can ask the
- * spares if the seeds have left the Cluster. The caller frees the result. */
+ * value lists a few current nodes of each Cluster, called spares. If the seeds have left the
+ * Cluster, the new process can get the map from the spares. The caller frees the result. */
 char *clusters_environment_entry(const struct clusters *all);
 
 /* Checks a node again, because a worker has asked for that with the message MAIN_DOUBT.

@@ -3,8 +3,8 @@
  *
  * A destination is a server or replica to which workers send requests. Its number is its index in
  * each worker's array of destinations. Each pool has one range of numbers. A pool that is unchanged
- * keeps its range, because the numbers are stored in its routes. New pools fill the gaps between
- * those ranges, so that the numbers stay small.
+ * keeps its range, because the numbers are stored in its routes. New and changed pools fill the
+ * gaps between those ranges, so that the numbers stay small.
  *
  * Threads:   main.
  * Ownership: a zeroed struct has all numbers free; dest_numbers_fini() frees it.

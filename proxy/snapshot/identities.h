@@ -1,7 +1,8 @@
 /* identities.h - assigns the numbers that identify servers: pool_server.id.
  *
- * A server with the same pool, endpoint and credentials keeps its number from one snapshot to the
- * next, and so it keeps its connections. Numbers are never reused.
+ * A snapshot is one version of the configuration. If a server's pool, endpoint and credentials stay
+ * the same, the server keeps its number in the next snapshot, and so keeps its connections. Numbers
+ * are never reused.
  *
  * Threads:   main.
  * Ownership: the caller frees the table with identities_free().
@@ -27,8 +28,8 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
  * This returns that counter, which lives until the server's number is released.
  *
  * pool_server.alarms points to a word that is nonzero while requests must not go straight to the
- * server. In a pool without a gutter (fallback cache), a timed-out write is the only reason for
- * that, so this counter serves as that word. */
+ * server. In a pool without a gutter (fallback cache), the only possible cause is a write that has
+ * timed out. So in such a pool, pool_server.alarms points to this counter. */
 uint32_t *identity_late_count(struct identities *ids, uint64_t id);
 /* Like identity_late_count(), but this counter is for pool_server.lag_count. It counts the
  * connections on which WAIT is slow. */

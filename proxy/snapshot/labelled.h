@@ -2,16 +2,16 @@
  *
  * A label is a key on a Redis server that names its pool and ring (common/model/pool/label.h). A
  * proxy that starts from its saved topology uses the labels to check that this topology is still
- * right. A pool is *labelled* once all its servers have been given a label. So if a server of a
- * labelled pool has no label, it has lost its label. The lost label may have named a newer ring
- * than the saved topology has. So the proxy does not use that server until the agent has confirmed
- * the topology.
+ * right. A pool is *labelled* once all its servers have been given a label. If a server of such a
+ * pool has no label, the server must have lost it. The lost label may have named a newer ring than
+ * the saved topology has. So the proxy does not use that server until the agent has confirmed the
+ * topology.
  *
  * The agent sends the names of the labelled pools in the topology, as the JSON member "labelled".
  * Older proxies refuse a topology with a member that they do not know. So the agent sends this
- * member only to a proxy that asks for it in the control call `hello`. An older proxy must also be
- * able to read the saved topology, PATH. So the proxy saves the names in a separate file,
- * PATH.labelled:
+ * member only to a proxy that asks for it in the control call `hello`. The member is also left out
+ * of the saved topology, the file PATH, which an older proxy must still be able to read. The proxy
+ * saves the names in a separate file, PATH.labelled:
  *
  *   {"format": 1, "lineage": LINEAGE, "pools": ["store"]}
  *

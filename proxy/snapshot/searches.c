@@ -41,7 +41,8 @@ struct searches {
 	LIST_HEAD(, server_search) buckets[BUCKETS];
 	uint64_t round, last_id;
 	uint64_t news_us; /* the latest news_us of any entry */
-	/* The unused entries of the previous process's searches_memory(), or NULL. */
+	/* The entries from the previous process (searches_memory()) that no search has taken yet,
+	 * or NULL. */
 	json_t *memory;
 	bool is_cut_off; /* `is_cut_off` and `terms` come from searches_hear_agent() */
 	json_t *terms;
@@ -112,9 +113,9 @@ static uint64_t primary_hash(const struct search_result *result)
 	return XXH3_64bits_withSeed(&primary->addr.ss, primary->addr.len, seed);
 }
 
-/* Called with a search's result. A new snapshot can abort a client's WATCH (guards_adopt()), so a
- * snapshot is requested only if needed: when the primary has changed, or when the pool reads from
- * replicas. */
+/* Called with a search's result. A new snapshot can abort a client's WATCH (guards_adopt()), so
+ * normally only a change of the primary requests one. If the pool reads from replicas, any change
+ * of the result does. */
 static void on_search(void *ctx, bool has_changed)
 {
 	struct server_search *e = ctx;
@@ -145,7 +146,7 @@ static json_t *entry_name(const struct server_search *e)
 
 /* Gives a new search what the previous process knew about its server. In a transition, the two
  * rings may have different servers with the same name. So if searches.memory has several entries
- * with this name, the function prefers the entry whose first address is also this server's. */
+ * with this name, the function prefers the entry that has the same first address as this server. */
 static void recall(const struct server_search *e)
 {
 	json_t *name = entry_name(e), *memory = e->all->memory;

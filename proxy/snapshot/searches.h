@@ -5,8 +5,8 @@
  * - A search (common/client/primary_search.h) polls the instances of one server to find its
  *   primary. A search has settled when every instance has answered or failed once.
  * - Each server has a *term*, as in Raft: a number that rises when a new primary is promoted.
- * - A topology describes all pools. A snapshot is built from it and from the searches' results, and
- *   the workers route by the snapshot.
+ * - A topology describes all pools. A snapshot is built from the topology and from the searches'
+ *   results, and the workers route by the snapshot.
  *
  * A search survives reloads and new topologies, so it remembers the highest term that it has seen.
  *
@@ -40,8 +40,8 @@ void searches_want(struct searches *all, const struct topology *t, const struct 
 void searches_prune(struct searches *all);
 
 /* Returns the state of the server's search, or NULL if the server is to be treated as one without
- * replicas. A server that has just got its first replica is treated that way until its search has
- * settled, so that requests keep going to its old address meanwhile. */
+ * replicas. When a server gets its first replica, the result stays NULL until the new search has
+ * settled. So requests keep going to the server's old address meanwhile. */
 const struct search_state *searches_find(const struct searches *all, const struct pool_spec *pool,
 					 const struct server_spec *server);
 /* True if, since `since_us`, a search of this pool has found something that needs a new
@@ -49,10 +49,11 @@ const struct search_state *searches_find(const struct searches *all, const struc
 bool searches_have_news(const struct searches *all, const char *pool, uint64_t since_us);
 /* Handles a worker's message MAIN_DOUBT: the search with this id checks its server again. */
 void searches_recheck(struct searches *all, uint64_t id);
-/* Passes the agent's knowledge to each search, which uses it to detect that its primary may have
- * been replaced behind a network partition (primary_search.h). `is_cut_off` means that the agent
- * has lost contact with the fleet. `terms` has each server's term as the agent knows it, in the
- * form {POOL: {SERVER: TERM}}. If `terms` has another form, no term counts as known. */
+/* Passes the agent's knowledge to each search. With that knowledge, a search can detect that
+ * another primary may have been promoted on the far side of a network partition (primary_search.h).
+ * `is_cut_off` means that the agent has lost contact with the fleet. `terms` has each server's term
+ * as the agent knows it, in the form {POOL: {SERVER: TERM}}. If `terms` has another form, no term
+ * counts as known. */
 void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms);
 /* True when every search has settled, and `on_change` has been called. */
 bool searches_are_settled(const struct searches *all);

@@ -1,8 +1,8 @@
 /* server_replicas.h - puts the primary and the readable replicas of a Redis server into a snapshot,
  * the form of the configuration that the workers use.
  *
- * The data comes from the server's search (searches.h), which polls its instances. An instance,
- * "copy" in the code, is the primary or a replica.
+ * The data comes from the server's search (searches.h), which polls the server's instances. An
+ * instance is the primary or a replica; the code calls it a "copy".
  *
  * Threads:   main only.
  * Ownership: the server owns its `copy` and its replicas until server_replicas_fini().

@@ -1,8 +1,8 @@
 /* snapshot_input.h - what a snapshot is built from, besides the topology.
  *
- * The topology describes all pools and their servers. A snapshot is its immutable form, by which
- * the workers route requests. A label is a key on a Redis server that names the server's pool and
- * ring.
+ * The topology describes all pools and their servers. A snapshot is an immutable form of the
+ * topology, which the workers use to route requests. A label is a key on a Redis server that names
+ * the server's pool and ring.
  *
  * Threads:   main.
  * Ownership: everything is borrowed while the snapshot is built.
@@ -23,8 +23,8 @@ struct searches;
 struct snapshot_input {
 	/* The current snapshot, or NULL. If a pool's spec is the same object in the old and the new
 	 * topology, the new snapshot reuses that pool from `before`. A reused pool does not see
-	 * changes of the members `proxy` and `dialect` below. So after changing those, pass a deep
-	 * copy of the topology: its specs are new objects, so no pool is reused. */
+	 * changes of the members `proxy` and `dialect` below. So after changing either member, pass
+	 * a deep copy of the topology: its specs are new objects, so no pool is reused. */
 	const struct snapshot *before;
 	struct stats *stats;
 	struct identities *identities;
@@ -55,8 +55,8 @@ struct snapshot_input {
 	const struct searches *searches; /* the primaries of servers with replicas, or NULL */
 	const struct clusters *clusters; /* NULL: no pool is a Redis Cluster */
 	/* Sets server->addr to the network address of `endpoint`. If the endpoint's host is a DNS
-	 * name, it also sets server->name. That object is reference-counted, and the snapshot owns
-	 * the new reference. */
+	 * name, it also sets server->name. The name is reference-counted, and the snapshot owns the
+	 * new reference. */
 	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);
 	/* Returns true if the DNS name of some server of the pool has changed its address since
 	 * `since_us`. If this callback is NULL, addresses never change. */

@@ -26,8 +26,8 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 }
 
 /* A nonzero number that identifies the connection on which `req` will be sent. It combines the
- * worker's index with the low 16 bits of the connection's index (its "lane"). That is unique,
- * because no worker has 65,536 connections to one server. */
+ * worker's index with the low 16 bits of the connection's index (its "lane"). The combination is
+ * unique, because no worker has 65,536 connections to one server. */
 static uint32_t carrier_of(const struct dest *d, const struct request *req)
 {
 	return 1 + (d->core->index << 16 | (dest_lane_of(d, req) & 0xffff));

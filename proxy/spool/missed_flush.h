@@ -2,7 +2,7 @@
  * deletes, which the proxy sends when the server returns (pending_deletes.h). A missed flush adds
  * two entries to that list:
  *
- * - PENDING_FLUSH keeps clients away from the server until the proxy has flushed it.
+ * - PENDING_FLUSH keeps clients away from the server until the proxy has flushed that server.
  * - PENDING_WATCH detects whether the pool's ring changes before the proxy has flushed the server.
  *   A ring change may move the server's stale values to any other server, so all servers are
  *   flushed after such a change.
@@ -20,9 +20,9 @@
 enum pending_result missed_flush_record(const struct server_pool *pool,
 					const struct pool_server *server);
 /* Process the PENDING_WATCH entry of `list`. `epoch` is the text that the entry stores in place of
- * a key. It is the version number that the ring had when the flush was missed, or "moving" if the
- * ring was changing then. If the ring has changed since, this records a missed flush for every
- * server. Returns true if the entry can be removed. */
+ * a key. That text is the version number that the ring had when the flush was missed, or "moving"
+ * if the ring was changing then. If the ring has changed since, this records a missed flush for
+ * every server. Returns true if the entry can be removed. */
 bool missed_flush_watch(const struct server_pool *pool, struct pending_list *list,
 			struct slice epoch);
 

@@ -210,9 +210,9 @@ static void renew(struct pending_delete *n)
 	n->carrier = 0;
 }
 
-/* Add the entry `name` to `list`, or renew it if it exists. Use this when another entry hands its
- * work on: that entry moves to another server's list, or leaves a gutter value to be deleted. This
- * work must not be lost, so the memory limit is not checked. */
+/* Add the entry `name` to `list`, or renew it if it exists. Use this for an entry that follows from
+ * an existing one: either the existing entry moves to another server's list, or its gutter value
+ * must be deleted. Such an entry must not be lost, so the memory limit is not checked. */
 static void replace(struct pending_list *list, struct pending_name name)
 {
 	struct pending_delete *n = find(list, name);
@@ -259,9 +259,10 @@ static void refuse(struct pending_delete *n)
 	if (!n->list->refused_us) n->list->refused_us = clock_now_us();
 }
 
-/* Make room for `name` in `list` by dropping entries of the longest list, if that is not `list`
- * itself. Without this, one server that stays dead would use up the memory that all other servers
- * need. The dead server's list would overflow sooner or later anyway. */
+/* Make room for `name` in `list` by dropping entries of the longest list. If `list` itself is the
+ * longest, nothing is dropped. Without this function, one server that stays dead would use up the
+ * memory that all other servers need. The dead server's list would overflow sooner or later
+ * anyway. */
 static void take_room_from_longest(struct pending_list *list, struct pending_name name)
 {
 	struct pending_list *longest = list, *other = NULL;
@@ -513,7 +514,7 @@ bool pending_deletes_write(struct pending_deletes *all, int fd)
 }
 
 /* Compact the file by writing all entries to a new one. Entries that are added meanwhile go
- * straight to the new file. The old file is deleted when the new one is complete. */
+ * straight to the new file. The old file is deleted when the new file is complete. */
 static void rewrite_file(struct pending_deletes *all)
 {
 	struct pending_file old = all->file;

@@ -1,16 +1,16 @@
 /* pending_deletes.h - the in-memory table of pending deletes.
  *
- * In a pool with a gutter, other servers stand in for a server that is down (routes/gutter). The
- * temporary values that they store for its keys are *gutter values*. Each write that the failed
- * server misses leaves it with a stale value. So the proxy adds an entry to this table: a *pending
- * delete* of the key. The entry is removed when a delete has reached the key's current server. The
- * table is a hash table, because requests look their keys up in it. pending_file.h saves the
- * entries to disk, and passes them to the next process. There are also other kinds of entries, for
- * example for a flush that the server has missed (enum pending_kind).
+ * In a pool with a gutter, other servers stand in for a server that is down (routes/gutter). They
+ * store temporary values for the failed server's keys, called *gutter values*. Whenever the failed
+ * server misses a write, its own value of the key becomes stale. So the proxy adds an entry to this
+ * table: a *pending delete* of the key. The entry is removed when a delete has reached the key's
+ * current server. The table is a hash table, because requests look their keys up in it.
+ * pending_file.h saves the entries to disk, and passes them to the next process. There are also
+ * other kinds of entries, for example for a flush that the server has missed (enum pending_kind).
  *
  * Each server has a list of its entries. The list's alarm bits (core/server_pool.h) are atomic, so
- * workers can see without a lock whether the list has entries. The main thread puts the entries
- * into batches, and a worker sends each batch.
+ * a worker needs no lock to see whether the list has entries. The main thread puts the entries into
+ * batches, and a worker sends each batch.
  *
  * Threads:   any, under one lock. A request takes the lock only while its server has pending
  *            deletes or is unavailable. Only the main thread calls pending_list_get(),
@@ -49,8 +49,7 @@ uint32_t *pending_list_alarms(struct pending_list *list);
 enum pending_result { PENDING_IS_NEW, PENDING_IS_RENEWED, PENDING_IS_LOST };
 
 /* Add an entry. If the entry exists already, it is renewed. A renewed entry needs a new delete,
- * even if one is already in flight, because that earlier delete may have run before the latest
- * write.
+ * even if a delete is already in flight: that earlier delete may have run before the latest write.
  *
  * If another server now stores a gutter value for the key, pass that server's list as `gutter_at`;
  * otherwise pass NULL. Once the entry's delete has succeeded, the key's own server is in use again,
@@ -95,8 +94,8 @@ void pending_delete_pass_on(struct pending_list *list, struct pending_name name,
 
 /* Returns the next batch for a worker to send (spool_send.h), or NULL. `serial` is the serial
  * number of the current configuration snapshot. The entries of a server that is down are normally
- * not sent. But after each new snapshot they go into batches once, because some of their keys may
- * now belong to other servers, which can take the deletes. */
+ * not sent. But a new snapshot may assign some of their keys to other servers, which can take the
+ * deletes. So after each new snapshot, those entries go into batches once. */
 struct spool_batch *pending_deletes_next_batch(struct pending_deletes *all, uint64_t serial);
 /* Call it when a worker has finished the batch (MAIN_REPLAYED). Frees the batch. Failed deletes are
  * retried after a second. */

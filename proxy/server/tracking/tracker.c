@@ -7,7 +7,7 @@
 #include "proxy/server/base/redirection.h"
 #include "proxy/server/tracking/tracking_table.h"
 
-/* All struct tracked_key that have the same name, in one tracker. */
+/* One key name in one tracker, with the list of every struct tracked_key that has this name. */
 struct key_users {
 	UT_hash_handle hh;
 	struct tracker *tracker;
@@ -85,7 +85,8 @@ static void users_tell(const struct key_users *users, enum track_event event)
 static void tracker_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct tracker *t = ctx;
-	/* An ACL may deny the pool's Redis user just this one key. That must not close the link. */
+	/* An ACL may forbid just this one key to the pool's Redis user. Such an error must not
+	 * close the link. */
 	const bool is_forbidden =
 	    t->link.guards_caches && t->link.is_open && slice_begins(a->bytes, SLICE("-NOPERM "));
 	/* The link also stays open if a node of a Cluster answers with a redirection for this
@@ -175,7 +176,7 @@ static bool tracker_is_used(const struct report_link *l)
 /* --- all trackers of a worker -------------------------------------------------------------- */
 
 /* Returns the server's tracker, and creates it if needed. A tracker lives as long as its server is
- * in the topology, so that it remembers whether the server has refused tracking. */
+ * in the topology, so that the tracker remembers whether the server has refused tracking. */
 static struct tracker *tracker_of(struct trackers *all, struct dest *d)
 {
 	static const struct report_link_ops ops = { tracker_on_up, tracker_on_change,

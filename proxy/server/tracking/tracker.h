@@ -4,14 +4,14 @@
  *
  * A *tracker* serves one server, over an extra connection called its *link* (report_link.h). To
  * track a key, the tracker reads that key: with PTTL for caches, and otherwise with EXISTS. The
- * server then reports the next change of that key, once. The server also reports FLUSHALL. If its
- * tracking table is full, it drops keys from that table, and reports them as changed. It does not
- * report SWAPDB, or changes of a stream's consumer groups.
+ * server then reports the next change of that key, once. The server also reports FLUSHALL. If the
+ * server's tracking table is full, the server drops keys from that table, and reports them as
+ * changed. The server does not report SWAPDB, or changes of a stream's consumer groups.
  *
  * The link opens when the first key is added. A link for blocking commands closes a few seconds
  * after its last key is forgotten. A link for caches may stay open longer, because reconnecting
- * would cost the server memory: its tracking table keeps the entries of the closed connection, and
- * the new connection would add its own entries for the same keys (tracking_table.h).
+ * would waste memory on the server: the tracking table keeps the entries of the closed connection,
+ * and the new connection would add its own entries for the same keys (tracking_table.h).
  *
  * Threads:   the worker's own.
  * Ownership: the module that wants a key tracked embeds a struct tracked_key, and must call
@@ -42,8 +42,8 @@ enum track_event {
 
 struct tracked_key {
 	/* The caller sets the first three members, and zeroes the rest. on_event() may call
-	 * tracked_key_forget() for this key, but for no other key of the same server. It must not
-	 * add a key. */
+	 * tracked_key_forget() for this key. It must not forget any other key of the same server,
+	 * and must not add a key. */
 	struct slice name;
 	void (*on_event)(struct tracked_key *key, enum track_event event);
 	bool is_of_local_cache;

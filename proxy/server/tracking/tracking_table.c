@@ -12,7 +12,7 @@ enum {
 	FREE_BYTES = 512 << 10,
 	MEMORY_SHARE = 16,
 	ROOM_MIN = 256, /* After each INFO, a link may add at least this many keys. */
-	/* In addition to ROOM_MIN keys, it may fill 1/ROOM_SHARE of the table's free space. The
+	/* In addition to ROOM_MIN keys, a link may fill 1/ROOM_SHARE of the table's free space. The
 	 * share is small because other workers and proxies add keys too. */
 	ROOM_SHARE = 256,
 	COUNT_US = 3000000,
@@ -103,7 +103,7 @@ static void begin_count(struct tracking_table *t)
 	t->link->push_count = t->link->hit_count = 0;
 }
 
-/* True if another prefix in the list already covers prefix `i`. Such a prefix must be left out,
+/* True if another prefix in the list already covers prefix `i`. Prefix `i` must then be left out,
  * because Redis refuses overlapping prefixes. */
 static bool is_covered(const struct key_prefixes *all, uint32_t i)
 {

@@ -2,17 +2,17 @@
  * server.
  *
  * A *link* is the connection on which a worker uses CLIENT TRACKING (report_link.h), and a *report*
- * is an invalidation message on it.
+ * is an invalidation message on that connection.
  *
  * Redis stores a connection's id with each tracked key until that key changes, and no command
- * removes the entry. So the link reads the table's size from INFO, and adds keys only while that
- * size is below a limit. At the limit the table counts as *full*, and the link switches to BCAST
- * mode, for the key prefixes that the local cache holds. BCAST stores nothing in the table, but the
- * server then reports every write to those prefixes. If those reports outnumber the cache's hits,
- * the local cache pauses for that server.
+ * removes the entry. So the link cannot shrink the table. Instead it reads the table's size from
+ * INFO, and adds keys only while that size is below a limit. At the limit the table counts as
+ * *full*, and the link switches to BCAST mode, for the key prefixes that the local cache holds.
+ * BCAST stores nothing in the table, but the server then reports every write to those prefixes. If
+ * those reports outnumber the cache's hits, the local cache pauses for that server.
  *
  * The link also carries the keys of clients that use CLIENT TRACKING themselves. The limit does not
- * apply to those keys, because the clients could track any number of keys without a proxy too.
+ * apply to those keys, because clients that talk to Redis directly would have no such limit either.
  *
  * Threads:   the worker's own.
  * Ownership: the struct is part of a tracker (tracker.h).
