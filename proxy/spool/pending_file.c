@@ -30,7 +30,7 @@ static bool tell(struct pending_file *f, const char *path)
 	return false;
 }
 
-/* Write all or nothing: a partial record would hide the records after it. */
+/* Write all or nothing: parsing stops at a partial record, so all later records would be lost. */
 static bool put(struct pending_file *f, struct slice bytes)
 {
 	const ssize_t n = pwrite(f->fd, bytes.p, bytes.n, (off_t)f->bytes);

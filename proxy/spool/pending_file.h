@@ -2,11 +2,11 @@
  * them. A pending delete (pending_deletes.h) removes a stale value from a server that has missed a
  * write.
  *
- * The file is FOLDER/ID.notes, and is locked while its process lives. Each pending delete is one
- * record (pending_record.h). When a client's write causes a pending delete, the record is appended
- * before that client gets its answer. A record stays in the file after its delete has succeeded.
- * The next process may therefore repeat the delete, which only costs a cache miss. The file is
- * never synced to disk.
+ * The file is FOLDER/ID.notes, and is locked for as long as the process that writes it is running.
+ * Each pending delete is one record (pending_record.h). When a client's write causes a pending
+ * delete, the record is appended before that client gets its answer. A record stays in the file
+ * after its delete has succeeded. The next process may therefore repeat the delete, which only
+ * costs a cache miss. The file is never synced to disk.
  *
  * Threads:   one at a time for each struct pending_file.
  * Ownership: pending_file_close() frees the struct's contents.
@@ -31,8 +31,8 @@ bool pending_file_append(struct pending_file *f, const char *folder, struct slic
 enum pending_file_end { PENDING_FILE_STAYS, PENDING_FILE_GOES };
 void pending_file_close(struct pending_file *f, enum pending_file_end end);
 
-/* Gets one record of a file. Returns false to reject a record for a pool that this process does not
- * have. */
+/* Gets one record of a file. If the record is for a pool that this process does not have, the
+ * callback rejects it by returning false. */
 typedef bool pending_record_fn(void *ctx, const struct pending_record *record);
 
 /* Call `take` for each record in `*rest`, the contents of a file. Returns how many records `take`
@@ -40,7 +40,7 @@ typedef bool pending_record_fn(void *ctx, const struct pending_record *record);
 uint32_t pending_file_parse(struct slice *rest, pending_record_fn *take, void *ctx);
 /* Like pending_file_parse(), for an open file. */
 uint32_t pending_file_read(int fd, pending_record_fn *take, void *ctx);
-/* Read each file in the folder whose process has exited, and return how many records `take`
+/* Read the files that exited processes have left in the folder, and return how many records `take`
  * accepted. A file is deleted if at least one of its records is accepted. A file without an
  * accepted record stays, because it may be meant for another proxy that uses the same folder. */
 uint32_t pending_files_adopt(const char *folder, pending_record_fn *take, void *ctx);

@@ -1,12 +1,13 @@
 /* pending_target.h - during a ring change, records a key's pending delete for the key's new server
  * too. A pending delete (pending_deletes.h) removes a stale value from a server that has missed a
- * write. Each server has a list of them.
+ * write. Each server has a list of pending deletes.
  *
  * The stale value may already have been moved to the new server, so the old server's pending delete
  * is sent to both servers. But the proxy may lose its pending deletes before it has sent them, for
  * example in a crash. The host's agent keeps the coordinator informed of which servers have pending
  * deletes, and after a loss the coordinator flushes only those servers. So the new server needs an
- * entry in its own list, or it would not be flushed, and would keep the stale value.
+ * entry in its own list. Without that entry, the new server would not be flushed, and would keep
+ * the stale value.
  *
  * Threads:   any worker.
  * Ownership: all is borrowed.
@@ -23,8 +24,8 @@ void pending_target_add(const struct server_pool *pool, const struct pending_lis
 			struct slice key);
 /* True if the key's entry in `list` should not be sent yet. That is the case if `list` belongs to
  * the key's new server, and the old server still has a pending delete for the key. The old server's
- * delete goes to both servers, so it covers this entry. A separate delete before then would gain
- * nothing, and could remove a fresh value that another proxy has written. */
+ * delete goes to both servers, so it covers this entry. Sending this entry's delete earlier would
+ * gain nothing, and could remove a fresh value that another proxy has written. */
 bool pending_target_waits(const struct server_pool *pool, const struct pending_list *list,
 			  struct slice key);
 

@@ -1,7 +1,7 @@
 /* spool_batch.h - a batch: deletes for one server that are sent together. The server has missed
- * writes of these keys, so its values are stale. The deletes come either from one file of the
- * spool, a queue of deletes on disk (spool.h), or from one in-memory list of pending deletes
- * (pending_deletes.h). This header is private to this folder.
+ * writes of these keys, so its values are stale. The deletes come either from one in-memory list of
+ * pending deletes (pending_deletes.h), or from one file of the spool. The spool is a queue of
+ * deletes on disk (spool.h). This header is private to this folder.
  *
  * Threads:   one at a time. The main thread fills a batch, a worker sends it, and the main thread
  *            reads the results.
@@ -38,8 +38,8 @@ typedef void spool_verdict_fn(struct batch_key *k, enum spool_verdict verdict);
 /* A route can write each key to several memcached pools. Here each of these pools is called a
  * replica. Before a delete from the spool is sent, spool_compare() reads the key's item from the
  * batch's server, and compares it with the items of the other replicas. If all are equal, the item
- * is not stale, and stays. This struct has the item of the batch's server, and the progress of the
- * comparison. */
+ * is not stale, and is not deleted. This struct has the item of the batch's server, and the
+ * progress of the comparison. */
 struct seen_item {
 	spool_verdict_fn *fn;
 	struct dest *witness; /* the server of another replica that is being read */

@@ -8,8 +8,9 @@
 
 enum {
 	/* If the item changes between our read and our delete, we start again, up to this many
-	 * attempts in all. After that the key is deleted without a cas token. Otherwise a counter
-	 * with a wrong value would survive as long as clients keep incrementing it. */
+	 * attempts in all. After that the key is deleted without a cas token. Without that last
+	 * step, a counter with a wrong value would never be deleted while clients keep incrementing
+	 * it. */
 	TRIES_MAX = 3,
 	/* TTLs may differ by this much and still count as equal, because each server's clock
 	 * advances in whole seconds, at different moments. */
@@ -91,8 +92,8 @@ static void delete_own_item(struct batch_key *k)
 	ask(k, k->batch->dest, &mc_ops[MC_MD], "", k->seen.cas, on_deleted);
 }
 
-/* Returns the key's server in `pool`, which holds another replica. Returns NULL if that server is
- * no use for a comparison, because it may have missed the write too. */
+/* Returns the key's server in `pool`, which is another replica. If that server may have missed the
+ * write too, it is useless for a comparison, and the result is NULL. */
 static struct dest *witness_in(const struct batch_key *k, const struct server_pool *pool)
 {
 	const struct spool_batch *b = k->batch;

@@ -1,11 +1,12 @@
 /* spool_compare.h - keeps a spooled delete from removing a newer write. Private to this folder.
  *
- * A route can write each key to several memcached pools, so that the key has a *replica* in each.
- * When a replica misses a write, the proxy saves a delete of that key in the spool, a folder on
- * disk. Before that delete is sent, this module compares the item on that replica with the items on
- * the other replicas. If all are equal, a later write must have reached all replicas, so the item
- * stays. Otherwise the item is deleted with its cas token, so that a concurrent write survives. If
- * no comparison is possible, the key is deleted.
+ * A route can write each key to several memcached pools, which are then called *replicas*. When a
+ * replica misses a write, the proxy saves a delete of that key in the spool, a folder on disk.
+ * Before that delete is sent, this module compares the item on that replica with the items on the
+ * other replicas. If all are equal, a later write must have reached all replicas, so the item
+ * stays. If the items differ, the item is deleted. That delete carries the item's cas token, so it
+ * cannot remove the value of a concurrent write. If no comparison is possible, the key is also
+ * deleted.
  *
  * The spool also gets a delete when a server has run a write late, perhaps after a newer write
  * (spool_keep_late()). That server has missed no write, so in this case the item stays if no

@@ -65,8 +65,8 @@ const struct op_info *spool_put_delete(const struct pool_spec *pool, struct pend
 }
 
 /* With memcached, only SERVER_ERROR is worth a retry; any other error means that the key itself is
- * invalid. With Redis, a failed DEL of an ordinary key is always retried, because the stale value
- * is still there whatever the error says. */
+ * invalid. With Redis, a failed DEL of an ordinary key (PENDING_KEY) is always retried: whatever
+ * the error says, the server still has the stale value. */
 bool spool_is_refusal(const struct server_pool *pool, enum pending_kind kind,
 		      const struct answer *a)
 {

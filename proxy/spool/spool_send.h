@@ -12,8 +12,9 @@
 
 /* Send each delete to its server. If the key now belongs to another server, send the delete there
  * too, because the stale value may have been moved. When all deletes are answered, the main thread
- * gets MAIN_REPLAYED. `replicas` are the other pools that hold the same keys. A key's value may
- * first be compared with theirs, to find out whether it is stale (spool_compare.h). */
+ * gets MAIN_REPLAYED. `replicas` are the other pools that hold the same keys. Before a key is
+ * deleted, its value may be compared with the values in those pools, to find out whether it is
+ * stale (spool_compare.h). */
 void spool_send(struct core *core, struct spool_batch *b, const struct server_pool *const *replicas,
 		size_t replica_count);
 /* True if the batch came from pending_deletes_next_batch(). */

@@ -14,7 +14,7 @@ struct command_note {
 };
 
 /* The proxy runs a transaction as one of two internal commands. Workers count the time under that
- * internal command, but count the call under EXEC. Move the time to EXEC too. */
+ * internal command, but count the call under EXEC. This function moves the time to EXEC too. */
 static void give_time_to_exec(struct command_time *all)
 {
 	all[RESP_EXEC].time_us +=

@@ -27,8 +27,8 @@ struct info_totals {
 struct info_figure {
 	const char *name;
 	unsigned parties; /* the parties whose metrics are summed, as a mask of OF() bits */
-	/* An enum server_metric if `parties` has bits of the mask SERVERS. Otherwise an enum
-	 * pool_metric. */
+	/* If the parties are servers (the mask SERVERS), this is an enum server_metric. Otherwise
+	 * it is an enum pool_metric. */
 	unsigned metric;
 };
 
@@ -133,7 +133,7 @@ static void add_server(struct info_totals *to, const struct stats_server *server
 }
 
 /* Sums the metrics for each party. Each rack is a pool. An application's request may go to several
- * racks, but its client metrics are counted only in the pool of this node's own rack. */
+ * racks, but the request's client metrics are counted only in the pool of this node's own rack. */
 static void add_all(struct info_totals totals[PARTY_MAX], const struct stats *stats,
 		    const struct dynomite_file *f)
 {

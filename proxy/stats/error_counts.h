@@ -22,7 +22,7 @@ struct error_code_count {
 };
 
 /* Count one error. `reply` is the error reply, or its beginning. `op_id` identifies the command
- * that got it. */
+ * that got the error. */
 void error_counts_add(struct stats_pool *p, uint32_t worker, uint32_t op_id, struct slice reply);
 
 /* Resets the counts to 0. Any thread may call it. */

@@ -13,7 +13,7 @@
 
 #include "common/model/pool/fault.h"
 
-/* Counters at one moment. They only grow. */
+/* The values of the counters at one moment. The counters only grow. */
 struct fault_counts {
 	uint64_t worked, failed;
 	uint64_t pool_writes; /* the pool's writes, divided by its number of servers */

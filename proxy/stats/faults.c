@@ -6,9 +6,9 @@ enum {
 	RENAME_US = 5000000,
 	/* A single check needs this many failures to begin a fault; fewer may be chance. */
 	BURST_FAILURES = 5,
-	/* Some faults affect only writes. Such a fault counts as repaired once the server has got
-	 * this many writes without a failure. Writes are counted only for the whole pool, so a
-	 * server's writes are estimated as an equal share of the pool's. */
+	/* Some faults affect only writes. Such a fault counts as repaired once this many writes
+	 * have reached the server without a failure. Writes are counted only for the whole pool, so
+	 * a server's writes are estimated as an equal share of the pool's. */
 	WRITES_AS_PROOF = 3,
 };
 
@@ -70,9 +70,9 @@ void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e
 {
 	/* If the server's last refusal is the likely cause of `e`, count that refusal instead,
 	 * because it says more. There are two such cases. First, `e` is ERR_CONNECT or ERR_UNFIT,
-	 * which result when the server has refused a handshake or a probe. Second, the refusal ends
-	 * connections, as at `maxclients`, so that the server only seems to be unreachable or to
-	 * break the protocol. */
+	 * which result when the server has refused a handshake or a probe. Second, the server
+	 * closes the connection after the refusal, as it does at `maxclients`. The server then only
+	 * seems to be unreachable, or to break the protocol. */
 	const enum fault f = fault_of_error(e), refusal = faults_last_refusal(s);
 	const bool is_cause =
 	    e == ERR_CONNECT || e == ERR_UNFIT ||
@@ -158,10 +158,10 @@ void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us
 	if (s->fault == FAULT_NONE && !is_again) s->since_ms = wall_ms;
 	if (reason != FAULT_NONE && (fault_is_refusal(reason) || is_again || is_burst))
 		set_fault(s, reason, now_us);
-	/* Requests still fail, but no reason has been recorded for a while. This case is for pools:
-	 * a server records a reason with every failure, but a pool does so only when the proxy
-	 * itself is to blame. So the failures must now come from a server. That server gets a fault
-	 * of its own, so the pool's fault ends. */
+	/* Requests still fail, but no reason has been recorded for a while. This happens only for a
+	 * pool. A server's state gets a reason with every failure, but a pool's state gets one only
+	 * when the proxy itself is to blame. So the current failures must come from a server. That
+	 * server gets a fault of its own, so the pool's fault ends. */
 	if (reason == FAULT_NONE && now_us - s->named_us > 2ull * RENAME_US) s->fault = FAULT_NONE;
 	s->failed_us = now_us;
 	s->at_failure = now;

@@ -5,11 +5,11 @@
  *
  * - A refusal begins a fault at once. A refusal is an error reply, such as -READONLY, which shows
  *   that the server rejects a whole class of requests.
- * - Other failures begin a fault if two checks within 5 s each find that at least 1 % of the
- *   requests have failed. One check is enough if most requests have failed.
- * - A fault ends when requests of the kind that failed have worked for a few seconds. If clients
- *   send no such requests, the fault ends after a longer wait, since no client gets errors any
- *   more.
+ * - Other failures normally need two checks, at most 5 s apart. If both find that at least 1 % of
+ *   the requests have failed, a fault begins. One check is enough if most requests have failed.
+ * - A fault ends when the affected kind of request, such as writes, has worked for a few seconds.
+ *   If clients send no such requests, the fault ends after a longer wait, since no client gets
+ *   errors any more.
  *
  * Threads:   a worker calls the functions that count and record. The rest is for the main thread.
  * Ownership: nothing is allocated.
@@ -29,8 +29,8 @@ enum {
 	FAULT_REFUSAL_IDLE_US = 20000000,
 };
 
-/* Record that the server has sent this error, to a client's request or to one of the proxy's own.
- * Returns the fault that the error shows. */
+/* Record that the server has answered a request with this error. The request may be a client's, or
+ * the proxy's own. Returns the fault that the error shows. */
 enum fault faults_note_reply(struct stats_server *s, struct slice error);
 /* Record that the server has answered -NOPERM to a command that the proxy needs in order to use the
  * connection. */
@@ -42,7 +42,7 @@ void faults_note_close(struct stats_server *s, enum err e);
 /* Returns the fault that the latest refusal has shown, or FAULT_NONE once the server works
  * again. */
 enum fault faults_last_refusal(const struct stats_server *s);
-/* Count a client's request for this server that has failed. Does nothing for FAULT_NONE. */
+/* Call it when a client's request for this server has failed. Does nothing for FAULT_NONE. */
 void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f);
 /* Like faults_count_server(), for a request that got no reply. */
 void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e);

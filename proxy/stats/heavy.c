@@ -12,8 +12,7 @@ enum {
 	/* An entry expires after a minute. Normally only a larger or slower request replaces an
 	 * entry, but any request may replace an entry that is older than STALE_US. Without this
 	 * rule, a burst of huge values would keep smaller values out of the table for the whole
-	 * minute. When the huge values expired, the table would have nothing to show for the last
-	 * minute. */
+	 * minute. The huge values would then all expire together, and leave the table empty. */
 	STALE_US = 45000000,
 	LARGE_PER_CLIENT = 4,
 	REST_PERCENT_LEAST = 10,
@@ -25,7 +24,7 @@ struct client_tally {
 };
 
 /* Each sample is counted twice: for its client, and for its IP address. A client that reconnects
- * for each request shows up only in the count by address. */
+ * for each request has a new port each time, so it shows up only in the count by address. */
 struct client_tallies {
 	struct client_tally single, by_address;
 };

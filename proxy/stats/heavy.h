@@ -35,7 +35,8 @@ struct large_value {
 enum client_kind {
 	CLIENT_ONE_CONNECTION, /* one connection, or one process on a Unix socket */
 	CLIENT_SAME_NAME,      /* all connections from one IP address that have the same name */
-	/* The connections from one IP address, except those that have an entry of their own. */
+	/* All connections from one IP address, except those that are listed as one of the two kinds
+	 * above. */
 	CLIENT_REST,
 };
 
@@ -65,8 +66,8 @@ uint32_t heavy_clients(struct heavy *h, uint64_t now_us, struct busy_client out[
 /* Record a large value. One client gets four entries at most, so that its values do not displace
  * those of other clients. */
 void heavy_add_large(struct heavy *h, const struct large_value *v, uint64_t now_us);
-/* Add the server's name to the recorded large requests for this key, once that server has
- * answered. */
+/* Call it when `server` has answered a large request for this key. Adds the server's name to the
+ * entries that record such a request. */
 void heavy_set_server(struct heavy *h, const struct noted_key *key, const char *server);
 uint32_t heavy_large(struct heavy *h, uint64_t now_us, struct large_value out[HEAVY_LARGE]);
 

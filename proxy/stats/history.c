@@ -39,7 +39,8 @@ void history_add(struct stats_server *s, uint64_t took_us)
 	const uint32_t asked = per_second(requests - h->requests, took_us);
 	const uint32_t errors = per_second(failed - h->failed, took_us);
 	/* A request that failed in this step may have been counted as a request in the previous
-	 * step. So raise the number of requests to at least that of the errors. */
+	 * step. The point could then show more errors than requests, so raise its requests to at
+	 * least its errors. */
 	h->points[at].requests = asked > errors ? asked : errors;
 	h->points[at].errors = errors;
 	h->points[at].p50_us = recent_figures(s->recent).p50_us;

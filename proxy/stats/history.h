@@ -17,8 +17,8 @@ enum { HISTORY_STEP_MS = 2000, HISTORY_POINTS = 150 };
 /* Add a point to the server's history, with the rates since the last call. `took_us` is the time
  * since that call. */
 void history_add(struct stats_server *s, uint64_t took_us);
-/* Add a point to the pool's history, with the number of keys that reads have found and missed since
- * the last call. A key whose read failed counts as missed. */
+/* Add a point to the pool's history, with the numbers of hits and misses since the last call. Each
+ * key of a read counts separately. A key whose read failed counts as missed. */
 void history_add_hits(struct stats_pool *p);
 
 /* Returns a new reference to:

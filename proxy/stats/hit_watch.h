@@ -1,10 +1,9 @@
 /* hit_watch.h - notices when a pool's hit rate falls far below its usual rate. That is called a
  * *collapse*.
  *
- * The rate is measured in samples. A sample ends when at least a second has passed and at least 50
- * keys have been read. The usual rate is that of about the last five minutes. A collapse begins
- * after five samples in a row below half of the usual rate. A pool whose usual rate is below 40 %
- * is never reported.
+ * The rate is measured in samples. Each sample covers at least one second and at least 50 keys. The
+ * usual rate is the hit rate over about the last five minutes. A collapse begins after five samples
+ * in a row below half of the usual rate. A pool whose usual rate is below 40 % is never reported.
  *
  * Threads:   main only.
  * Ownership: struct stats_pool owns one struct hit_watch. Zeros mean that nothing is known.
@@ -25,7 +24,8 @@ struct hit_watch {
 	uint64_t hits, misses; /* the counters at the end of the last sample */
 	uint64_t sampled_us, collapsed_us;
 	uint64_t sample_count;
-	/* The number of consecutive low samples; during a collapse, of consecutive good samples. */
+	/* Outside a collapse, this counts consecutive low samples. During a collapse, it counts
+	 * consecutive good samples. */
 	uint32_t run;
 	double usual_hits, usual_keys; /* sums in which older samples weigh less */
 };

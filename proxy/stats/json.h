@@ -11,8 +11,8 @@
 
 /* Writes twemproxy's schema with our metrics added, as one JSON object and a newline. */
 void stats_render_json(const struct stats *s, const struct stats_process *p, struct scratch *out);
-/* Writes only the members that twemproxy 0.5 has. This is needed for a Prometheus exporter for
- * twemproxy that treats every unknown member as a pool. */
+/* Writes only the members that twemproxy 0.5 has. One of the Prometheus exporters for twemproxy
+ * needs this form, because it treats every unknown member as a pool. */
 void stats_render_twemproxy(const struct stats *s, const struct stats_process *p,
 			    struct scratch *out);
 

@@ -1,9 +1,9 @@
 /* recent.h - the latency of a server or pool in the last minute.
  *
  * Time passes in steps of 2 s. In the percentiles, each step that had replies has the same weight,
- * however many replies it had. This matters when a server becomes slow: its clients wait, so it
- * answers few requests. If each reply had the same weight, those few slow replies would vanish
- * among the many earlier quick ones.
+ * however many replies it had. This matters when a server becomes slow: its clients wait for their
+ * replies and send few requests, so there are few slow replies. If each reply had the same weight,
+ * the slow replies would vanish among the many earlier quick ones.
  *
  * Threads:   main only.
  * Ownership: a struct stats_server or stats_pool owns its struct recent, a single block that is

@@ -12,8 +12,8 @@ static const struct {
 	const char *begin, *within;
 	enum fault fault;
 } replies[] = {
-	/* This reply is not a refusal. It needs a row because it quotes the client's command, and
-	 * the quoted text could otherwise match a later row. */
+	/* The error for an unknown command is not a refusal. It needs a row because it quotes the
+	 * client's command, and the quoted text could otherwise match a later row. */
 	{ "-ERR unknown ", "", FAULT_NONE },
 	{ "-CROSSSLOT the keys of this transaction ", "", FAULT_SPREAD_TRANSACTION },
 	{ "-CROSSSLOT ", "'keys_together: tag'", FAULT_OTHER_TAGS },

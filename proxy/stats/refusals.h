@@ -4,7 +4,7 @@
  * Each kind of refusal is counted separately. A kind is reported to the operator, as a *fault*,
  * once it has affected REFUSALS_LEAST requests, spread over at least REFUSALS_LOOKS different
  * seconds. The fault ends, and its counts restart, after REFUSALS_QUIET_US without a refusal of
- * that kind. Refused connections are an exception: a single one begins a fault, and that fault ends
+ * that kind. The exception is a refused connection: a single one begins a fault. That fault ends
  * when no connection has been refused for REFUSED_CLIENT_US.
  *
  * Threads:   workers call refusals_note_reply() and refusals_note_error(). The rest is for the main
@@ -32,10 +32,10 @@ struct refusals {
 	struct refusal_run runs[FAULT_MAX - FAULT_FIRST_RULE];
 };
 
-/* Call it when a client gets a reply that the proxy has generated. It records the reply if that is
- * a refusal. */
+/* Call it when a client gets a reply that the proxy has generated. If the reply is a refusal, it is
+ * recorded. */
 void refusals_note_reply(struct refusals *r, struct slice reply);
-/* Call it when a client's request has failed with `e`. It records `e` if that is a refusal. */
+/* Call it when a client's request has failed with `e`. If `e` is a refusal, it is recorded. */
 void refusals_note_error(struct refusals *r, enum err e);
 
 /* Record that a new client's connection is refused. `f` is the reason: FAULT_CLIENT_LIMIT or a

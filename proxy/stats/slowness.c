@@ -74,7 +74,7 @@ static void judge(struct stats_server *server, uint32_t peers_us, uint64_t now_u
 	} else if (now_us - s->told_us < RETELL_US ||
 		   (mean_us / 2 < s->mean_us && s->mean_us / 2 < mean_us)) {
 		/* Keep the reported figures. They are updated only when they are older than
-		 * RETELL_US, and the mean has doubled or halved since. */
+		 * RETELL_US, and the mean has also doubled or halved since they were set. */
 		return;
 	}
 	s->mean_us = f.mean_us;

@@ -1,9 +1,10 @@
 /* slowness.h - finds the servers that are much slower than the others of their pool.
  *
  * Time passes in steps of 2 s. The pool's usual latency is the 33rd percentile of its servers' mean
- * latencies. A server's step is slow if its mean is at least five times the usual latency, and at
- * least 10 ms above it. A server counts as slow once five of its last eight steps were slow. It
- * stops counting as slow after three normal steps in a row.
+ * latencies. A step is slow for a server if the server's mean latency in that step is at least five
+ * times the usual latency, and exceeds the usual latency by at least 10 ms. A server counts as slow
+ * once five of its last eight steps were slow. It stops counting as slow after three normal steps
+ * in a row.
  *
  * Threads:   main only.
  * Ownership: the state is part of struct stats_server. Reports are new references.

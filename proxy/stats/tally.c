@@ -8,7 +8,7 @@ enum {
 	 * would cost 1 % of a request's instructions. */
 	GROUP_PLACES = 8,
 	GROUPS = TALLY_PLACES / GROUP_PLACES,
-	SAMPLES_LEAST = 3, /* an item with fewer samples is not listed, as they may be chance */
+	SAMPLES_LEAST = 3, /* fewer samples may be chance, so their item is not listed */
 };
 
 static uint64_t total_of(const struct top_tally *t)

@@ -2,9 +2,9 @@
  *
  * A tally has 64 places for items, in groups of eight. A new item takes the place of the item with
  * the lowest count in its group. The new item inherits that count as its `error`: the amount by
- * which its count may be too high. The field `sure` has the rest of its count: what was added for
- * the item itself. The method is from "Efficient Computation of Frequent and Top-k Elements in Data
- * Streams" (Metwally, Agrawal, El Abbadi, 2005).
+ * which its count may be too high. The field `sure` has the rest of the count, which comes from the
+ * new item's own samples. The method is from "Efficient Computation of Frequent and Top-k Elements
+ * in Data Streams" (Metwally, Agrawal, El Abbadi, 2005).
  *
  * Counts are kept for each quarter of the minute, and the oldest quarter is dropped as a whole.
  *

@@ -23,8 +23,8 @@ struct moved_client {
 };
 
 /* Call it at the end of each loop iteration during a handover. Each client that can be handed over
- * is removed from this worker, and posted to the main thread (MAIN_MOVED). No new requests are read
- * from the other clients. */
+ * is removed from this worker, and posted to the main thread (MAIN_MOVED). From the clients that
+ * cannot be handed over yet, the worker reads no new requests. */
 void clients_leave(struct worker *w);
 /* Resume a client from the old process. Takes ownership of `m`. */
 void client_arrive(struct worker *w, struct moved_client *m);

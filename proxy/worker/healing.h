@@ -15,8 +15,9 @@
 
 /* Call it for each new view, while the previous one still exists. */
 void healing_adopt(struct worker *w);
-/* Send a batch of deletes from the spool, a queue on disk. They are for keys whose writes a server
- * missed while it was down. A key is not deleted if its value is the same as in the other racks. */
+/* Send a batch of deletes from the spool, a queue on disk. The deletes are for a server that was
+ * down, and has missed writes of these keys. If a key's value is the same as in the other racks,
+ * the key is not deleted. */
 void healing_replay(struct worker *w, struct spool_batch *b);
 
 #endif

@@ -11,14 +11,15 @@
 
 #include "proxy/session/client_state.h"
 
-/* Returns true if the client may run the command. Otherwise it answers the command with an
- * error. */
+/* Returns true if the client may run the command. Otherwise this function answers the command with
+ * an error. */
 bool client_may(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* Look up the user `name` in the newest snapshot of the client's pool, and keep the client logged
  * in as that user. Returns false if that user no longer exists. */
 bool client_stay_user(struct client_conn *c, struct slice name);
 /* Call it after a new snapshot, while `old` still exists. Closes the clients whose user is gone.
- * Also closes those whose listener now leads to a different pool that has a password. */
+ * A client is also closed if its listener now leads to a different pool, and that pool has a
+ * password. */
 void clients_stay_users(struct worker *w, const struct snapshot *old);
 /* A listener used to lead to the pool named `was`, and now leads to the pool `is`. Returns true if
  * its clients must log in again, because the new pool is a different one and has a password. */

@@ -7,12 +7,12 @@
  *
  * - resumes a client if the total of all buffers is below the limit for that client again, or if
  *   the client's partly read request fits into the free memory;
- * - if no request fits and no resumed client is still sending one, resumes the client that lacks
- *   the fewest bytes, so that every client is served eventually;
+ * - if no paused client's request fits, and no resumed client is still sending its request, resumes
+ *   the client whose request lacks the fewest bytes, so that every client is served eventually;
  * - pauses a resumed client again if the total is still over the limit, and the client has sent
  *   nothing for 2 s (this clears CLIENT_GRANTED);
- * - if no memory is free at all, closes the client with the most unread replies, among those that
- *   have many and have been inactive for 2 s.
+ * - if no memory is free at all, looks for clients that have many unread replies and have been
+ *   inactive for 2 s, and closes the one with the most unread replies.
  *
  * A single request that is larger than `memory_max` is refused by the codec:
  * codec_limits.request_max_bytes.

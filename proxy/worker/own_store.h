@@ -13,7 +13,7 @@
 #include "proxy/session/client_state.h"
 
 /* Call it for a client's PING. Returns true if the PING was passed to the local server; the client
- * then gets its reply later. */
+ * then gets the reply later. */
 bool own_store_ping(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* Call it once a second. The first worker probes the local server, so that even an idle node knows
  * whether that server is up. */

@@ -19,8 +19,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Call it for a command that the codec has refused. Returns true if it is
- * DYNO_CONFIG:CONN_CONSISTENCY, and has been answered. */
+/* Call it for a command that the codec has refused. If the command is DYNO_CONFIG:CONN_CONSISTENCY,
+ * this function answers it, and returns true. */
 bool side_route_take_level(struct client_conn *c, const struct command *cmd);
 /* Another node sends HEAL_QUESTION to ask whether this node runs healing. If `cmd` is that
  * question, this function answers it, and returns true. */
@@ -29,13 +29,13 @@ bool side_route_take_question(struct client_conn *c, const struct command *cmd);
  * keys. If `req` is that script, this function assigns it to a separate connection (lane_look()),
  * on which reads do not affect the keys' LRU order. */
 void side_route_mark_look(const struct client_conn *c, struct request *req);
-/* `input` is all that the client has sent and that is not parsed yet. If it is the command with
- * which a node of another site asks us to forward its writes (server/site_link.h), this function
- * answers it, and returns true. */
+/* `input` is all that the client has sent and that is not parsed yet. A node of another site sends
+ * a special command to ask us to forward its writes (server/site_link.h). If `input` is that
+ * command, this function answers it, and returns true. */
 bool side_route_take_site(struct client_conn *c, struct slice input);
-/* True if this client is a node of another site, and has reset its connection. The writes that are
- * still unread in its socket must then not run. That node considers those writes failed, and may
- * have sent newer writes by another path. */
+/* True if this client is a node of another site, and has reset its connection. That node considers
+ * its unanswered writes failed, and may have sent newer writes by another path. So the writes that
+ * are still unread in the client's socket must not run. */
 bool side_route_is_given_up(const struct client_conn *c);
 
 #endif

@@ -16,8 +16,9 @@
 #include "proxy/session/client_state.h"
 
 /* `input` is all that the client has sent and that is not parsed yet. Returns true if the client
- * asks for a pipe, and is allowed to open one. The caller must then not use `c` any more: either a
- * new pipe has taken over its socket, or no pipe could be opened, and the socket is closed. */
+ * asks for a pipe, and is allowed to open one. The caller must then not use `c` any more: a new
+ * pipe has taken over the client's socket. If opening the pipe has failed, that socket is
+ * closed. */
 bool store_pipe_begin(struct client_conn *c, struct slice input);
 void store_pipes_close(struct worker *w);
 

@@ -2,7 +2,8 @@
  *
  * A *snapshot* is an immutable version of the topology, which all workers share. A *view* is a
  * snapshot together with one worker's *destinations* (struct dest), which hold that worker's
- * connections to each server. A server that is also in the previous snapshot keeps its connections.
+ * connections to each server. If a server is also in the previous snapshot, the new view keeps the
+ * connections to that server.
  *
  * If two snapshots share a pool, their views share that pool's destinations. So creating a view
  * visits only the servers of pools that have changed.
