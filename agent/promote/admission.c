@@ -81,7 +81,7 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 	 *
 	 * Skip this check if the primary has restarted: its run_id then differs from the one in the
 	 * record. The coordinator lets no instance sync from that restarted primary, so no data is
-	 * at risk. And `copy` may be needed as the next primary. */
+	 * at risk. And `copy` must join, so that it can be promoted. */
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
 	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
 		SAY(why,
@@ -311,9 +311,9 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
 	out->primary = copy_process_of(first);
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
-	/* Proxies never go back to a lower term. So choose a term above all that they may have
-	 * seen. The term in the first primary's label can be too low, if that instance was restored
-	 * from a backup. */
+	/* Proxies never go back to a lower term. So choose a term that is higher than any they may
+	 * have seen. The term in the first primary's label can be too low, if that instance was
+	 * restored from a backup. */
 	if (out->term <= c->past_term) {
 		out->term = c->past_term + 1;
 		if (progress_is_known(c, first) && first->view.label.term > 0)

@@ -42,9 +42,9 @@ void counting_note_sent(struct server_case *c);
  * primary must be active (healthy_primary_is_active()) and accept writes. */
 bool counting_next(struct server_case *c, struct step *out);
 /* Returns the "cutoff": the position that the primary will have after its next increment. A replica
- * that has already stopped receiving the primary's writes can never reach this position. So any
- * instance that reaches the cutoff has all writes of such a replica. Returns zero if the counter
- * does not exist yet. */
+ * that has already stopped receiving the primary's writes can never reach this position. All
+ * instances receive the same stream of writes, so an instance that reaches the cutoff has
+ * everything that such a replica has. Returns zero if the counter does not exist yet. */
 struct data_position counting_cutoff(const struct server_case *c);
 
 #endif

@@ -34,7 +34,8 @@ static bool has_kept_data(const struct server_case *c, const struct copy *copy)
  * There is one exception. With `write_copies: 1`, proxies do not wait for replicas, and a primary
  * accepts writes as long as any replica is connected to it. Suppose that the coordinator can reach
  * neither the primary nor a held follower. Those two may still be connected to each other, so the
- * primary may still be accepting writes. In this case the held follower cannot be ignored. */
+ * primary may still be accepting writes. In this case the held follower matters, not for its data,
+ * but because it keeps the old primary writable. */
 static bool matters(const struct server_case *c, const struct follower_entry *follower)
 {
 	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
@@ -92,8 +93,9 @@ static bool is_better(const struct server_case *c, const struct copy *a, const s
 	const bool follows = case_is_follower(c, a);
 	const int order = progress_rank(c, a, b);
 	/* Prefer a follower. But with `write_copies: 1`, prefer the instance with newer data, even
-	 * if it is not a follower. With that setting proxies do not wait for replicas, so a
-	 * restarted primary may have acknowledged writes that no follower has. */
+	 * if it is not a follower. Such an instance can be the old primary after a restart. With
+	 * that setting, proxies do not wait for replicas, so it may hold acknowledged writes that
+	 * no follower has. */
 	if (follows != case_is_follower(c, b) && (c->settings.confirm_ms != 0 || order == 0))
 		return follows;
 	return order != 0 ? order > 0 : new_term_prefers(a, b);

@@ -6,9 +6,9 @@
  * - A follower is a replica that is listed in the server's record.
  * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
  *   confirmations.
- * - A "held" follower is one that the coordinator has paused in a full sync, so that it gets no
- *   further than the snapshot that it is loading. Another follower is known to have every write in
- *   that snapshot (joining.h).
+ * - A "held" follower is in a full sync, and may load its snapshot, but the coordinator keeps it
+ *   from applying any later write. Every write in that snapshot is also on another follower
+ *   (joining.h).
  * - The term is a number that grows with each promotion.
  * - To cut an instance is to make it a replica of port 0, so that it neither accepts writes from
  *   clients nor confirms the primary's writes.

@@ -18,8 +18,8 @@
 
 /* Appends the merged text. `replies` has the servers' complete and valid replies, concatenated. A
  * server's reply may be followed by an integer: the number of keys on that server, not counting
- * Twinring's internal keys. The section Keyspace shows only the servers' database number `db`, and
- * calls it db0. Appends nothing if there is no reply. */
+ * Twinring's internal keys. The section Keyspace covers only the database whose number on the
+ * servers is `db`, and calls it db0. Appends nothing if there is no reply. */
 void info_sums_put(struct slice replies, uint32_t db, struct scratch *out);
 
 #endif

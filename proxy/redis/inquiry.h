@@ -1,9 +1,9 @@
 /* inquiry.h - asks the servers for their part of the reply to INFO, CONFIG GET, or a subcommand of
  * COMMAND.
  *
- * With COMMAND, the client asks about another command, and gets the reply of the first server that
- * knows that command. For INFO, the merged reply of several servers is cached briefly for all
- * clients (shared/kept_info.h).
+ * A subcommand of COMMAND names a Redis command, and the client gets the reply of the first server
+ * that knows the named command. For INFO, the merged reply of several servers is cached briefly for
+ * all clients (shared/kept_info.h).
  *
  * Threads:   the worker's own.
  */

@@ -7,9 +7,9 @@
 
 #include "proxy/session/client_state.h"
 
-/* Answers KEYS and RANDOMKEY. While keys move between servers, this function also answers DBSIZE.
- * If the client's database is implemented as a key prefix (prefix.h), it always answers DBSIZE and
- * FLUSHDB. */
+/* Answers KEYS and RANDOMKEY. This function also answers DBSIZE while keys move between servers,
+ * and both DBSIZE and FLUSHDB if the client's database is implemented as a key prefix
+ * (prefix.h). */
 void client_answer_keys(struct client_conn *c, const struct route *entry,
 			const struct command *cmd);
 

@@ -40,8 +40,8 @@ const struct route *leaf_next_up(const struct route *entry, const struct snapsho
 				 uint32_t *next);
 
 /* Returns the route to use for a command. That is normally `entry`. The exception is a command that
- * asks all servers of one pool, such as KEYS or INFO. If `entry` is a tree of routes that sends
- * such a command to one particular pool, the result is the route to that pool. */
+ * asks all servers of one pool, such as KEYS or INFO. If the routes below `entry` choose a pool for
+ * such a command, the result is the route to the chosen pool. */
 const struct route *leaves_entry(const struct route *entry, const struct op_info *info);
 
 /* Some commands, such as KEYS, WATCH and BLPOP, work only if the listener leads directly to a pool.

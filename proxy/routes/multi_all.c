@@ -165,9 +165,8 @@ static bool share_a_server(const struct server_pool *a, const struct server_pool
  * protection only if it shares a server with `pool`, and has `allow_flush` off.
  *
  * If both pools use the same Redis database, a flush of `pool` also deletes the keys of `other`.
- * The operator may accept that loss, and may have turned `allow_flush` off merely to stop the
- * clients of `other` from flushing. So the flush is refused only if `other` is a storage pool
- * (is_labelled).
+ * That flush is refused only if `other` is a storage pool (is_labelled). If `other` is a cache, its
+ * `allow_flush` is taken to restrict only its own clients.
  *
  * If `other` uses a different database, it loses no keys. But a command that deletes all functions
  * still harms `other`, because all databases of a server share their functions. */
@@ -400,8 +399,9 @@ static void put_count(const struct server_pool *pool, struct scratch *out)
 	redis_import_put_number(out, (int64_t)spec->ring_epoch);
 	/* The script must not count the reserved keys that ring changes have left. It derives their
 	 * names from two numbers: the epoch, which identifies the latest ring change, and the last
-	 * step of that change. If `ring_step` is UINT32_MAX, a later epoch has begun, and we do not
-	 * know the step. We then pass 0, and the script finds the step on the server. */
+	 * step of that change. If `ring_step` is UINT32_MAX, the pool has moved on to a newer epoch
+	 * than `ring_epoch`, and we do not know the step. We then pass 0, and the script finds the
+	 * step on the server. */
 	redis_import_put_number(out, spec->ring_step < UINT32_MAX ? (int64_t)spec->ring_step : 0);
 }
 

@@ -42,8 +42,8 @@ struct all_plan {
 	const struct route **leaves; /* the servers that get the command */
 	uint32_t leaf_count;
 	/* The name of an ejected server that will miss the command, or NULL. If `ejected` is set,
-	 * the client must get an error. If `err` is not set, the other servers still get the
-	 * command. */
+	 * the client gets an error reply in the end. The other servers still get the command,
+	 * unless `err` is set too. */
 	const char *ejected;
 	bool is_sent_twice;	/* send the command again when all servers have answered */
 	bool asks_first;	/* all_put_question() goes to all servers before the command */

@@ -69,8 +69,8 @@ struct notification_forms notification_forms_new(const struct notification *n,
 	 * prefix would make that length wrong, so the prefix stays. */
 	const bool may_cut = number == 0 && !slice_begins(n->channel, SLICE("__subkeyevent@"));
 	/* Clients may also subscribe with the server's real database number. But that number may be
-	 * "taken": clients may already use it for a database of the proxy. Then no form is added
-	 * for it. 0 is always taken, and so is each number in the option `databases`. */
+	 * "taken": in SELECT, it may already stand for another database. Then no form is added for
+	 * it. 0 is always taken, and so is each number in the option `databases`. */
 	bool is_taken = n->database == 0;
 	for (uint32_t i = 0; i < home->database_count; i++) {
 		const struct database_spec *d = &home->databases[i];

@@ -50,9 +50,9 @@ struct notification_forms {
 };
 
 /* Returns all forms in which clients may expect the notification `n`. A form is a channel name and
- * a message text. `home` is the pool that the clients connect to. `number` is the database that
- * they SELECT to reach the pool whose server sent `n`. If that pool is `home` itself, `number` is
- * 0. */
+ * a message text. `home` is the pool that the clients connect to. If `n` comes from a server of
+ * `home`, `number` is 0. If `n` comes from another pool, `number` is the database that clients
+ * SELECT to reach that pool. */
 struct notification_forms notification_forms_new(const struct notification *n,
 						 const struct pool_spec *home, uint32_t number);
 void notification_forms_free(struct notification_forms *forms);

@@ -77,8 +77,8 @@ static bool may_share_request(const struct server_pool *pool, const struct reque
 }
 
 /* True if the command may be part of a run. Of the commands that are split into parts, only MGET
- * qualifies. For any other split command, the parts must reach their server as one command
- * (joined_parts.h). */
+ * qualifies. The others do not, because their parts for the same server must be joined again into
+ * one command (joined_parts.h). */
 static bool is_plain_read(const struct redis_flow *f)
 {
 	const struct request *req = f->base.parent;
@@ -156,8 +156,8 @@ static bool may_join(const struct redis_flow *head, const struct redis_flow *f)
 }
 
 /* True if `head` should start a run. In HOLD, a read that no other read can join is cheaper without
- * a run. If the key of `head` is known to be at the owner, `head` starts a run only for the sake of
- * a later part of the same MGET. */
+ * a run. If the key of `head` is known to be at the owner, `head` starts a run only if a later part
+ * of the same MGET needs one. */
 static bool needs_run(const struct redis_flow *head)
 {
 	const struct flow *f = head->base.behind;
