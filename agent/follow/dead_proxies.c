@@ -6,9 +6,9 @@
 #include "common/base/clock.h"
 
 enum {
-	/* Wait this long before reporting a proxy as dead. That covers a restart of the proxy. It
-	 * also covers the moment in which a starting proxy has created its lock file, but not
-	 * locked it yet. */
+	/* Wait this long before reporting a proxy as dead. The delay covers a restart of the proxy,
+	 * and the moment in which a starting proxy has created its lock file but not yet locked
+	 * it. */
 	GRACE_US = 900000,
 	REPORTED_MAX = 32,
 };
@@ -55,8 +55,8 @@ void dead_proxies_update(struct dead_proxies *d, const struct push *push, const 
 	 * in `last_running`, and report that name as dead once no proxy runs.
 	 *
 	 * If no proxy runs but a lock file is left, the proxy has crashed, and on_free_lock() has
-	 * already recorded it. Clear `last_running` in that case, so that deleting the lock file
-	 * ends the report. */
+	 * already recorded it. Clear `last_running` in that case. Otherwise the proxy would still
+	 * be reported after somebody has deleted its lock file. */
 	if (has_proxy) snprintf(d->last_running, sizeof(d->last_running), "%s", first.name);
 	else if (json_object_size(d->missed) > 0) d->last_running[0] = '\0';
 	else if (d->last_running[0] != '\0') add_missing(&s, d->last_running, NULL);

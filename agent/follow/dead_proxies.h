@@ -1,11 +1,11 @@
 /* dead_proxies.h - tracks the proxies that should be running on this host, but are not.
  *
- * A proxy that has crashed or was killed leaves its lock file behind. It counts as dead until a
- * process takes that lock again, or somebody deletes the file.
+ * A proxy that has crashed or was killed leaves its lock file behind. The proxy counts as dead
+ * until a process takes that lock again, or somebody deletes the file.
  *
- * A proxy that was stopped cleanly leaves no file. It counts as dead only while the host has no
- * other proxy. Nothing on disk records such a proxy, so a restart of the agent also ends the
- * report.
+ * A proxy that was stopped cleanly leaves no file. Such a proxy counts as dead only while no other
+ * proxy runs on the host. The agent remembers it only in memory, and so stops reporting it after a
+ * restart of the agent.
  *
  * Threads:   the event loop's thread.
  * Ownership: begin with a zeroed struct, and end with dead_proxies_fini().

@@ -1,5 +1,5 @@
 /* follower.h - bundles the parts of an agent that bring the configuration from the tree to this
- * host's proxies. lease.h and registration.h both use them.
+ * host's proxies. lease.h and registration.h both use these parts.
  *
  * Threads:   the event loop's thread.
  * Ownership: agent.c makes and frees the parts.

@@ -1,8 +1,8 @@
 /* goodbye.h - deregisters a host when its proxies have exited by themselves, as they do when a pod
  * terminates.
  *
- * The agent follows the tree for as long as any proxy runs. Once the last proxy has exited, it
- * deregisters the host, and serves no proxy from then on.
+ * The agent follows the tree for as long as any proxy runs. Once the last proxy has exited, the
+ * agent deregisters the host, and serves no proxy from then on.
  *
  * Ring changes do not wait for a deregistered host, so the host's saved copy of the tree can become
  * outdated. The agent therefore leaves a marker file, the "mark" (left_mark.h). A proxy or an agent
@@ -38,8 +38,8 @@ void goodbye_init(struct goodbye *g, struct registration *registration);
 /* True while the saved copy of the tree must not be used, because it is from before the host was
  * deregistered. */
 bool goodbye_outdates_copy(const struct goodbye *g);
-/* Remove the mark of an earlier deregistration once the host is registered again. Call it
- * periodically. */
+/* If the host is registered again, remove the mark that an earlier deregistration has left. Call
+ * this periodically. */
 void goodbye_check_return(struct goodbye *g);
 /* Deregister the host once no proxy runs. Call it repeatedly, until the result is GOODBYE_SAID or
  * GOODBYE_FAILED. */

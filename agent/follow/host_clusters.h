@@ -1,13 +1,14 @@
 /* host_clusters.h - collects what this host's proxies know of Redis Clusters. The result goes into
  * the agent's registration, its node agents/ID in the tree.
  *
- * Slots move between shards all the time during a rebalance, and every host sees that. So if only
- * slots have changed, the agent updates its registration at most every few seconds. Any other
- * change is written at once.
+ * During a rebalance, slots move between shards all the time, and every host would write each move
+ * to the tree. So if only slots have changed, the agent updates its registration at most every few
+ * seconds. Any other change is written at once.
  *
  * Threads:   the agent's loop.
  * Ownership: begin with a zeroed struct, and end with host_clusters_fini().
- * Errors:    none. If a report would make the node too large, its list of shards is left out.
+ * Errors:    none. If a report would make the node too large, the report's list of shards is left
+ *            out.
  */
 #ifndef TWINRING_AGENT_FOLLOW_HOST_CLUSTERS_H
 #define TWINRING_AGENT_FOLLOW_HOST_CLUSTERS_H

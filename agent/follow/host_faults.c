@@ -45,8 +45,8 @@ static json_t *add_up(struct host_faults *h, uint64_t now_us)
 			json_object_del(h->heard, name);
 		else fault_reports_add(sum, json_object_get(value, "faults"), FAULTS_PER_POOL_MAX);
 	}
-	/* If there are too many pools, first drop those that only have a low hit rate. They must
-	 * not displace pools whose requests fail. */
+	/* If there are too many pools, first drop those whose only problem is a low hit rate. Such
+	 * pools must not displace pools whose requests fail. */
 	json_object_foreach_safe(sum, next, name, value)
 	{
 		if (json_object_size(sum) > REPORTED_POOLS_MAX &&
@@ -81,11 +81,11 @@ static void collect(const struct host_faults *h, const char *key, json_t **all)
  * - DIFFERENCE_FAULTS: the faults have changed. The new report is published at once. */
 enum difference { DIFFERENCE_NONE, DIFFERENCE_SHARE, DIFFERENCE_FAULTS };
 
-/* Compare two reports about a pool that is a rack: one of several pools that each hold all keys.
- * The reports count the keys that the rack is missing, and the keys that differ from the other
- * racks. If one of these counts has more than doubled or halved, or has changed from or to 0, the
- * result is DIFFERENCE_FAULTS. A smaller change is DIFFERENCE_SHARE. Any change in a count of
- * servers is DIFFERENCE_FAULTS. */
+/* Compare two reports about a rack. A rack is one of several pools that each hold all keys. The
+ * reports count the keys that the rack is missing, and the keys that differ from the other racks.
+ * If one of these counts has changed by more than a factor of two, or from or to 0, the result is
+ * DIFFERENCE_FAULTS. A smaller change is DIFFERENCE_SHARE. Any change in a count of servers is
+ * DIFFERENCE_FAULTS. */
 static enum difference compare_rack(const json_t *was, const json_t *is)
 {
 	static const char *const keys[] = { "lacking_keys", "differing_keys" };

@@ -3,9 +3,9 @@
  * password.
  *
  * The report changes at once when a fault begins or ends. The percentage of failed requests changes
- * all the time, so the report ignores small changes of it. A large change updates the report only
- * after a pause, which doubles with each such update. So an incident costs each host only a few
- * writes to the tree, however long it lasts.
+ * all the time, so small changes of the percentage are ignored. After a large change, the report is
+ * updated only after a pause, and each such update doubles the pause. So an incident costs each
+ * host only a few writes to the tree, however long it lasts.
  *
  * Threads:   the event loop's thread.
  * Ownership: begin with a zeroed struct, and end with host_faults_fini().
@@ -24,8 +24,8 @@ struct host_faults {
 	json_t *heard;
 	json_t *report;	      /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
 	json_t *dns_warnings; /* {POOL: TEXT}; may be NULL */
-	/* {POOL: true}; may be NULL. A pool is listed if a multi-key command or transaction had
-	 * keys without a common hash tag, which were on the same server only by chance. */
+	/* {POOL: true}; may be NULL. A pool is listed if a multi-key command or transaction found
+	 * its keys on one server only by chance: the keys had no common hash tag. */
 	json_t *keys_by_chance;
 	uint64_t made_us; /* when `report` last changed */
 	/* If only the percentage of failed requests has changed, `report` is not updated until this

@@ -12,7 +12,7 @@
 #include "common/net/ctlmsg.h"
 
 enum {
-	/* Wait this long before creating a node. Often none is needed, because the proxy reports
+	/* Wait this long before creating a node. Often no node is needed, because the proxy reports
 	 * within a second that it has sent the deletes. is_due() skips the wait in urgent cases. */
 	MOMENT_US = 1500000,
 	/* the least time between two writes that change only the count of deletes */
@@ -34,8 +34,9 @@ struct server_deletes {
 	/* how often deletes were lost since the coordinator last deleted the node */
 	uint32_t losses;
 	/* After a loss, the agent reads the node periodically, to see whether the coordinator has
-	 * deleted it. While such a read is in flight, this is the value that `losses` had when the
-	 * read began, so that a further loss during the read is noticed. Otherwise it is 0. */
+	 * deleted it. While such a read is in flight, `asked` is the value that `losses` had when
+	 * the read began, so that a further loss during the read is noticed. At other times `asked`
+	 * is 0. */
 	uint32_t asked;
 };
 
@@ -50,8 +51,8 @@ struct host_gutter {
 	 * the client name that is unique to the process. The members are:
 	 * - "servers": {PATH of the node: what the process's last "health" event said about that
 	 *   server}
-	 * - "hands_over", "since_us": whether it is passing its deletes to a new process, and since
-	 *   when
+	 * - "hands_over", "since_us": whether the process is passing its deletes to a successor,
+	 *   and since when
 	 * - "saves_notes": it may save its deletes when it exits
 	 * - "moves": for each transition that it knows of, {POOL: the result of targets_of()}
 	 * - "ended_us": when it exited
@@ -153,8 +154,8 @@ static bool is_key_of(const char *key, const struct push_proxy *proxy)
 	return strncmp(key, proxy->name, n) == 0 && key[n] == ' ';
 }
 
-/* Update the entries of earlier processes that had the same name as this proxy, and have exited.
- * `taken` lists the processes whose saved deletes this proxy has taken over. Remove their entries.
+/* Update the entries of this proxy's predecessors: exited processes that had the same name. `taken`
+ * lists the predecessors whose saved deletes this proxy has taken over. Their entries are removed.
  *
  * A proxy looks for saved deletes every second. So a process that exited at least SUCCESSOR_US ago,
  * and is still not in `taken`, has saved nothing. Clear its "saves_notes", so that drop_ended()
@@ -188,16 +189,16 @@ void host_gutter_take(struct host_gutter *h, const struct push_proxy *proxy, con
 	json_object_foreach (json_object_get(event, "pools"), pool, servers)
 		take_pool(h, pool, servers, before, now);
 	/* During an upgrade, the old process passes its pending deletes to the new one, and stops
-	 * reporting them. Keep the old process's earlier report until the new one has had time to
-	 * report. Otherwise the deletes would seem to be done. */
+	 * reporting them. Keep the old process's earlier report until the new process has had time
+	 * to report. Otherwise the deletes would seem to be done. */
 	const bool hands_over = is_set(event, "hands_over");
 	const json_int_t now_us = (json_int_t)clock_now_us();
 	const json_int_t since_us =
 	    is_set(known, "hands_over") ? out_integer(known, "since_us") : now_us;
 	if (hands_over && now_us - since_us < SUCCESSOR_US) json_object_update_missing(now, before);
-	/* Record the process even if it has no pending deletes. A node that the previous agent left
-	 * may say that this process has some. The entry tells adopt() that such a node is
-	 * outdated. */
+	/* Record the process even if it has no pending deletes. The previous agent may have left a
+	 * node which says that this process has pending deletes. When adopt() finds the entry in
+	 * h->processes, it knows that such a node is outdated. */
 	json_object_set_new(h->processes, key,
 			    json_pack("{s:o, s:b, s:I, s:b, s:o}", "servers", now, "hands_over",
 				      hands_over, "since_us", since_us, "saves_notes",
@@ -210,8 +211,8 @@ void host_gutter_take(struct host_gutter *h, const struct push_proxy *proxy, con
 
 /* --- proxies that exit --------------------------------------------------------------------- */
 
-/* True if the process `key` may still be running. If a running proxy has the same name, and has not
- * sent its client name yet, it could be that process. */
+/* True if the process `key` may still be running. A running proxy with the same name could be that
+ * process, as long as the proxy has not sent its client name. */
 static bool may_run(const char *key, const struct push_proxy *proxies, uint32_t count)
 {
 	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++) {
@@ -239,9 +240,9 @@ static void lose_deletes(struct host_gutter *h, const char *key, json_t *servers
 /* True if keys now move to new servers that the exited process did not know of. The deletes that
  * the process has saved then count as lost at once, without a wait for the next proxy.
  *
- * The process has no pending deletes for the new servers, so a loss makes the coordinator flush
- * only the old server. That flush must come before the stale values move. During a wait they could
- * reach the new servers, and would survive the flush there. */
+ * The reason is that the process has pending deletes only for the old server, so a loss makes the
+ * coordinator flush only that server. If the agent waited, stale values could move to the new
+ * servers meanwhile. A later flush of the old server would not remove them. */
 static bool has_new_targets(const struct pool_spec *pool, const json_t *process)
 {
 	if (!pool || !pool->transition) return false;
@@ -416,8 +417,9 @@ static void on_looked(void *ctx, enum store_rc rc, struct slice data, const stru
 	struct server_deletes *s = ctx;
 	if (rc == STORE_NO_NODE && s->asked == s->losses) {
 		s->losses = 0;
-		/* The coordinator has deleted the node. Tell host->keeper to drop the node too.
-		 * Otherwise the keeper would recreate it in the agent's next ZooKeeper session. */
+		/* The coordinator has deleted the node. Tell host->keeper, which maintains this
+		 * agent's nodes, to drop the node too. Otherwise the keeper would recreate the node
+		 * in the agent's next ZooKeeper session. */
 		delete_node(s);
 	}
 	s->asked = 0;

@@ -1,12 +1,13 @@
 /* host_gutter.h - reports this host's pending deletes in the tree.
  *
- * While a cache server is silent, proxies send its keys to other servers (the "gutter"). For each
- * key that is written, they keep a pending delete, which removes the stale value when the server
- * returns. In the JSON these deletes are called "notes".
+ * While a cache server is silent, proxies send its keys to other servers (the "gutter"). If a
+ * client writes such a key, the value on the silent server becomes stale. So the proxy keeps a
+ * "pending delete" for the key, and sends that delete when the server returns. In the JSON these
+ * deletes are called "notes".
  *
  * The node pools/POOL/gutter/SERVER/AGENT is one agent's report about one server. The agent writes
- * it if its proxies use the gutter for that server, have pending deletes for it, or have lost such
- * deletes.
+ * the node if its proxies use the gutter for that server, have pending deletes for the server, or
+ * have lost such deletes.
  *
  * The node is not ephemeral, so the coordinator still finds it when the host is gone. The node
  * names the proxy processes that have pending deletes. When the agent restarts, it reads these
@@ -16,9 +17,9 @@
  *
  * A proxy that is stopped cleanly saves its pending deletes to a file, for the next proxy. Saved
  * deletes count as lost only in these cases:
- * - No other proxy has taken them over within SAVED_DELETES_WAIT_S of the exit.
- * - Before that time is up, the next proxy runs and reports that it has not found them.
- * - Keys of their pool begin to move to servers that the stopped proxy did not know of.
+ * - SAVED_DELETES_WAIT_S have passed since the exit, and no proxy has taken the deletes over.
+ * - Before that time is up, the next proxy reports that it has not found the deletes.
+ * - Keys of the pool begin to move to servers that the stopped proxy did not know of.
  *
  * Threads:   the agent's loop.
  * Ownership: borrows `host`. Free the struct after the store.
@@ -33,7 +34,7 @@
 
 struct host_gutter;
 
-/* `topology` points to the topology in force, which may be NULL. */
+/* `*topology` is the topology in force, and may be NULL. */
 struct host_gutter *host_gutter_new(struct io_loop *l, const struct follower *host,
 				    struct topology *const *topology);
 /* Process the "health" event that a proxy has sent to the agent. */

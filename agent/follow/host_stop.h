@@ -1,13 +1,13 @@
 /* host_stop.h - tells the tree that this host was stopped cleanly, and handles the next start.
  *
  * If an agent stops after its proxies have stopped, it writes "stopped" into its registration, the
- * node agents/ID. Ring changes of caches no longer wait for such a host, so the topology that it
- * has saved on disk may become outdated.
+ * node agents/ID. From then on, the coordinator changes the rings of caches without waiting for
+ * this host. So the topology that the agent has saved on disk may become outdated.
  *
  * The agent therefore leaves a file in state_dir as a warning. When the agent starts again and
- * finds the file, it first registers, and then reads the tree. Until it has done both, it sends its
- * proxies no topology, and they wait (proxy/process/stop_mark.h). Only if the tree stays
- * unreachable does the agent send them the saved topology.
+ * finds the file, it first registers, and then reads the tree. Until both steps are done, the
+ * proxies get no topology, and wait (proxy/process/stop_mark.h). If the tree stays unreachable, the
+ * agent sends them the saved topology after all.
  *
  * Threads:   the agent's loop.
  * Ownership: borrows the registration.

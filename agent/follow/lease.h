@@ -36,7 +36,8 @@ void lease_stop(struct lease *l);
 /* Asks the tree now whether what this agent has read is still current. */
 void lease_confirm(struct lease *l);
 /* Gives the proxies a lease, if the tree has answered lease_confirm() and this agent's copy of the
- * tree is current. During a transition, that copy must have been read after the answer. */
+ * tree is current. During a transition, the copy counts as current only if the agent has read it
+ * after that answer. */
 void lease_renew(struct lease *l);
 
 #endif

@@ -27,13 +27,13 @@ struct registration {
 	json_t *acked;	 /* {POOL: the last acknowledgement that this agent wrote for the pool} */
 	bool left;	 /* registration_leave() has deregistered this agent, or is about to */
 	bool is_stopped; /* the host is being stopped cleanly (host_stop.h) */
-	/* The topology's version at the last cleanup. A cleanup deletes what `armed`, `acked` and
-	 * barrier/ still hold for pools that were removed. */
+	/* The topology's version at the last cleanup. A cleanup deletes the entries of removed
+	 * pools from `armed`, `acked` and barrier/. */
 	uint64_t dropped_version;
 	struct host_slowness slowness;
 	struct host_clusters clusters;
-	/* A list of the restarts of servers that this agent has detected as a nanny (restarts.h).
-	 * The owner creates the list, and the nanny fills it. */
+	/* The server restarts that this agent's health checker, the nanny, has detected
+	 * (restarts.h). The owner creates this list, and the nanny fills it. */
 	json_t *restarts;
 	struct host_faults faults;
 	struct dead_proxies dead;
@@ -43,8 +43,8 @@ struct registration {
 void registration_update(struct registration *r);
 /* True if the node agents/ID already has the content of the last update. */
 bool registration_is_written(const struct registration *r);
-/* Tells any proxies that still run on this host to exit. Once none runs, it deletes the
- * registration. Call it until it returns true. */
+/* Tells any proxies that still run on this host to exit. Once no proxy runs, deletes the
+ * registration. Repeat the call until it returns true. */
 bool registration_leave(struct registration *r);
 void registration_fini(struct registration *r);
 

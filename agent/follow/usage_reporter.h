@@ -1,15 +1,15 @@
 /* usage_reporter.h - writes this host's traffic and usage statistics into the tree, but only while
  * somebody is asking for them.
  *
- * The usage says what has kept the proxies busy, such as hot keys and busy clients.
+ * The usage statistics show what has kept the proxies busy, such as hot keys and busy clients.
  *
  * A reader (view/fleet_usage.h) asks by creating a node, the "question", that lists the hosts it
  * wants to hear from. Each of these hosts keeps writing an "answer" node while a question exists.
  * While nobody asks, this module only keeps one watch on the tree: it has no thread, and does no
  * reads or writes.
  *
- * The answer contains no key names if a proxy has `page_keys: false`, or if the agent uses
- * ZooKeeper without a login (digest). Without a login, everybody may read the answer's node.
+ * If a proxy has `page_keys: false`, the answer contains no key names. The same holds if the agent
+ * uses ZooKeeper without a login (digest), because everybody may then read the answer's node.
  *
  * Threads:   the loop's. A helper thread asks the proxies.
  * Ownership: borrows `host` until usage_reporter_free(), which comes after store_free().

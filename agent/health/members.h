@@ -1,4 +1,5 @@
-/* members.h - the servers of a pool that nannies probe, and that the coordinator may eject.
+/* members.h - lists those servers of a pool that are health-checked, and that the coordinator may
+ * eject.
  *
  * These are the pool's "members": the servers of its ring and, during a transition, those of the
  * next ring.

@@ -3,7 +3,7 @@
  *
  * Threads:   the event loop's thread.
  * Ownership: borrows the store and `id`.
- * Errors:    while the node cannot be read, the last result stays valid.
+ * Errors:    while the node NANNIES_PATH cannot be read, the last result stays valid.
  */
 #ifndef TWINRING_AGENT_HEALTH_NANNY_DUTY_H
 #define TWINRING_AGENT_HEALTH_NANNY_DUTY_H

@@ -2,7 +2,7 @@
  *
  * When all worker threads of one proxy have considered a server down for two seconds, the agent
  * writes the node pools/POOL/suspects/SERVER/AGENT. The coordinator weighs these "suspicions"
- * together with the nannies' votes.
+ * together with the votes of the nannies, the agents that health-check the servers.
  *
  * Threads:   the agent's loop.
  * Ownership: borrows the keeper and the id.

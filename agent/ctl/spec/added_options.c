@@ -30,8 +30,8 @@ enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scr
 {
 	const struct pool_spec *p = now->spec != NULL ? now->spec->pool : NULL;
 	if (p == NULL || p->timeout_ms == 0) return CTL_OK;
-	/* Keep only a timeout that twinringctl has added. Releases before 0.5.0 added the shorter
-	 * pool_failover_timeout_ms(). */
+	/* Keep only a timeout that twinringctl has added. That is pool_stall_timeout_ms() or,
+	 * before release 0.5.0, the shorter pool_failover_timeout_ms(). */
 	if (p->timeout_ms != pool_stall_timeout_ms(p) &&
 	    p->timeout_ms != pool_failover_timeout_ms(p))
 		return CTL_OK;
@@ -57,8 +57,8 @@ enum ctl_exit added_options_write(struct ctl *c, const struct pool_view *now,
 	if (e == CTL_OK) e = add_better_defaults(p, now->name, text);
 	if (e != CTL_OK) return e;
 	/* If the pool already has the default gutter, copy `gutter_ms` from the old spec.
-	 * gutter_default_add() would add nothing while any host runs an older release, so the pool
-	 * would lose its gutter. */
+	 * Calling gutter_default_add() instead could lose the gutter, because that function adds
+	 * nothing while any host runs an older release. */
 	json_t *doc = edit_document(scratch_slice(text));
 	const bool keeps = gutter_default_is_set(now) && !gutter_default_is_declined(doc);
 	json_decref(doc);

@@ -19,8 +19,8 @@
 enum ctl_exit added_options_write(struct ctl *c, const struct pool_view *now,
 				  const struct pool_spec *p, struct scratch *text);
 /* Call this when `text` replaces the whole spec of the pool `now`. It copies the old spec's timeout
- * to `text`, unless `text` sets its own. Only a timeout that twinringctl has added is copied; it is
- * recognized by its value. */
+ * to `text`, unless `text` sets its own. A timeout is copied only if it has a value that
+ * twinringctl would have added. */
 enum ctl_exit added_options_keep_timeout(const struct pool_view *now, struct scratch *text);
 
 #endif

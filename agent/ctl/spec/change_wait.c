@@ -56,9 +56,9 @@ static bool is_moving(const json_t *pool)
 	return json_is_object(json_object_get(pool, "transition"));
 }
 
-/* True if the coordinator has applied the awaited spec. If the awaited spec has the same text as
- * the one in force, the coordinator has nothing to apply, and applied_version does not advance. So
- * spec_in_force is checked too. */
+/* True if the coordinator has applied the awaited spec. Usually applied_version shows this. But if
+ * the awaited spec has the same text as the spec in force, there is nothing to apply, and
+ * applied_version does not advance. In that case spec_in_force shows it. */
 static bool is_applied(const struct waiting *w, const json_t *pool)
 {
 	return out_integer(pool, "applied_version") >= w->spec_version ||
@@ -151,7 +151,7 @@ static void tell(struct waiting *w, const json_t *report, const json_t *pool)
 }
 
 /* True if a pin has not taken effect yet. A pin is an operator's order to keep a server in or out
- * of the ring. The coordinator carries it out only after it has applied the spec. */
+ * of the ring. The coordinator applies the spec first, and the pins afterwards. */
 static bool awaits_pins(const json_t *pool)
 {
 	return json_array_size(json_object_get(pool, "pins_pending")) > 0;
@@ -160,8 +160,8 @@ static bool awaits_pins(const json_t *pool)
 /* True if the change is in force and all hosts have applied it. In addition, all pins must have
  * taken effect, and any ejected server that got a new address must have passed its health checks.
  *
- * Once the change has been in force for FOLLOW_US, the result is true regardless of hosts, pins and
- * health checks, so that a silent host cannot block the command. */
+ * These conditions are dropped once the change has been in force for FOLLOW_US, so that a silent
+ * host cannot block the command. */
 static bool is_done(struct waiting *w, const json_t *pool)
 {
 	const char *state = out_string(pool, "state");
@@ -199,8 +199,8 @@ static bool has_wanted_copies(const struct waiting *w)
 }
 
 /* True if the transition is blocked because a server has a search index, so that an operator must
- * decide how to go on. Returns false until the awaited spec is applied, because that spec may
- * contain the decision. */
+ * decide how to go on. The awaited spec may contain that decision, so the result is false until the
+ * spec is applied. */
 static bool awaits_operator(const struct waiting *w, const json_t *pool)
 {
 	const json_t *job = json_object_get(json_object_get(pool, "transition"), "job");

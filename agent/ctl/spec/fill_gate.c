@@ -30,8 +30,8 @@ static enum ctl_exit pool_set_filling(struct ctl *c, const char *pool, bool is_f
 	return spec_change(c, &change);
 }
 
-/* Tell the node's proxy to refuse or allow reads, and wait until it does. Returns false if the node
- * has no proxy, or if the proxy does not switch in time. */
+/* Tell the node's proxy to refuse or allow reads, and wait until the proxy has switched. Returns
+ * false if the node has no proxy, or if the proxy does not switch in time. */
 static bool node_set_filling(struct racks *r, const struct rack_node *n, bool is_filling)
 {
 	bool was_filling;
@@ -88,8 +88,9 @@ static bool has_node(const struct rack *rack, bool (*is_such)(const struct rack_
  * too few for a quorum. It is safe to read from them: they restarted at different times, so each is
  * missing different keys, and every key is still on a quorum of the racks.
  *
- * This applies if at least two racks are missing keys, and they make up at least half of the site.
- * It never applies to a rack with a nearly empty node. */
+ * The result is true if writes need a quorum, and the racks with missing keys number at least two
+ * and make up at least half of the site. But it is always false for a rack with a nearly empty
+ * node. */
 static bool is_needed_for_quorum(const struct racks *r, const struct rack *rack)
 {
 	uint32_t all = 0, needy = 0;

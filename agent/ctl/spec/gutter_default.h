@@ -1,8 +1,8 @@
-/* gutter_default.h - writes `gutter_ms` into the specs of new caches, and keeps it when such a spec
- * is replaced.
+/* gutter_default.h - writes `gutter_ms` into the specs of new caches, and keeps the option when
+ * such a spec is replaced.
  *
  * `gutter_ms` turns on the gutter: while a server is unavailable, the other servers of its pool
- * stand in for it. A spec without the option must have no gutter, or an upgrade would change how
+ * stand in for it. The gutter cannot be on by default, because an upgrade would then change how
  * existing pools behave. New caches should have a gutter, so `pool add` writes the value
  * GUTTER_NEW_POOL_MS into their specs. This module calls that value the "default gutter".
  *
@@ -31,7 +31,7 @@ enum ctl_exit gutter_default_keep(struct ctl *c, const struct pool_view *now, st
 /* If a new Redis cache has a gutter but no `timeout_ms`, turn on `gutter_on_hangup` and set a long
  * `timeout_ms`. If the fleet has programs that are too old for that, print a note instead. */
 enum ctl_exit gutter_default_add_timeout(struct ctl *c, const char *pool, struct scratch *text);
-/* Call it when `text` replaces the whole spec of the pool `now`. If the old spec has the two
+/* Call this when `text` replaces the whole spec of the pool `now`. If the old spec has the two
  * options that gutter_default_add_timeout() adds, they are copied to `text`. */
 enum ctl_exit gutter_default_keep_timeout(const struct pool_view *now, struct scratch *text);
 
@@ -39,9 +39,9 @@ enum ctl_exit gutter_default_keep_timeout(const struct pool_view *now, struct sc
 bool gutter_default_is_set(const struct pool_view *now);
 /* Call this after an edit of the pool `now`. Some options cannot be combined with a gutter. If the
  * edited spec `text` is invalid only because it has the default gutter, this function removes
- * `gutter_ms`. The reason is that a script may create a cache and then set a conflicting option.
- * That script must not fail because of a gutter that the operator never asked for. A `gutter_ms`
- * with any other value is not removed, so the edit is refused. */
+ * `gutter_ms`. Otherwise a script that creates a cache and then sets a conflicting option would
+ * fail, because of a gutter that the operator never asked for. A `gutter_ms` other than the default
+ * stays in the spec, so a conflicting edit is refused. */
 enum ctl_exit gutter_default_yield(struct ctl *c, const struct pool_view *now,
 				   struct scratch *text);
 

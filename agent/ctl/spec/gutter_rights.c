@@ -25,7 +25,7 @@ static void on_answer(void *ctx, const struct server_answer *a)
 }
 
 /* Test the rights with SET XX GET. That command needs both read and write access to the key, but
- * does not create it. */
+ * does not create the key. */
 static void ask(void *ctx)
 {
 	struct rights_check *check = ctx;

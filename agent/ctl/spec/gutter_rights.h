@@ -1,7 +1,7 @@
 /* gutter_rights.h - warns if the ACL of a pool's Redis user forbids the gutter's keys.
  *
- * With a gutter, other servers stand in for an unavailable one. They store its keys under the
- * prefix OWN_GUTTER_PREFIX.
+ * With a gutter, other servers stand in for an unavailable server. They store that server's keys
+ * under the prefix OWN_GUTTER_PREFIX.
  *
  * Threads:   one. Blocks for a second at most, and changes no key.
  * Ownership: all is borrowed.

@@ -41,8 +41,8 @@ static bool came_from_dns(const struct pool_view *v, const struct spec *options)
 		       LABEL_RING_CHARS - DNS_SUM_TEXT_CHARS) == 0;
 }
 
-/* Read the pool's options that are in force, from the "policy" node that its state names. Returns
- * NULL if there is no such node, or if it cannot be read. */
+/* Read the pool's options that are in force, from the "policy" node to which the pool's state
+ * refers. Returns NULL if there is no such node, or if it cannot be read. */
 static struct spec *read_options(struct store_client *c, const struct pool_view *v)
 {
 	char path[STORE_PATH_MAX];

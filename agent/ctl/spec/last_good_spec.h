@@ -1,5 +1,5 @@
-/* last_good_spec.h - finds the last good spec of a pool. If the spec in the tree is deleted, or the
- * coordinator refuses it, the last good spec stays in force.
+/* last_good_spec.h - finds the last good spec of a pool. If the spec in the tree is deleted, or is
+ * refused by the coordinator, the last good spec stays in force.
  *
  * The spec is first looked up in the pool's history. But the history has only the specs that
  * twinringctl has written or replaced. A spec is missing there if somebody wrote it into the tree
@@ -19,8 +19,8 @@
  * tree is valid, or if the last good one cannot be found. `v` must have been read with its spec,
  * state and status.
  *
- * A reconstructed entry has a null "time". It also has "lacks_dns" if its servers came from DNS,
- * because the DNS name cannot be reconstructed. */
+ * A reconstructed entry has a null "time". If its servers came from DNS, the DNS name cannot be
+ * reconstructed, and the entry has the member "lacks_dns". */
 json_t *last_good_spec(struct store_client *c, const struct pool_view *v, const json_t *history);
 
 #endif

@@ -72,8 +72,8 @@ static bool is_list(const char *assignment)
 	return good;
 }
 
-/* Check the operand at index `at`. The operands after it that have no '=' are taken as part of its
- * value, because the shell splits an unquoted value at its spaces. */
+/* Check the operand at index `at`. The shell splits an unquoted value at its spaces, so the
+ * following operands count as part of the value, up to the next operand with a '='. */
 static enum ctl_exit check_operand(const struct args *a, unsigned at)
 {
 	const char *operand = a->operands[at], *equals = strchr(operand, '=');

@@ -10,8 +10,8 @@
 
 #include "agent/ctl/ctl.h"
 
-/* Check the operands of a command of the form POOL KEY=VALUE... Returns CTL_OK if they have no such
- * mistake. Otherwise it prints the corrected argument, and returns an error. */
+/* Check the operands of a command of the form POOL KEY=VALUE... If a list lacks its brackets or
+ * quotes, print the corrected argument and return an error. */
 enum ctl_exit list_mistakes_check(const struct args *a);
 
 #endif

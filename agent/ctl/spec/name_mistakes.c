@@ -17,7 +17,7 @@ static bool is_address(const char *word)
 	return server_text_is_address(word, NULL);
 }
 
-/* True if `name` looks like an address, but not like the address `own`. */
+/* True if `name` can be parsed as an address, and that address differs from `own`. */
 static bool is_other_address(const char *name, const struct endpoint *own)
 {
 	struct endpoint read = { 0 };

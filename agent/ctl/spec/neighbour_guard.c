@@ -26,8 +26,8 @@ static bool replaces_dead(const struct pool_view *now, const struct pool_spec *f
 	return replaces;
 }
 
-/* True if any server answers. If none does, a firewall may be blocking this host, so silence does
- * not show that a server is dead. */
+/* True if any server answers. If none does, a firewall may be blocking this host, so the caller
+ * must not conclude that the servers are dead. */
 static bool reaches_any(const struct pool_spec *ring)
 {
 	int64_t *keys = xcalloc(ring->server_count + 1, sizeof(*keys));

@@ -13,8 +13,8 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/view.h"
 
-/* Call this if changing the pool `now` to `wanted` moves keys. If a neighbour could lose keys, the
- * result is CTL_REFUSED, except in these cases:
+/* Call this if keys will move when the pool `now` is changed to `wanted`. If a neighbour could lose
+ * keys, the result is CTL_REFUSED, except in these cases:
  * - `lose_keys` is true, or the change only replaces dead servers. The function then sets
  *   *confirm_out, and the caller must add `confirm_loss` to the spec. Without that option the
  *   coordinator would not begin the change.

@@ -128,8 +128,8 @@ static void warn_of_sizes(const struct spec *spec, const struct compared *one,
 		size_settings_compare(one->settings, old[i].settings, worse);
 	size_settings_put_worse(worse, &text);
 	/* In a storage pool, the coordinator moves no keys to a new primary whose size limits are
-	 * worse than the pool's. Mention this rule only for a server without replicas. If the
-	 * server has replicas, we do not know which of its addresses is the primary. */
+	 * worse than the pool's. If the server has replicas, we do not know which of its addresses
+	 * is the primary, so the warning leaves this rule out. */
 	if (spec->mode == MODE_STORAGE && !spec->moving.accept_worse &&
 	    server_copy_count(one->server) == 1)
 		scratch_puts(&text, SLICE(". No key moves there before that is fixed, or "

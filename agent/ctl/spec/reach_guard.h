@@ -12,7 +12,7 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/cost.h"
 
-/* Describes the edit. Members that do not apply to it are NULL. */
+/* Describes the edit. Members that do not apply are NULL. */
 struct reach_edit {
 	json_t *routes;		       /* all routes after the edit */
 	const struct topology *coming; /* pools that are about to be created */

@@ -104,8 +104,8 @@ bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct
 
 /* --- checks against the servers ------------------------------------------------------------ */
 
-/* True if the Redis that `look` has queried is already an instance of the server: it has the
- * server's label, or the replication id of one of the `old` instances. */
+/* True if the Redis that `look` describes is already an instance of the server. That is so if this
+ * Redis has the server's label, or the replication id of one of the `old` instances. */
 static bool is_copy(const struct pool_view *now, const struct redis_query *look,
 		    const struct redis_query *old, uint32_t old_count)
 {

@@ -1,5 +1,5 @@
-/* replica_guard.h - refuses edits of replicas that the coordinator would refuse, before they are
- * written to the tree.
+/* replica_guard.h - checks edits of replicas before they are written to the tree, and refuses the
+ * edits that the coordinator would refuse.
  *
  * A server here is a Redis primary with its replicas, and each of these Redis processes is an
  * "instance". Each instance stores a "label": a key that names its pool, its server and its term.
@@ -22,21 +22,21 @@ bool replica_guard_fleet_knows(struct ctl *c, const struct pool_spec *wanted,
 			       const struct pool_spec *in_force, struct err_at *why_out);
 /* Check the new spec `wanted`. The connection to the tree must be open. Returns false, with the
  * reason in *why_out, if:
- * - a registered agent or proxy is too old for it;
- * - it removes the address of a server's current primary;
- * - it renames a server that has replicas. */
+ * - a registered agent or proxy is too old for the spec;
+ * - the spec removes the address of a server's current primary;
+ * - the spec renames a server that has replicas. */
 bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct pool_spec *wanted,
 			struct err_at *why_out);
 
-/* Query and check the instances of `server`. Those from index `first_new` on are new: they will
- * become replicas, and so lose their data. Prints the reason and returns CTL_REFUSED if a new
- * instance has unrelated keys, or if any instance refuses a command that the coordinator needs. An
- * instance that does not answer causes only a warning. */
+/* Query and check the instances of `server`. The instances at index `first_new` and above are new:
+ * they will become replicas, and so lose their data. Prints the reason and returns CTL_REFUSED if a
+ * new instance has unrelated keys, or if any instance refuses a command that the coordinator needs.
+ * An instance that does not answer causes only a warning. */
 enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server_spec *server,
 				uint32_t first_new);
 
 /* Read the coordinator's record of the server's primary, from pools/POOL/primaries in the tree.
- * Returns false if there is none. */
+ * Returns false if there is no record. */
 bool replica_guard_read_record(struct ctl *c, const char *pool, const char *server,
 			       struct primary_record *out);
 /* With `replace --has-data`, the operator claims that the Redis at `address` has the data of

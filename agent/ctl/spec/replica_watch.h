@@ -10,13 +10,14 @@
 
 #include "agent/ctl/ctl.h"
 
-/* Set *out to the server's entry in the report of replica_status(). That is a new reference, or
+/* Set *out to the server's entry in the report of replica_status(). *out is a new reference, or
  * NULL if the server has no replicas. */
 enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *server, json_t **out);
 
-/* Wait until the server is protected and its instance at `address` is in sync. If `address` is
- * NULL, wait for all its instances. The wait also succeeds if the server has no primary, and
- * `address` is the best candidate for a promotion.
+/* Wait until the instance at `address` is in sync, and the server is protected: its primary could
+ * die without losing an acknowledged write. If `address` is NULL, wait for all instances of the
+ * server. The wait also succeeds if the server has no primary, and `address` is the best candidate
+ * for a promotion.
  *
  * There is no time limit while an instance is syncing. Returns CTL_FAILED after 20 s in which no
  * instance was syncing, or after Ctrl-C. */

@@ -1,5 +1,5 @@
 /* single_guard.h - checks changes against the rules of `distribution: single`, so that twinringctl
- * refuses them before the coordinator does.
+ * refuses an invalid change before the coordinator does.
  *
  * Such a pool has one Redis server, and lets clients use all its databases. Its keys never move.
  *
@@ -16,7 +16,7 @@
  * stderr and return CTL_REFUSED. */
 enum ctl_exit single_guard_ring_change(const struct pool_view *now);
 
-/* Returns false if `wanted` would share a server with another pool, and either of the two has
+/* Returns false if `wanted` would share a server with another pool, and either of the two pools has
  * `distribution: single`. */
 bool single_guard_neighbours(const struct pool_views *all, const struct pool_view *now,
 			     const struct pool_spec *wanted, struct err_at *why_out);

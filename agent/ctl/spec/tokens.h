@@ -11,8 +11,8 @@
 #include "common/model/pool/topology.h"
 
 /* Returns the token in the middle of the widest gap between two existing tokens, so that the new
- * server takes keys from only one server. To add several servers at once, pass `before` = 0 for the
- * first, 1 for the second, and so on. */
+ * server takes keys from only one server. `before` is the number of servers that the same change
+ * has added so far: pass 0 for the first new server, 1 for the second, and so on. */
 uint32_t token_choose(const struct pool_spec *p, uint32_t before);
 
 #endif

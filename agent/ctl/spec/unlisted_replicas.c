@@ -16,10 +16,10 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 	return server != NULL && pool_is_coordinated(pool) && server_is_replicated(pool, server);
 }
 
-/* Warn if `primary` has unlisted replicas. `copies` are the server's listed instances. Comparing
- * addresses is not enough, because the spec may list a replica by a host name or a NAT address. So
- * count the listed instances that replicate from the primary, and warn only if the primary reports
- * more replicas than that. */
+/* Warn if `primary` has unlisted replicas. `copies` are the Redis instances that the spec lists for
+ * the server. Comparing addresses is not enough, because the spec may list a replica by a host name
+ * or a NAT address. So count the listed instances that replicate from the primary, and warn only if
+ * the primary reports more replicas than that. */
 static void warn_of_primary(const struct redis_query *primary, const struct redis_query *copies)
 {
 	const uint32_t count = server_copy_count(primary->server);
@@ -29,9 +29,9 @@ static void warn_of_primary(const struct redis_query *primary, const struct redi
 	for (uint32_t i = 0; i < count; i++) {
 		json_t *address = replica_address_json(&copies[i].endpoint);
 		const struct redis_role *role = &copies[i].role;
-		/* A listed instance counts as replicating from the primary in two cases. Either the
-		 * primary reports the instance's address, or the instance has a working replication
-		 * link and the primary's replication id. */
+		/* A listed instance counts as replicating from the primary in two cases. In the
+		 * first, the primary reports the instance's address. In the second, the instance
+		 * has a working replication link, and the same replication id as the primary. */
 		following += json_object_del(unmatched, json_string_value(address)) == 0 ||
 			     (role->is_linked && strcmp(role->history, primary->role.history) == 0);
 		json_decref(address);

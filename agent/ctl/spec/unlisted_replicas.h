@@ -1,5 +1,5 @@
-/* unlisted_replicas.h - warns of Redis replicas that a spec does not list. The coordinator
- * disconnects such replicas once it manages the replication of their primary.
+/* unlisted_replicas.h - warns of Redis replicas that a spec does not list. When the coordinator
+ * takes over the replication of a primary, it disconnects the unlisted replicas.
  *
  * Threads:   one. Blocks for REDIS_LOOK_MS at most, for each 200 addresses.
  * Ownership: the pools are borrowed.
@@ -10,8 +10,8 @@
 
 #include "common/model/pool/topology.h"
 
-/* The pool changes from `from` (NULL: it is new) to `to`. Checks only the servers whose replication
- * the coordinator takes over with this change. */
+/* The pool changes from `from` (NULL: it is new) to `to`. A server is checked only if this change
+ * puts the coordinator in charge of its replication. */
 void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec *to);
 
 #endif

@@ -11,11 +11,12 @@
 #include "common/model/pool/topology.h"
 
 /* Check the first few servers of a new pool. If a memcached pool seems to have only Redis servers,
- * also print the command that changes its protocol. */
+ * also print the command that changes the pool's protocol. */
 void wrong_protocol_warn_of_pool(const struct pool_spec *pool);
 
-/* `only` has one entry for each server of the pool, and a nonzero entry selects that server. Check
- * the first few selected servers. If a server gets a warning, its entry is set to 0. */
+/* Check the first few servers that the array `only` selects. The array has one entry for each
+ * server of the pool, and a nonzero entry selects that server. If a server gets a warning, its
+ * entry is set to 0. */
 void wrong_protocol_warn_of_servers(const struct pool_spec *pool, uint32_t *only);
 
 #endif
