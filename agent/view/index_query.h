@@ -1,6 +1,6 @@
 /* index_query.h - asks a pool's Redis servers for their search indexes, and finds the indexes that
- * a new spec would lose. A ring change moves keys to other servers, but does not move the indexes
- * over those keys (index_loss.h).
+ * a new spec would lose. A ring change moves keys to other servers, but the indexes that cover
+ * those keys stay behind (index_loss.h).
  *
  * Threads:   one. If servers are silent, the call blocks for up to four times INDEX_LOOK_MS.
  * Ownership: the pools are borrowed, and the result points into `from`.

@@ -12,9 +12,10 @@
 
 #include "common/model/pool/topology.h"
 
-/* How many of RING_SAMPLES sample keys change their place. A place is an address and a database. So
- * a server that only gets another name keeps its keys, but a server that gets another address does
- * not. A whole Redis Cluster counts as one place, whichever seeds it has. */
+/* Counts how many of the RING_SAMPLES sample keys change their place, which means their server's
+ * address or database. So if a server is only renamed, it keeps the keys that still hash to it. If
+ * a server gets another address, its keys count as moved. A whole Redis Cluster counts as one
+ * place, whichever seeds it has. */
 struct key_moves {
 	uint32_t moved;
 	uint32_t *left; /* for each server of `from`: the sample keys that leave it */
@@ -24,9 +25,8 @@ struct key_moves {
 /* Compare the pool `from` with the pool `to`. Returns false, with *out empty, if a ring cannot be
  * built.
  *
- * A server may get a new address to which its keys have already been copied. Those keys do not
- * count as moved. `filled` lists these servers: it is a JSON object keyed by server name, or
- * NULL. */
+ * If a server gets a new address and its keys have already been copied there, the keys do not count
+ * as moved. `filled` lists such servers: it is a JSON object keyed by server name, or NULL. */
 bool compare_moves(const struct pool_spec *from, const struct pool_spec *to, const json_t *filled,
 		   struct key_moves *out);
 void key_moves_fini(struct key_moves *m);

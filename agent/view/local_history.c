@@ -4,8 +4,8 @@
 
 #include "agent/view/local_proxies.h"
 
-/* Merge the time series `points` into `sum`. Both end at the present, so they are aligned at their
- * ends. Rates are added; of two durations, the longer is kept. */
+/* Merge the time series `points` into `sum`. Both series end at the present time, so their last
+ * points are aligned. Rates are added; of two durations, the longer is kept. */
 static void points_add(const char *key, json_t *sum, const json_t *points)
 {
 	const bool is_time = strstr(key, "_us") != NULL;

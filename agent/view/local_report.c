@@ -50,8 +50,8 @@ static json_t *ejection_json(const struct pool_spec *pool, const struct server_s
 			 pool->failover == FAILOVER_ERROR);
 }
 
-/* If the proxies have marked the server down, report it as failing, even if no client asks for its
- * keys. Takes ownership of `address`. */
+/* If the proxies have marked the server down, add it to `faults`. The server is then reported as
+ * failing even while no client asks for its keys. Takes ownership of `address`. */
 static void add_marked_down(const char *server, json_t *address, const json_t *traffic,
 			    json_t *faults)
 {
@@ -84,7 +84,7 @@ static json_t *transition_json(const struct pool_spec *pool)
 			 "change", compare_servers(pool, pool->transition->next));
 }
 
-/* {SERVER: REPORT} of the servers with replicas, as this host's proxies have found them. */
+/* Returns {SERVER: REPORT} for the servers with replicas, as this host's proxies see them. */
 static json_t *copies_of(const struct pool_spec *pool, const json_t *traffic)
 {
 	json_t *out = json_object();

@@ -1,4 +1,5 @@
-/* local_report.h - the state of pools as this host's proxies see it, without the tree.
+/* local_report.h - reports the state of pools, as seen by this host's proxies. The report does not
+ * use the tree (the shared configuration).
  *
  * `twinringctl top` and the agent's web page use this report. `twinringctl status` uses it if the
  * proxies have no agent, or if the tree is unreachable.

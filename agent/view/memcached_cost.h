@@ -5,8 +5,9 @@
  * - cas and the meta commands. If any server is missing either, no key is moved at all.
  * - Listing the keys. If a server cannot list its keys, a key moves away from it only when a client
  *   asks for that key. Such a server also keeps a stale copy of each key that it no longer owns,
- *   because nobody can find those copies to delete them. Clients would read the copies if those
- *   keys returned, so the whole server is flushed before it gets more keys.
+ *   because nobody can find those copies to delete them. If a ring change later gave such a key
+ *   back to the server, clients would read the stale copy. So the whole server is flushed before it
+ *   gets more keys.
  *
  * Threads:   one. Waits up to MEMCACHED_COST_MS for the servers to report their settings.
  * Ownership: memcached_cost_fini() frees the result.
@@ -39,9 +40,9 @@ struct memcached_cost {
  * result is empty. */
 void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
 			 const struct pool_state *state, struct memcached_cost *out);
-/* Work out the cost of aborting the change from `ring` to `next`. An abort needs no flush, because
- * the old servers have no stale values. During the change, whenever a client writes a key, the
- * proxy deletes that key on its old server. */
+/* Work out the cost of aborting the change from `ring` to `next`. During the change, whenever a
+ * client writes a key, the proxy deletes that key on its old server. So the old servers have no
+ * stale values, and an abort needs no flush. */
 void memcached_cost_of_abort(const struct pool_spec *ring, const struct pool_spec *next,
 			     const struct pool_state *state, struct memcached_cost *out);
 /* Append one sentence for each field that is not empty. Each sentence is preceded by ". ". */

@@ -11,9 +11,9 @@
 
 #include "agent/view/peaks.h"
 
-/* The caller need not set q.memory_of. `filled` is a JSON object or NULL; it names the servers that
- * get a new address, and whose keys were already copied to that address. For memcached the result
- * is empty. */
+/* The caller need not set q.memory_of. `filled` is a JSON object or NULL; it names each server that
+ * gets a new address to which its keys have already been copied. For memcached the result is
+ * empty. */
 void peak_query(struct peak_question q, const json_t *filled, struct peaks *out);
 
 #endif

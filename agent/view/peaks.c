@@ -19,8 +19,8 @@ enum { MIB = 1 << 20, BUFFER_BYTES = 256 << 10, SHOWN_MAX = 20 };
 /* A margin on the incoming data, because keys are not spread quite evenly, and hash tables grow by
  * doubling. */
 static const double spare_part = 0.05;
-/* A key also moves when a client uses it. In a storage pool, assume that this share of the keys
- * moves that way, before the coordinator reaches them. */
+/* A key also moves when a client uses it. In a storage pool, assume that clients move this share of
+ * the keys before the coordinator reaches those keys. */
 static const double clients_part = 0.5;
 /* A margin on the maxmemory that we suggest, because the data may grow before the operator sets
  * it. */
@@ -62,11 +62,11 @@ static uint32_t list_servers(const struct peak_question *q, struct key_traffic *
 		place_out[i] = k < old_count ? k : count;
 		if (k < old_count) continue;
 		/* The change normally flushes a new server first, so its present keys do not count
-		 * towards its peak. The exception is a server that takes the name of an old one and
-		 * already has its data, as a promoted replica does. Nothing is then moved from the
-		 * old server, so its `memory` is NULL. But `memory` is also NULL if the old server
-		 * has not answered. In both cases, the new server's present keys count towards its
-		 * peak. */
+		 * towards its peak. The exception is a new server that takes the name of an old
+		 * server and already has that server's data, as a promoted replica does. Nothing is
+		 * moved from such an old server, so the old server's `memory` is NULL. That field
+		 * is also NULL if the old server has not answered. The two cases look the same
+		 * here, so in both the new server's present keys count towards its peak. */
 		const struct server_spec *old = pool_spec_server(q->from, s->ring_name);
 		const bool may_have_data = old && !all[old - q->from->servers].memory;
 		all[count++] = (struct key_traffic){ .server = s,
@@ -136,8 +136,8 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 	const bool gains = t->in_bytes > t->out_bytes;
 	double peak = (double)(m->used_bytes - (t->is_emptied ? m->data_bytes : 0));
 	peak += t->record_bytes + t->listed_bytes;
-	/* In a storage pool's abort, the returning keys replace their kept copies, and so need no
-	 * extra memory. */
+	/* If a storage pool's change is aborted, each key that moves back replaces its own kept
+	 * copy, and so needs no extra memory. */
 	const double gain = q->is_store ? t->in_bytes * !q->is_abort : t->in_bytes - t->out_bytes;
 	if (q->is_store && !q->is_abort) peak += t->kept_bytes;
 	/* When the coordinator moves a key, it removes the key from the list by hash tag. That

@@ -3,11 +3,12 @@
  *
  * Keys move from a source server to a target server. Besides the keys themselves, a move needs
  * memory for these things:
- * - Records: for each key that has arrived, the target stores a record of that fact.
+ * - Records: for each moved key, the target stores a record which says that the key has arrived.
  * - Kept copies: in a storage pool, the source keeps a backup of each moved key, under a longer
  *   name. So the source frees no memory at first.
- * - The list by hash tag: a proxy must move all keys of a hash tag before it runs a script on them.
- *   So the target stores the names of the tagged keys that are still to come.
+ * - The list by hash tag: before a proxy runs a script, it must move all keys that have the
+ *   script's hash tag. To make that possible, the target stores the names of the tagged keys that
+ *   have not arrived yet.
  *
  * When a server is nearly full, the coordinator runs a "checkpoint": the servers save to disk, and
  * then delete their records and kept copies (redis_checkpoint.h).
@@ -30,8 +31,9 @@
 enum peak_verdict {
 	PEAK_FITS,
 	/* A storage pool's server has too little memory, so the change waits. This verdict applies
-	 * if the server gains more data than it loses, or if it is configured to evict keys. An
-	 * abort never waits, so it gets PEAK_FULL instead. */
+	 * if the server gains more data than it loses, or if it is configured to evict keys. If the
+	 * change is being aborted, the verdict is PEAK_FULL instead, because an abort never
+	 * waits. */
 	PEAK_LACKS_ROOM,
 	/* A storage pool's server has too little memory, but the change continues. This verdict
 	 * applies if the change takes data off a server that does not evict, or if the change is
@@ -60,7 +62,7 @@ struct peak_question {
 	bool is_store, is_abort;
 	bool has_old_proxies; /* some proxies are too old for checkpoints */
 	/* Returns the memory figures of `server`, which belongs to `from` or `to`. Returns NULL if
-	 * they are not known, or if the server is a source whose keys will not be moved. */
+	 * the figures are not known, or if the server is a source whose keys will not be moved. */
 	const struct redis_memory *(*memory_of)(void *ctx, const struct server_spec *server,
 						bool is_source);
 	void *ctx;

@@ -44,8 +44,8 @@ const struct server_spec *pool_server_of_node(const struct pool_spec *ring, cons
 
 /* --- what clients get ---------------------------------------------------------------------- */
 
-/* True if this is a -NOREPLICAS fault of a server that is protected again. A promotion causes that
- * error for a moment, until a replica is in sync. */
+/* True if `fault` is a -NOREPLICAS error, and its server is protected by replicas again. After a
+ * promotion, the new primary returns that error until a replica is in sync. */
 static bool is_mended_by_copies(const struct diagnosis_context *scene, const json_t *fault)
 {
 	const char *name = out_string(fault, "server");
@@ -144,7 +144,7 @@ static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *p
 	json_object_set_new(pool, "failing_hosts", hosts);
 }
 
-/* Add a single warning for all hosts, because DNS usually fails for many at once. */
+/* Add one warning that covers all hosts, because DNS usually fails on many hosts at once. */
 static void add_dns_warning(const struct pool_view *v, const json_t *agents, json_t *pool)
 {
 	const char *text = "", *host = "";
@@ -225,8 +225,8 @@ static void count_vote(const struct pool_view *v, const json_t *pool, const json
 	if (*address != '\0' && !has_address(s, address) && strcmp(primary, address) != 0 &&
 	    !has_no_primary)
 		return;
-	/* Ignore a vote against the former primary. Such a vote lasts for a few probes after the
-	 * promotion. */
+	/* Ignore a vote against the former primary. After a promotion, such a vote remains until
+	 * the nanny has made a few more probes. */
 	if (*primary != '\0' && has_address(s, address) && !has_address(s, primary)) return;
 	if (json_object_get(tally, node) == NULL)
 		json_object_set_new(tally, node,
@@ -330,8 +330,8 @@ static bool is_only_behind_routes(const json_t *agents, const char *pool)
 }
 
 /* True if the agent is live, and one of its proxies may use the pool. Proxies do not report which
- * pools their routes use. So assume that all proxies use a pool that is only behind routes, and
- * that a proxy without any direct listener uses all pools. */
+ * pools their routes use. So make two assumptions. If no listener leads directly to a pool, all
+ * proxies use that pool. If all listeners of a proxy lead to routes, that proxy uses all pools. */
 static bool may_use_pool(const json_t *agent, const char *pool, bool is_behind_routes)
 {
 	const json_t *proxy = NULL;
@@ -414,8 +414,9 @@ static void advise_ejections(const struct pool_view *v, const json_t *report, js
 
 /* --- all of it ----------------------------------------------------------------------------- */
 
-/* Add advice to an ejection. The nannies' reason for it may quote an error reply. In that case the
- * server is alive, and the operator needs different advice than for a dead server. */
+/* Add advice to an ejection. The reason that the nannies gave for the ejection may quote an error
+ * reply. In that case the server is alive, and the operator needs different advice than for a dead
+ * server. */
 static void diagnose_ejection(const struct diagnosis_context *scene, json_t *e)
 {
 	const enum fault refusal = fault_of_probe(out_string(e, "why"));
@@ -476,8 +477,9 @@ static bool is_found_bad(const json_t *pool, const char *address)
 
 bool pool_awaits_return(const json_t *pool)
 {
-	/* A server with a new address may still be in the back-off from its ejection. It counts as
-	 * about to return if the back-off ends within this time. */
+	/* After an ejection, a server must wait for a back-off time before it can return, even if
+	 * it has a new address. It counts as about to return if the back-off ends within
+	 * SOON_MS. */
 	enum { SOON_MS = 10000 };
 	const json_t *e = NULL;
 	size_t i = 0;

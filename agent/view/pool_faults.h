@@ -1,4 +1,5 @@
-/* pool_faults.h - finds out which servers of a pool fail now, from what hosts and nannies report.
+/* pool_faults.h - finds out which servers of a pool are failing, from the reports of hosts and of
+ * nannies (the agents that health-check the servers).
  *
  * A fault is a reason why requests fail, such as a server that refuses the password. A host reports
  * the faults that its proxies see. If its proxies have marked a server down, the host also reports
@@ -18,20 +19,21 @@
 #include "common/model/pool/diagnosis.h"
 
 /* `report` is the status document, and `pool` is its entry for the pool `v`. `pool` must already
- * have the members "votes" and "suspects" (the suspicions). This function adds these members to it:
+ * have the members "votes" and "suspects" (the suspicions). This function adds these members to
+ * `pool`:
  * - "silent": {SERVER: REASON} for the servers that are still in the ring, although most nannies or
  *   most hosts report them as failing.
- * - "faults": as in fault.h. The fault of a silent server also has "detail". If it is known why
- *   that server is not ejected, the fault has "stays_because" too. While a transition moves a
- *   server to a new address, a fault at that address has "is_new_address".
+ * - "faults": as in fault.h. If a server is listed in "silent", its fault also has "detail". If the
+ *   reason why that server is not ejected is known, the fault has "stays_because" too. While a
+ *   transition moves a server to a new address, a fault at that address has "is_new_address".
  * - "failing_hosts": the agents whose clients get errors.
  * - "failed_percent": the mean share of failed requests on those hosts, or null. */
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
 		     json_t *pool);
 
-/* Add to `list` those faults of one host's report that are still relevant. Returns false if there
- * are none. If this process runs in a Kubernetes pod, each new entry gets the member "seen_in_pod",
- * with `agent` as its value. */
+/* `report` is one host's report. Add its faults to `list`, except those that must be ignored (see
+ * the top of this file). Returns false if no fault is left. If this process runs in a Kubernetes
+ * pod, each new entry gets the member "seen_in_pod", with `agent` as its value. */
 bool pool_faults_of_host(const struct diagnosis_context *scene, const struct pool_state *state,
 			 const char *agent, const json_t *report, json_t *list);
 

@@ -15,8 +15,8 @@ static bool is_live(const json_t *agents, const char *name)
 	return false;
 }
 
-/* True if the server owns its keys. An ejected server still owns them while its ejection is `held`,
- * which means that no other server may take them over yet. */
+/* True if the server owns its keys. While an ejection is `held`, no other server may take over the
+ * ejected server's keys, so the ejected server still owns them. */
 static bool has_keys(const struct pool_view *v, const struct server_spec *s)
 {
 	const struct ejection *e = pool_state_ejection(&v->state, s->ring_name);
@@ -34,7 +34,8 @@ void pool_gutter_add_hosts(const struct pool_view *v, const json_t *reports, con
 		const char *node = out_string(report, "server"),
 			   *host = out_string(report, "agent");
 		const struct server_spec *s = pool_server_of_node(view_pool(v), node);
-		/* Deletes may still wait for a server that has left the ring. */
+		/* `s` is NULL if the server has left the ring. Deletes may still be pending for
+		 * such a server. */
 		const struct gutter_news news = {
 			.server = s != NULL ? s->ring_name : node,
 			.host = host,

@@ -1,4 +1,4 @@
-/* racks_view.h - shows the racks in a status document side by side. A rack, as in Dynomite, is a
+/* racks_view.h - prints the racks of a status document in one table. A rack, as in Dynomite, is a
  * pool that holds a full copy of the data.
  *
  * Threads:   one.

@@ -9,8 +9,9 @@
 
 enum { ANSWER_MAX = 262144 };
 
-/* These commands test the user's permissions. Each has an argument that makes it change nothing.
- * Redis checks the permission before it looks at the arguments. */
+/* These commands test the user's permissions. Their arguments are chosen so that the commands
+ * change nothing. The test still works, because Redis checks the permission before it looks at the
+ * arguments. */
 static const char *const trials[][5] = {
 	{ "REPLICAOF", "none", "none" },
 	{ "ACL", "DELUSER", "twinring-none" },

@@ -2,11 +2,12 @@
  *
  * If the pool's option `promoted_by` is `agent` or `operator`, the facts come from the
  * coordinator's report in the tree. If it is `sentinel` or `other`, this module asks the servers
- * themselves. It also asks them whenever there is no coordinator.
+ * themselves. If there is no coordinator, the module asks the servers regardless of that option.
  *
  * Threads:   one; calls block.
  * Ownership: arguments are borrowed. Documents are new references.
- * Errors:    a server about which nothing is known is reported as not protected, with that reason.
+ * Errors:    if nothing is known about a server, it is reported as not protected, and "why"
+ *            explains that.
  */
 #ifndef TWINRING_AGENT_VIEW_REPLICA_STATUS_H
 #define TWINRING_AGENT_VIEW_REPLICA_STATUS_H

@@ -134,9 +134,9 @@ static void add_unresolved(struct replica_set_report *r, const struct server_spe
 	}
 }
 
-/* Add the primary's replicas that the spec does not list. Behind NAT, the primary knows a listed
- * replica by another address, so that replica would be added twice. To avoid that, stop once the
- * report has as many replicas as the primary's INFO lists. */
+/* Add the primary's replicas that the spec does not list. Behind NAT, the primary and the spec can
+ * have different addresses for the same replica, and the replica would then be added twice. To
+ * avoid that, stop once the report has as many replicas as the primary's INFO lists. */
 static void add_unlisted(struct replica_set_report *r, const struct linked_replicas *linked,
 			 uint64_t offset)
 {

@@ -1,5 +1,5 @@
-/* replica_survey.h - asks the Redis instances of each server which one is the primary, and which
- * replicas are in sync.
+/* replica_survey.h - finds the primary of each server, and the replicas that are in sync, by asking
+ * the server's Redis instances.
  *
  * This is for pools that have no report from a coordinator: see replica_status.h.
  *
@@ -19,7 +19,7 @@
  * is in sync. `cluster` is the fleet's id (lineage). */
 json_t *replica_survey(const struct pool_spec *pool, const char *cluster);
 
-/* {ADDRESS: true} for the replicas in a primary's INFO; a new reference. */
+/* Returns {ADDRESS: true} for the replicas in a primary's INFO, as a new reference. */
 json_t *replica_survey_linked(const char *info);
 
 #endif

@@ -47,7 +47,7 @@ static void report_signal(const siginfo_t *info, int error)
 	crash.write_line(line);
 }
 
-/* Each frame is a file and an offset, as `addr2line -f -e FILE OFFSET` takes them. */
+/* Print each frame as a file and an offset, for use with `addr2line -f -e FILE OFFSET`. */
 static void report_frames(void)
 {
 	void *frames[FRAMES_MAX];
@@ -109,7 +109,8 @@ void crash_catch(void (*write_line)(const char *text))
 	void *frame = NULL;
 	if (crash.write_line) return;
 	crash.write_line = write_line;
-	/* The first backtrace() loads a library, which is unsafe in a signal handler. */
+	/* The first call of backtrace() loads a library. That is unsafe in a signal handler, so
+	 * make the first call here. */
 	backtrace(&frame, 1);
 	crash_prepare_thread();
 	action.sa_sigaction = on_fatal_signal;

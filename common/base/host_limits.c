@@ -54,7 +54,7 @@ static void read_group(const char *folder, struct cgroup_limits *limits)
 
 /* Read `group` and each group above it, up to the mount point. Some of these folders may be
  * missing, which does no harm. In a container, for example, the container's own group is often
- * mounted right at the mount point, and the folders of its path do not exist. */
+ * mounted right at the mount point, so the folders that `group` names do not exist. */
 static void read_groups(const char *root, const char *mount, const char *group,
 			struct cgroup_limits *limits)
 {

@@ -6,9 +6,9 @@
  * may become stale at any moment.
  *
  * A proxy may start just as the agent deregisters the host. The agent first sets the mark, and then
- * checks whether a proxy is running, which shows as a lock on that proxy's lock file. A starting
- * proxy first takes its lock, and then checks for the mark. So at least one of them notices the
- * other: either the agent stays registered, or the proxy distrusts its saved topology.
+ * checks whether any proxy's lock file is locked. A starting proxy first locks its lock file, and
+ * then checks for the mark. So at least one of them notices the other. If the agent sees the lock,
+ * the host stays registered. If the proxy sees the mark, it distrusts its saved topology.
  *
  * Threads:   any; the calls use the disk.
  * Ownership: none.

@@ -1,8 +1,9 @@
-/* path_error.h - strerror() for a file, with the cause and the fix if a permission is missing.
+/* path_error.h - describes a file error, like strerror(). If a permission is missing, the text also
+ * gives the cause and the fix.
  *
  * Threads:   any; the calls look at the disk, and at the system's users and groups.
  * Ownership: a text is valid until the thread's next call.
- * Errors:    none; errno is kept. Each text begins with that of strerror().
+ * Errors:    none; errno is kept. Each text begins with the result of strerror().
  */
 #ifndef TWINRING_COMMON_BASE_PATH_ERROR_H
 #define TWINRING_COMMON_BASE_PATH_ERROR_H

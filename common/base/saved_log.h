@@ -4,13 +4,13 @@
  * 	twinring-saved 1 CRC32 LENGTH\n BODY
  * 	twinring-saved 2 CRC32 LENGTH\n CHANGE    any number of times
  *
- * A small document is always written whole. For a large document, changes are appended until
- * together they are as large as the body. Then the whole file is written again.
+ * A small document is always written whole. For a large document, changes are appended until their
+ * total size reaches the size of the body. Then the whole file is written again.
  *
  * The number after "twinring-saved" is a format: 1 for the body, and 2 for a change. Older
  * programs, which know only format 1, treat a file with changes as damaged, and fall back to
- * PATH.old, the previous generation of the file. So PATH.old is deleted before the first change is
- * appended. Otherwise those programs would start from an outdated body.
+ * PATH.old, the previous generation of the file. They would then start from an outdated body. To
+ * prevent that, PATH.old is deleted before the first change is appended.
  *
  * Threads:   any; every call blocks until the disk is done.
  * Ownership: a zeroed struct saved_log is ready for use; it needs no cleanup.
@@ -43,9 +43,10 @@ enum err saved_log_fold(struct saved_log *log, const char *path, struct slice bo
 
 /* True if changes may be appended. If false, saved_log_append() fails for any change. */
 bool saved_log_is_open(const struct saved_log *log);
-/* True when the change is on the disk. False: the caller must replace the file. */
+/* Returns true once the change is on the disk. After false, the caller must replace the file. */
 bool saved_log_append(struct saved_log *log, const char *path, struct slice change);
-/* Call it when a change was not saved. The next write must then replace the whole file. */
+/* Call this function when a change was not saved. The next write must then replace the whole
+ * file. */
 void saved_log_close(struct saved_log *log);
 
 struct saved_log_reader {

@@ -24,8 +24,8 @@ struct cluster_node {
 	bool is_condemned;
 	uint32_t slot_count, last_slot;
 
-	/* cluster_map_read() does not set these fields. The watch, which polls the nodes, fills
-	 * them in (cluster_watch.h). */
+	/* cluster_map_read() does not set these fields. The "watch" (cluster_watch.h) polls the
+	 * nodes, and fills in the fields. */
 	char *rack;	  /* NULL: not known */
 	bool is_silent;	  /* the node does not answer the watch */
 	bool is_readable; /* a replica that answers, and does not lag too far behind */

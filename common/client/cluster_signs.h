@@ -1,12 +1,13 @@
 /* cluster_signs.h - detect cheaply whether the slot map of a Redis Cluster has changed. "Signs" are
  * the few values of a node that reveal such a change.
  *
- * CLUSTER INFO shows failures, elections and new nodes. But it stays the same when a slot begins to
- * migrate, or migrates to a node that already has slots. To notice those changes, we count the slot
- * commands in the node's INFO commandstats.
+ * CLUSTER INFO shows failures, elections and new nodes. But its reply stays the same when a slot
+ * begins to migrate, or migrates to a node that already has slots. To notice those changes, we
+ * count the slot commands in the node's INFO commandstats.
  *
  * Threads:   any; a call touches only its arguments.
- * Errors:    an error reply to CLUSTER INFO gives a `state` hash that no real reply would give.
+ * Errors:    an error reply to CLUSTER INFO gives a `state` hash that differs from the hash of any
+ *            successful reply.
  */
 #ifndef TWINRING_COMMON_CLIENT_CLUSTER_SIGNS_H
 #define TWINRING_COMMON_CLIENT_CLUSTER_SIGNS_H

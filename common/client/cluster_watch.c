@@ -21,8 +21,8 @@ enum {
 	/* Fast polling for a failover stops after this time, because the failover may never
 	 * come. */
 	HURRY_MAX_US = 60000000,
-	/* Reads may go to a replica that lags by at most BEHIND_US. If its primary has failed, the
-	 * limit is ORPHAN_US. */
+	/* A replica may serve reads while it lags by at most BEHIND_US. If its primary has failed,
+	 * the limit is ORPHAN_US. */
 	BEHIND_US = 3000000,
 	ORPHAN_US = 15000000,
 	/* How long other nodes may take to learn that an old primary is now a replica. */
@@ -311,9 +311,9 @@ static void watch_annotate(const struct cluster_watch *w)
 		node->rack = xstrdup(rack_of(w, node, l));
 		node->is_readable = is_readable(node, l);
 		node->is_silent = l != NULL && l->has_failed && !server_conn_answers(l->conn);
-		/* If the target of a move has failed, ignore its report of that move, because a
-		 * failed node never reports that the move has ended. The source still reports the
-		 * move. */
+		/* If the target node of a move has failed, ignore what it last reported about the
+		 * move. A failed node cannot report the end of the move, so the move would stay in
+		 * the map forever. While the move lasts, the source node reports it too. */
 		for (uint32_t k = 0; l != NULL && node->is_primary && k < l->move_count; k++)
 			if (!l->has_failed || strcmp(l->moves[k].from, node->id) == 0)
 				add_move(map, &l->moves[k]);
@@ -321,7 +321,8 @@ static void watch_annotate(const struct cluster_watch *w)
 }
 
 /* A node that has restarted at a new address still lists itself under its old address. So in the
- * map `told`, replace the reporting node's address with the one that we know from other nodes. */
+ * reported map `told`, replace the reporting node's address with the address that we know from
+ * other nodes. */
 static void keep_tellers_address(const struct node_link *l, struct cluster_map *told)
 {
 	struct cluster_node *reporter = &told->nodes[told->reporter];
@@ -357,8 +358,8 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 	struct cluster_watch *w = l->watch;
 	if (w->facts.map != NULL && l->signs.state != w->mapped_state) watch_unsettle(w, SPREAD_US);
 	/* If the node's count of slot commands has changed since its last map, slots are being
-	 * reassigned. Ignore the first count that we get from a node, because those commands may
-	 * have run long ago. */
+	 * reassigned. The first count that we get from a node proves nothing, because those
+	 * commands may have run long ago. */
 	if (l->has_counted && l->signs.commands != l->mapped_commands) watch_unsettle(w, SPREAD_US);
 	l->has_counted = true;
 	keep_tellers_address(l, told);
@@ -443,7 +444,8 @@ static void on_signs(void *ctx, const struct server_answer *a)
 	watch_wake(w);
 }
 
-/* A replication link can be up but stalled, so only offsets prove that a replica keeps up. */
+/* Compare a replica's offset with its primary's. Only the offsets prove that the replica keeps up,
+ * because a replication link can be connected but stalled. */
 static void link_note_progress(struct node_link *l)
 {
 	const struct cluster_node *node = node_of(l);
@@ -538,8 +540,8 @@ static void watch_ask_round(struct cluster_watch *w)
 {
 	const uint64_t now_us = clock_now_us();
 	const bool wants_map = now_us < w->unsettled_us || now_us - w->mapped_us >= MAP_AGE_US;
-	/* If answers are overdue, ask several nodes at once. Otherwise a few silent nodes in a row
-	 * would make the whole Cluster count as lost. */
+	/* If answers are overdue, ask several nodes at once. If we asked only one node per round,
+	 * and picked a few silent nodes in a row, LOST_US would pass although other nodes work. */
 	const uint32_t count =
 	    now_us - w->answered_us > ROUND_US * 3 / 2 ? ASKED_WHEN_UNANSWERED : 1;
 	for (uint32_t i = 0; i < count && !watch_is_lost(w); i++) {
@@ -587,8 +589,8 @@ static void on_up(void *ctx)
 static void on_down(void *ctx, const char *why)
 {
 	const struct node_link *l = ctx;
-	/* Keep reading the map for a while. The other nodes take up to cluster-node-timeout to mark
-	 * this node as failed, or to learn its new address. */
+	/* For a while, read the whole map at each poll. The other nodes take up to
+	 * cluster-node-timeout to mark this node as failed, or to learn its new address. */
 	if (l->id[0] != '\0' && !l->has_failed) watch_unsettle(l->watch, HURRY_MAX_US);
 	if (!l->is_unfit) link_fail(ctx, slice_of(why));
 }
@@ -782,8 +784,9 @@ struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_
 bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool)
 {
 	/* The pool still means the same Cluster if it keeps all its old seeds, or if one of its
-	 * seeds is a node in our map. Keeping just one old seed proves nothing: that seed may
-	 * belong to a different Cluster than the seeds from which we got the map. */
+	 * seeds is a node in our map. It is not enough that the pool keeps one old seed: we may
+	 * have got our map from the other seeds, and the kept seed may belong to a different
+	 * Cluster. */
 	bool is_same = true;
 	for (uint32_t i = 0; i < w->seeds.count; i++)
 		is_same &= pool_has_seed(pool, &w->seeds.items[i].endpoint);

@@ -7,20 +7,20 @@
  * - Signs are values that are cheap to query and reveal a change of the map (cluster_signs.h).
  *
  * The watch has one connection to each node. While no node answers, it also connects to each seed.
- * Every second it polls the signs of one primary, taking the primaries in turn. It also polls each
- * primary that takes part in a move. While a primary is failing, the watch polls every
- * CLUSTER_HURRY_MS. It reads the whole map once a minute, and also after any of these events: a
- * change of the signs, a call of cluster_watch_recheck(), or a lost connection.
+ * Every second it polls the signs of one primary, in round-robin order. It also polls each primary
+ * that takes part in a move. While a primary is failing, the watch polls every CLUSTER_HURRY_MS. It
+ * reads the whole map once a minute, and also after any of these events: a change of the signs, a
+ * call of cluster_watch_recheck(), or a lost connection.
  *
- * The map that a node reports normally replaces ours. There are three exceptions:
+ * The map that a node reports normally replaces the watch's map. There are three exceptions:
  * - The watch rejects the map if the node has an older cluster_current_epoch, cannot reach most
  *   primaries, or knows only part of a change. But after 3 s without an accepted answer, the watch
  *   accepts such a map anyway.
- * - The node may list a slot as unassigned although we know an owner. The slot then keeps that
- *   owner, unless the owner is the reporting node.
+ * - The node may list a slot as unassigned, although the watch knows the slot's owner. If that
+ *   owner is not the reporting node, the slot keeps its owner.
  * - A map from a different Cluster is accepted only if most seeds now belong to that Cluster. If
- *   some node of the old Cluster does not answer at all, it may just be stalled. In that case there
- *   is a second condition: 10 s must have passed since the last accepted answer.
+ *   some node of the old Cluster does not answer at all, that Cluster may just be stalled. The
+ *   watch then also waits until 10 s have passed since the last accepted answer.
  *
  * Threads:   the loop's. `on_change` is called from a timer; it must not free the watch.
  * Ownership: all settings are copied. A struct cluster_facts is valid until the loop runs again.
@@ -53,7 +53,8 @@ struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_
 /* Apply changes to the pool's seeds, its credentials, or its option `reads`. Returns false if the
  * new seeds may belong to a different Cluster. The caller must then create a new watch. */
 bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool);
-/* Add a fallback address to ask if all seeds fail. It is used only until the watch has a map. */
+/* Add a fallback address, which the watch asks when all seeds have failed. The address is used only
+ * until the watch has a map. */
 void cluster_watch_add_spare(struct cluster_watch *w, const char *host, uint16_t port);
 /* True if one of the seeds is the address of a node in the map. */
 bool cluster_watch_has_seed_node(const struct cluster_watch *w);

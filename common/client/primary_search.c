@@ -16,8 +16,8 @@ enum {
 	ANSWER_MAX = 65536,
 	RECHECK_US = 2000000, /* how long the search polls fast after a failure */
 	IN_SYNC_US = 3000000, /* a replica is in sync if it lags by at most this time */
-	/* While no primary answers, a replica may lag by this time instead of IN_SYNC_US. That
-	 * keeps it readable until a promotion is done. */
+	/* While no primary answers, a replica may lag by this time instead of IN_SYNC_US. The
+	 * longer limit keeps the replica readable until a promotion is done. */
 	ORPHAN_US = 15000000,
 	LOOKUP_US = 500000, /* the pause between two lookups of a name, while polling fast */
 };
@@ -33,8 +33,8 @@ struct tracked_copy {
 	struct found_copy found; /* must be first */
 	bool is_listed;
 	struct replica_progress progress;
-	/* A hash of the instance's run_id and replication id. `progress` is reset when it
-	 * changes. */
+	/* A hash of the instance's run_id and replication id. When the hash changes, `progress` is
+	 * reset. */
 	uint64_t stream;
 };
 
@@ -164,8 +164,8 @@ static void list_address(struct primary_search *s, const struct search_source *s
 	if (is_new) copy_connect(s, c);
 }
 
-/* Returns the source's previous addresses to which we are still connected. They stay in use if DNS
- * no longer has any address for the source's name. */
+/* Returns the source's previous addresses to which we are still connected. If DNS loses all
+ * addresses of the source's name, the search keeps using these. */
 static struct address_list connected_addresses(const struct primary_search *s,
 					       const struct search_source *source)
 {
@@ -359,9 +359,10 @@ static struct found_copy *choose(struct primary_search *s)
 						      : choose_only_master(s);
 }
 
-/* True if the primary may have been replaced without this host noticing: the agent is cut off or
- * knows a higher term, no other instance answers, and the primary requires a replica. If
- * has_no_replicas() is true as well, the search reports no primary. */
+/* True if the primary may have been replaced without this host noticing. That takes three
+ * conditions: the agent is cut off from the tree or knows a higher term; no other instance answers;
+ * and the primary requires a replica for writes. If has_no_replicas() is true as well, the search
+ * reports no primary. */
 static bool may_be_isolated(const struct primary_search *s)
 {
 	if (s->primary == NULL || !(s->is_cut_off || s->tree_term > s->result.term)) return false;
@@ -372,8 +373,8 @@ static bool may_be_isolated(const struct primary_search *s)
 }
 
 /* True if the primary has no replica that keeps up. A replica that has lost contact with the
- * primary may be promoted, and reads from the old primary are then stale. We must therefore notice
- * the lost contact before that promotion. Redis's own count of good replicas may show it too late,
+ * primary may be promoted, and reads from the old primary are then stale. So we must notice the
+ * loss of contact before that promotion. Redis's own count of good replicas may drop too late,
  * because Redis updates the count only once a second. So if the coordinator manages the server,
  * also compare each replica's lag with the min-replicas-max-lag that the coordinator sets. */
 static bool has_no_replicas(const struct primary_search *s)
@@ -397,8 +398,8 @@ static void measure_lag(struct tracked_copy *c, const struct replica_probe *prim
 }
 
 /* Decide by a replica's offset whether it is in sync, and ignore its master_link_status. When a
- * primary dies, the replica may report its link as down before we notice the death. Going by the
- * link would stop reads from the replica just when they are needed most. */
+ * primary dies, the replica may report its link as down before we notice the death. If we relied on
+ * the link's status, clients could not read from the replica just when they need it most. */
 static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;
@@ -458,7 +459,7 @@ static void on_judge(int fd, short what, void *owner)
 	hear_sentinels(s);
 	const bool is_listed = list_copies(s);
 	/* Before the first choice, wait until all addresses have been tried. The first one to
-	 * answer may be an old primary that has not yet learned of its replacement. */
+	 * answer may be an old primary that does not know yet that it was replaced. */
 	s->result.is_settled |= (is_listed && all_are_tried(s)) ||
 				clock_now_us() - s->began_us > s->timeout_ms * 1500ULL;
 	if (!s->result.is_settled) return;

@@ -1,27 +1,28 @@
 /* primary_search.h - find out which address of a server is its primary, and keep that up to date.
  *
  * Here a server consists of several Redis instances: a primary and its replicas. The code calls an
- * instance a "copy". The search asks every address of every instance, and the Sentinels, over
- * connections that stay open. It normally asks once every `interval_ms`. After a failure, and as
- * long as no primary answers, it asks every SEARCH_HURRY_MS.
+ * instance a "copy". The search polls the Sentinels and every address of every instance, over
+ * connections that stay open. It normally polls once every `interval_ms`. After a failure, and as
+ * long as no primary answers, it polls every SEARCH_HURRY_MS.
  *
  * A "master" is any instance that reports this role. The primary is the one master that we choose.
- * The "label" is a Redis key that the coordinator writes on the primary. It holds the primary's
- * run_id, and a term: a number that grows with each promotion. Which master is the primary depends
- * on `promoted_by`:
+ * The "label" is a Redis key that the coordinator writes on the primary. The label holds the
+ * primary's run_id, and a term: a number that grows with each promotion. Which master is the
+ * primary depends on `promoted_by`:
  *
  *   agent, operator  the master whose label has the highest term and names that master's run_id
  *   sentinel         the address with the highest config-epoch at any Sentinel, if it is a master
  *   other            the only master; if there are several, the present primary stays
  *
  * The search never goes back to a lower term. It goes back to a lower config-epoch only if the
- * Sentinels seem to have been set up anew (sentinel_choice.h). A primary that stops answering stays
- * the primary until another one is found.
+ * Sentinels seem to have been set up anew (sentinel_choice.h). If the primary stops answering, the
+ * search keeps reporting it until a new primary is found.
  *
- * A network partition may cut off this host and the primary from everything else. The host then
- * cannot see whether a replica was promoted on the other side. So the search reports no primary
- * while all of these conditions hold:
- * - the primary requires a replica and has none, so it refuses writes anyway;
+ * A network partition may leave this host and the primary alone on one side. The host then cannot
+ * see whether a replica was promoted on the other side. So the search reports no primary while all
+ * of these conditions hold:
+ * - the primary requires a replica (min-replicas-to-write) and has none, so it refuses writes
+ *   anyway;
  * - no other instance answers;
  * - the host's agent cannot reach the tree (the fleet's shared state), or the tree has a higher
  *   term than the search has seen (see primary_search_suspect()).
@@ -88,17 +89,18 @@ struct primary_search *primary_search_new(const struct search_options *options, 
  * far stay valid. */
 void primary_search_update(struct primary_search *s, const struct pool_spec *pool,
 			   const struct server_spec *server);
-/* Call this function after a failure. The search asks at once, and then more often for a while. */
+/* Call this function after a failure. The search then polls at once, and for a while keeps polling
+ * every SEARCH_HURRY_MS. */
 void primary_search_recheck(struct primary_search *s);
-/* Pass on what the host's agent knows. `is_cut_off` is true if the agent has lost its session with
- * the tree (the fleet's shared state). `term` is the server's term in the tree, or 0 if it is not
- * known. */
+/* Tell the search what the host's agent knows. `is_cut_off` is true if the agent has lost its
+ * session with the tree (the fleet's shared state). `term` is the server's term in the tree, or 0
+ * if it is not known. */
 void primary_search_suspect(struct primary_search *s, bool is_cut_off, uint64_t term);
 const struct search_result *primary_search_result(const struct primary_search *s);
 
 /* Export the term and the primary, so that a search in another process can continue from here.
- * Returns a new reference. The other process passes it to primary_search_recall() right after
- * primary_search_new(). */
+ * Returns a new reference. The other process passes the document to primary_search_recall() right
+ * after primary_search_new(). */
 json_t *primary_search_memory(const struct primary_search *s);
 void primary_search_recall(struct primary_search *s, const json_t *memory);
 
