@@ -1,5 +1,5 @@
-/* voter.h - connects a nanny, which probes servers, to the tree. It tells the nanny which servers
- * to probe, and writes its votes.
+/* voter.h - connects this agent's health checker, the "nanny", to the tree. The voter tells the
+ * nanny which servers to probe, and writes the nanny's votes.
  *
  * Threads:   the event loop's thread.
  * Ownership: the owner frees `nanny` with nanny_free(). All other parts are borrowed.
@@ -37,8 +37,8 @@ void voter_start(struct voter *voter, struct io_loop *loop);
 void voter_stop(struct voter *voter);
 /* Writes lock/nanny/ID, the node that gives this agent a vote. */
 void voter_register(struct voter *voter);
-/* Makes the nanny probe the servers of `t` from now on. Call it again when the mirror changes. Does
- * nothing if `t` is NULL. */
+/* Makes the nanny probe the servers of `t` from now on. Call this again when the mirror changes.
+ * Does nothing if `t` is NULL. */
 void voter_follow(struct voter *voter, const struct topology *t);
 /* Call it after the nanny has been freed. */
 void voter_fini(struct voter *voter);

@@ -61,7 +61,8 @@ struct checkpoint_server {
 	 * server. */
 	double added_bytes, key_bytes;
 	bool is_looking;
-	/* `has_work`: the current step has more requests to send. `is_asked`: one is in flight. */
+	/* `has_work`: the current step has more requests to send. `is_asked`: a request is in
+	 * flight. */
 	bool has_work, is_asked;
 	char cursor[REDIS_CURSOR_MAX];
 	/* key names: kept copies to delete (source), records to free (target) */
@@ -76,10 +77,10 @@ struct mover_checkpoint {
 	bool only_notes; /* this is the short checkpoint at the start of the job */
 	bool has_failed; /* a connection has broken, or a step has failed */
 	size_t name_bytes;
-	/* Each target stores an id with its records, and each transfer of a key carries the id that
-	 * its sender last saw. The checkpoint changes the target's id to `records_id`. A transfer
-	 * that began before the checkpoint then has an outdated id, and the target refuses that
-	 * transfer. */
+	/* The new id for the targets' records. Each target stores such an id, and each transfer of
+	 * a key carries the id that the sender last saw. When a checkpoint deletes records, it also
+	 * changes the target's id to `records_id`. A transfer that began before the checkpoint then
+	 * carries an outdated id, and the target refuses that transfer. */
 	uint64_t records_id;
 	uint64_t retry_us;
 	uint32_t count;			    /* checkpoints that the job has begun */
@@ -94,8 +95,8 @@ static bool is_source(const struct checkpoint_server *n)
 /* True if this source may store its "note", the flag which says that it has saved. The flag is a
  * promise: if the source does not have a key, then no stale value of that key exists anywhere.
  * Because of this promise, the target needs no record when a client creates that key. A source that
- * evicts cannot make this promise, because an evicted key can still be in the source's snapshot, or
- * in flight to the target. */
+ * evicts keys cannot make this promise, because an evicted key can still be in the source's
+ * snapshot, or in flight to the target. */
 static bool may_note(const struct checkpoint_server *n)
 {
 	const struct redis_memory *memory = &n->memory;
@@ -110,8 +111,8 @@ static bool is_target(const struct checkpoint_server *n)
 
 /* --- when a checkpoint is due -------------------------------------------------------------- */
 
-/* How many bytes the job may add to a server before it reads the server's memory use again. The job
- * may use only half of the free memory, because requests in flight and growing hash tables take
+/* How many bytes the job may add to a server between two readings of the server's memory use. The
+ * job may use only half of the free memory, because requests in flight and growing hash tables take
  * memory too. */
 static double allowed_bytes(const struct checkpoint_server *n)
 {
@@ -149,8 +150,9 @@ static void look_on_info(void *ctx, const struct server_answer *a)
 	if (a->why) return;
 	redis_memory_read(&n->memory, a->bytes);
 	/* The memory use in INFO does not include the keys that are still in flight to this server,
-	 * so start the estimate with their size. Count at most half of allowed_bytes() for them.
-	 * Otherwise a few keys that move slowly, such as large ones, could block all other keys. */
+	 * so start the estimate with the size of those keys. Limit this initial estimate to half of
+	 * allowed_bytes(). Otherwise a few keys that move slowly, such as large ones, could block
+	 * all other keys. */
 	n->added_bytes = fmin(n->key_bytes * n->node->incoming, allowed_bytes(n) / 2);
 }
 
@@ -184,10 +186,11 @@ static void look(struct checkpoint_server *n, uint64_t now_us)
 	mover_ask_about(n->node, "GET", REDIS_ROOM_PREFIX, false, look_on_given, n);
 }
 
-/* The memory to count for one kept copy. In a pool with hash tags, this includes a reserve for an
- * abort. The old server must then store a list of the keys that move back, so that proxies can move
- * all keys of a tag together (tag_list.h). No checkpoint can run to make room for that list. A
- * reserve of RECORD_BYTES is enough, because a list entry is smaller than a record. */
+/* The memory to count for one kept copy. In a pool with hash tags, the result includes a reserve in
+ * case the change is aborted. After an abort, the old server must store a list of the keys that
+ * move back, so that proxies can move all keys of a tag together (tag_list.h). No checkpoint can
+ * run to make room for that list. A reserve of RECORD_BYTES for each key is enough, because a list
+ * entry is smaller than a record. */
 static int64_t copy_bytes(const struct mover_job *m)
 {
 	const bool has_tags = redis_tags_cut(&m->pools->pools[0], &m->pools->pools[1]) != NULL;
@@ -371,9 +374,9 @@ static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step st
 	case STEP_COPY_DROPS: break;
 	case STEP_NO_CHECKPOINT:
 		forget_names(n);
-		/* The call below does not start a save. It only sets what the server must save next
-		 * (saving.h). The checkpoint's steps have changed that setting, and the job's final
-		 * save (STAGE_SAVE) expects it to be SAVING_IMPORTS. */
+		/* Despite its name, mover_saving_begin() does not start a save. It only sets what
+		 * the server must save next (saving.h). The checkpoint has changed that setting, so
+		 * restore SAVING_IMPORTS, which the job's final save (STAGE_SAVE) expects. */
 		mover_saving_begin(saving, n->node, SAVING_IMPORTS);
 		n->record_count = n->given_count = 0; /* unknown until the next memory check */
 		n->looked_us = 0;

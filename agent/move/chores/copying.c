@@ -24,8 +24,9 @@ bool mover_copying_begin(struct mover_copying *c)
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct copying_server *n = &c->servers[i];
 		/* A server is `lost` if the transition has given up on it, for example because it
-		 * is dead. In a cache, do not wait for a lost server. Also, a job that only deletes
-		 * keys writes only to the servers that it scans, so wait only for those. */
+		 * is dead. In a cache, do not wait for a lost server. If the job deletes keys
+		 * instead of moving them, it writes only to the servers that it scans, so wait only
+		 * for those servers. */
 		const bool takes_part = n->node->conn && (!n->node->lost || c->m->storage) &&
 					(n->node->is_scanned || c->m->kind == MOVER_MOVE);
 		n->is_due = takes_part && n->node->rule != REPLICA_RULE_NEVER;

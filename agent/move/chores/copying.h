@@ -1,8 +1,8 @@
 /* copying.h - waits until each Redis server of a job has replicated all its writes to a replica. A
  * job is one run of the mover, the part of the coordinator that moves keys during a ring change.
  *
- * A key that has moved is deleted from its old server. Without this wait, a replica could miss that
- * delete, and bring the key back if it were promoted.
+ * A key that has moved is deleted from its old server. Without this wait, a replica of that server
+ * could miss the delete. If the replica were then promoted, the key would reappear.
  *
  * Threads, ownership: as chore.h.
  * Errors:    a wait is repeated until it succeeds.

@@ -15,7 +15,7 @@ enum {
 /* What a memcached has said about its flush_all. */
 struct flush_facts {
 	enum { FLUSH_UNKNOWN, FLUSH_ASKED, FLUSH_KNOWN, FLUSH_GIVEN, FLUSH_REFUSED } step;
-	/* The time of its latest flush, past or future, on its internal clock; 0 if it had none. */
+	/* The server's latest flush time, past or future, on its internal clock; 0: no flush. */
 	uint64_t oldest_s;
 	uint64_t uptime_s, date_s;
 	uint64_t known_us;    /* when it answered */
@@ -76,10 +76,10 @@ static bool is_known(struct flush_server *n)
 	return n->flush.step >= FLUSH_KNOWN;
 }
 
-/* True if the job continues without this server, because its connection has failed. A MOVER_MOVE
- * job does not wait for the server even after a reconnect, so that one server cannot block the keys
- * of the others. A job that only deletes stale keys skips the server only while the connection is
- * down. */
+/* True if the job continues without this server, because the connection to the server has failed. A
+ * job that moves keys (MOVER_MOVE) keeps skipping the server even after a reconnect, so that one
+ * server cannot hold up the keys of the others. A job that only deletes stale keys skips the server
+ * only while the connection is down. */
 static bool is_left_out(const struct flush_server *n)
 {
 	return n->node->was_down && (n->m->kind == MOVER_MOVE || !server_conn_up(n->node->conn));
@@ -136,8 +136,8 @@ static void on_given(void *ctx, const struct server_answer *a)
 
 /* Send the pool's delayed flush to this server. `flush_all N` takes effect after N - 1 seconds, so
  * add one second to the delay. The flush also invalidates the items that are written during the
- * second in which it takes effect. That covers a key which is read from its old server just before
- * the flush, and arrives here just after it. */
+ * second in which it takes effect. So a key is flushed even if the job reads it from its old server
+ * just before the flush, and writes it to this server just after the flush. */
 static void give(struct flush_server *n)
 {
 	char request[48];
@@ -155,14 +155,15 @@ static bool has_flush(const struct flush_server *n)
 	       (own_us + SAME_FLUSH_US >= due_us && own_us <= due_us + SAME_FLUSH_US);
 }
 
-/* Make sure that this target has the pool's flush. Returns true once keys may move to it. */
+/* Make sure that this target has the pool's flush. Returns true once keys may move there. */
 static bool target_turn(struct flush_server *n)
 {
 	if (!is_known(n)) return n->m->kind == MOVER_MOVE && is_left_out(n);
 	if (has_flush(n)) return true;
 	/* By the time keys move, an earlier job has already sent the flush to all targets. A target
 	 * can have lost that flush only by restarting, and a restarted server reports no flush time
-	 * at all. So if the target reports any flush time, it needs nothing more. */
+	 * at all. So a target that reports any flush time has not restarted, and needs nothing
+	 * more. */
 	if (n->m->kind == MOVER_MOVE && n->flush.oldest_s != 0) return true;
 	/* A delayed flush would revive the items of this server's earlier flush. The job deletes
 	 * such items only on a server that joins. For a server that is already in the ring, wait
@@ -197,8 +198,8 @@ static void on_cancelled(void *ctx, const struct server_answer *a)
 	}
 }
 
-/* Cancel a pending flush of `n` with an immediate one. True once no flush is pending. No data is
- * lost: `n` is not in the ring yet, so the job deletes its keys anyway. */
+/* Cancel a pending flush of `n` by sending an immediate flush. True once no flush is pending. No
+ * data is lost: `n` is not in the ring yet, so the job deletes its keys anyway. */
 static bool cancel_turn(struct flush_server *n)
 {
 	if (!is_known(n)) return false;

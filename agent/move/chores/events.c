@@ -124,8 +124,8 @@ static bool are_notes_known(struct node_events *e, struct server_conn *conn,
 	return mover_notes_turn(&e->notes, conn);
 }
 
-/* Take the next step towards setting the flags of one Redis. Returns true once it has them, or has
- * refused them. */
+/* Take the next step towards setting the flags of one Redis. Returns true once that Redis has
+ * accepted or refused the flags. */
 static bool give(struct node_events *e, struct server_conn *conn, const struct wanted_flags *wanted)
 {
 	char flags[MOVER_EVENT_FLAGS_SIZE] = "", text[MOVER_NOTE_SIZE];
@@ -161,7 +161,7 @@ static void copy_on_down(void *ctx, const char *why)
 	c->is_over = true;
 }
 
-/* Connect to all instances of the server. That includes the primary, because a failover may swap
+/* Connect to all Redis instances of the server. Include the primary, because a failover may swap
  * primary and replica at any time. */
 static void connect_copies(struct events_server *n)
 {
@@ -226,8 +226,8 @@ enum chore_result mover_redis_events_turn(struct mover_redis_events *c)
 	char flags[MOVER_EVENT_FLAGS_SIZE] = "";
 	bool is_done = true, is_told = false;
 	if (!c->m->pools->pools[!c->m->back].allow_config) return CHORE_DONE;
-	/* Take the union of all servers' flags, because a server that has restarted has lost the
-	 * setting. */
+	/* A server that has restarted has lost the setting, so one server is not a reliable source.
+	 * Take the union of all servers' flags. */
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct events_server *n = &c->servers[i];
 		if (role_of(n).role != ROLE_GIVES) continue;

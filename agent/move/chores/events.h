@@ -10,7 +10,7 @@
  * new server already has. Redis does not replicate settings, so each replica in the spec gets the
  * flags too.
  *
- * A flag is removed from the new server only if all of these hold:
+ * The mover removes a flag from the new server only if all these conditions hold:
  * - The mover itself set the flag in an earlier ring change.
  * - The pool's old servers no longer have the flag.
  * - Nobody besides this pool uses the server.

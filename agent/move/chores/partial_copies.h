@@ -2,8 +2,8 @@
  *
  * During a ring change, a large key is copied in pieces from its old server (the source) to its new
  * one (the target). If the source evicts or deletes the key meanwhile, the target is not told, and
- * the partial copy wastes its memory. So this module periodically lists the partial copies on each
- * target, and deletes those whose key no longer exists at the source.
+ * the partial copy wastes the target's memory. So this module periodically lists the partial copies
+ * on each target, and deletes those whose key no longer exists at the source.
  *
  * Threads, ownership: as chore.h.
  * Errors:    none; after a failure the next check tries again.

@@ -63,8 +63,8 @@ static void on_keyspace(void *ctx, const struct server_answer *a)
 	else if (resp_is_error(a->bytes) && n->use == USE_ALONE) n->use = USE_UNKNOWN;
 }
 
-/* True once it is known whether anybody besides this pool uses the server. Until then, it sends the
- * query. */
+/* True once it is known whether anybody besides this pool uses the server. Until then, the call
+ * sends the query if needed. */
 static bool is_use_known(struct roles_server *n)
 {
 	if (!n->knows_use && !n->is_asked && server_conn_up(n->node->conn)) {
@@ -106,8 +106,8 @@ static enum set_up_role role_in_prepare(const struct roles_server *n)
 	return mover_node_is_new(n->node) ? ROLE_GETS_EXACTLY : ROLE_NONE;
 }
 
-/* The server's role in a job that moves keys. `old_notes` counts the servers of the old ring that
- * have their note, and `new_notes` the other servers that have it. */
+/* The server's role in a job that moves keys. The two counts are of servers that have their note:
+ * `old_notes` in the old ring, and `new_notes` outside it. */
 static enum set_up_role role_in_move(const struct roles_server *n, uint32_t old_notes,
 				     uint32_t new_notes)
 {
@@ -151,8 +151,9 @@ enum chore_result mover_roles_turn(struct mover_roles *c)
 	bool all_known = true;
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct roles_server *n = &c->servers[i];
-		/* A `lost` server is one that the transition continues without. If its connection
-		 * breaks, take away its role, so that the job does not wait for it. */
+		/* A `lost` server is one that the transition has given up on. If the connection to
+		 * such a server breaks, clear the server's role, so that the job does not wait for
+		 * it. */
 		if (n->node->lost && n->node->has_broken) n->role = ROLE_NONE;
 		if (n->role == ROLE_GETS_EXACTLY) all_known &= is_use_known(n);
 	}

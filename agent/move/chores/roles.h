@@ -1,19 +1,20 @@
 /* roles.h - chooses which Redis servers receive the pool's settings and function libraries, and
- * which provide them.
+ * which servers provide them.
  *
- * The mover is the part of the coordinator that moves keys. A transition runs it several times, and
- * each run is a "job". Before the first key moves, the old servers provide the settings and
- * libraries, and the new servers receive them. Both old and new servers then get a "note": a marker
- * which says that the server was set up for this transition. A restart erases the note
- * (script_notes.h).
+ * The mover is the part of the coordinator that moves keys. A ring change (transition) runs the
+ * mover several times, and each run is a "job". Before the first key moves, the old servers provide
+ * the settings and libraries, and the new servers receive them. Both old and new servers then get a
+ * "note": a marker which says that the server was set up for this transition. A restart erases the
+ * note (script_notes.h).
  *
  * Each job that moves keys checks the notes once. A server without its note has restarted, or was
- * replaced by a replica. It receives everything again from the servers that still have their notes.
- * This applies only to servers that receive keys: the new servers or, after an abort, the old ones.
+ * replaced by a replica. If that server receives keys, it gets the settings and libraries again,
+ * from the servers that still have their notes. The servers that receive keys are the new ones or,
+ * after an abort, the old ones.
  *
- * If no server has a note, it is unknown which ones have restarted. In that case the old servers
- * provide the settings and libraries. Each new server receives those that it is missing, and none
- * are removed from it.
+ * If no server has a note, the job cannot tell which servers have restarted. In that case the old
+ * servers provide the settings and libraries. Each new server receives those that it is missing,
+ * and keeps those that it already has.
  *
  * Threads, ownership: as chore.h.
  * Errors:    reported through servers/outcome.h.
@@ -45,8 +46,8 @@ struct mover_roles;
 
 struct mover_roles *mover_roles_new(struct mover_job *m, server_use_fn use_of, void *ctx);
 void mover_roles_free(struct mover_roles *c);
-/* Returns CHORE_DONE once each server has its role. Keep calling it on each tick of the job while
- * the servers receive their settings. */
+/* Returns CHORE_DONE once each server has its role. Even after that, call this on each tick of the
+ * job, for as long as the servers receive their settings. */
 enum chore_result mover_roles_turn(struct mover_roles *c);
 struct server_role mover_role_of(const struct mover_roles *c, const struct mover_node *node);
 bool mover_roles_any_gets(const struct mover_roles *c);

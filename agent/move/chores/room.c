@@ -7,9 +7,9 @@
 enum {
 	LOOK_US = 1000000,
 	/* Stop only after this many checks in a row have found the server full, because a server
-	 * can be full for just a moment. It may be in a rehash. Or it may still be freeing
-	 * Twinring's records of moved keys, which a script deletes when a cache is nearly full
-	 * (bound_records.lua). */
+	 * can be full for just a moment. The server may be in a rehash. Or a script
+	 * (bound_records.lua) may have deleted Twinring's records of moved keys to make room, and
+	 * the server is still freeing their memory. */
 	FULL_LOOKS_MAX = 4,
 };
 

@@ -1,4 +1,4 @@
-/* room.h - stops the move of a cache's keys before they fill up a Redis server that cannot evict.
+/* room.h - stops moving a cache's keys before they fill up a Redis server that cannot evict keys.
  *
  * A full server would refuse its clients' writes. So if a server that receives keys (a target)
  * stays nearly full, the job that moves the keys stops. The coordinator then abandons the keys that

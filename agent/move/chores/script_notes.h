@@ -1,5 +1,5 @@
 /* script_notes.h - stores markers ("notes") in a Redis process, so that the code that moves keys
- * can later tell what it has already done to that process.
+ * can later tell which setup steps it has already applied to that process.
  *
  * A note is a Lua script that consists only of a comment. SCRIPT LOAD writes it, and SCRIPT EXISTS
  * tests for it. Because a note is not a key, DBSIZE does not count it, and neither FLUSHALL nor
@@ -30,8 +30,8 @@ struct mover_notes {
 void mover_note_write(struct server_conn *conn, const char *text);
 /* Adds a note to those that mover_notes_turn() asks for. */
 void mover_notes_want(struct mover_notes *notes, const char *text);
-/* Send the query, unless it is already in flight or answered. Call this repeatedly until it returns
- * true. After that, mover_notes_have() gives the results. */
+/* Send the query, unless it is in flight or has been answered. Call this repeatedly until it
+ * returns true. After that, mover_notes_have() gives the results. */
 bool mover_notes_turn(struct mover_notes *notes, struct server_conn *conn);
 bool mover_notes_have(const struct mover_notes *notes, const char *text);
 /* Frees and zeroes `notes`. Do not call it while an answer can still come. */

@@ -1,15 +1,15 @@
 /* batch.h - batches the Redis requests that move keys in a ring change. A "job" is one run of the
  * code that moves them.
  *
- * A key moves from a source server to a target in four steps. It is dumped at the source, restored
- * at the target, and unlinked at the source. Finally it is "released" at the target, which tells
- * proxies to stop looking for it at the source. This module collects the keys that wait for the
- * same step at the same server, and runs one script for all of them.
+ * A key moves from a source server to a target in four steps. The key is dumped at the source,
+ * restored at the target, unlinked at the source, and finally "released" at the target. The release
+ * tells proxies to stop looking for the key at the source. This module collects the keys that wait
+ * for the same step at the same server, and runs one script for all of them.
  *
  * Each key gets the same result as if the script had run for that key alone
  * (common/proto/redis/redis_batch.h). A key takes its next step only after that result, so batching
- * never reorders a key's steps. A server has at most one script of each step in flight. Keys that
- * arrive meanwhile form the next batch.
+ * never reorders a key's steps. For each step, at most one script is in flight to a server. Keys
+ * that arrive meanwhile form the next batch.
  *
  * Threads:   the event loop's thread. `fn` is never called from within mover_batch_add().
  * Ownership: a queued key still belongs to its source's `busy` list.

@@ -2,14 +2,14 @@
  * and its new server (the target).
  *
  * There are two waits, because either server may fail over to a replica during the move:
- * - The source deletes the key only when a replica of the target has it. Otherwise a failover of
- *   the target could lose the key.
- * - The target "releases" the key only when both the source and one of its replicas have deleted
- *   it. Otherwise a failover of the source could make the key reappear there. Releasing tells
- *   proxies to stop looking for the key at the source.
+ * - The source deletes the key only after the key has reached a replica of the target. Otherwise a
+ *   failover of the target could lose the key.
+ * - The target then "releases" the key, which tells proxies to stop looking for it at the source.
+ *   The release waits until the source and one of its replicas have both deleted the key. Otherwise
+ *   a failover of the source could make the key reappear there.
  *
- * One wait at a server covers all keys that have been queued since its previous wait. A target
- * without a replica in sync gets no keys (servers/protection.h).
+ * One wait at a server covers all keys that have been queued since its previous wait. While a
+ * target has no replica in sync, no keys are sent to it (servers/protection.h).
  *
  * Threads:   the event loop's thread.
  * Ownership: a waiting key still belongs to its source's `busy` list.
@@ -26,14 +26,14 @@
 void mover_replicas_await(struct mover_key *k, struct key_server *n,
 			  void (*copied)(struct mover_key *k));
 /* Start one wait for all keys that are queued at `n`. This is called on each tick of the job, even
- * while it is paused, and between ticks by mover_job.send_timer. */
+ * while the job is paused, and between ticks by mover_job.send_timer. */
 void mover_replicas_turn(struct key_server *n);
 
 /* True if `answer` says that the target `n` refused a write because it has no replica. Further keys
  * for this target are then held back until it has a replica. */
 bool mover_replicas_see_refusal(struct key_server *n, struct slice answer);
-/* Call this before a key begins to move. If the target has no replica in sync, it returns true and
- * holds the key back. `resume` is called once the target has such a replica. */
+/* Call this before a key begins to move. If the target has no replica in sync, the function holds
+ * the key back and returns true. `resume` is called once the target has such a replica. */
 bool mover_replicas_park(struct mover_key *k, void (*resume)(struct mover_key *k));
 
 #endif

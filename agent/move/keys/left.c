@@ -1,8 +1,8 @@
 /* left.c - estimates how many keys of one server still have to be moved or deleted.
  *
  * A "pass" is one listing of the server's keys. Each pass handles only the keys whose hashes are in
- * one range, and puts them into a queue, the "spool". The range is as wide as the spool's size
- * allows. A "round" is a series of passes that together cover all hashes. */
+ * one range, and puts those keys into a queue, the "spool". The range is as wide as the spool's
+ * size allows. A "round" is a series of passes that together cover all hashes. */
 #include "agent/move/keys/left.h"
 
 /* The fraction (0..1) of this server's keys that moves, estimated by sampling the rings. */
@@ -46,7 +46,7 @@ void mover_node_estimate(struct key_server *n)
 	if (!listed && (n->scan != SCAN_ASKED || n->pass.listed == 0)) return;
 	const uint64_t left = (uint64_t)left_by_pass(n);
 	/* A memcached source keeps the keys that have moved, so a repeated pass lists them again.
-	 * Do not let that raise the estimate. */
+	 * Those keys must not raise the estimate. */
 	if (!n->left_counted || (listed && left < n->left)) n->left = left;
 	n->left_known = true;
 	n->left_counted |= listed;

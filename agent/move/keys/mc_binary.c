@@ -41,10 +41,10 @@ bool mc_key_needs_binary(struct slice key)
 	return key.n > MC_BASE64_KEY_MAX && !mc_key_is_text(key);
 }
 
-/* True if the server's binary connection is up. The first call opens it. A separate connection is
- * needed because memcached chooses a connection's protocol by its first byte. This connection does
- * not log in, because our login works only in the text protocol. A server that requires that login
- * (-Y) refuses binary requests; see key_retry(). */
+/* True if the server's binary connection is up. The first call opens that connection. A separate
+ * connection is needed because memcached chooses a connection's protocol by its first byte. This
+ * connection does not log in, because our login works only in the text protocol. A server that
+ * requires that login (-Y) refuses binary requests; see key_retry(). */
 static bool node_is_connected(struct key_server *n)
 {
 	static const struct server_conn_events no_events = { 0 };
@@ -77,8 +77,9 @@ static void key_ask(struct mover_key *k, struct key_server *n, struct mc_binary_
 	scratch_fini(&request);
 }
 
-/* A server may refuse the binary protocol (-B ascii, -Y), so skip the key after a few tries. That
- * causes neither a miss nor a stale value, because no client of a proxy can read this key. */
+/* A server may refuse the binary protocol (-B ascii, -Y), so skip the key after a few tries.
+ * Skipping it causes neither a miss nor a stale value, because no client of a proxy can read this
+ * key. */
 static void key_retry(struct mover_key *k, struct key_server *n, const char *why)
 {
 	if (k->tries < TRIES_MAX) {

@@ -64,10 +64,10 @@ static void on_read(void *ctx, const struct server_answer *a)
 		write_piece(k, &piece, read_ms);
 	} else if (result == PIECE_OVER) {
 		/* The source no longer has the key: a proxy has moved it, or it has expired.
-		 * Restart its move from the first step anyway, because that step tells the target
-		 * that the key is gone. That matters if this job is moving keys back after an
+		 * Restart the move anyway, because the first step of a move tells the target that
+		 * the key is gone. The target must know this if keys are moving back after an
 		 * abort. The target is then the key's original server, and would otherwise restore
-		 * the key from its backup copy. */
+		 * the key from a backup copy. */
 		mover_key_again(k);
 	} else {
 		fail(k, result, k->src, a->bytes);

@@ -1,6 +1,6 @@
 /* pieces.h - copies a Redis key from its old server (the source) to its new one (the target) piece
- * by piece. This is needed if a key is too large for DUMP, or if the target cannot read its dump.
- * See common/proto/redis/redis_pieces.h.
+ * by piece. This is needed if a key is too large for DUMP, or if the target cannot read the key's
+ * dump. See common/proto/redis/redis_pieces.h.
  *
  * While Redis reads a piece, its other clients must wait. To keep that wait short, only a few large
  * keys of each source are copied at a time. Before each piece, this module checks whether the move
@@ -8,7 +8,7 @@
  *
  * Threads:   the event loop's thread.
  * Ownership: the key stays in its source's `busy` list.
- * Errors:    the key counts as failed. If the target cannot hold it, mover_big() reports it.
+ * Errors:    the key counts as failed. If the target cannot hold the key, mover_big() reports that.
  */
 #ifndef TWINRING_AGENT_MOVE_KEYS_PIECES_H
 #define TWINRING_AGENT_MOVE_KEYS_PIECES_H

@@ -6,8 +6,8 @@
  * - A job is one run of the mover, the part of the coordinator that moves or deletes keys for a
  *   ring change. A turn is one tick of the job's timer.
  * - A node is one server of the job. A key moves from a source to a target.
- * - A pass is one listing of a server's keys. It handles only the keys whose hashes are in one
- *   range, so that their names fit in memory.
+ * - A pass is one listing of a server's keys. So that the keys' names fit in memory, a pass handles
+ *   only the keys whose hashes are in one range.
  * - A round is a series of passes that together cover all hashes.
  *
  * Threads:   the event loop's thread.
@@ -33,8 +33,8 @@ bool pipeline_turn(struct key_pipeline *p, uint64_t now_us);
  * not be moved or deleted. */
 void pipeline_fail_if_keys_stay(struct key_pipeline *p);
 
-/* These continue the work that has begun. Call them in each turn and between turns, even while the
- * job is paused. */
+/* The next three functions continue the work that has begun. Call them in each turn and between
+ * turns, even while the job is paused. */
 void pipeline_tend(struct key_pipeline *p);	 /* wait for replicas; limit the bytes in flight */
 void pipeline_list_more(struct key_pipeline *p); /* list more keys where few are queued */
 void pipeline_send(struct key_pipeline *p);	 /* send the batches that are due */
@@ -69,8 +69,8 @@ struct pipeline_progress pipeline_progress(const struct key_pipeline *p,
 size_t pipeline_held_bytes(const struct key_pipeline *p);
 /* How many keys of this round stay at their sources, because their targets cannot hold them. */
 uint64_t pipeline_big_count(const struct key_pipeline *p);
-/* Get the i-th of the keys that pipeline_big_count() counts. Only the first few are remembered.
- * Returns false if `i` is past the last of those. */
+/* Get the i-th of the keys that pipeline_big_count() counts. Only the first few of these keys are
+ * remembered, so a larger `i` returns false. */
 bool pipeline_big_key(const struct key_pipeline *p, uint32_t i, struct mover_big_key *out);
 
 #endif

@@ -2,13 +2,13 @@
  *
  * A transition keeps its bookkeeping in helper keys. Their names contain the transition's number,
  * its "epoch", so they can be found without a scan. A transition can also leave backup copies of
- * moved keys. Finding those takes a scan, so the scan runs only if a helper key says that some are
- * left. This module pauses between requests, so that it takes only a share of the server's time
+ * moved keys. Finding the copies does take a scan, which runs only if a helper key says that copies
+ * are left. This module pauses between requests, so that it takes only a share of the server's time
  * (pace.h).
  *
  * Begin only after the transition's mark has been deleted from all servers of the pool. The mark is
- * the key that allows keys to move. While it exists, a delayed transfer could still arrive, and the
- * helper keys are needed to refuse it (redis_import.h).
+ * the key that allows keys to move. While the mark exists, a delayed transfer of a key could still
+ * arrive, and the server needs the helper keys to refuse that transfer (redis_import.h).
  *
  * Threads:   the event loop's thread; nothing blocks.
  * Ownership: the caller embeds the struct and owns the connection.

@@ -1,9 +1,9 @@
 /* mark_keeper.h - writes a transition's mark again when a server of a Redis cache has evicted it.
  *
- * The mark is a key on each server that names the transition's current step (epoch_mark.h). While
- * it is missing, proxies cannot move keys on that server, so their clients' requests have to wait.
- * So this module checks each server for the mark ten times a second, even while the coordinator is
- * not moving keys.
+ * The mark is a key on each server that names the transition's current step (epoch_mark.h). While a
+ * server's mark is missing, proxies cannot move keys on that server, and their clients' requests
+ * have to wait. This module therefore checks each server for the mark ten times a second, even
+ * while the coordinator is not moving keys.
  *
  * Threads:   the event loop's thread; nothing blocks.
  * Ownership: the plan is copied.
@@ -29,8 +29,8 @@ struct mark_keeper_plan {
 
 struct mark_keeper;
 
-/* Call this each time the coordinator evaluates the pool. It creates *keeper, or recreates it if
- * the transition's step or a server's primary has changed. */
+/* Call this each time the coordinator evaluates the pool. The first call creates *keeper. A later
+ * call recreates it if the transition's step or a server's primary has changed. */
 void mark_keeper_follow(struct mark_keeper **keeper, struct io_loop *l,
 			const struct mark_keeper_plan *plan);
 /* Free *keeper, which may be NULL, and set it to NULL. */

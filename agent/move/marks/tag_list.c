@@ -25,14 +25,14 @@ enum {
 	/* Once a target stores the list in its compact ("packed") format, each SCAN aims to yield
 	 * this many entries. A target packs that many in about 2 ms. */
 	PACKED_AT_ONCE = 100,
-	/* The pause between two SCANs. A SCAN itself takes about 1 ms. There is no pause while
-	 * scripts wait for the list. */
+	/* The pause between two SCANs. A SCAN itself takes about 1 ms. The pause is skipped while
+	 * clients' scripts wait for the list. */
 	SCAN_PAUSE_US = 4000,
 	ENTRIES_MAX = 1000, /* the most list entries in one request */
 	ERRORS_MAX = 3,	    /* after this many errors, transitions stop waiting for the list */
-	/* If the sources have reported this many more keys than the scan has found, rebuild the
-	 * list in a new run. Most of the reported keys were probably short-lived, so their entries
-	 * only waste memory. */
+	/* If the reported keys outnumber the scanned keys by this many, rebuild the list in a new
+	 * run. Most of the reported keys were probably short-lived, so their entries only waste
+	 * memory. */
 	REPORTED_MAX = 1000000,
 };
 
@@ -57,8 +57,8 @@ enum list_scan {
 	 * the abort. A record remains even if a client has since deleted the key. The deleted key
 	 * must be listed, so that it gets deleted at the old server too.
 	 *
-	 * The scan may miss a record that is added while or after it runs. The server then sends a
-	 * report for that key (lua/parts/report_absence.lua). */
+	 * If a record is added during or after the scan, the scan may miss it. But the server sends
+	 * a report for the key of such a record (lua/parts/report_absence.lua). */
 	SCAN_GIVEN,
 	SCAN_KEYS,
 	SCAN_OVER,
@@ -70,8 +70,8 @@ struct list_node {
 	struct server_conn *conn;
 	struct replica_wait replica_wait;
 	bool in[2]; /* whether the server is in each ring, by enum ring_side */
-	/* The server is not contacted, because the transition continues without it, or because it
-	 * is ejected from a cache. */
+	/* The server is not contacted, because the transition has given up on it, or because it is
+	 * an ejected cache server. */
 	bool skipped;
 	bool is_source, is_target; /* whether keys may move from it, and to it */
 	/* the server has sent a report for the key that sync_begin() wrote */
@@ -104,7 +104,7 @@ struct tag_list {
 
 	/* Sets of slices, one bit for each. */
 	uint32_t coming;  /* slices that are not in DUAL yet */
-	uint32_t frozen;  /* slices in DUAL or later: no new key of them appears at a source */
+	uint32_t frozen;  /* slices in DUAL or later: a source gets no new keys in them */
 	uint32_t covered; /* slices that were frozen when the current scan or sync began */
 	uint32_t listed;  /* slices whose keys are all in the targets' lists */
 
@@ -216,8 +216,8 @@ static void run_give_up(struct list_node *n)
 	wake(t);
 }
 
-/* Handle a target's reply to a write of the list. The target refuses a seal with -EPOCH if it does
- * not have the current mark yet. That is harmless, because the seal is written again a second
+/* Handle a target's reply to a write of the list. A target that does not have the current mark yet
+ * refuses a seal with -EPOCH. The refusal is harmless, because the seal is written again a second
  * later. */
 static void on_written(void *ctx, const struct server_answer *a)
 {
@@ -283,8 +283,8 @@ static void put_sync_key(struct scratch *out, const struct tag_list *t)
 	scratch_printf(out, REDIS_SYNC_PREFIX "%s", t->run);
 }
 
-/* Handle a report: the push message ["invalidate", [key...]]. It may name keys of another database,
- * but listing those does no harm. */
+/* Handle a report: the push message ["invalidate", [key...]]. The message may name keys of another
+ * database, but adding those to the list does no harm. */
 static void node_on_push(void *ctx, struct slice message)
 {
 	struct list_node *n = ctx;
@@ -499,7 +499,7 @@ static void put_random(char *out, size_t size, const char *prefix)
 }
 
 /* Begin a run. If no slice is frozen, no proxy uses the list yet, so the entries of earlier runs
- * are deleted. Otherwise this run adds to them. */
+ * are deleted. Otherwise this run adds to those entries. */
 static void run_begin(struct tag_list *t)
 {
 	const struct redis_import im = import_of(t);
@@ -543,8 +543,8 @@ static void on_copied(void *ctx, const char *why)
 }
 
 /* Prove that the source is still the primary, by waiting for a confirmation from one of its
- * replicas. If a replica has been promoted meanwhile, the wait fails, and so does the run. The run
- * must fail then, because the old primary sends no reports for keys that are written to the new
+ * replicas. If a replica has been promoted meanwhile, the wait fails, and so does the run. That
+ * failure is intended: the old primary does not report the keys that are written to the new
  * primary, so the list would be incomplete. */
 static void await_copy(struct list_node *n)
 {
@@ -706,7 +706,7 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 }
 
 /* Print everything that the list depends on. If this text changes, the list is rebuilt.
- * - The transition's epoch (its number), the servers that the transition continues without, and the
+ * - The transition's epoch (its number), the servers that the transition has given up on, and the
  *   servers that are ejected from a cache. These decide which keys move where.
  * - The count of failovers. A new primary may be missing list entries, and CLIENT TRACKING is not
  *   on there yet.
@@ -734,14 +734,14 @@ static uint32_t slices_in(const struct tag_list_plan *plan, uint32_t phases)
 	return slices;
 }
 
-/* Compute the sets `coming` and `frozen`. A transition can have two lists: the forward list, and
- * the list for keys that move back after an abort. `plan->back` says which one is meant. Going
- * forward, a slice passes through the phases PREPARE, HOLD, DUAL and DRAIN. Going back, it passes
- * through the phases whose names end in _R.
+/* Compute the sets `coming` and `frozen` of struct tag_list. A transition can have two lists: the
+ * forward list, and the list for keys that move back after an abort. `plan->back` says which one is
+ * meant. Going forward, a slice passes through the phases PREPARE, HOLD, DUAL and DRAIN. Going
+ * back, it passes through the phases whose names end in _R.
  *
- * HOLD is the last phase before a slice's writes go to the targets, in DUAL. An aborted transition
- * may go forward again, and its slices in HOLD would then enter DUAL next. So those slices stay in
- * the forward list's `coming` even after an abort. */
+ * A slice's writes go to the targets from DUAL on, and HOLD is the phase just before DUAL. An
+ * aborted transition may go forward again, and its slices in HOLD would then enter DUAL next. So
+ * those slices stay in the forward list's `coming` even after an abort. */
 static void read_slices(const struct tag_list_plan *plan, uint32_t *coming_out,
 			uint32_t *frozen_out)
 {

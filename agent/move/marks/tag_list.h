@@ -4,24 +4,25 @@
  * Keys move from old servers (sources) to new ones (targets). The list is stored on the targets, as
  * common/proto/redis/redis_tags.h describes. After an abort the keys move back, and that direction
  * has a list of its own. The coordinator builds the list while clients still write to the sources.
- * It scans each source once. To catch the keys that are written during or after the scan, it turns
- * on CLIENT TRACKING there. The invalidation messages that the source then sends are called
- * "reports".
+ * The coordinator scans each source once. To catch the keys that are written during or after the
+ * scan, it turns on CLIENT TRACKING at the source. The invalidation messages that the source then
+ * sends are called "reports".
  *
  * Keys change owner in groups, called "slices". Once a slice is in the transition's phase DUAL,
  * writes to its keys go to the targets. The slice is then "frozen": none of its keys is created at
- * a source any more. The coordinator waits for the last reports. Then it "seals" the slice, which
- * tells proxies that the slice's part of the list is complete. A client's script on moving keys
- * must wait for that seal. The wait is normally short, because the scan has finished before DUAL.
+ * a source any more. The coordinator waits for the last reports, and then writes a "seal" for the
+ * slice to the targets. The seal tells proxies that the slice's part of the list is complete. A
+ * client's script on moving keys must wait for that seal. The wait is normally short, because the
+ * scan has finished before DUAL.
  *
  * If a source does not support CLIENT TRACKING, a scan before DUAL would miss the keys that are
- * created after it. In that case the scan begins only in DUAL, and clients' scripts must wait for
- * the scan too.
+ * created later. In that case the scan begins only in DUAL, and clients' scripts must wait for the
+ * scan too.
  *
  * One attempt to build the list is a "run". After any failure a new run begins, and sealed slices
- * stay valid meanwhile. A former coordinator that still runs does no harm, because a target accepts
- * a seal only with the current run's id and the current mark. The mark is a key on each server that
- * names the transition's step.
+ * stay valid meanwhile. A former coordinator that is still running cannot seal an incomplete list,
+ * because a target accepts only a seal that carries the current run's id and the current mark. The
+ * mark is a key on each server that names the transition's step.
  *
  * Threads:   the event loop's thread; nothing blocks. `on_change` is never called from within a
  *            function of this header.
@@ -57,10 +58,10 @@ struct tag_list;
  * the plan requires. */
 void tag_list_follow(struct tag_list **list, struct io_loop *l, const struct tag_list_plan *plan,
 		     const struct tag_list_events *events);
-/* True if the list is not ready. The transition then waits before keys change owner, because
- * clients' scripts would otherwise have to wait for the list. The result is false while a server is
- * down, and after several errors, so that a failing list cannot block a transition forever. It is
- * also false if `list` is NULL. */
+/* True if the list is not ready. The transition then delays the keys' change of owner, so that
+ * clients' scripts need not wait for the list. A failing list must not block a transition forever,
+ * so the result is false while a server is down, and after several errors. The result is also false
+ * if `list` is NULL. */
 bool tag_list_is_behind(const struct tag_list *list);
 /* The CLIENT SETNAME of the list's connections. When the coordinator writes a new mark, it kills
  * unknown connections. It recognizes the list's connections by this name, and leaves them open. */

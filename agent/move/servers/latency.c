@@ -55,8 +55,8 @@ double mover_node_pace(const struct mover_node *n)
 uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys)
 {
 	/* A SCAN is sent only on a tick of the job, and so a little after it is due. Count from the
-	 * time when the previous SCAN was due, so that this delay does not lower the rate. But
-	 * catch up by at most one tick. */
+	 * time when the previous SCAN was due, so that this delay does not lower the rate. If that
+	 * time is more than one tick ago, count from one tick ago. */
 	const uint64_t now_us = clock_now_us();
 	if (last_us + MOVER_TURN_US < now_us) last_us = now_us - MOVER_TURN_US;
 	return last_us + (uint64_t)(keys * 1e6 / mover_node_pace(n));
@@ -64,9 +64,9 @@ uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys
 
 /* --- PINGs --------------------------------------------------------------------------------- */
 
-/* Feed the latency of the current PING into the rate limit, unless the server is stalled. A stalled
- * server gets no new requests anyway, and counting the stall would keep the job slow after the
- * server has recovered. */
+/* Feed the latency of the current PING into the rate limit, unless the server is stalled.
+ * Throttling is not needed during a stall, because the server gets no new requests anyway. It would
+ * only keep the job slow after the server has recovered. */
 static void note_ping(struct mover_node *n, uint64_t now_us)
 {
 	const uint64_t took_us = now_us - n->latency.pinged_us;

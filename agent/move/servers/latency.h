@@ -33,8 +33,8 @@ bool mover_node_has_time(struct mover_node *n, uint64_t now_us);
 /* The present limit for this server, in keys per second. */
 double mover_node_pace(const struct mover_node *n);
 /* Returns the time at which the rate limit allows the next SCAN. `last_us` is when the previous
- * SCAN was due. A SCAN uses up part of the same limit as moving keys does. `keys` is the cost of
- * one SCAN: with `keys` = 4, a SCAN uses as much of the limit as moving 4 keys. */
+ * SCAN was due. SCANs and moved keys count against the same limit, and one SCAN counts as `keys`
+ * moved keys. */
 uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys);
 
 #endif
