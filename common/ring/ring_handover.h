@@ -1,4 +1,4 @@
-/* ring_handover.h - find out which servers hand keys to which others when one ring replaces
+/* ring_handover.h - find the pairs of servers between which keys move when one ring replaces
  * another.
  *
  * Threads:   any; the function is pure.

@@ -1,9 +1,9 @@
-/* admission.h - finds the reads that come often enough to be cached.
+/* admission.h - finds the reads that are frequent enough to be worth caching.
  *
- * A read is admitted to the cache when the same read has occurred three times. The occurrences must
- * be close together: time is divided into periods of `period_us`, and a read's count starts again
- * from zero after a whole period without that read. The counters are in a hash table without
- * chaining, so a read overwrites the counter of any other read in the same slot.
+ * A read is admitted to the cache when it has occurred three times in quick succession. Time is
+ * divided into periods of `period_us`. If a read does not occur for a whole period, its count
+ * restarts from zero. The counters are in a hash table without chaining, so a read overwrites the
+ * counter of any other read in the same slot.
  *
  * Threads:   the worker's own.
  * Ownership: part of a pool's cache.

@@ -24,14 +24,15 @@ static void pass_lease_on(struct cache_fetch *f, const struct request *req, cons
 				     item->cas);
 }
 
-/* Parse memcached's reply. Returns false if it cannot be shared, so that each waiting client must
- * read the item itself. */
+/* Parse memcached's reply. Returns false if the reply cannot be shared. Each waiting client must
+ * then send its own read. */
 static bool read_item(struct cache_fetch *f, const struct request *req, const struct answer *a,
 		      struct cached_reply *reply)
 {
 	struct mc_item item;
 	mc_item_parse(reply->bytes, &item);
-	/* Do not cache a miss: it would hide the value that another host is about to set. */
+	/* Do not cache a miss: another host may be about to set the key, and a cached miss would
+	 * hide that value. */
 	if (reply->kind == REPLY_MISS) {
 		shorten(f->entry, 0);
 		return true;

@@ -9,7 +9,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: a fetch frees itself when its reply has come.
- * Errors:    the entry is dropped; the waiting reads go to the server, or get the error.
+ * Errors:    the entry is dropped; the waiting reads are sent to the server, or get the error.
  */
 #ifndef TWINRING_PROXY_CACHE_CACHE_FETCH_H
 #define TWINRING_PROXY_CACHE_CACHE_FETCH_H

@@ -138,8 +138,8 @@ void cache_entry_invalidate(struct cache_entry *e)
 	cache_entry_drop(e);
 }
 
-/* Evict entries until `bytes` more fit, and add them to the table's size. The entry that needs the
- * space must not be in by_age, or it could be evicted. */
+/* Evict entries until `bytes` more fit, and add them to the table's size. The caller must keep the
+ * entry that needs the space out of the eviction queues, or that entry could be evicted too. */
 static void make_room(struct cache_table *t, size_t bytes)
 {
 	for (struct cache_entry *e; t->bytes + bytes > t->max_bytes && (e = next_to_go(t));) {

@@ -2,9 +2,9 @@
  * memory.
  *
  * Each entry is in one of two queues, *new* or *proven*, and starts in the new queue. When the
- * memory is full, the table takes the oldest entry of the new queue, or of the proven queue if
- * there are few new entries. If that entry has had a hit, it gets a second chance: it moves to the
- * end of the proven queue. Otherwise it is evicted.
+ * memory is full, the table examines the oldest entry of the new queue. (If there are few new
+ * entries, it uses the proven queue instead.) If that entry has had a hit, it gets a second chance:
+ * it moves to the end of the proven queue. Otherwise it is evicted.
  *
  * Threads:   the worker's own.
  * Ownership: the table owns its entries. If an entry is dropped after its fetch has sent the read,
@@ -22,14 +22,14 @@
 struct cache_entry {
 	struct cache_entry *next; /* the next entry in the same hash bucket */
 	uint64_t hash;
-	/* The sum of the key's write stamps, taken before the fetch. A write stamp is a counter
-	 * that changes when a write passes this proxy (shared/write_stamps.h). If the sum changes,
+	/* The sum of the key's write stamps, read before the fetch. A write stamp is a counter that
+	 * changes when a write goes through this proxy (shared/write_stamps.h). If the sum changes,
 	 * the entry is stale. */
 	uint64_t stamp;
 	uint64_t until_us; /* the reply may be served before this time */
 	/* Redis: suppose that somebody writes key A and then key B. This entry may be filled with
-	 * the new value of B, while another entry still has the old A because its invalidation is
-	 * in flight. A client that has read the new B must not get the stale A.
+	 * the new value of B, while another entry still has the old A, because the invalidation of
+	 * A is in flight. A client that has read the new B must not get the stale A.
 	 *
 	 * The proxy sends numbered PINGs on the connection that carries invalidations. `ping` is
 	 * the number of the first PING sent after this entry's reply arrived. Once that PING is
@@ -57,12 +57,13 @@ struct entry_name {
 /* The state of a request that fetches an entry's reply from the server (cache_fetch.h). */
 struct cache_fetch {
 	struct read_group waiting;
-	/* NULL if the entry was dropped; only the waiting reads then get the reply. */
+	/* NULL if the entry was dropped. The reply is then not cached, but the waiting reads get
+	 * it. */
 	struct cache_entry *entry;
 	uint64_t began_us;
 	uint32_t lane;
 	bool is_sent; /* the read has been sent; until then the fetch waits for tracking */
-	/* The request in flight for the TTLs of hash fields, or NULL. */
+	/* The pending request for the TTLs of hash fields, or NULL. */
 	struct ttl_question *fields;
 	/* True if the request for the TTLs (HPTTL) has reported a hash field as missing. But HPTTL
 	 * also reports a field as missing during the last millisecond before it expires. The read

@@ -1,9 +1,11 @@
-/* cached_read.h - which reads a local cache can answer, and their forms in both protocols.
+/* cached_read.h - decides which reads a local cache can answer, and builds their requests and
+ * replies in both protocols.
  *
- * With Redis, the cache keeps a reply unchanged. It answers MGET from the cached replies to GET.
+ * With Redis, the cache keeps a reply unchanged. The reply to MGET is built from cached replies to
+ * GET.
  *
- * With memcached, the cache reads an item with `mg`, to learn its TTL. The cache builds the replies
- * to `get` and `mg` from that item.
+ * With memcached, the cache reads an item with `mg`, to learn the item's TTL. The cache builds the
+ * replies to `get` and `mg` from that item.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the arguments, which the codec has validated.

@@ -2,7 +2,7 @@
  *
  * Since Redis 7.4 a field can have a TTL of its own. The server sends an invalidation only when it
  * actually deletes the field, which can be some time after the field has expired. So the cache must
- * know the TTL, or it would serve an expired field until then.
+ * know the TTL, or it would serve an expired field until the invalidation arrives.
  *
  * Threads:   the worker's own.
  * Ownership: a struct ttl_question frees itself when it is answered, or when its connection closes.
@@ -23,8 +23,8 @@ typedef void field_ttl_fn(void *ctx, int64_t ttl_ms, bool lacks_field);
 
 /* Asks for the TTLs over `l`, the connection that carries the server's invalidations. That
  * connection must be ready, and must be tracking the key. `read` must stay valid until the answer.
- * Returns NULL, and never calls `fn`, if the read is not of a hash or the server has no TTLs for
- * fields. */
+ * If `read` is not a hash command, or if the server does not support TTLs on fields, this returns
+ * NULL and never calls `fn`. */
 struct ttl_question *field_ttls_ask(struct report_link *l, const struct cached_read *read,
 				    field_ttl_fn *fn, void *ctx);
 /* After this, `fn` will not be called. */

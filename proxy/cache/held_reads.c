@@ -73,8 +73,8 @@ static bool read_is_current(const struct held_read *r, const struct cache_table 
 }
 
 /* True if the read's cached values might be older than the writes of a script that the client sent
- * earlier. In a Redis Cluster, the script may have been redirected to another node, whose
- * invalidations this queue does not wait for. In that case the script is either still in the retry
+ * earlier. In a Redis Cluster, the script may have been redirected to another node, and this queue
+ * does not wait for that node's invalidations. In that case the script is either still in the retry
  * queue of its slot, or has changed the slot's write stamp. */
 static bool read_may_pass_script(const struct held_read *r, const struct dest *d)
 {
@@ -90,9 +90,9 @@ static struct retry_key key_of(const struct held_server *s, uint32_t lane)
 	return (struct retry_key){ .server = s->dest->id, .client = lane, .stage = STAGE_CACHE };
 }
 
-/* Release all held reads: send them to the server again. The first loop skips the reads at the
- * front of the queue that are still in flight and use no cached value. Those reads need not be sent
- * again, because they already run before everything that is sent here. */
+/* Release all held reads: send them to the server again. But the queue may begin with reads that
+ * are still in flight and use no cached value. The first loop does not resend those, because they
+ * will run before the resent reads anyway. */
 static void queue_release(struct held_queue *q)
 {
 	struct held_read *r = q->first;
@@ -150,7 +150,7 @@ static void on_reports(struct report_wait *wait)
 	advance((struct held_queue *)(void *)((char *)wait - offsetof(struct held_queue, wait)));
 }
 
-/* Release the reads if the PING is slow, so that they do not time out. */
+/* If the PING is slow, release the reads before they time out. */
 static void tend(struct retry_queue *base)
 {
 	struct held_queue *q = (struct held_queue *)base;

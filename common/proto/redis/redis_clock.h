@@ -22,16 +22,16 @@ struct redis_clock {
 	bool is_known;
 };
 
-/* True if the estimate is missing or too old. Ask this after reading a key that is to move. If
- * true, send TIME to the target, wait for the reply, and read the key again. The TTL from the first
- * read would be too long by that wait. */
+/* True if the estimate is missing or too old. Call this after reading a key that is about to move.
+ * If the result is true, send TIME to the target, wait for the reply, and read the key again.
+ * Without the second read, the wait would extend the key's life. */
 static inline bool redis_clock_is_due(const struct redis_clock *c, uint64_t now_us)
 {
 	return now_us >= c->due_us;
 }
 
-/* Update the estimate from `reply`, a complete and valid reply to TIME. That request must have been
- * sent at `asked_us` or later. */
+/* Update the estimate from `reply`, a complete and valid reply to TIME. TIME must have been sent no
+ * earlier than `asked_us`. */
 void redis_clock_learn(struct redis_clock *c, struct slice reply, uint64_t asked_us,
 		       uint64_t now_us);
 /* The server's time in milliseconds; 0: not known. */

@@ -1,10 +1,10 @@
 /* redis_digest.h - send one of our own scripts by its digest.
  *
- * We build each request as an EVAL with the script's text. The sender keeps that original, but
- * sends an EVALSHA made from it. If the server does not have the script, or refuses EVALSHA,
- * nothing has run: the sender then sends the original, which also loads the script. So we never
- * send SCRIPT LOAD, and need no ACL permission for it. After SCRIPT FLUSH or a restart, a script
- * costs only one extra round trip.
+ * We build each request as an EVAL with the script's text. The sender keeps the EVAL, but first
+ * sends the equivalent EVALSHA. If the server does not have the script, or refuses EVALSHA, nothing
+ * has run. The sender then sends the EVAL, which also loads the script. So we never send SCRIPT
+ * LOAD, and need no ACL permission for it. After SCRIPT FLUSH or a restart, a script costs only one
+ * extra round trip.
  *
  * Threads:   a struct redis_digests belongs to one thread.
  * Ownership: nothing is allocated; requests are appended to the caller's buffer.
@@ -34,7 +34,7 @@ void redis_digest_compute(struct slice text, char digits_out[REDIS_DIGEST_CHARS]
 void redis_digest_put(struct scratch *out, struct redis_digests *digests, struct slice eval);
 
 enum redis_digest_answer {
-	DIGEST_RAN,	/* the reply is the script's, or another error */
+	DIGEST_RAN,	/* the script's reply, or an error other than the two below */
 	DIGEST_UNKNOWN, /* the server does not have the script: send EVAL this time */
 	DIGEST_REFUSED, /* the server refuses EVALSHA: send EVAL from now on */
 };

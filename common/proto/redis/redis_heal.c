@@ -59,13 +59,13 @@ static uint32_t source_among(const struct heal_evidence *e, uint32_t fit)
 	const uint32_t unsure = e->filling | e->restarted | e->unverified;
 	const bool is_new = e->digests[e->target] == 0 && e->deleters == 0 && e->witnesses != 0;
 	/* A witness is a rack with a hint which proves that the target has missed a write. Normally
-	 * the source must be a witness that is neither in `unsure` nor evicting. If there is no
+	 * the source must be a witness that is in neither `unsure` nor `evicting`. If there is no
 	 * such witness, two exceptions apply:
 	 * - A witness that has replaced or deleted the whole key qualifies, because its earlier
 	 *   state no longer matters.
 	 * - If the target does not have the key and no rack has deleted it (`is_new`), the target
 	 *   has nothing to lose. A rack that has the key then qualifies even if it is in
-	 *   `evicting`, or if only another rack is a witness. */
+	 *   `evicting`. It need not be a witness itself, as long as some rack is. */
 	uint32_t sure = fit & ~unsure & ~e->evicting;
 	if (!(sure & e->witnesses))
 		sure |= (absent & e->deleters) | (fit & ~absent & e->replacers) |
@@ -93,8 +93,8 @@ uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool
 	const uint32_t objections[] = { e->filling, e->lacking | e->barred };
 	uint32_t best = HEAL_NO_SOURCE, most = 0;
 	/* A server that is being filled, or that evicts, may be missing a key that was never
-	 * deleted. So if such a server does not have the key, it gets no vote, unless a hint shows
-	 * that it has deleted the key. */
+	 * deleted. So such a server votes only if it has the key, or if a hint shows that it has
+	 * deleted the key. */
 	voters &= e->seen & ~(racks_with(e, e->filling | e->evicting, 0) & ~e->deleters);
 	for (size_t i = 0; i < sizeof(objections) / sizeof(objections[0]); i++)
 		if (voters & ~objections[i]) voters &= ~objections[i];

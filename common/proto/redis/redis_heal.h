@@ -9,8 +9,8 @@
  * - Healing is the background repair of such keys. It copies a key from a source rack to a target
  *   rack.
  * - A report is a hint that healing could not resolve.
- * - A server that has started empty is "filled": all keys that it should have are copied from other
- *   racks.
+ * - To "fill" a server that has started empty is to copy to it, from other racks, all keys that it
+ *   should have.
  *
  * Hints are in the hash REDIS_HINTS_PREFIX + POOL, and reports in REDIS_REPORTS_PREFIX + POOL. POOL
  * is the pool name of the rack that may have missed the writes.
@@ -37,22 +37,22 @@
 #include "common/proto/redis/codec_resp_types.h"
 
 /* REDIS_HEAL_KEY is a hash with these fields:
- * - restart: "RUN_ID TIME". The server has restarted, and must be compared with other racks. If the
- *   value ends in HEAL_MARK_EMPTY, the server must be filled instead. If the value is "RUN_ID TIME
- *   range empty" (HEAL_MARK_RANGE), the reason for the fill is not a restart, but a ring change
- *   that has given the server more keys.
+ * - restart: "RUN_ID TIME". The server has restarted, and its keys must be compared with those of
+ *   other racks. If the value ends in HEAL_MARK_EMPTY, the server must be filled instead. If the
+ *   value is "RUN_ID TIME range empty" (HEAL_MARK_RANGE), the reason for the fill is not a restart,
+ *   but a ring change that has given the server more keys.
  * - run: the run id after the last restart that was noticed.
  * - birth: a unique text that is set when this hash is created. If a proxy reads a different text
  *   than last time, the hash was lost and created again. The field exists only on servers whose
  *   eviction policy could evict this hash.
  * - evicted: the server has evicted keys, perhaps before its last start.
  * - lease/: the proxy worker that fills, compares and repairs this server, and when its lease ends.
- * - lease/POOL: present if the server has hints or reports for that rack. The value changes
+ * - lease/POOL: present if the server has hints or reports for the rack POOL. The value changes
  *   whenever those hints or reports do.
- * - flag/POOL: the server could not store a hint for that rack, so the rack may have missed a write
- *   of any key of this server. The field is called a "flag", and the rack is then "flagged". The
- *   value has the format of a hint. A flag is cleared only by `twinringctl copies repair`, or by
- *   filling that rack's server. */
+ * - flag/POOL: the server could not store a hint for the rack POOL, so that rack may have missed a
+ *   write of any key of this server. The field is called a "flag", and the rack is then "flagged".
+ *   The value has the format of a hint. A flag is cleared only by `twinringctl copies repair`, or
+ *   by filling that rack's server. */
 #define HEAL_FLAG_FIELD "flag/"
 #define HEAL_MARK_EMPTY " empty"
 #define HEAL_MARK_RANGE " range"
@@ -102,13 +102,13 @@ enum hint_kind {
 	 * 0.3.0 has stored the hint, or the holder has restarted after storing it. */
 	HINT_OLD = 4,
 	HINT_UNVERIFIED = 8, /* the rack may differ, and nothing says which replica is right */
-	/* The holder has run a write that replaces the whole key, such as SET. That is the missed
-	 * write itself, or a later one. */
+	/* The missed write, or a later write at the holder, has replaced the whole key, as SET
+	 * does. */
 	HINT_REPLACED = 16,
 	HINT_DELETED = 32, /* the holder's last write of the whole key was a delete */
 	HINT_CREATED = 64, /* the rack has missed a write that only creates a key, such as SETNX */
-	/* After the missed write, the rack has run a write that replaces the whole key. So it may
-	 * answer reads of the key again. */
+	/* After the missed write, the rack has run a write that replaces the whole key. So the rack
+	 * may answer reads of the key again. */
 	HINT_OVERWRITTEN = 128,
 
 	HINT_ANY_MISSED = HINT_MISSED | HINT_FAILED | HINT_OLD | HINT_CREATED,

@@ -1,8 +1,9 @@
-/* redis_pieces.h - copy a Redis key from a source server to a target server in pieces. This is for
- * keys that are too large for DUMP, or whose dump the target cannot read.
+/* redis_pieces.h - copy a Redis key from a source server to a target server in pieces. This is
+ * needed if the key is too large for DUMP, or if the target cannot read the key's dump.
  *
  * Two steps alternate:
- * - read: the source returns the piece that begins at a cursor, as commands that rebuild it.
+ * - read: the source returns the piece that begins at a cursor, in the form of commands that
+ *   rebuild the piece.
  * - write: the target runs these commands on a temporary key, the "partial copy", and returns the
  *   next cursor. After the last piece, the target renames the partial copy to the real key, and
  *   records that key as moved.
@@ -10,9 +11,10 @@
  * To get the first cursor, the caller begins with a write step that carries no piece. After the
  * last piece, the caller removes the key from the source with the `unlink` step of redis_import.h.
  *
- * Nobody writes to the key at the source meanwhile, so the pieces are consistent. The target keeps
- * the cursor, and accepts only the piece that begins there. So several proxies and the coordinator
- * may copy the same key at the same time: each piece is applied only once, whoever sends it.
+ * Nobody writes to the key at the source during the copy, so the pieces are consistent. The target
+ * keeps the cursor, and accepts only the piece that begins at that cursor. So several proxies and
+ * the coordinator may copy the same key at the same time: each piece is applied only once, whoever
+ * sends it.
  *
  * Copying starts over if the target has evicted the partial copy, or if the finished copy and the
  * original differ in length. It also starts over when the mark changes. The mark ("EPOCH.STEP")

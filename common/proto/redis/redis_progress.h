@@ -1,10 +1,10 @@
 /* redis_progress.h - raise the progress counter (REDIS_PROGRESS_KEY) of a primary.
  *
  * The counter grows with writes, so after a failure it shows which of a shard's Redis instances has
- * the newest data. Normally INCR raises it. If the server refuses INCR, a script raises it instead.
- * That happens if the ACL of the pool's user forbids INCR. It also happens if the server is out of
- * memory: it then still runs deletes, which must be counted. If the server refuses the script too,
- * writes continue without being counted.
+ * the newest data. Normally INCR raises it. If the server refuses INCR, a script raises the counter
+ * instead. A server refuses INCR if the ACL of the pool's user forbids it, or if the server is out
+ * of memory. Even a full server runs deletes, and those must be counted. If the server refuses the
+ * script too, writes continue without being counted.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the requests are constants.
@@ -26,8 +26,8 @@ enum progress_result {
 
 /* The request that raises the counter. `way` must not be PROGRESS_NOT_COUNTED. */
 struct slice redis_progress_request(enum progress_way way);
-/* The request for PROGRESS_BY_SCRIPT that always raises the counter in database 0. Use it on a
- * connection that may have selected another database. */
+/* A variant of the request for PROGRESS_BY_SCRIPT, which raises the counter in database 0. Use it
+ * on a connection that may have selected another database. */
 struct slice redis_progress_request_in_database_0(void);
 enum progress_result redis_progress_result(struct slice reply);
 

@@ -31,7 +31,7 @@ struct info_line {
 
 /* The text in a reply to INFO: a bulk string, or in RESP3 a verbatim string. */
 struct slice redis_info_text(struct slice reply);
-/* The lines below "# Title", without the next title. */
+/* The lines between "# Title" and the next title. */
 struct slice redis_info_section(struct slice info, const char *title);
 /* Take the next "name:value" line from *rest. False: there is none. */
 bool redis_info_next(struct slice *rest, struct info_line *out);

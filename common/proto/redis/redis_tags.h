@@ -1,16 +1,16 @@
-/* redis_tags.h - move all keys that share a hash tag together. A list that is sorted by tag says
- * which keys those are.
+/* redis_tags.h - move all keys that share a hash tag together. The keys of a tag are looked up in a
+ * list that is sorted by tag.
  *
- * A client's script may access a key that it does not declare, if that key has the same hash tag as
- * a declared key. So during a ring change, a script may run at the new server (the target) only
- * after all keys with those tags have arrived from their old servers (the sources).
+ * A client's script may access undeclared keys that have the same hash tag as one of its declared
+ * keys. So during a ring change, a script may run at the new server (the target) only after all
+ * keys with the tags of its declared keys have arrived from their old servers (the sources).
  *
- * The coordinator lists the moving keys in one sorted set at each target
+ * The list is a sorted set at each target, to which the coordinator adds the moving keys
  * (agent/move/marks/tag_list.h). The keys are divided by hash into 16 slices. When the coordinator
- * has listed a slice's keys, and the sources can get no new keys of that slice, it adds a "seal" to
- * the list. A seal is an entry which says that the list is complete for this slice. A seal is valid
- * only until the mark changes. The mark ("EPOCH.STEP") identifies the current stage of the ring
- * change.
+ * has listed a slice's keys, and no new key of that slice can appear at the sources, the
+ * coordinator adds a "seal" to the list. A seal is an entry which says that the list is complete
+ * for this slice. A seal is valid only until the mark changes. The mark ("EPOCH.STEP") identifies
+ * the current stage of the ring change.
  *
  * To move a tag, a proxy repeats four steps. `take` gets a batch of the tag's keys from the list.
  * Then `dump`, `restore` and `unlink` move that batch, as in redis_import.h. Each step gets the
@@ -24,11 +24,11 @@
  * a script may write the key there as soon as they are back. If the delete came later, it would
  * remove the script's value.
  *
- * Once a target's memory is half full, the list's entries are "packed" into a compact form. The
- * entries stay unpacked while the fleet has a proxy whose release cannot read that form.
+ * Once a target's memory is half full, the list's entries are "packed" into a compact form. But as
+ * long as any proxy of the fleet is too old to read that form, the entries stay unpacked.
  *
  * The list may name keys that do not exist. Losing the whole list is safe: the seals are lost with
- * it, so no proxy takes the list to be complete.
+ * it, so no proxy assumes that the list is complete.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -58,7 +58,7 @@ const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct
  * time. */
 bool redis_tags_change(const struct pool_spec *ring, const struct pool_spec *next);
 
-/* --- for the coordinator; `run` names one attempt to make the list ------------------------- */
+/* --- for the coordinator; `run` names one attempt to build the list ------------------------ */
 
 /* Get the tag of a key that moves away from `source`. `cut` comes from redis_tags_cut(), and `old`
  * is the ring before the change. Returns false if the key needs no entry in the list. */
@@ -99,13 +99,13 @@ void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 			 uint64_t max_bytes, const struct redis_texts *last);
 /* Does a key in this answer to TAGS_DUMP have a TTL? */
 bool redis_tags_have_ttl(const struct redis_texts *dumps);
-/* The fallback if there is no list: SCAN for keys that contain the tag. For that, pass NULL as
- * `records_mark`.
+/* Append a request that finds a tag's keys when there is no list. If `records_mark` is NULL, the
+ * request is a SCAN for keys that contain the tag.
  *
- * After an abort, SCAN is not enough. It misses a key that had moved to the new server and was
- * deleted there, and that key must be deleted at the old server too. The new server has a hash with
- * the names of all keys that have moved to it. To search that hash with HSCAN, pass the mark as
- * `records_mark`. */
+ * After an abort, SCAN is not enough. If a key has moved to the new server and was deleted there,
+ * it must be deleted at the old server too, but SCAN does not find it. The new server has a hash
+ * with the names of all keys that have moved to it. To search that hash with HSCAN, pass the mark
+ * as `records_mark`. */
 void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor,
 			 const char *records_mark);
 

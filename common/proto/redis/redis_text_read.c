@@ -36,8 +36,8 @@ bool redis_text_read_has_mark(struct slice replies, const char *mark)
 	return last.n > 0 && mark[0] && slice_eq(resp_text(last), slice_of(mark));
 }
 
-/* An empty string does not count as short, because GETRANGE returns the same for an absent key. Nor
- * does a key whose PTTL is -2: that key has vanished after the GETRANGE. */
+/* An empty string does not count as short, because GETRANGE returns the same for an absent key. A
+ * PTTL of -2 also rules the key out: the key has vanished after the GETRANGE. */
 bool redis_text_read_next(struct slice *replies, uint64_t max_bytes, struct redis_dump *dump_out)
 {
 	const struct slice reply = resp_next_value(replies), left = resp_next_value(replies);

@@ -2,7 +2,7 @@
  * with plain commands instead of the dump script (redis_import.h).
  *
  * A script costs the source as much as a dozen plain commands. So a proxy reads short strings with
- * GETRANGE and PTTL. After these commands, it reads the server's mark ("EPOCH.STEP"), which
+ * GETRANGE and PTTL. After these commands, the proxy reads the server's mark ("EPOCH.STEP"), which
  * identifies the current stage of the ring change.
  *
  * These commands are not atomic, but that is safe. Clients can write to a moving key at its source
@@ -14,7 +14,7 @@
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
- * Errors:    a key with any error does not count as a short string.
+ * Errors:    if a command for a key fails, that key does not count as a short string.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_TEXT_READ_H
 #define TWINRING_COMMON_PROTO_REDIS_REDIS_TEXT_READ_H

@@ -4,7 +4,7 @@
  * The number encodes the field redis_version of INFO. 0 means that the version is not known.
  *
  * Threads:   any; the functions are pure.
- * Errors:    what is not understood gives 0.
+ * Errors:    the result is 0 if the reply cannot be parsed.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_VERSION_H
 #define TWINRING_COMMON_PROTO_REDIS_REDIS_VERSION_H

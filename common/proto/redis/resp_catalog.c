@@ -88,8 +88,8 @@ static void add_row(struct resp_catalog *catalog, const struct resp_command *row
 	struct description sub;
 	catalog->has_row[row->op.id] = true;
 	if ((row->flags & RESP_CONTAINER) == 0) return;
-	/* Before Redis 7, servers do not list their subcommands, so assume that they have all of
-	 * them. */
+	/* Before Redis 7, servers do not list their subcommands, so assume that they have all
+	 * subcommands in our table. */
 	for (uint32_t i = RESP_FROM_end; d->fields[AT_SUBCOMMANDS].n == 0 && i < RESP_COUNT; i++)
 		catalog->has_row[i] |= resp_is_subcommand_of(resp_command_at(i), row);
 	for (struct slice rest = resp_elements(d->fields[AT_SUBCOMMANDS]); rest.n > 0;) {

@@ -2,12 +2,12 @@
  *
  * A command is included if at least one server has it. "Our table" is the proxy's built-in table of
  * commands (resp_commands.def), with one row for each. For a command that is not in our table, the
- * catalog keeps the first description that a server gives. It omits commands that the proxy would
- * always refuse.
+ * catalog keeps the first description that a server gives. The catalog omits commands that the
+ * proxy would always refuse.
  *
  * Threads:   one at a time.
  * Ownership: replies are copied; they must be complete, valid RESP2. The catalog owns the results.
- * Errors:    what is not understood is left out.
+ * Errors:    a description that cannot be parsed is left out.
  */
 #ifndef TWINRING_COMMON_PROTO_REDIS_RESP_CATALOG_H
 #define TWINRING_COMMON_PROTO_REDIS_RESP_CATALOG_H
@@ -26,8 +26,8 @@ bool resp_catalog_add(struct resp_catalog *catalog, struct slice reply);
 
 /* If a server's configuration renames a command, COMMAND still lists the old name. Only COMMAND
  * INFO finds the command by its new name. So this function appends one COMMAND INFO request for
- * `names`. It skips the names that are known, or were asked about before. If no name is left, it
- * appends nothing and returns false. */
+ * `names`. It skips names that our table or the catalog has already, and names from earlier
+ * requests. If no name is left, it appends nothing and returns false. */
 bool resp_catalog_put_question(struct resp_catalog *catalog, const struct slice *names,
 			       uint32_t count, struct scratch *question);
 /* Add one server's reply to the request from resp_catalog_put_question(). */

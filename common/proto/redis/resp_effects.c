@@ -40,14 +40,14 @@ static const uint8_t kinds[RESP_COUNT] = {
 	[RESP_LPOP] = KIND_TAKES, [RESP_RPOP] = KIND_TAKES, [RESP_LMPOP] = KIND_TAKES,
 	[RESP_LMOVE] = KIND_TAKES, [RESP_RPOPLPUSH] = KIND_TAKES, [RESP_XREADGROUP] = KIND_TAKES,
 	[RESP_ZPOPMIN] = KIND_TAKES, [RESP_ZPOPMAX] = KIND_TAKES, [RESP_ZMPOP] = KIND_TAKES,
-	[RESP_DELEX] = KIND_TAKES, [RESP_DELIFEQ] = KIND_TAKES, /* locks are released with them */
+	[RESP_DELEX] = KIND_TAKES, [RESP_DELIFEQ] = KIND_TAKES, /* they release locks */
 
 	[RESP_EVAL] = KIND_TELLS, [RESP_EVALSHA] = KIND_TELLS, [RESP_FCALL] = KIND_TELLS,
 	[RESP_GETSET] = KIND_TELLS, [RESP_HGETDEL] = KIND_TELLS, [RESP_XCLAIM] = KIND_TELLS,
 	[RESP_XAUTOCLAIM] = KIND_TELLS,
-	[RESP_INCREX] = KIND_TELLS, /* its reply says whether a limit lets the client continue */
-	[RESP_ZREM] = KIND_TELLS, [RESP_SREM] = KIND_TELLS, /* queues claim a job with them */
-	[RESP_RENAME] = KIND_TELLS, /* a second try would overwrite what the first has moved */
+	[RESP_INCREX] = KIND_TELLS, /* its reply tells the client whether a limit was hit */
+	[RESP_ZREM] = KIND_TELLS, [RESP_SREM] = KIND_TELLS, /* job queues use them to claim a job */
+	[RESP_RENAME] = KIND_TELLS, /* a retry would overwrite the value just renamed */
 	/* a retry would remove more */
 	[RESP_LTRIM] = KIND_TELLS, [RESP_ZREMRANGEBYRANK] = KIND_TELLS,
 
@@ -71,7 +71,7 @@ static bool is_comparison(struct slice option)
 }
 
 /* Returns the options of SET or MSETEX, as a set of enum set_option. This runs for every SET that
- * is replicated to racks, so it skips the value without scanning it. */
+ * is replicated to racks, so the SET's value is skipped, not scanned. */
 static unsigned options_of_set(const struct op_info *info, struct slice sent)
 {
 	struct resp_cursor words;
@@ -92,7 +92,7 @@ static unsigned options_of_set(const struct op_info *info, struct slice sent)
 }
 
 /* The proxy knows some commands only from a server's reply to COMMAND, and not from its built-in
- * table. Those commands get the most cautious kind. */
+ * table. Those commands get KIND_TELLS, the most cautious kind. */
 static enum write_kind kind_of(const struct op_info *info)
 {
 	return info->id < RESP_COUNT && info->id != RESP_LEARNT ? kinds[info->id] : KIND_TELLS;
@@ -169,8 +169,8 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 	}
 	/* A client may take a lock with SETNX and EXPIRE in one transaction. Because of the EXPIRE,
 	 * `most` is then EFFECT_CHANGES, whether the SETNX has succeeded or not. Return
-	 * EFFECT_CREATES in both cases, unless the SETNX has failed and another command has changed
-	 * the value. */
+	 * EFFECT_CREATES instead. But keep EFFECT_CHANGES if the SETNX has failed and another
+	 * command has changed the value. */
 	const bool may_be_lock = has_created || (has_tried && !changes_value);
 	return most == EFFECT_CHANGES && may_be_lock ? EFFECT_CREATES : most;
 }

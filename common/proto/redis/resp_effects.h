@@ -1,8 +1,8 @@
 /* resp_effects.h - what a write has done to one of its keys, judged by its arguments and reply.
  *
- * With racks, each key has several replicas. For each write that a replica misses, the proxy stores
- * a hint, from which the key is repaired later. No hint is needed if the command has only read the
- * key, or if its reply says that nothing happened.
+ * With racks, each key has several replicas. When a replica misses a write, the proxy stores a
+ * hint: a record that the key needs repair. No hint is needed if the command has only read the key,
+ * or if its reply says that nothing happened.
  *
  * Threads:   any.
  * Ownership: arguments are borrowed.
@@ -37,11 +37,12 @@ enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, u
  * reply is blank. */
 uint64_t resp_blank_results(struct slice sent, struct slice reply);
 /* The combined effect of the transaction `sent` on this key. `blanks` comes from
- * resp_blank_results(), and `p` is a spare parser of the caller. A transaction counts as
- * EFFECT_CREATES if it looks like an attempt to take a lock, as with SETNX and EXPIRE. A failed
- * attempt counts too: its EXPIRE alone would give EFFECT_CHANGES, and healing could then overwrite
- * the lock of the client that won. So there are two cases:
- * - one command may have created the key, and another has changed it;
+ * resp_blank_results(), and `p` is a spare parser of the caller.
+ *
+ * An attempt to take a lock, as with SETNX and EXPIRE, counts as EFFECT_CREATES even if it fails.
+ * Otherwise the loser's EXPIRE would give EFFECT_CHANGES, and the repair of the key could overwrite
+ * the winner's lock. Two patterns count as such an attempt:
+ * - one command may have created the key, and another has changed the key;
  * - one command has failed to create the key, and the others have only set its TTL. */
 enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_limits *limits,
 					 struct slice sent, uint64_t blanks, struct slice key);
@@ -53,11 +54,11 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
  * - After LTRIM, the client's retry would remove more elements.
  * Also true for EVAL, EVALSHA and FCALL. */
 bool resp_needs_reply(const struct op_info *info, struct slice sent);
-/* True if the write has a condition that may leave an existing value unchanged. Clients take and
+/* True if the write is conditional, and so may leave an existing value unchanged. Clients take and
  * release locks with such writes. */
 bool resp_may_keep_value(const struct command *cmd);
-/* True if the command runs a script. Unlike other commands, a script may have written although it
- * returns an error. */
+/* True if the command runs a script. Unlike other commands, a script that returns an error may
+ * still have changed data. */
 bool resp_runs_script(const struct op_info *info);
 
 #endif

@@ -14,14 +14,14 @@
 
 #include "common/proto/codec.h"
 
-/* A quick test that does not look at the command's arguments. If it is false,
+/* A quick test that does not look at the command's arguments. If it returns false,
  * resp_why_racks_differ() returns NULL for this command. */
 bool resp_may_make_racks_differ(const struct op_info *info);
 /* If the command would have a different effect on each replica, returns a sentence that says why.
  * Otherwise returns NULL. */
 const char *resp_why_racks_differ(const struct command *cmd);
 
-/* True if the reply has a cursor, which only the replica that made it understands. */
+/* True if the reply has a cursor, which is valid only on the replica that returned it. */
 bool resp_reply_has_cursor(const struct op_info *info);
 
 /* Returns a hash of the reply. Replicas that have the same data give the same hash. A TTL's value

@@ -1,6 +1,7 @@
 /* resp_value.h - read the values inside a Redis reply or request; write values and commands.
  *
- * The readers take bytes that the codec has found complete and valid, or an empty slice.
+ * The input of the reading functions must be empty, or be complete RESP that the codec has
+ * validated.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the bytes that were given.
