@@ -27,8 +27,8 @@ struct redis_role {
 void redis_role_read(struct redis_role *role, struct slice info);
 
 /* True if this process is a master, and the label names its run_id. The label is a Redis key in
- * which the coordinator records which process is the primary. It does so for pools with
- * `promoted_by: agent` or `operator`. */
+ * which the coordinator records which process is the primary. The coordinator writes the label for
+ * pools with `promoted_by: agent` or `operator`. */
 bool redis_role_is_labelled_primary(const struct redis_role *role, const struct label *label);
 
 #endif

@@ -52,8 +52,8 @@ static void on_replication(void *ctx, const struct server_answer *a)
 	const bool has_role = role->is_master || role->is_replica;
 	if (!has_role && probe->why[0] == '\0')
 		snprintf(probe->why, sizeof(probe->why), "INFO does not report its role");
-	/* If a long script blocks the server, there is no role in the answer, so keep the old
-	 * facts. A server that is loading its data does report its role. */
+	/* If a long script blocks the server, the answer has no role. Keep the old facts in that
+	 * case. A server that is loading its data does report its role. */
 	if (has_role || !probe->is_busy) {
 		probe->facts = probe->coming;
 		probe->facts_us = probe->asked_us;

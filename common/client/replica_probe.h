@@ -3,7 +3,7 @@
  * The label is a key in which the coordinator records which instance is the primary.
  *
  * Threads:   the loop's. `on_news` must not free the probe.
- * Ownership: the probe owns its connection. It must not move in memory.
+ * Ownership: the probe owns its connection. The probe must not move in memory.
  * Errors:    an instance that does not answer has `is_answering` false, and the reason in `why`.
  */
 #ifndef TWINRING_COMMON_CLIENT_REPLICA_PROBE_H
@@ -39,8 +39,8 @@ struct replica_probe {
 	void *ctx;
 };
 
-/* Connect, and ask as soon as the connection is open. `probe` must be zeroed, or must have been
- * opened before. In the second case it gets a new connection, and keeps its `facts`. */
+/* Connect, and ask as soon as the connection is open. Zero `probe` before its first use. If the
+ * probe is already open, it gets a new connection, and keeps its `facts`. */
 void replica_probe_open(struct replica_probe *probe, struct io_loop *loop,
 			const struct server_peer *peer, bool reads_label,
 			void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);

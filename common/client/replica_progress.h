@@ -1,9 +1,11 @@
-/* replica_progress.h - how up to date a replica is, judged by its offset and that of its primary.
+/* replica_progress.h - measures how up to date a replica is, from its replication offset and its
+ * primary's offset.
  *
  * A replication link can be up but stalled for a minute, so only offsets prove that a replica keeps
  * up. But the replica of a busy primary is always a little behind, so the offsets are seldom equal.
  * We therefore record a goal: the offset that the primary had at a known time. When the replica
- * reaches the goal, it has all writes up to that time, and we record the next goal.
+ * reaches the goal, we know that the replica has every write made before that time. Then we record
+ * the next goal.
  *
  * Threads:   any; the function reads no clock.
  * Ownership: a plain value. A zeroed value means that nothing is known.

@@ -3,15 +3,15 @@
  * The highest config-epoch wins, so a stale Sentinel cannot lead us back to an old master. "Our"
  * master and epoch are those that we have chosen so far.
  *
- * Sentinels that are reinstalled start again at epoch 0. So in three cases we adopt the Sentinels'
- * master and epoch although that epoch is not higher than ours. Sentinels "agree" if they name the
- * same master.
+ * Sentinels that are reinstalled start again at epoch 0. If we always demanded a higher epoch, we
+ * would then ignore them. So in three cases we adopt the Sentinels' master and epoch although their
+ * epoch is not higher than ours. Below, Sentinels "agree" if they name the same master.
  * 1. At once, if all Sentinels agree and one of these holds: they name our current master (so only
  *    our epoch changes), they have our epoch, or our master reports that it is a replica.
  * 2. When all Sentinels have agreed for 3 s. That is long enough for a reinstalled Sentinel to
  *    learn of a higher epoch, if any other Sentinel still has one.
- * 3. When most Sentinels have agreed for 10 s. This rule does not apply while our master works and
- *    some Sentinel still reports it with our epoch.
+ * 3. When most Sentinels have agreed for 10 s. But if our master works, and some Sentinel still
+ *    names that master with our epoch, we keep it.
  *
  * If a pool has a single Sentinel, rule 2 never leads us back to a master that we have left.
  *

@@ -64,8 +64,9 @@ static void ask(struct sentinel_probe *probe, struct slice subcommand, server_an
 }
 
 /* During a failover, the reply to SENTINEL MASTER has the new epoch but still the old address, so
- * the address needs a separate query. Ask for the epoch first. In the opposite order, a failover
- * between the two queries would pair the old address with the new epoch. */
+ * the address needs a separate query. Ask for the epoch first. If we asked for the address first,
+ * and a failover happened between the two queries, we would get the old address and the new
+ * epoch. */
 void sentinel_probe_ask(struct sentinel_probe *probe)
 {
 	server_conn_hurry(probe->conn);

@@ -1,7 +1,7 @@
 /* sentinel_probe.h - ask one Redis Sentinel for the address of one master, repeatedly.
  *
  * Threads:   the loop's. `on_news` must not free the probe.
- * Ownership: the probe owns its connection and its texts. It must not move in memory.
+ * Ownership: the probe owns its connection and its texts. The probe must not move in memory.
  * Errors:    without an answer `master.host` is NULL, and `why` has the reason.
  */
 #ifndef TWINRING_COMMON_CLIENT_SENTINEL_PROBE_H

@@ -16,7 +16,7 @@ static void call_on_up(void *ctx)
 	if (!call->is_over) call->ask(call->ctx);
 }
 
-/* The first attempt to connect fails while the host name is still being resolved. In that case the
+/* If the host name is still being resolved, the first attempt to connect fails. In that case the
  * call is not over: wait for the next attempt. */
 static void call_on_down(void *ctx, const char *why)
 {

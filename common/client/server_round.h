@@ -3,7 +3,7 @@
  * A round is one such set of queries. It runs a private event loop, so it suits callers that have
  * no loop: twinringctl, and the thread of the agent's web page.
  *
- * Threads:   one. server_round_wait() and server_round_wait_for() block it.
+ * Threads:   one. server_round_wait() and server_round_wait_for() block that thread.
  * Ownership: a struct round_call is the caller's, and must last until server_round_free().
  * Errors:    if a server does not answer, its round_call has the reason in `why`. The process
  *            aborts if no file descriptor is left.
@@ -38,7 +38,7 @@ void server_round_add(struct server_round *r, struct round_call *call,
 void server_round_wait(struct server_round *r, uint32_t timeout_ms);
 
 /* The round's event loop, for code that makes its own connections, such as a primary_search. Free
- * such connections before the round. */
+ * such connections before you free the round. */
 struct io_loop *server_round_loop(struct server_round *r);
 /* Return when is_done(ctx) is true, or after `timeout_ms`. */
 void server_round_wait_for(struct server_round *r, uint32_t timeout_ms,

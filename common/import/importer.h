@@ -1,7 +1,7 @@
 /* importer.h - a reader for the configuration file of another program.
  *
- * To add one, define a `struct importer` in a file of its own, declare it here, and add it to the
- * table in load.c.
+ * To add an importer, define a `struct importer` in a file of its own, declare it here, and add it
+ * to the table in load.c.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the importer copies what it needs from the document.

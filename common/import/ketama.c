@@ -82,9 +82,10 @@ static void put_server(struct node *servers, const struct ketama_line *l, struct
 		return;
 	}
 	char *address = xstrndup(l->address.p, l->address.n);
-	/* libketama hashes the address exactly as typed. Our parser would normalize brackets around
-	 * the host, and zeros in front of the port. So if the address has either, keep it unchanged
-	 * as the server's name. */
+	/* libketama hashes the address exactly as typed. Our parser would remove brackets around
+	 * the host, and zeros in front of the port, which would change the hash. So if the address
+	 * has either, use the unchanged address as the server's name, which the ring hashes
+	 * instead. */
 	const bool needs_name = address[0] == '[' || strrchr(address, ':')[1] == '0';
 	char *text = xasprintf("%s:%.*s%s%s", address, (int)l->weight.n, l->weight.p,
 			       needs_name ? " " : "", needs_name ? address : "");

@@ -1,7 +1,8 @@
-/* ketama.h - libketama's list of servers, as one pool.
+/* ketama.h - reads libketama's list of servers, and converts it to one pool.
  *
  * Each line has "host:port", blanks and a weight; '#' begins a comment. The list is not YAML and
- * names no listener, so it is not a `struct importer`: only twinringctl reads it.
+ * names no listener, so this module is not a `struct importer` (importer.h). Only twinringctl reads
+ * such lists.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the caller frees the configuration with config_free(), and the issues with

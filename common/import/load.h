@@ -31,8 +31,8 @@ enum err config_parse(const char *text, size_t n, const char *label, struct conf
 		      struct config_issues *issues_out);
 
 /* As config_parse(), for a file of mcrouter. `o` is mcrouter's command line (mcrouter/options.h),
- * which says where to listen. `o` may be NULL, and the text may then have any supported format.
- * Without `o`, a configuration in mcrouter's format gets no listeners. */
+ * which says where to listen. If `o` is NULL, the text may have any supported format, and a text in
+ * mcrouter's format gets no listeners. */
 enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 			       const struct mcrouter_options *o, struct config **config_out,
 			       struct config_issues *issues_out);
@@ -41,7 +41,7 @@ enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 enum err config_load_dynomite(const char *path, struct config **config_out,
 			      struct config_issues *issues_out);
 /* Parse a dyn_o_mite.yml, without making a configuration of it. The caller frees *file_out with
- * dynomite_file_fini(); after an error it is empty. */
+ * dynomite_file_fini(); after an error, *file_out is empty. */
 enum err dynomite_file_load(const char *path, struct dynomite_file *file_out,
 			    struct config_issues *issues_out);
 

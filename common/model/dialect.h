@@ -1,9 +1,10 @@
-/* dialect.h - how the proxy must change its behaviour, to stand in for another program.
+/* dialect.h - options that make the proxy behave like the program that it replaces, such as
+ * mcrouter or Dynomite.
  *
  * Users cannot set these options. An importer sets them when it reads the other program's
- * configuration file. They apply to all pools of the process, including those that an agent sends.
- * Each option names one difference, so that other code need not know which program the proxy is
- * replacing. A zeroed struct gives our own behaviour.
+ * configuration file. The options apply to all pools of the process, including the pools that an
+ * agent sends. Each option names one difference, so that other code need not know which program the
+ * proxy is replacing. A zeroed struct gives our own behaviour.
  *
  * Threads:   part of a configuration or a snapshot, which never change.
  * Ownership: texts are constants.
@@ -21,8 +22,8 @@ enum wording { WORDING_OWN, WORDING_MCROUTER };
  * a client can instead select one of these "side routes" for its connection. */
 enum side_route {
 	SIDE_NONE,
-	/* A node of another site (datacenter) selects this route to have its writes passed on to
-	 * all racks of our site. */
+	/* A node of another site (datacenter) selects this route when it wants us to pass its
+	 * writes on to all racks of our site. */
 	SIDE_SITE,
 	SIDE_LEVEL, /* SIDE_LEVEL + an enum consistency: reads and writes use that level */
 	SIDE_ROUTE_MAX = SIDE_LEVEL + 4
@@ -37,8 +38,8 @@ struct dialect {
 	 * found, stored, and so on. A request with three keys counts three times. This costs time
 	 * on every reply. */
 	bool counts_results;
-	/* Pools in the configuration file that list the same server share their connections to
-	 * it. */
+	/* If several pools in the configuration file list the same server, they share their
+	 * connections to that server. */
 	bool pools_share_connections;
 	/* `server_connections` counts the connections of the whole process, not those of each
 	 * worker thread. */

@@ -1,4 +1,5 @@
-/* dns_pools.h - the pools in a proxy's configuration file that take their servers from DNS.
+/* dns_pools.h - the pools that take their servers from DNS, as a proxy's configuration file defines
+ * them.
  *
  * In the topology that is read from the file, these pools have no servers yet.
  *

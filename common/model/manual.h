@@ -1,4 +1,4 @@
-/* manual.h - write the reference of all options from their tables.
+/* manual.h - generate the reference manual from the tables that define the options.
  *
  * Threads:   any.
  * Ownership: nothing is allocated.

@@ -57,8 +57,8 @@ json_t *dynomite_token_map_json(const struct dynomite_file *f, const char *asked
 		    json_pack("{s:o, s:O, s:o, s:s, s:s}", "token", json_sprintf("%u", n->token),
 			      "hostname", host, "ip", host, "zone", n->rack, "dc", n->site);
 		/* The file does not say on which port other nodes accept clients. If a node's
-		 * `dyn_listen` port equals ours, assume that its `listen` port does too. Otherwise
-		 * omit the port, so that Dyno uses its configured default. */
+		 * `dyn_listen` port equals ours, assume that its `listen` port also equals ours.
+		 * Otherwise omit the port, so that Dyno uses its configured default. */
 		if (n->endpoint.port == f->dyn_listen.port && f->listen.port != 0)
 			json_object_set_new(item, "port", json_sprintf("%u", f->listen.port));
 		if (f->hash_tag[0] != '\0')

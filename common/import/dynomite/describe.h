@@ -11,16 +11,16 @@
 #include "common/import/dynomite/file.h"
 
 /* The reply to Dynomite's /cluster_describe: {"dcs": [{"name", "racks": [{"name", "servers":
- * [{"name", "host", "port", "token"}]}]}]}. Ports are those of `dyn_listen`. For the local node,
- * which the file configures, the host appears as written, even if it is "0.0.0.0". Clients replace
- * "0.0.0.0" with the address to which they sent the request. */
+ * [{"name", "host", "port", "token"}]}]}]}. Ports are those of `dyn_listen`. The local node is the
+ * node that the file configures. Its host appears as written in the file, even if that is
+ * "0.0.0.0". Clients replace "0.0.0.0" with the address to which they sent the request. */
 json_t *dynomite_cluster_json(const struct dynomite_file *f);
 
 /* The token map in dynomite-manager's format, which the Dyno client reads with its
  * HttpEndpointBasedTokenMapSupplier: [{"token", "hostname", "ip", "zone", "dc", "port",
  * "hashtag"}], all values strings. Ports are those of `listen`. If the local node listens on all
- * addresses, the map lists it under `asked_host`, the host to which the client sent its request.
- * `asked_host` may be NULL. */
+ * addresses, the map gives `asked_host` as its host. That is the host to which the client sent its
+ * request. `asked_host` may be NULL. */
 json_t *dynomite_token_map_json(const struct dynomite_file *f, const char *asked_host);
 
 #endif

@@ -20,8 +20,8 @@
 #define DEFAULT_KEY_FILE "conf/dynomite.pem"
 
 enum { DEFAULT_TIMEOUT_MS = 5000, DEFAULT_BACKLOG = 512, RETRY_MAX_MS = 2000 };
-/* The importer adds some seconds to `timeout` for requests to other nodes. This limit leaves room
- * for that addition. */
+/* For requests to other nodes, the importer adds some seconds to `timeout`. This limit keeps the
+ * sum in range. */
 enum { TIMEOUT_MAX_MS = 2000000000 };
 
 struct key_reader {
@@ -342,8 +342,8 @@ static void report_unknown_key(const struct node *n, struct report *r)
 			     nearest);
 }
 
-/* Returns the single scalar value of a key or a seed. Otherwise reports an error and returns
- * NULL. */
+/* Returns the value of a key or a seed. If that value is not a single scalar, reports an error and
+ * returns NULL. */
 static const struct node *one_text(const struct node *n, const char *what, struct report *r)
 {
 	if (n->kind == NODE_LIST && n->count > 1) {
@@ -521,7 +521,8 @@ static void set_defaults(struct dynomite_file *f)
 	listen_spec_parse(DEFAULT_STATS, &f->stats_listen, &why);
 }
 
-/* Returns the file's single top-level mapping. Otherwise reports an error and returns NULL. */
+/* Returns the mapping below the file's only top-level key. If the file has another shape, reports
+ * an error and returns NULL. */
 static const struct node *find_pool(const struct node *doc, struct report *r)
 {
 	if (doc->kind == NODE_BAD) return NULL;

@@ -1,10 +1,10 @@
 /* file.h - parse and validate Dynomite's dyn_o_mite.yml into a plain struct.
  *
  * A node is one Dynomite process, and its data store is the Redis or memcached behind it. The file
- * describes "this node", and lists the other nodes as seeds. dynomite_file_load() in
- * common/import/load.h reads the file from disk.
+ * configures one node, called "this node". It lists each other node in `dyn_seeds`, as a "seed".
+ * dynomite_file_load() in common/import/load.h reads the file from disk.
  *
- * Threads:   any; a call touches only its arguments, and reads the pem_key_file.
+ * Threads:   any; calls share no data. dynomite_file_read() reads the pem_key_file from disk.
  * Ownership: the caller frees the struct with dynomite_file_fini(), also after errors.
  * Errors:    every problem is reported at its place in the file. After an error the struct is not
  *            complete.

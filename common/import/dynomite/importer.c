@@ -5,9 +5,9 @@
  * datacenter.
  *
  * Each rack becomes a pool, with one server for each node. For the local node, that server is the
- * node's data store. For a peer, the server is the peer's `dyn_listen` address, where the peer
- * passes requests straight to its own data store. So a request passes through at most one other
- * node.
+ * node's data store. For a peer, the server is the peer's `dyn_listen` address. The peer passes the
+ * requests that arrive at that address straight to its own data store. So a request passes through
+ * at most one other node.
  */
 #include "common/import/importer.h"
 
@@ -17,14 +17,14 @@
 #include "common/import/dynomite/racks.h"
 
 /* As in Dynomite, the timeout for a peer is longer than that for a data store. So if the peer's
- * data store times out, the peer's error still reaches us. */
+ * data store times out, the peer's error reply reaches us before our own timeout expires. */
 enum { SITE_EXTRA_MS = 200, REMOTE_EXTRA_MS = 5000 };
 /* As in Dynomite, writes to a peer get an even longer timeout, so that they survive a short
  * outage. */
 enum { WRITE_EXTRA_MS = 20000 };
 /* While a node hangs, requests queue on each connection to it. Two limits apply to that queue:
  * INFLIGHT_MAX to the number of requests, and UNHEARD_MAX to the bytes of asynchronous writes.
- * Writes of 128 bytes reach both limits at the same time. */
+ * If each write has 128 bytes, the queue reaches both limits at the same time. */
 enum { INFLIGHT_MAX = 262144 };
 #define UNHEARD_MAX "32m"
 #define SPOOL	    "/var/spool/dynomite"
@@ -124,8 +124,9 @@ static json_t *native_json(const struct dynomite_file *f, const struct dynomite_
 			 pools, "routes", dynomite_routes(f));
 }
 
-/* Give the generated YAML node `n` and its descendants the line and column of `at`. So if our own
- * parser finds a problem, such as too many racks, the message names the file's first line. */
+/* Give the generated YAML node `n` and its descendants the line and column of `at`. Our own parser
+ * may find a problem in the generated nodes, such as too many racks. Its message then points to the
+ * file's top-level key. */
 static void place_at(struct node *n, const struct node *at)
 {
 	n->line = n->key_line = at->key_line;

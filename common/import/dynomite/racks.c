@@ -93,8 +93,8 @@ const struct dynomite_node *dynomite_first_forwarder(const struct dynomite_file 
 	if (count == 0) return NULL;
 	const struct dynomite_rack *rack = &racks->items[first + racks->own % count];
 	/* In the remote rack, choose the node whose range contains our own token. Token-aware
-	 * clients send us keys near our token. The chosen node owns most of those keys itself,
-	 * which saves a hop. */
+	 * clients send us the keys that hash near our token. The chosen node owns most of those
+	 * keys in its rack, so it need not pass them to another node of that rack. */
 	for (uint32_t k = 0; k < rack->count; k++)
 		if (rack->nodes[k]->token >= f->nodes[0].token) return rack->nodes[k];
 	return rack->nodes[0];
@@ -122,8 +122,8 @@ static json_t *client_route(const struct dynomite_file *f, const struct dynomite
 	/* As in Dynomite, these commands report on the data store of the node that gets them. */
 	static const char *const of_store[] = { "keys", "scan",	      "randomkey", "dbsize",
 						"info", "config|get", NULL };
-	/* As in Dynomite, these reads need no quorum, because the replicas of a hash or set that
-	 * changes often would seldom give the same reply. */
+	/* As in Dynomite, these reads need no quorum. If a hash or set changes often, its replicas
+	 * would seldom give the same reply. */
 	static const char *const of_rack[] = { "hgetall", "hkeys", "hvals", "hscan",
 					       "sscan",	  "zscan", NULL };
 	json_t *route =

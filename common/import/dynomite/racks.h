@@ -42,8 +42,8 @@ void dynomite_racks_fini(struct dynomite_racks *racks);
 char *dynomite_pool_name(const struct dynomite_node *node);
 char *dynomite_server_name(const struct dynomite_node *node);
 
-/* A hash of the racks and tokens of `site`. Two nodes get the same hash if their files describe
- * that site alike. Returns 0 if the site has only one rack. */
+/* A hash of the racks and tokens of `site`. Two nodes get the same hash if their files give the
+ * same description of that site. Returns 0 if the site has only one rack. */
 uint32_t dynomite_site_digest(const struct dynomite_file *f, const struct dynomite_racks *racks,
 			      const char *site);
 /* Returns this node's preferred forwarder in the remote site `site`. A forwarder is a node that

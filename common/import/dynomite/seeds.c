@@ -136,8 +136,8 @@ static bool seed_is_self(const struct dynomite_seeds *s, const struct dynomite_n
 	const struct dynomite_node *self = &s->nodes[0];
 	if (!dynomite_same_rack(seed, self) || seed->token != self->token) return false;
 	if (seed->endpoint.port != self->endpoint.port) return false;
-	/* Rack, token and port match. We do not resolve host names here, so if either host is a
-	 * name, assume that both are the same host. */
+	/* Rack, token and port match. We do not resolve host names here, so if the seed's host or
+	 * our own host is a name, assume that the two hosts are the same. */
 	return s->listens_everywhere || endpoint_equal(&seed->endpoint, &self->endpoint) ||
 	       !is_ipv4(seed->endpoint.host) || !is_ipv4(self->endpoint.host);
 }

@@ -1,8 +1,8 @@
 /* seeds.h - parse the tokens and `dyn_seeds` of a dyn_o_mite.yml, and check that the nodes are
  * consistent.
  *
- * A seed is the entry for another node. A token is a node's position on its rack's ring. A site is
- * a datacenter.
+ * A node is one Dynomite process; "this node" is the one that the file configures. A seed is the
+ * entry for another node. A token is a node's position on its rack's ring. A site is a datacenter.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the list owns its nodes; free each with dynomite_node_fini().

@@ -1,4 +1,4 @@
-/* builtins.h - mcrouter's built-in macros that need nothing but their arguments.
+/* builtins.h - those built-in macros of mcrouter whose result depends only on their arguments.
  *
  * A "heap" (struct macro_heap, values.h) owns all values that one macro expansion creates. It also
  * records the expansion's first error.

@@ -25,8 +25,8 @@ static void read_mcrouter(struct config *c, const struct node *doc,
 	if (!expanded) return;
 	if (o) c->dialect = dialect_of(o);
 	struct node *converted = mcrouter_convert(expanded, o, &c->sources, r);
-	/* Stop if the conversion has reported an error. Its result is then missing the faulty
-	 * parts, so parsing it would only cause follow-up errors. */
+	/* Stop if the conversion has reported an error. The faulty parts are then missing from
+	 * `converted`, so the parser would only report follow-up errors. */
 	if (r->error_count == 0) config_read_native(c, converted, r);
 	if (r->error_count == 0)
 		config_check_addresses(c, converted, node_get(converted, "listeners"), r);

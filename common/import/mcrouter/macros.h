@@ -1,4 +1,5 @@
-/* macros.h - expands the macros of mcrouter's file, and reads the files that it names.
+/* macros.h - expands the macros in mcrouter's configuration, and reads the other files that the
+ * configuration names.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the caller frees each new document with node_free().

@@ -38,7 +38,8 @@ int listen_spec_compare(const struct listen_spec *a, const struct listen_spec *b
 
 /* The list takes ownership of the strings in `address`. */
 void listen_list_add(struct listen_list *l, struct listen_spec address);
-/* Addresses as typed: "127.0.0.1:22121, /run/cache.sock 0660". The caller frees it. */
+/* Returns the addresses as typed: "127.0.0.1:22121, /run/cache.sock 0660". The caller frees the
+ * text. */
 char *listen_list_text(const struct listen_list *l);
 
 extern const struct setting_ops listen_ops;	     /* for a struct listen_spec */

@@ -21,7 +21,7 @@ struct config_issues {
 	struct config_issue *items; /* in file order */
 	uint32_t count;
 	uint32_t error_count;
-	/* If the configuration was refused: the files that were read for it. */
+	/* If the configuration was refused, this field has the files that were read for it. */
 	struct sources tried;
 };
 

@@ -1,8 +1,8 @@
 /* json_reader.h - reads JSON (RFC 8259) into nodes that know their line and column.
  *
- * libyaml refuses some valid JSON, such as surrogate pairs and long keys, and treats U+2028 in a
- * string as a line break. So yaml_parse() tries this reader first. Like mcrouter, this reader also
- * accepts a comma before a closing bracket, and tabs in strings. An unpaired surrogate becomes
+ * libyaml refuses some valid JSON, such as surrogate pairs and long keys. It also treats U+2028 in
+ * a string as a line break. So yaml_parse() tries this reader first. Like mcrouter, this reader
+ * also accepts a comma before a closing bracket, and tabs in strings. An unpaired surrogate becomes
  * U+FFFD.
  *
  * Threads:   any; a call touches only its arguments.

@@ -1,9 +1,9 @@
 /* lookalike.h - find characters that are invisible, or that look like ASCII but are not.
  *
- * Web pages and word processors put them into text that people copy. A server's name is hashed to
- * place it on the ring, so such a character in the name changes which keys the server gets. The
- * character causes only a warning, because configurations stored by earlier releases may have such
- * names.
+ * Web pages and word processors put such characters into text that people copy. A server's name is
+ * hashed to place it on the ring, so such a character in the name changes which keys the server
+ * gets. Still, the character causes only a warning and not an error, because configurations that
+ * earlier releases have stored may have such names.
  *
  * Threads:   any; the functions are pure.
  * Ownership: texts in results are static.

@@ -22,9 +22,9 @@ struct report_item {
 	uint32_t order;
 };
 
-/* What to do with an unknown key. In a file that a person wrote, it is an error, because it is
- * probably a typo. In a message from a program, it is ignored, because a later version may have
- * added it. */
+/* What to do with an unknown key. In a file that a person wrote, the key is an error, because it is
+ * probably a typo. In a message from another program, the key is ignored, because the sender may be
+ * a later version that has more keys. */
 enum report_unknown { UNKNOWN_REFUSED, UNKNOWN_IGNORED };
 
 struct report {
@@ -54,8 +54,8 @@ void report_limit(struct report *r, const struct node *n, enum report_at at, con
 void report_error_line(struct report *r, uint32_t line, uint32_t column, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Warn that each key of the map has no effect, except the keys in `known`. `known` is a list with a
- * space before and after each key, such as " a b ". */
+/* For each key of the map that is not in `known`, warn that the key has no effect. `known` is a
+ * list with a space before and after each key, such as " a b ". */
 void report_other_keys(struct report *r, const struct node *map, const char *known);
 
 /* Report each key that occurs twice in this map, except the key `except` (may be NULL). */

@@ -63,15 +63,17 @@ static bool is_secret_key(const char *key)
 static bool is_credentials(const struct node *map)
 {
 	/* A mapping with more keys than this cannot be a pool, so it is not searched for `servers`.
-	 * Otherwise each error in a huge mapping would repeat that slow search. */
+	 * The search is slow in a huge mapping, and would be repeated for each error in that
+	 * mapping. */
 	enum { POOL_KEYS_MAX = 256 };
 	return map != NULL && map->kind == NODE_MAP && map->key != NULL &&
 	       (is_secret_key(map->key) || node_key_is_among(map, " redis_users sasl_users ")) &&
 	       (map->count > POOL_KEYS_MAX || node_get(map, "servers") == NULL);
 }
 
-/* True for a key that may really be part of a password. Inside braces, a comma ends a value. So
- * YAML reads {password: ab,cd} as the password "ab", followed by a key "cd" that has no value. */
+/* True if the parser may have mistaken a part of a password for this key. Inside braces, a comma
+ * ends a value. So YAML reads {password: ab,cd} as the password "ab", followed by a key "cd" that
+ * has no value. */
 static bool is_stray_key(const struct node *n)
 {
 	enum { SIBLINGS_MAX = 64 };

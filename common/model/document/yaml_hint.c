@@ -100,7 +100,7 @@ static uint32_t line_before(struct slice text, uint32_t line)
 bool yaml_hint(struct slice text, uint32_t line, uint32_t context_line, char *out, size_t cap)
 {
 	if (text.n == 0) return false;
-	/* libyaml often notices a mistake only in the line after it. */
+	/* libyaml often notices a mistake one line too late, so also check the previous line. */
 	const uint32_t lines[] = { line, line_before(text, line), context_line };
 	enum { LINES = sizeof(lines) / sizeof(lines[0]) };
 	/* Check for lookalikes first, because users cannot see them. Also, ascii_hint() can give a

@@ -92,9 +92,9 @@ static bool has_name_like_option(struct slice command, const struct advice_names
 	return false;
 }
 
-/* If a name begins with '-', the command needs "--" before its operands, or the name would be
- * parsed as an option. In advice.def, a command's options come last, so move them in front of the
- * "--". */
+/* A name that begins with '-' would be parsed as an option. To prevent that, put "--" before the
+ * command's operands. The real options come last in advice.def, so they must then be moved in front
+ * of the "--". */
 static void put_command(struct slice command, const struct advice_names *names, struct scratch *out)
 {
 	if (!has_name_like_option(command, names)) {

@@ -35,8 +35,8 @@ struct advice_text {
 
 struct advice_text advice_text_of(enum advice which, const struct advice_names *names);
 
-/* The advice as a C string, for use as a function argument: ADVISE(RESUME, .pool = name). It is
- * valid only until the end of the statement. */
+/* The advice as a C string, for use as a function argument: ADVISE(RESUME, .pool = name). The
+ * string is valid only until the end of the statement. */
 #define ADVISE(id, ...) (advice_text_of(ADVICE_##id, &(struct advice_names){ __VA_ARGS__ }).text)
 
 /* Does `text` contain a twinringctl command? This looks only for the program's name. */

@@ -23,8 +23,8 @@ struct credentials {
 	const char *env;
 };
 
-/* The server's own credentials, else the pool's. `server` may be NULL. A server without a user of
- * its own has the pool's user. */
+/* Returns the server's own credentials if it has any, and otherwise the pool's. `server` may be
+ * NULL. A server without a user of its own has the pool's user. */
 struct credentials credentials_of(const struct pool_spec *pool, const struct server_spec *server);
 
 /* A shallow copy of `pool` with the user and password of `server`, for the handshake of a new
@@ -44,9 +44,9 @@ bool pool_has_extended_auth(const struct pool_spec *pool);
 char *credentials_read(const struct credentials *c, enum protocol protocol, char *why, size_t cap);
 
 /* Read all password files and variables that the pools of `t` name. If a pool is migrating to a new
- * ring, read those of the new ring too. `before` is the previous topology, or NULL. If a file
- * cannot be read, the password that `before` has for it is kept, and a warning is logged.
- * ERR_INVALID: a password is missing; *where_out says which. */
+ * ring, also read the files and variables that the new ring names. `before` is the previous
+ * topology, or NULL. If a file cannot be read, the password from `before` is kept, and a warning is
+ * logged. ERR_INVALID: a password is missing; *where_out says which. */
 enum err topology_read_passwords(struct topology *t, const struct topology *before,
 				 struct err_at *where_out);
 
@@ -61,7 +61,8 @@ void pool_check_credentials(const struct pool_spec *pool, const struct node *at,
 /* For a pool that is configured in the tree: report each password file that does not end in
  * ".password", and each variable that does not begin with TWINRING_PASSWORD. Without this check,
  * anyone who can write to the tree could steal any file or variable from a proxy's host. They would
- * add a server of their own, and name that file or variable as its password. */
+ * add a server of their own, and name that file or variable as its password. The proxy would then
+ * send the contents to that server. */
 void pool_check_password_names(const struct pool_spec *pool, const struct node *at,
 			       struct report *r);
 

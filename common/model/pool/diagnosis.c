@@ -183,8 +183,8 @@ static void add_listed_replicas(const struct patient *p, json_t *out)
 	}
 }
 
-/* The addresses of the replicas to blame for unconfirmed writes. A write fails only if no replica
- * confirms it, so every replica that follows the primary must be slow. */
+/* Returns the addresses of the replicas that are to blame for unconfirmed writes. A write fails
+ * only if no replica confirms it, so every replica that follows the primary must be slow. */
 static json_t *slow_replicas(const struct patient *p)
 {
 	json_t *following = json_array(), *others = json_array();
@@ -255,8 +255,8 @@ static void help_proxy_memory(struct patient *p)
 	else advise_after(p, "raise it, or look for large values: ", ADVICE_SEE_TOP);
 }
 
-/* Advise reading a log. In Kubernetes, the advice names the pod whose proxy saw the fault. That is
- * the fault's "seen_in_pod", or our own pod if that member is missing. */
+/* Advise reading a log. In Kubernetes, the advice names the pod whose proxy saw the fault. The
+ * fault has that pod in its member "seen_in_pod". If the member is missing, name our own pod. */
 static void help_log(struct patient *p, const json_t *fault, enum advice on_host,
 		     enum advice in_pod)
 {
@@ -413,10 +413,10 @@ bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t
 	const json_t *copy = NULL;
 	size_t i = 0;
 	if (*primary == '\0' || strcmp(seen_at, primary) == 0) return false;
-	/* The fault was seen at an address other than the primary's. It is outdated only if that
-	 * address belongs to another instance in the report. Proxies give an IP address in a fault.
-	 * So if the report lists the instances by host name, none of them matches, and the fault
-	 * counts as current. */
+	/* The fault was seen at an address other than the primary's. The fault is outdated only if
+	 * that address belongs to another instance in the report. Proxies give an IP address in a
+	 * fault. So if the report lists the instances by host name, no instance matches, and the
+	 * fault counts as current. */
 	json_array_foreach (json_object_get(report, "copies"), i, copy)
 		if (strcmp(text_in(copy, "address"), seen_at) == 0) return true;
 	return false;

@@ -19,7 +19,7 @@
 /* Where the pool's servers and options are configured. The tree is the fleet's shared state. */
 enum diagnosis_source { DIAGNOSIS_IN_TREE, DIAGNOSIS_IN_FILE, DIAGNOSIS_OF_DYNOMITE };
 
-/* Where the pool's servers come from. Servers from DNS cannot be added or replaced by a command. */
+/* Where the pool's servers come from. If they come from DNS, no command can add or replace one. */
 enum diagnosis_servers {
 	DIAGNOSIS_SERVERS_LISTED,
 	DIAGNOSIS_SERVERS_FROM_DNS,
@@ -45,8 +45,8 @@ void diagnosis_add(const struct diagnosis_context *context, json_t *fault);
 /* True if the fault was seen at an instance that is no longer the primary. */
 bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t *fault);
 
-/* Returns advice if the server has no primary and one of its instances refuses the coordinator's
- * commands. Otherwise returns NULL. If the server has no primary for another reason, the
+/* If the server has no primary, and one of its instances refuses the coordinator's commands,
+ * returns advice. Otherwise returns NULL. If the server has no primary for another reason, the
  * coordinator's report already contains advice. */
 json_t *diagnosis_of_copies(const struct diagnosis_context *context, const char *server);
 

@@ -2,7 +2,8 @@
  * servers.
  *
  * The option is not part of struct pool_spec. Rings and topologies hold only the servers that the
- * lookup found. So a program that does not know the option can use such a pool like any other.
+ * lookup found. So even a program that does not know the option can use the pool, as if the servers
+ * were listed.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: a zeroed source is not set. It owns its texts until dns_source_fini().

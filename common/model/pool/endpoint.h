@@ -1,11 +1,12 @@
 /* endpoint.h - where a server listens, as the user wrote it: a host and a port, or a path.
  *
- * A server is a named member of a ring. Its endpoint says how to reach it. Code that only connects
- * takes an endpoint and knows nothing of the ring. The host may be a DNS name with several
- * addresses (common/net/resolver.h): they all belong to the same endpoint.
+ * A server is a named member of a ring. Its endpoint says how to reach it. Code that only needs to
+ * connect is given an endpoint, and knows nothing of the ring. The host may be a DNS name with
+ * several addresses (common/net/resolver.h): they all belong to the same endpoint.
  *
  * Threads:   any; nothing is shared.
- * Ownership: assigning the struct borrows `host`. endpoint_copy() makes an endpoint that owns it.
+ * Ownership: assigning the struct borrows `host`. endpoint_copy() makes an endpoint that owns its
+ *            `host`.
  * Errors:    none.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_ENDPOINT_H

@@ -127,8 +127,8 @@ static enum fault refusal_within(struct slice text)
 }
 
 /* EXECABORT and script errors quote the error that caused them, so search inside those two. For all
- * other errors, look only at the prefix: they may quote text from the client, and that text could
- * look like a server error. */
+ * other errors, look only at the prefix. Those errors may quote text from the client, and that text
+ * could look like a server error. */
 static enum fault refusal_of_line(struct slice line)
 {
 	if (slice_begins(line, SLICE("-EXECABORT ")) ||

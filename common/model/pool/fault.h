@@ -8,7 +8,7 @@
  *
  * Threads:   any; the functions are pure.
  * Ownership: names are static. Returned texts are new references.
- * Errors:    a name from a newer program gets a generic description.
+ * Errors:    an unknown fault name, as a newer program may send, gets a generic description.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_FAULT_H
 #define TWINRING_COMMON_MODEL_POOL_FAULT_H
@@ -88,19 +88,19 @@ static inline bool fault_is_proxys(enum fault f)
 }
 
 /* Returns the fault that an error reply indicates. The reply may come from a server or from the
- * proxy itself. It may have several lines if it answers a transaction. */
+ * proxy itself. The reply to a transaction may have several lines. */
 enum fault fault_of_reply(struct slice reply);
 /* As fault_of_reply(), for a reply that is known to come from a server. This also recognizes errors
- * such as -CROSSSLOT. fault_of_reply() ignores those, because the proxy produces them too. */
+ * such as -CROSSSLOT. fault_of_reply() ignores such errors, because the proxy produces them too. */
 enum fault fault_of_server_reply(struct slice reply);
 /* The fault behind an error of the proxy. */
 enum fault fault_of_error(enum err e);
-/* Find a server's error at the start of `text`, or quoted in it as in "PING: -LOADING Redis is
- * loading". Returns the fault that the error shows. */
+/* Find a server's error in `text`. The error may be at the start, or follow a colon, as in "PING:
+ * -LOADING Redis is loading". Returns the fault that the error shows. */
 enum fault fault_quoted_in(const char *text);
 /* As fault_quoted_in(), for the result of a health check. `why` is the reason that a nanny (an
- * agent that probes servers) gives when it votes to eject a server. This function also recognizes
- * from `why` that the pool is configured with the wrong protocol. */
+ * agent that probes servers) gives when it votes to eject a server. If `why` shows that the pool is
+ * configured with the wrong protocol, this function recognizes that too. */
 enum fault fault_of_probe(const char *why);
 
 /* The fault's name in reports. A server's refusal has Redis's error prefix as its name, such as
@@ -109,8 +109,8 @@ const char *fault_name(enum fault f);
 /* FAULT_NONE: no fault has this name. */
 enum fault fault_by_name(const char *name);
 
-/* What is wrong, worded to follow a server's name: "answers -BUSY: ...". For a fault of the proxy
- * it is a whole sentence. */
+/* Returns what is wrong, as text to print after a server's name: "answers -BUSY: ...". For a fault
+ * of the proxy, the text is a whole sentence. */
 const char *fault_description(enum fault f);
 
 /* Describe the fault `report` in a sentence such as "s1 does not answer, since 12:00:00". The
@@ -121,12 +121,12 @@ json_t *fault_sentence(const json_t *report);
 /* Append ", since 12:00:00", with the date unless it is today. Appends nothing for 0. */
 void fault_put_since(json_int_t since_ms, struct scratch *out);
 
-/* A rack is a pool that holds one replica of all keys. This returns a list of sentences about the
- * data that a rack is missing. The list is empty if the rack is complete. The sentences come from
- * these optional gauges in the pool's report: "lacking_keys", "uncompared_servers",
+/* A rack is a pool that holds one replica of all keys. This function returns a list of sentences
+ * about the data that a rack is missing. The list is empty if the rack is complete. The sentences
+ * come from these optional gauges in the pool's report: "lacking_keys", "uncompared_servers",
  * "differing_keys" and "flagged_servers". The last two gauges mean that an operator must repair the
- * rack. With either of them, the report also has "repair", a text that suggests the command to
- * run. */
+ * rack. If either of the two is set, the report also has "repair", a text that suggests the command
+ * to run. */
 json_t *fault_rack_sentences(const json_t *report);
 /* As fault_rack_sentences(), but returns only the sentence that asks for a repair. Returns NULL if
  * no repair is needed. */
