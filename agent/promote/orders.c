@@ -13,8 +13,8 @@
 enum {
 	NUMBER_SIZE = 24,
 	USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX,
-	/* The timeout for a CLIENT PAUSE that should last until the coordinator ends it. It is
-	 * longer than any full sync, and than any outage of the coordinator. */
+	/* The timeout for a CLIENT PAUSE that should last until the coordinator ends it. The
+	 * timeout outlasts any full sync, and any outage of the coordinator. */
 	HOLD_MS = 7 * 24 * 3600 * 1000,
 };
 
@@ -93,8 +93,8 @@ static void write_guard(const struct server_case *c, const struct replica_view *
 }
 
 /* Returns the first value of a new progress counter: the Unix time in microseconds. No counter is
- * incremented as often as once per microsecond. So if a flush deletes the counter, the new one
- * starts above the old one's last value. */
+ * incremented as often as once per microsecond. So a counter never overtakes the clock. If a flush
+ * deletes the counter, the new counter starts above the last value of the old one. */
 static const char *counter_start(const struct server_case *c, uint64_t wall_us,
 				 char out[NUMBER_SIZE])
 {
@@ -168,8 +168,8 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	const struct copy *primary = case_primary(c);
 	const struct replica_view *v = &step->copy->view;
 	char user[USER_SIZE];
-	/* To force a full sync, first make the instance a master. That gives it a new replication
-	 * id, which the primary does not know. */
+	/* To force a full sync, first make the instance a master. The instance then gets a new
+	 * replication id, which the primary does not know. */
 	if (step->needs_full_sync) batch_add(b, "REPLICAOF", "NO", "ONE");
 	if (step->holds) write_hold(b);
 	config_set(b, "masteruser", user_of(v->role.process, user));
@@ -177,8 +177,8 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	if (d->uses_tls) config_set(b, "tls-replication", "yes");
 	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
 	/* A Redis 7.0 replica hangs for a minute if it gets its first `masterauth` in the middle of
-	 * a replication handshake. So abort any handshake in progress. A REPLICAOF aborts the
-	 * handshake only if the address changes. So first point the replica at port 0;
+	 * a replication handshake. So any handshake in progress must be aborted. REPLICAOF does
+	 * that only if the address changes. Therefore point the replica at port 0 first;
 	 * make_replica() then sets the real port. */
 	if (v->role.is_replica && step->copy->notes.is_new)
 		batch_add(b, "REPLICAOF", primary->host, "0");
@@ -187,17 +187,17 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	for (uint32_t i = 0; i < v->user_count; i++)
 		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user));
 	sync_rights_give_back(d->user_rules, d->own_user, b);
-	/* If the instance was a master, disconnect its clients, because they may still believe that
-	 * it is the primary. The exception is the old primary right after a planned promotion:
+	/* If the instance was a master, disconnect its clients, because they may still take it for
+	 * the primary. The exception is the old primary right after a planned promotion:
 	 * STEP_DISMISS disconnects its clients later. */
 	const bool is_dismissed_later =
 	    c->dismiss_us != 0 && copy_is(step->copy, c->retired.process);
 	if ((v->role.is_master || replica_view_is_cut(v)) && !is_dismissed_later) write_dismiss(b);
 }
 
-/* Enable or disable the replication logins on this instance: the ACL users of its followers and, on
- * a replica, its own `masteruser`. Connections that have already logged in stay open while their
- * user is off. */
+/* Enable or disable the replication logins on this instance: the ACL users of its followers and, if
+ * the instance is a replica, its `masteruser` setting. Connections that have already logged in stay
+ * open while their user is off. */
 static void switch_logins(const struct replica_view *v, bool is_on, struct batch *b)
 {
 	char user[USER_SIZE];
@@ -218,7 +218,7 @@ static void write_resave(const struct replica_view *v, struct slice users, struc
 		if (v->role.is_replica) batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off");
 		else batch_add(b, "ACL", "DELUSER", REWRITTEN_USER);
 		/* Save min-replicas-to-write as 0, because the server may have no replica when
-		 * Redis next reads the file. */
+		 * Redis next starts from its configuration file. */
 		config_set(b, "min-replicas-to-write", "0");
 		batch_add(b, "CONFIG", "REWRITE");
 		config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
@@ -241,8 +241,8 @@ static void write_lead(struct batch *b)
 /* Append the last commands for a master that the coordinator stops managing.
  *
  * If CONFIG REWRITE ran while the instance was a replica, its configuration file has a `replicaof`
- * line. The instance would restart as a replica, and nobody would make it a master again. So if
- * that may have happened, rewrite the file once more. */
+ * line. The instance would restart as a replica, and nobody would make it a master again. So if the
+ * file may have such a line, rewrite the file once more. */
 static void write_farewell(const struct replica_view *v, const struct order_details *d,
 			   struct batch *b)
 {
@@ -280,8 +280,8 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_ANSWER: break;
 	case STEP_CUT:
 		make_replica(&step->copy->view, out, "127.0.0.1", 0);
-		/* A planned promotion pauses the old primary before it cuts it. End that pause, so
-		 * that the blocked writes get -READONLY now. */
+		/* In a planned promotion, the old primary is first paused and then cut. End that
+		 * pause, so that the blocked writes get -READONLY now. */
 		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
 		break;
 	case STEP_LEAD:
@@ -303,9 +303,9 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_DISMISS: write_dismiss(out); break;
 	case STEP_GRANT: write_grant(step, details->password, out); break;
 	case STEP_REVOKE:
-		/* Kill the connection first. DELUSER also closes it, but not at once, so the
-		 * coordinator's next poll would still show the connection, as an unknown
-		 * replica. */
+		/* Kill the connection first. DELUSER would close the connection too, but only after
+		 * a delay. The coordinator's next poll would then still find the connection, and
+		 * take it for an unknown replica. */
 		batch_add(out, "CLIENT", "KILL", "USER", user_of(step->process, text));
 		batch_add(out, "ACL", "DELUSER", user_of(step->process, text));
 		break;

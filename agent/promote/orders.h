@@ -1,4 +1,4 @@
-/* orders.h - turns an order into the Redis commands that carry it out.
+/* orders.h - turns an order into the Redis commands that carry the order out.
  *
  * Terms:
  * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
@@ -40,8 +40,8 @@ struct order_details {
 void orders_write(const struct server_case *c, const struct step *step,
 		  const struct order_details *details, struct batch *out);
 
-/* Append the command that increments the progress counter. It is meant for a primary that accepts
- * writes. */
+/* Append the command that increments the progress counter. Send the command only to a primary that
+ * accepts writes. */
 void orders_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out);
 
 #endif

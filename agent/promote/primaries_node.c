@@ -24,7 +24,7 @@ struct primaries_node {
 	char path[STORE_PATH_MAX];
 	enum primaries_node_state state;
 	struct primaries written, sent, next;
-	/* `written` as JSON text; while a write is in flight, `sent` as JSON text */
+	/* the JSON text of `sent` while a write is in flight, and otherwise of `written` */
 	struct scratch text;
 	int32_t version;  /* the node's version; negative if there is no node */
 	uint64_t read_us; /* by clock_boot_us() */

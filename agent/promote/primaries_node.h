@@ -2,18 +2,18 @@
  * That node has a record for each server with replicas. The record names the server's primary, and
  * the replicas that follow that primary.
  *
- * A coordinator first "takes" the node. It reads the node, and then confirms that it is still the
- * elected coordinator. Then it writes the node back, with a token that identifies its own election.
- * That write changes the node's version, so any write that the previous coordinator had prepared
+ * A coordinator first "takes" the node. To do so, it reads the node, confirms that it is still the
+ * elected coordinator, and writes the node back with a token that identifies its own election. That
+ * write changes the node's version. So if the previous coordinator still sends a write, that write
  * fails. From then on the coordinator writes by compare-and-set, one write at a time. Each write
- * carries all changes since the last one.
+ * carries all changes since the previous write.
  *
  * If a write fails, or another writer appears, the coordinator has "lost" the node, and must take
  * it again.
  *
- * The node has a serial number, which each write increments. If the serial is lower than one that
- * this agent has seen before, the tree was restored from a backup. The records may then name
- * outdated primaries, so all of them are marked as unverified (`is_doubted`).
+ * The node has a serial number, which each write increments. If this agent has seen a higher serial
+ * than the node now has, the tree was restored from a backup. The records may then name outdated
+ * primaries, so all of them are marked as unverified (`is_doubted`).
  *
  * Threads:   the event loop's thread. Callbacks never come from within a call.
  * Ownership: the store, the leadership and the serial memory are borrowed. Call
@@ -49,11 +49,11 @@ struct primaries_node;
 
 struct primaries_node *primaries_node_new(const struct primaries_node_home *home, const char *pool,
 					  const struct primaries_node_events *events);
-/* Take the node, unless that is done or under way. */
+/* Take the node, unless it is already taken or being taken. */
 void primaries_node_open(struct primaries_node *l);
 /* Release the node, and drop changes that are not written. No callback follows. */
 void primaries_node_close(struct primaries_node *l);
-/* Call it when the node has changed in the tree. It checks whether somebody else has written it. */
+/* Check whether somebody else has written the node. Call this when the node has changed. */
 void primaries_node_check(struct primaries_node *l);
 /* Returns the records as they were last written to the tree, or NULL if the node is not taken. */
 const struct primaries *primaries_node_records(const struct primaries_node *l);

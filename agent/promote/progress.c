@@ -21,15 +21,16 @@ static bool same_history(const struct replica_view *a, const struct replica_view
 	return strcmp(a->role.history, b->role.history) == 0;
 }
 
-/* True if the replication offsets show that `a` has all writes of `b`. A master that was promoted,
- * or has restarted from a snapshot, has its previous replication id in `history_before`. */
+/* True if the replication offsets show that `a` has all writes of `b`. A master gets a new
+ * replication id when it is promoted, or restarts from a snapshot. Its previous id is then in
+ * `history_before`. */
 static bool has_offset_of(const struct replica_view *a, const struct replica_view *b)
 {
 	if (same_history(a, b)) return a->role.offset >= b->role.offset;
 	if (a->offset_before <= b->role.offset) return false;
 	/* `a` has all writes of `b` in two cases:
 	 * - The previous replication id of `a` is the present id of `b`.
-	 * - Both have the same previous id, and `b` has written nothing under its present one. */
+	 * - Both have the same previous id, and `b` has written nothing under its present id. */
 	return strcmp(a->history_before, b->role.history) == 0 ||
 	       (strcmp(a->history_before, b->history_before) == 0 &&
 		b->offset_before > b->role.offset);
@@ -71,8 +72,8 @@ static bool contains(const struct server_case *c, const struct copy *a, const st
 	if (has_counters && x->progress != y->progress) return x->progress > y->progress;
 	if (has_offset_of(x, y)) return true;
 	/* Equal counters do not quite prove equal data. Just before the primary failed, a client
-	 * may have begun to write without incrementing the counter. So compare the key counts
-	 * too. */
+	 * may have begun to write without incrementing the counter, and the coordinator may not
+	 * have noticed. So compare the key counts too. */
 	return trusts_equal_counters && has_counters && lasting_keys(x) >= lasting_keys(y);
 }
 

@@ -13,8 +13,8 @@
  * The label and the progress counter are ordinary keys, so they are in every replica, snapshot and
  * AOF. Within one term, all data comes from one primary, in one order. So the instance with the
  * higher counter has all writes of the other. If the terms differ, the instance with the higher
- * term is more up to date. That is because each term begins with all writes that were acknowledged
- * in earlier terms.
+ * term is more up to date. The reason is that the primary of a new term starts with all writes that
+ * were acknowledged in earlier terms.
  *
  * There is one exception: a primary that restarts may lose acknowledged writes. The record lists
  * each range of possibly lost writes as a "gap".
@@ -33,9 +33,8 @@ bool progress_is_known(const struct server_case *c, const struct copy *copy);
 struct data_position progress_position(const struct server_case *c, const struct copy *copy);
 /* True if `a` is known to have every acknowledged write that `b` has. */
 bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b);
-/* A stricter form of progress_contains(), which does not accept equal counters as proof. So its
- * result is right even if a client writes without incrementing the counter, and the coordinator has
- * not noticed that client yet. */
+/* As progress_contains(), but equal counters never count as proof. So the result is right even if a
+ * client that the coordinator has not noticed yet writes without incrementing the counter. */
 bool progress_surely_contains(const struct server_case *c, const struct copy *a,
 			      const struct copy *b);
 /* True if the instance can replicate from `primary` by a partial resync instead of a full sync,
@@ -46,8 +45,8 @@ bool progress_can_resume(const struct server_case *c, const struct copy *copy,
  * That is so if `silent` was disconnected from the primary, and `a` has data from after that
  * moment. */
 bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent);
-/* Returns a negative number if `a` seems to have less data than `b`, 0 if it seems to have the
- * same, and a positive number if more. This is an estimate, not proof. */
+/* Estimates which instance has more data. The result is positive if `a` seems to have more,
+ * negative if `b` does, and 0 if they seem equal. It is not proof. */
 int progress_rank(const struct server_case *c, const struct copy *a, const struct copy *b);
 /* True if the instance may have writes from a gap. Those writes were acknowledged, but the primary
  * lost them when it restarted. */

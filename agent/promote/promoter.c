@@ -11,9 +11,9 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 
-/* A server is "unprotected" if it could not survive the loss of its primary. When the reason for
- * that changes, the new reason is logged only after it has lasted for REASON_LASTS_US. This delay
- * doubles with each log entry, so that frequent changes do not fill the log. */
+/* A server is "unprotected" if it could not survive the loss of its primary. The reason why it is
+ * unprotected can change. A new reason is logged only after it has lasted for REASON_LASTS_US. This
+ * delay doubles with each log entry, so that frequent changes do not fill the log. */
 enum { REASON_LASTS_US = 2000000, REASON_LASTS_MAX_US = 600000000 };
 
 /* One server. */
@@ -23,8 +23,8 @@ struct promoter_entry {
 	struct server_driver *driver;
 	char name[COPY_SERVER_SIZE];
 	char wish_path[STORE_PATH_MAX];
-	/* The driver may be working on an operator's request for a promotion (a "wish"). This is
-	 * the stat of the node that holds the request. */
+	/* The stat of the node that holds an operator's request for a promotion (a "wish"), if the
+	 * driver is working on such a request. */
 	struct store_stat wish_stat;
 	int64_t answered_id; /* modification id of the request that was answered last */
 	bool is_named;
@@ -76,7 +76,7 @@ static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *st
 	struct promoter *p = ctx;
 	if (rc == STORE_OK) return;
 	/* The answer to an operator's request could not be written. Forget which requests were
-	 * answered, so that each request without an answer in the tree goes to its driver again. */
+	 * answered, so that each driver gets its request again if the tree has no answer to it. */
 	for (struct promoter_entry *e = p->entries; e; e = e->next) e->answered_id = 0;
 	p->events.on_change(p->events.ctx);
 }
@@ -315,8 +315,8 @@ void promoter_plan(struct promoter *p, const struct server_driver_plan *plan,
 		   enum nannies_view nannies)
 {
 	struct promoter_entry *e = find_entry(p, plan->settings.server);
-	/* Do not create a driver while the primaries node is being written. A new driver starts
-	 * from the server's record, and that write may delete the record. */
+	/* Do not create a driver while the primaries node is being written. A new driver would
+	 * start from the server's record, but the write in flight may be deleting that record. */
 	if (!e && primaries_node_is_writing(p->primaries_node)) {
 		p->lacks_drivers = true;
 		return;

@@ -11,8 +11,8 @@
  *
  * The promoter has a driver (server_driver.h) for each server with replicas. A driver polls the
  * server's instances and decides what to do. The promoter writes these decisions to the pool's
- * primaries node (primaries_node.h). It also answers operators' requests for a promotion, and
- * publishes the servers' status in pools/P/copies.
+ * primaries node (primaries_node.h). The promoter also answers operators' requests for a promotion,
+ * and publishes the servers' status in pools/P/copies.
  *
  * Threads:   the event loop's thread. Callbacks never come from within a call.
  * Ownership: plans are borrowed for the call. Free the promoter after the store.
@@ -27,8 +27,8 @@
 #include "agent/store/mirror.h"
 
 struct promoter_events {
-	/* Something has changed. The owner must list the servers again (see promoter_begin()), and
-	 * call promoter_admission() again. */
+	/* Something has changed. The owner must pass in the pool's servers again (see
+	 * promoter_begin()), and call promoter_admission() again. */
 	void (*on_change)(void *ctx);
 	/* `what` is the name of an event, for the log and for webhooks. */
 	void (*on_event)(void *ctx, const char *what, const char *server, const char *why);
@@ -40,9 +40,9 @@ struct promoter;
 struct promoter *promoter_new(const struct primaries_node_home *home, struct mirror *mirror,
 			      const char *pool, const struct promoter_events *events);
 
-/* To list the pool's servers, call promoter_begin(), then promoter_plan() for each server, then
- * promoter_end(). If a server is left out, its driver is freed and its record is deleted. Pass true
- * as `has_replicas` if any server needs a driver.
+/* To tell the promoter which servers the pool has, call promoter_begin(), then promoter_plan() for
+ * each server, then promoter_end(). If a server is left out, its driver is freed and its record is
+ * deleted. Pass true as `has_replicas` if any server needs a driver.
  *
  * If promoter_begin() returns false, skip the other two calls. In that case either there is nothing
  * to do, or this coordinator has no write access to the primaries node yet. */
@@ -55,10 +55,10 @@ void promoter_end(struct promoter *p);
 
 /* Decide whether the pending spec may be applied. ADMISSION_GOOD means that each server of that
  * spec either has a primary with a label, or is down. A server that is down does not delay the
- * spec: its driver sets it up later, when it answers.
+ * spec: the driver sets that server up later, when the server answers.
  *
  * Labels are written only after all servers have passed the checks of admission.h. *is_judged_out
- * becomes true as soon as they have passed, even if some labels are not written yet. */
+ * becomes true as soon as the servers have passed, even if some labels are not written yet. */
 enum admission promoter_admission(struct promoter *p, bool *is_judged_out,
 				  char why[REPORT_WHY_SIZE]);
 /* Returns a new reference to {SERVER: REPORT}. replica_report.h has the format of a report. */

@@ -60,8 +60,8 @@ struct replica_link {
 	/* when to run ACL DRYRUN next; UINT64_MAX if the instance does not support it */
 	uint64_t rights_due_us;
 
-	/* When each probe in flight was sent. There are two only if an order was sent during a
-	 * probe. */
+	/* When each probe in flight was sent. Each order is followed by a probe, so two probes are
+	 * in flight if an order was sent during a probe. */
 	uint64_t asked_us[2];
 	uint32_t probe_count, probe_row;
 	struct replica_view coming;
@@ -132,8 +132,8 @@ static const struct {
 	bool may_fail;
 } probe_rows[] = {
 	/* These three GETs must come before INFO, which reports the replication offset. In the
-	 * opposite order, a write could arrive in between, and the view would have a value that is
-	 * newer than its offset. */
+	 * opposite order, a write could arrive in between, and the keys' values in the view would
+	 * be newer than the view's offset. */
 	{ { "GET", REDIS_LABEL_KEY }, replica_view_read_label, true },
 	{ { "GET", REDIS_COPIES_KEY }, replica_view_read_copies, true },
 	{ { "GET", REDIS_PROGRESS_KEY }, replica_view_read_progress, true },
@@ -176,8 +176,8 @@ static void end_probe(struct replica_link *l)
 	note_answer(l);
 	l->probe_count--;
 	l->probe_row = 0;
-	/* If GET could not read the keys, the instance was still loading. Treat it as loading even
-	 * if INFO, which ran a moment later, says that the loading has finished. */
+	/* If GET could not read the keys, the instance was still loading. Treat the instance as
+	 * loading even if INFO, which ran a moment later, says that the loading has finished. */
 	if (!v->knows_keys && v->role.is_master) v->is_loading = true;
 	if (!l->error[0] && !v->role.process[0])
 		snprintf(l->error, sizeof(l->error), "INFO has no run_id");
@@ -357,8 +357,8 @@ static void confirm(struct replica_link *l)
 }
 
 /* These commands test whether the instance knows and allows each command that the coordinator
- * needs. They change nothing: each one only reads, has an invalid argument, or names a user that
- * does not exist. */
+ * needs. They change nothing, because each is read-only, or has an invalid argument, or names a
+ * user that does not exist. */
 static const struct {
 	const char *name, *words[4];
 } trial_rows[] = {

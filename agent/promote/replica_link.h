@@ -10,11 +10,12 @@
  * Two coordinators must not give orders to one instance. So each new connection goes through a
  * handshake:
  * 1. The link names its connection with CLIENT SETNAME, so that a later coordinator can find it.
- * 2. It waits until the tree has confirmed again that this agent is the coordinator.
- * 3. It closes the connections of all other coordinators to the instance.
+ * 2. The link waits until the tree has confirmed again that this agent is the coordinator.
+ * 3. The link closes all other coordinators' connections to the instance.
  *
- * Only after that does the link trust the instance's replies, or send it an order. A former
- * coordinator that reconnects gets no confirmation in step 2, so it can give no more orders.
+ * Until the handshake is done, the link sends no order, and does not trust the instance's replies.
+ * A former coordinator that reconnects gets no confirmation in step 2, so it can give no more
+ * orders.
  *
  * Threads:   the agent's loop. Callbacks must not free the link.
  * Ownership: the link updates the fields under "Facts" in its `copy`. The peer is copied; the
@@ -29,7 +30,8 @@
 
 struct leadership {
 	/* True if a check that began after `boot_us` (clock_boot_us()) has confirmed that this
-	 * agent is the coordinator. Otherwise it starts such a check, so call it again later. */
+	 * agent is the coordinator. Otherwise the function starts such a check and returns false;
+	 * call it again later. */
 	bool (*is_confirmed_since)(void *ctx, uint64_t boot_us);
 	void *ctx;
 	char token[COPY_TOKEN_SIZE]; /* unique for each election of an agent */

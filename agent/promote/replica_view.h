@@ -10,12 +10,12 @@
  * Each replica logs in to its primary with an ACL user that is named after the replica's run_id
  * ("process").
  *
- * The coordinator also stores a few facts on each instance outside its keys. To do so, it creates
- * disabled ACL users whose names encode those facts. These are the "marker users".
+ * A few more facts about an instance are stored there without using keys. The coordinator encodes
+ * them in the names of disabled ACL users, the "marker users".
  *
  * Threads:   any; the functions are pure.
  * Ownership: a plain value without pointers.
- * Errors:    a reply that is an error, or is not understood, leaves its fields as they are.
+ * Errors:    if a reply is an error or is not understood, the view's fields stay as they are.
  */
 #ifndef TWINRING_AGENT_PROMOTE_REPLICA_VIEW_H
 #define TWINRING_AGENT_PROMOTE_REPLICA_VIEW_H
@@ -60,8 +60,8 @@ struct replica_view {
 	/* From INFO. */
 	struct redis_role role;
 	char history_before[COPY_PROCESS_SIZE]; /* master_replid2: its previous replication id */
-	/* second_repl_offset: the instance has all writes that were made under the previous
-	 * replication id at offsets below this one */
+	/* second_repl_offset: below this offset, the instance has all writes that were made under
+	 * the previous replication id */
 	uint64_t offset_before;
 	char master_host[COPY_ADDRESS_SIZE];
 	uint64_t master_port, tcp_port;
@@ -86,7 +86,7 @@ struct replica_view {
 	/* maxmemory-policy is allkeys-random or allkeys-lrm, respectively */
 	bool evicts_at_random, evicts_unwritten;
 
-	/* From the coordinator's three keys. They cannot be read while the instance loads its
+	/* From the coordinator's three keys. These keys cannot be read while the instance loads its
 	 * data. */
 	bool knows_keys;
 	bool has_label, has_bad_label;
@@ -145,12 +145,12 @@ uint64_t replica_view_data_keys(const struct replica_view *v);
 bool replica_view_has_data(const struct replica_view *v);
 /* True if the instance answers writes with -MISCONF, because it cannot write to its disk. */
 bool replica_view_refuses_writes(const struct replica_view *v);
-/* True if another client has run CONFIG REWRITE on this Redis process since the coordinator last
- * ran it. The second function does the same for ACL SAVE. */
+/* True if this Redis process has run CONFIG REWRITE for another client since the coordinator's own
+ * last CONFIG REWRITE. The second function does the same for ACL SAVE. */
 bool replica_view_has_new_rewrite(const struct replica_view *v);
 bool replica_view_has_new_acl_save(const struct replica_view *v);
-/* The marker user with SAVED_USER_PREFIX records which calls of CONFIG REWRITE and ACL SAVE the
- * coordinator has already handled. True if ACL LOAD has deleted that user. Until the coordinator
+/* True if ACL LOAD has deleted the marker user with SAVED_USER_PREFIX. That user records which
+ * calls of CONFIG REWRITE and ACL SAVE the coordinator has already handled. Until the coordinator
  * has created that user again, replica_view_has_new_rewrite() is false. */
 bool replica_view_has_lost_saved_user(const struct replica_view *v);
 /* Build the name of the marker user with SAVED_USER_PREFIX. The name records how many calls of

@@ -1,5 +1,5 @@
 /* report_node.h - writes the node pools/P/copies, in which operators read the status of each server
- * with replicas. replica_report.h describes its format.
+ * with replicas. replica_report.h describes the node's format.
  *
  * Threads:   the event loop's thread.
  * Ownership: reports are copied. The store (the connection to the tree) is borrowed. Free the store
@@ -17,8 +17,8 @@ struct report_node;
 
 struct report_node *report_node_new(struct io_loop *loop, struct store *store, const char *pool);
 /* Delay all writes of the node until report_node_set() has been called for this server. Until then
- * the node keeps the previous coordinator's reports. That is better than a node from which a server
- * is missing. */
+ * the node keeps the previous coordinator's reports. Those old reports are better than a node in
+ * which this server is missing. */
 void report_node_expect(struct report_node *n, const char *server);
 /* Set the server's report. If `report` is NULL, leave the server out of the node. */
 void report_node_set(struct report_node *n, const char *server,

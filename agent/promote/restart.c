@@ -40,19 +40,20 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	 * address. */
 	if (copy == primary)
 		return v->has_label ? progress_is_known(c, copy) : !replica_view_has_data(v);
-	/* If the primary has restarted without its data, promote no replica while the record is
-	 * `alone` or doubted. Some acknowledged writes may then exist only in a snapshot or AOF
-	 * that the primary has not loaded, and that an operator could still restore. */
+	/* If the record is `alone` or doubted, the replicas may be missing acknowledged writes. If
+	 * the primary has also restarted without its data, those writes may exist only in a
+	 * snapshot or AOF that the primary has not loaded. An operator could still restore that
+	 * file, so promote no replica. */
 	if ((c->record.alone || c->record.is_doubted) && !progress_is_known(c, primary))
 		return false;
 	return c->settings.is_automatic && copy->is_listed && progress_is_known(c, copy) &&
 	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
 }
 
-/* True if `a` is the better leader of two instances that seem to have the same data. They can still
- * differ by writes that did not increment the progress counter, and an instance that has restarted
- * may have lost those writes. So prefer a follower: it still has the run_id that is in the record,
- * so it has not restarted. */
+/* True if `a` is the better leader of two instances that seem to have the same data. The two can
+ * still differ by writes that did not increment the progress counter, and a restart may have lost
+ * those writes. So prefer a follower. A follower still has the run_id that is in the record, which
+ * proves that it has not restarted. */
 static bool wins_tie(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	if (case_is_follower(c, a) != case_is_follower(c, b)) return case_is_follower(c, a);
@@ -74,7 +75,8 @@ const struct copy *restart_leader(const struct server_case *c)
 }
 
 /* Cut the replicas before comparing their data. Otherwise their data could still change: a stalled
- * replica may have received writes before the primary restarted, and not have applied them yet. */
+ * replica may hold writes that it received before the primary restarted, but has not applied
+ * yet. */
 static bool cut_replicas(const struct server_case *c, struct step *out)
 {
 	bool all = true;

@@ -17,12 +17,13 @@
  * - The progress counter is a key that proxies increment after their writes. It shows which
  *   instance is more up to date.
  *
- * The most up-to-date instance is called the "leader". It becomes the primary, but only once it is
- * certain that no other instance has more writes.
+ * The most up-to-date instance is called the "leader". The leader becomes the primary, but only
+ * once the coordinator is certain that no other instance has more writes.
  *
  * Even the leader may be missing acknowledged writes, just as a Redis without replicas can lose
  * writes in a restart. The record keeps the range of the possibly lost writes as a "gap". If an
- * instance later returns with writes from a gap, its data is never overwritten.
+ * instance later returns with writes from a gap, the coordinator never overwrites that instance's
+ * data.
  *
  * Threads, ownership, errors: as server_case.h.
  */
@@ -34,7 +35,7 @@
 /* True if the Redis at the recorded primary's address answers with another run_id. */
 bool restart_has_happened(const struct server_case *c);
 /* Returns an instance that may have more writes than `leader`, or NULL if there is none. `leader`
- * must answer. */
+ * must have answered its last poll. */
 const struct copy *restart_obstacle(const struct server_case *c, const struct copy *leader);
 /* Returns the instance that may become the primary without an operator's decision, or NULL. */
 const struct copy *restart_leader(const struct server_case *c);

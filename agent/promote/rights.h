@@ -1,8 +1,7 @@
-/* rights.h - checks whether a Redis allows the commands that Twinring would send to it if it were
- * the primary.
+/* rights.h - checks whether a Redis allows the commands that Twinring sends to a primary.
  *
- * The check uses ACL DRYRUN, which does not run the commands. So it also works on a Redis that is
- * paused or read-only. Redis 6.2 does not have ACL DRYRUN.
+ * The check uses ACL DRYRUN, which does not run the commands. So the check also works on a Redis
+ * that is paused or read-only. Redis 6.2 does not have ACL DRYRUN.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller owns all.

@@ -63,8 +63,8 @@ static bool set_up(struct server_case *c, struct step *out)
 	return step_record(out, &first, "%s is the first primary", first.primary.address);
 }
 
-/* If the labels show a later primary or term than the record, update the record. The tree may have
- * been restored from a backup. */
+/* If the labels show a later primary or term than the record does, update the record. That can
+ * happen after the tree was restored from a backup. */
 static bool follow_labels(const struct server_case *c, struct step *out)
 {
 	const uint64_t term = case_highest_term(c);
@@ -123,9 +123,9 @@ static bool adjust_copies(const struct server_case *c, struct step *out)
 	return false;
 }
 
-/* True if the unverified record turns out to be right. It is not enough to ask the recorded
- * primary, because it would not know that it has been replaced. So all other instances must answer,
- * and none may have a label of a later term. */
+/* True if the unverified record turns out to be right. Asking the primary that the record names is
+ * not enough: if that primary had been replaced, it would not know. So all other instances must
+ * answer, and none may have a label of a later term. */
 static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 {
 	return case_all_answer(c) && primary->is_listed &&
@@ -140,8 +140,8 @@ static bool refuses_office(const struct server_case *c, const struct copy *prima
 
 /* True if the primary cannot write to its disk, no follower is connected, and a failover is
  * possible. Such a primary lets no replica reconnect, so a planned promotion cannot begin, and only
- * a failover helps. A follower may be missing the primary's last writes. But no replica confirmed
- * those writes, so clients got no acknowledgement for them. */
+ * a failover helps. The failover is safe even if a follower is missing the primary's last writes:
+ * no replica confirmed those writes, so clients got no acknowledgement for them. */
 static bool is_stranded(const struct server_case *c, const struct copy *primary)
 {
 	if (!replica_view_refuses_writes(&primary->view) || c->settings.mode != CASE_IN_FORCE ||
@@ -155,8 +155,8 @@ static bool is_stranded(const struct server_case *c, const struct copy *primary)
 }
 
 /* True if the replicas and the nannies cannot reach the primary, so that a failover should begin
- * although the coordinator still reaches it. If a failover could lose acknowledged writes, the
- * result is true only when an operator has asked for a promotion and accepts the loss. */
+ * although the coordinator still reaches the primary. If a failover could lose acknowledged writes,
+ * the result is true only when an operator has asked for a promotion and accepts the loss. */
 static bool is_cut_off(const struct server_case *c)
 {
 	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
@@ -164,8 +164,8 @@ static bool is_cut_off(const struct server_case *c)
 	    c->now_us < c->notes.recorded_us + TAKING_OFFICE_US + case_stale_us(c))
 		return false;
 	/* Wait if the primary was recently silent, because it may only have run a slow command. The
-	 * nannies' votes against it may date from that time. And the replicas may lag only because
-	 * they are now running the same slow command. */
+	 * nannies may have cast their votes against the primary during that command. And the
+	 * replicas may lag only because they are now running the same slow command. */
 	if (c->notes.silent_us != 0 && c->now_us < c->notes.silent_us + 3 * case_stale_us(c))
 		return false;
 	return failover_is_possible(c) || (c->has_wish && c->wish.lose_writes);
@@ -256,9 +256,9 @@ static bool on_well(struct server_case *c, struct copy *primary, struct step *ou
 	counting_watch(c);
 	if (c->notes.switchover.phase != SWITCHOVER_NONE) return switchover_next(c, out);
 	/* A promotion first raises the term in the record, say from 4 to 5. If the promotion is
-	 * then aborted, the rules below write term 5 into the present primary's label. A new
-	 * primary therefore needs term 6. Clear `raised_term`, so that the next promotion raises
-	 * the term again. */
+	 * then aborted, the rules below write term 5 into the present primary's label. A later
+	 * promotion must therefore use term 6. Clear `raised_term`, so that the next promotion
+	 * raises the term again. */
 	c->notes.raised_term = 0;
 	if (healthy_primary_next(c, out) || answer_wish(c, out)) return true;
 	const enum case_mode mode = c->settings.mode;

@@ -14,8 +14,9 @@
  *   clients, and gets none from a primary.
  * - The notes are what the rules remember between calls.
  *
- * Each call decides from the record and from the latest poll of each instance. So a coordinator can
- * stop after any step, and its successor continues from there. The rules are in these modules:
+ * Each call decides from the record and from the latest poll of each instance. So if a coordinator
+ * stops after any step, its successor can continue with the next step. The rules are in these
+ * modules:
  * - admission.h makes the first record.
  * - healthy_primary.h acts while the primary is healthy.
  * - failover.h acts when the primary has failed.
@@ -34,8 +35,8 @@
  * been polled after the order. */
 bool rules_next(struct server_case *c, struct step *out);
 /* Call it when the instance `copy` has carried out an order of this kind without an error. Some
- * orders to the primary concern one follower; pass that one as `follower`, or else NULL. Set
- * c->now_us first. */
+ * orders to the primary concern one follower; pass that follower as `follower`. For other orders,
+ * pass NULL. Set c->now_us first. */
 void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
 		     struct copy *follower);
 

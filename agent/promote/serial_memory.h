@@ -1,13 +1,13 @@
 /* serial_memory.h - remembers the highest serial number that this agent has seen in each pool's
  * node pools/P/primaries.
  *
- * That node names the primary of each server with replicas, and each write increments its serial.
- * Every agent that may become the coordinator watches these nodes, and keeps the serials in a file.
- * If the tree later has a lower serial than the file, the tree was restored from a backup.
+ * That node names the primary of each server with replicas, and each write increments the node's
+ * serial. Every agent that may become the coordinator watches these nodes, and keeps the serials in
+ * a file. If the tree later has a lower serial than the file, the tree was restored from a backup.
  *
  * The nodes also have each server's term, a number that grows with each promotion. The agent passes
- * the terms to its host's proxies. So a proxy learns of a promotion even if it cannot reach the new
- * primary.
+ * the terms to its host's proxies. So even a proxy that cannot reach the new primary learns of a
+ * promotion.
  *
  * Threads:   the event loop's thread; saving a new serial blocks on the disk.
  * Ownership: the store is borrowed. Call serial_memory_free() after the store is freed.

@@ -45,8 +45,8 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 }
 
 /* True if the primary may just be running a slow command. Such a primary gets more time to answer,
- * because a promotion would lose that command. It gets no extra time if an operator has asked for a
- * promotion. */
+ * because a promotion would lose that command. If an operator has asked for a promotion, the
+ * primary gets no extra time. */
 static bool may_run_slow_command(const struct server_case *c, const struct copy *copy)
 {
 	const bool is_busy = copy->is_stalled || copy_refusal(copy) == FAULT_BUSY;
@@ -54,8 +54,8 @@ static bool may_run_slow_command(const struct server_case *c, const struct copy 
 }
 
 /* True if something besides this coordinator's probes shows that `copy` has failed. For the
- * primary, that is the nannies' vote against it. For a replica, it is that the primary gets
- * acknowledgements from no replica at all. */
+ * primary, the evidence is the nannies' vote against it. For a replica, the evidence is that the
+ * primary gets acknowledgements from no replica at all. */
 static bool others_miss(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);
@@ -106,8 +106,8 @@ bool case_owns_label(const struct server_case *c, const struct label *label)
 	    (strcmp(label->cluster, s->cluster) == 0 || names_have(s->former, label->cluster)))
 		return true;
 	/* If the server has no record yet, also accept a label that names another fleet or pool,
-	 * provided that it names the same ring. In that case the servers are the same as before:
-	 * either the tree was recreated, or the pool was renamed. */
+	 * provided that the label names the same ring. In that case the servers are the same as
+	 * before: either the tree was recreated, or the pool was renamed. */
 	return !c->has_record && label->ring[0] && strcmp(label->ring, s->ring) == 0;
 }
 

@@ -3,7 +3,8 @@
  *
  * The rules (rules.h) do no I/O and read no clock. Their caller fills in the facts, asks for the
  * next step, carries it out, and asks again. The rules keep working state ("notes") in the case. A
- * new coordinator starts without the notes, so no guarantee may depend on them.
+ * new coordinator starts without the notes, so the rules must keep their guarantees even if the
+ * notes are lost.
  *
  * Terms of this folder:
  * - The server consists of a Redis primary and its replicas. Each is an instance (`struct copy`).
@@ -49,14 +50,14 @@ enum {
 	COPY_WHY_SIZE = 200,
 };
 
-/* What the rules remember about an instance. These notes are cleared when the instance's run_id
- * changes, or the primary's. */
+/* What the rules remember about an instance. These notes are cleared when the run_id of the
+ * instance or of the primary changes. */
 struct copy_notes {
 	char process[COPY_PROCESS_SIZE];
 	struct replica_progress progress;
-	/* A follower logs in to the primary with an ACL user of its own. This is when that user
-	 * last got a new password on the primary. It is reset to 0 once that password has been sent
-	 * to the instance too. */
+	/* A follower logs in to the primary with an ACL user of its own. `granted_us` is when that
+	 * user last got a new password on the primary. The field is reset to 0 once the password
+	 * has been sent to the follower too. */
 	uint64_t granted_us;
 	uint64_t joined_us; /* When the instance was last told to follow. */
 	bool is_new;	    /* It has become a follower, but has not been told to follow yet. */
@@ -69,11 +70,11 @@ struct copy_notes {
 	uint64_t held_us;
 	/* When the coordinator became sure that this paused follower is locked out of the primary.
 	 * A follower that is locked out cannot log in again, so it cannot begin another full sync.
-	 * To lock it out, the coordinator changes its password on the primary only (step 2 in
-	 * joining.h). */
+	 * To lock a follower out, the coordinator changes the follower's password on the primary,
+	 * and does not tell the follower (step 2 in joining.h). */
 	uint64_t sealed_us;
-	/* The instance is a replica of the primary, or of port 0 (it is cut). If it is removed from
-	 * the spec, STEP_DETACH must turn it into a standalone master. */
+	/* True while the instance replicates from the primary, or is cut. If such an instance is
+	 * removed from the spec, STEP_DETACH must turn it into a standalone master. */
 	bool is_owed_detach;
 	bool is_unpaused; /* The instance's last order was STEP_UNPAUSE. */
 	/* The instance was missing data, because it had skipped writes or evicted keys. It has
@@ -88,13 +89,13 @@ struct copy_notes {
 	uint32_t sluggish_bits;
 	bool is_sluggish;
 
-	/* The client id of its replication connection, in the primary's last view; 0 if it has
-	 * none. */
+	/* The client id of this instance's replication connection, as the primary's last view shows
+	 * it; 0 if there is no such connection. */
 	uint64_t connection_id;
 	/* How many full syncs it has begun since it was last in sync. */
 	uint32_t full_sync_count;
 	uint32_t rest_minutes; /* The length of its last backoff after failed full syncs. */
-	/* Its backoff ends, and it may begin a full sync again, at this time. */
+	/* When its backoff ends, so that it may begin a full sync again. */
 	uint64_t rest_until_us;
 };
 
@@ -177,8 +178,7 @@ struct planned_switchover {
 	uint64_t pause_sent_us, paused_us;
 	/* the target has all writes that the primary acknowledged before its pause */
 	bool is_drained;
-	/* The target has all writes that the primary ran, including those that it did not
-	 * acknowledge. */
+	/* The target has all writes that the primary ran, even the unacknowledged ones. */
 	bool is_exact;
 	bool is_cut_in_time; /* the primary was cut before its CLIENT PAUSE could time out */
 	/* since when an operator's request has waited for the target to be in sync */
@@ -199,7 +199,7 @@ struct counting_notes {
 	bool is_counting;      /* the coordinator has counted, but no view shows that yet */
 	uint64_t counted_us;   /* when the coordinator last counted */
 	uint64_t suspect_us;   /* since when the primary has changes that no writer has counted */
-	uint64_t uncounted_us; /* when a writer was last seen that does not increment the counter */
+	uint64_t uncounted_us; /* when a writer that does not count was last seen */
 };
 
 /* What the rules remember about the primary. These notes are cleared when the record names another
@@ -214,8 +214,8 @@ struct case_notes {
 	uint64_t silent_us; /* when it last failed to answer */
 	/* When a stall of the primary or of the coordinator was last noticed. */
 	uint64_t unseen_us;
-	/* When STEP_GUARD last ran. That step leaves only the followers' ACL users with the right
-	 * to send SYNC and PSYNC. */
+	/* When STEP_GUARD last ran. After that step, only the followers' ACL users may send SYNC
+	 * and PSYNC. */
 	uint64_t guarded_us;
 	/* Since when polls have shown that the primary requires a replica for each write; 0 if it
 	 * does not require one. */
@@ -263,8 +263,8 @@ struct server_case {
 	char why[REPORT_WHY_SIZE]; /* why there is no primary */
 	bool needs_operator;
 	/* The coordinator finds that the primary has failed, but begins no promotion, because most
-	 * nannies still reach the primary. If the primary is really down, this lasts only until the
-	 * nannies' probes fail too. */
+	 * nannies still reach the primary. If the primary is really down, the veto lasts only until
+	 * the nannies' probes fail too. */
 	bool is_vetoed;
 };
 
@@ -330,11 +330,11 @@ bool case_follows_as(const struct server_case *c, const struct copy *copy,
  * option `health.fall` (settings.fall) says how many. There are two special cases:
  * - If `waits_for_busy` is set, a primary that may be running a slow command counts as failed only
  *   after BUSY_PRIMARY_MS.
- * - One failed probe is enough if the instance has never answered this coordinator, and there is a
- *   second sign of the failure. For a primary, that sign is the nannies' vote against it. For a
- *   replica, the sign is that the primary gets acknowledgements from no replica at all. */
+ * - If the instance has never answered this coordinator, and there is a second sign of the failure,
+ *   one failed probe is enough. For a primary, that sign is the nannies' vote against the primary.
+ *   For a replica, the sign is that the primary gets acknowledgements from no replica at all. */
 bool case_has_failed(const struct server_case *c, const struct copy *copy);
-/* An instance also counts as not answering if it replies with errors, such as a refused password.
+/* An instance that replies with errors, such as a refused password, counts as not answering.
  * Returns the kind of that error, or FAULT_NONE if the instance answers or is simply silent. */
 enum fault copy_refusal(const struct copy *copy);
 /* Returns a phrase about an instance that does not answer. The phrase describes the error from
@@ -361,7 +361,8 @@ void case_hurry(struct server_case *c, uint32_t ms);
 
 /* How soon to poll again while a replica joins, leaves or catches up. */
 enum { JOINING_POLL_MS = 20, SYNCING_POLL_MS = 200 };
-/* The replication passwords change this often, in case somebody has saved them to a file. */
+/* The replication passwords change this often, in case somebody has saved the old passwords to a
+ * file. */
 enum { RENEW_US = 60000000 };
 
 /* These fill in *out and always return true, so that a rule can end with `return step_...()`. */

@@ -133,8 +133,8 @@ static void keep_needed_copies(struct server_driver *s)
 		struct copy *copy = c->copies[i];
 		struct member *m = member_of(copy);
 		if (copy->is_listed || copy->is_wanted) m->needed_us = now_us;
-		/* Detaching takes REPLICAOF, which a Redis refuses while it loads data. So keep a
-		 * removed replica until it has finished loading. */
+		/* Detaching needs the command REPLICAOF, which a Redis refuses while it loads data.
+		 * So keep a removed replica until it has finished loading. */
 		if (copy->notes.is_owed_detach && copy->is_answering && copy->view.is_loading)
 			m->needed_us = now_us;
 		const bool is_owed =
@@ -237,7 +237,7 @@ static void give_order(struct server_driver *s, const struct step *step)
 	batch_fini(&commands);
 }
 
-/* Schedule the next poll. The rules may have asked for one before the interval is over. */
+/* Schedule the next poll. The rules may have asked for an early poll (hurry_ms). */
 static void plan_questions(struct server_driver *s)
 {
 	const struct server_case *c = &s->c;
@@ -279,8 +279,8 @@ static void on_tested(void *ctx, uint64_t goal, const struct replica_view *early
 
 /* Use the second connection to the primary for two jobs. One is to increment the progress counter,
  * a key that shows how new an instance's data is (counting.h). The other is to test how fast the
- * followers confirm a write (lag.h). Do so only once per health-check interval, even while the
- * instances are polled more often. */
+ * followers confirm a write (lag.h). Both jobs run only once per health-check interval, even while
+ * the instances are polled more often. */
 static void use_side_link(struct server_driver *s)
 {
 	struct server_case *c = &s->c;
