@@ -1,7 +1,7 @@
 /* Decides for each read whether the cache answers it. Terms:
  * - A report is an invalidation from Redis. Reports come on a separate connection, the link. The
  *   answer to a PING on the link proves that all earlier reports have arrived. PINGs are numbered.
- * - A stamp is a counter that changes when a write passes this proxy (shared/write_stamps.h).
+ * - A stamp is a counter that changes when a write goes through this proxy (shared/write_stamps.h).
  * - A fetch is the request with which the cache fills an entry (cache_fetch.h).
  * - A held read waits until its cached values are known to be current (held_reads.h).
  * - A lane is the id of a client. */
@@ -31,8 +31,8 @@ struct server_cache {
 	struct held_server at;
 	/* The remaining fields are only for Redis. */
 	/* Each server has a stamp of its own, which changes with each write whose keys are unknown,
-	 * such as a script. ping_after_scripts() saves that stamp here whenever no such write is in
-	 * flight. While the stamp still has this value, no new script has been sent. */
+	 * such as a script. Whenever no such write is in flight, ping_after_scripts() saves the
+	 * stamp here. As long as the stamp equals the saved value, no new script has been sent. */
 	uint64_t script_stamp;
 	/* The number of a PING that is sent after script_stamp was saved. Its answer proves that
 	 * the reports of all scripts counted in script_stamp have arrived. */
@@ -43,8 +43,8 @@ struct server_cache {
 	 *
 	 * An entry is "fresh" until the PING that was sent after its fetch is answered. `lane` is
 	 * the last client that got a hit from a fresh entry, and `turn_us` identifies the loop
-	 * iteration of that hit. That client's further hits in the same iteration wait until `ping`
-	 * is answered. */
+	 * iteration of that hit. If that client has more hits in the same iteration, they are held
+	 * until `ping` is answered. */
 	struct {
 		uint32_t lane;
 		uint64_t turn_us;
@@ -82,12 +82,11 @@ static bool is_in_force(const struct pool_cache *cache)
 	       __atomic_load_n(&progress->drained, __ATOMIC_ACQUIRE) >= cache->table.pool->serial;
 }
 
-/* True if the cache may handle this request. The cases in which it is false include:
+/* True if the cache may handle this request. Two of the reasons for returning false:
  * - The request must go to one particular server (`keeps_dest`), like the reads of blocking
  *   commands.
- * - The client has requests in a retry queue. One of them could be a write that has not been sent,
- *   and so has not changed any stamp yet. The cache would return the value from before the client's
- *   own write. */
+ * - The client has requests in a retry queue. One of them could be an unsent write, which has not
+ *   changed any stamp yet. The cache would return the value from before the client's own write. */
 static bool may_take(const struct server_cache *s, struct request *req)
 {
 	const struct dest *d = s->at.dest;
@@ -119,8 +118,8 @@ static uint64_t stamps_of(const struct cache_visit *v, uint64_t key_hash)
 /* --- Redis: when may the cache answer? ----------------------------------------------------- */
 
 /* A script may write any key, so no cached value is safe until the script's reports have arrived.
- * Returns the number of the PING to wait for. Its answer proves that the reports have arrived for
- * all scripts that were sent through this proxy.
+ * Returns the number of the PING to wait for. The answer to that PING proves that the reports of
+ * all scripts sent through this proxy have arrived.
  *
  * A script that is still in flight may run at any moment, and a client may see its writes before
  * the script's reply arrives. A PING that was sent before the script ran proves nothing about those
@@ -166,14 +165,15 @@ static bool may_wait_for(const struct cache_visit *v, const struct request *req,
 	return !f->is_sent || ping_of_client(v) <= link->pong_count;
 }
 
-/* Call it for a read that the cache can answer completely. Holds the read if necessary, and then
- * returns true. Returns false if the client may get `reply` at once. */
+/* Handles a read that the cache can answer completely. If the client may get `reply` at once,
+ * returns false. Otherwise holds the read, and returns true. */
 static bool hold_hit(struct cache_visit *v, struct request *req, const struct cached_reply *reply)
 {
 	struct server_cache *s = v->server;
 	if (!v->is_held && is_behind_requests(v, req, NULL)) {
 		/* The client's earlier requests are still in flight, and the cached value could be
-		 * older than their replies. Let the server answer this read too, after them. */
+		 * older than their replies. So send this read to the server too, behind those
+		 * requests. */
 		metric_add(&s->cache->table.metrics[POOL_local_cache_misses], v->part.count);
 		held_read_ask(&s->at, req);
 		return true;
@@ -195,8 +195,8 @@ static bool hold_hit(struct cache_visit *v, struct request *req, const struct ca
 
 /* --- a read -------------------------------------------------------------------------------- */
 
-/* The hash of the cache key. It includes the server, because a pool with random distribution may
- * send one key to several servers. */
+/* The hash under which the entry is stored. It includes the server's id, because a pool with random
+ * distribution may send one key to several servers. */
 static uint64_t hash_of(const struct cache_visit *v, uint64_t key_hash)
 {
 	const uint64_t kind =
@@ -205,8 +205,8 @@ static uint64_t hash_of(const struct cache_visit *v, uint64_t key_hash)
 	return key_hash + (kind + arguments) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* Returns a valid entry for the read, which either has its reply or is fetching it. Starts a fetch
- * if the read has become frequent. Returns NULL if the server must answer. */
+/* Returns a valid entry for the read. The entry's fetch may still be in progress. Starts a fetch if
+ * the read has become frequent. Returns NULL if the server must answer. */
 static struct cache_entry *find_or_fetch(struct cache_visit *v)
 {
 	struct server_cache *s = v->server;
@@ -245,9 +245,9 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 	return e;
 }
 
-/* For a read that the server must answer. If the client has held reads, this function sends the
- * read, queues its reply behind them, and returns true. Otherwise it returns false, and the caller
- * sends the read. */
+/* Handles a read that the server must answer. If the client has held reads, this function sends the
+ * new read, queues its reply behind the held reads, and returns true. Otherwise it returns false,
+ * and the caller sends the read. */
 static bool pass_on(const struct cache_visit *v, struct request *req)
 {
 	if (v->is_held) held_read_ask(&v->server->at, req);
@@ -382,7 +382,7 @@ static void cache_attach(struct pool_cache *cache, const struct snapshot_view *v
 	}
 }
 
-/* Detach the cache from its servers. The reads that wait in the cache go to those servers. */
+/* Detach the cache from its servers. Any reads that wait in the cache are sent to those servers. */
 static void cache_detach(struct pool_cache *cache)
 {
 	for (uint32_t i = 0; i < cache->table.pool->spec->server_count; i++)

@@ -1,14 +1,15 @@
 /* local_cache.h - `local_cache`: a worker answers frequent reads itself.
  *
- * The cache is consulted after the server of a key has been chosen, so it also works for requests
- * that come through a route. Keys that are moving to another server bypass it. When the pool
- * changes, an entry is kept if its key stays on the same server.
+ * The cache is consulted after the server of a key has been chosen, so caching also works for
+ * requests that come through a route. Keys that are moving to another server bypass the cache. When
+ * the pool changes, an entry is kept if its key stays on the same server.
  *
  * An entry is served only while all of this is true:
- * - No write of its key has passed this proxy since the entry was fetched (shared/write_stamps.h).
+ * - No write of its key has gone through this proxy since the entry was fetched
+ *   (shared/write_stamps.h).
  * - Neither `max_age_ms` nor the key's TTL has expired, and no delayed `flush_all` is due.
  * - Redis: the server's invalidations (the code says "reports") are arriving.
- * - Redis: if a script has passed this proxy, all invalidations that it caused have arrived.
+ * - Redis: all invalidations caused by scripts sent through this proxy have arrived.
  * - Redis: the entry is not older than the client's other replies in the same MGET or pipeline
  *   (held_reads.h).
  * - All workers use the same configuration. An older configuration might have no local cache for
@@ -28,7 +29,7 @@
  * fields are serial numbers of snapshots. The main thread writes them atomically. */
 struct snapshot_progress {
 	uint64_t newest;
-	uint64_t drained; /* no request of a snapshot older than this one is in flight */
+	uint64_t drained; /* all requests that used older snapshots have finished */
 };
 
 struct local_caches {

@@ -8,8 +8,8 @@
 #include "proxy/cache/cache_table.h"
 
 /* Call it when `next` is about to replace the table's pool. Drops an entry if `next` assigns its
- * key to another server, or if the key is being moved to another server. Also drops the entries
- * that are being fetched. */
+ * key to another server, or if a ring change is moving the key. Also drops the entries that are
+ * being fetched. */
 void moved_keys_drop(struct cache_table *t, const struct server_pool *next);
 
 #endif

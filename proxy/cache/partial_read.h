@@ -1,8 +1,8 @@
 /* partial_read.h - serves a multi-key read when the cache has only some of its keys. All keys of
  * the read belong to one server.
  *
- * It splits an MGET or a `get` into the cached values and a request for the other keys. The merged
- * reply has all values in the client's order.
+ * This module splits an MGET or a `get` into the cached values and a request for the other keys.
+ * The merged reply has all values in the client's order.
  *
  * Threads:   any.
  * Ownership: a struct partial_read has copies of all that it needs.

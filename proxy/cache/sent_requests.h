@@ -7,7 +7,8 @@
  *
  * Threads:   the worker's own.
  * Ownership: part of the worker's caches.
- * Errors:    an answered request may still count as in flight, but never the reverse.
+ * Errors:    an answered request may still count as in flight, but a request in flight never counts
+ *            as answered.
  */
 #ifndef TWINRING_PROXY_CACHE_SENT_REQUESTS_H
 #define TWINRING_PROXY_CACHE_SENT_REQUESTS_H
@@ -17,7 +18,7 @@
 enum { SENDER_PLACES = 4096 };
 
 /* One slot of a hash table whose keys are pairs of a client and a server. Several pairs may hash to
- * the same slot. `pair` is the pair that used the slot last, and all other pairs share
+ * the same slot. The last pair to use the slot has its own time, `sent_us`. All other pairs share
  * `others_sent_us`. */
 struct last_sender {
 	uint64_t pair;

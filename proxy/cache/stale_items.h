@@ -25,10 +25,10 @@
 
 #include "proxy/server/destination.h"
 
-/* Returns true if the item is known to be stale, and must not be fetched. In that case it also asks
- * the server `d`, in the background, for the item's cas token. Once that token changes or the item
- * is gone, the stale mark is removed, and later reads may fetch it again. `lane` identifies the
- * reading client. */
+/* Returns true if the item is known to be stale, and must not be fetched. In that case the function
+ * also asks the server `d`, in the background, for the item's cas token. Once that token changes or
+ * the item is gone, the stale mark is removed, and the cache may fetch the item again. `lane`
+ * identifies the reading client. */
 bool stale_item_check(struct dest *d, uint32_t lane, struct slice key, uint64_t key_hash);
 /* Give back the lease that the request `fetched` has won, by invalidating the item again. Call
  * it if no client takes the lease. `token` is the item's cas token. */

@@ -1,8 +1,8 @@
 /* turn_budget.h - limits how many bytes the cache gives one client in one loop iteration.
  *
- * Replies from a server arrive gradually, so the client can read them as they come. But the cache
- * would produce the replies for a whole pipeline at once, which could take a lot of memory. So once
- * a client has reached the limit, its further reads go to the server.
+ * Replies from a server arrive gradually, so the client can read them as they come. Without a
+ * limit, the cache would produce the replies for a whole pipeline at once, which could take a lot
+ * of memory. So once a client has reached the limit, its further reads go to the server.
  *
  * Threads:   the worker's own.
  */

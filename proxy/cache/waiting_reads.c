@@ -31,8 +31,8 @@ void read_group_add(struct read_group *g, struct request *req, bool is_first)
 	TAILQ_INSERT_TAIL(&g->all->by_client[req->lane % WAITING_LISTS], r, by_client);
 }
 
-/* Frees `r`, and counts `outcome`. Returns the request, or NULL if nobody waits for its reply any
- * more. */
+/* Frees `r`, and increments the metric `outcome`. Returns the request, or NULL if nobody waits for
+ * its reply any more. */
 static struct request *take_out(struct waiting_read *r, enum pool_metric outcome)
 {
 	struct read_group *g = r->group;

@@ -22,7 +22,7 @@ TAILQ_HEAD(read_queue, waiting_read);
 /* All waiting reads of a worker, in lists that are indexed by a hash of the client's id. */
 struct waiting_reads {
 	struct read_queue by_client[WAITING_LISTS];
-	/* These limit the bytes that a client gets from shared replies and hits. */
+	/* Limits on the bytes that each client gets from shared replies and from cache hits. */
 	struct turn_budgets budgets;
 	const struct request *leaving; /* the read that is being released right now, or NULL */
 };
@@ -36,7 +36,7 @@ struct read_group {
 };
 
 void waiting_reads_init(struct waiting_reads *all);
-/* Sends a read that has waited to the server `d`, and frees the copy of its bytes that
+/* Sends `req` to the server `d` after its wait, and frees the copy of its bytes that
  * request_keep_bytes() made. */
 void kept_read_send(struct dest *d, struct request *req);
 /* True if the client `lane` has waiting reads for `d` outside the group `except`, which may be
@@ -44,14 +44,14 @@ void kept_read_send(struct dest *d, struct request *req);
  * a client may wait in several, and this function looks only at the first. */
 bool waiting_reads_exist(const struct waiting_reads *all, const struct dest *d, uint32_t lane,
 			 const struct read_group *except);
-/* Sends the waiting reads of the client `lane` to `d`, because the client's next request must run
- * after them. */
+/* Sends the waiting reads of the client `lane` to `d`. Call it before sending a request that must
+ * run after those reads. */
 void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint32_t lane);
 /* Releases all reads that wait for a server of this pool. */
 void waiting_reads_release_pool(struct waiting_reads *all, const struct server_pool *pool);
 
-/* Lets `req` wait in the group. `is_first` means that this read has caused the fetch, so it does
- * not count as a hit. */
+/* Lets `req` wait in the group. `is_first` means that this read has caused the fetch, and so does
+ * not count as a cache hit. */
 void read_group_add(struct read_group *g, struct request *req, bool is_first);
 /* memcached: if the fetch has won the lease of a stale item (stale_items.h), answer the group's
  * first `mg` with that lease. Returns false if the group has no `mg`. */

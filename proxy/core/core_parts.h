@@ -75,8 +75,8 @@ struct core_inspection {
 	struct trace *trace;
 	/* The next sample for statistics is due after `countdown` + `put_off` requests. Normally
 	 * `put_off` is 0. But while `traces` is set, every request must be inspected, so
-	 * `countdown` stays at 1. `put_off` then counts the further requests until the next
-	 * sample. */
+	 * `countdown` stays at 1. The rest of the distance to the next sample is then kept in
+	 * `put_off`. */
 	uint32_t put_off;
 	uint32_t sample_gap; /* on average, one request in this many is sampled */
 	/* The remaining members are reset every second. */
@@ -88,8 +88,8 @@ struct core_inspection {
 struct core_servers {
 	/* Atomic: how many servers we are still asking for their label. A label is a key on the
 	 * server, from which the proxy can tell whether its own topology is outdated. A starting
-	 * proxy waits for this count to reach 0 before it serves clients. The wait ends early if
-	 * the agent confirms the topology, and lasts at most LABELS_WAIT_US. */
+	 * proxy waits for this count to reach 0 before it serves clients. It stops waiting after
+	 * LABELS_WAIT_US, or when the agent confirms the topology. */
 	uint32_t labels_awaited;
 	/* Atomic counters:
 	 * - down: servers that are marked down;
@@ -128,8 +128,8 @@ struct core_heal {
 	bool own_store_fills;
 	/* Writes in flight are recorded in a journal, which survives a crash of the proxy. */
 	bool has_journals;
-	/* While the worker shuts down, the time until which it waits for healing (heal_on_drain()).
-	 * Otherwise 0. */
+	/* A worker that is shutting down waits for repairs until this time (heal_on_drain()). It is
+	 * 0 if the worker is not waiting. */
 	uint64_t wait_until_us;
 	uint32_t route_count;
 	struct heal_board *board;  /* shared by all workers */
@@ -165,7 +165,8 @@ struct core_routes {
 	struct turns *turns;
 	LIST_HEAD(, delay) delays; /* answers that a LatencyInjectionRoute holds back */
 	bool hurries;		   /* the worker is exiting, so answers are no longer delayed */
-	/* Makes the client of `req` wait: its later requests start only after `req` is answered. */
+	/* Makes the client of `req` wait: the client's later requests start only after `req` is
+	 * answered. */
 	void (*hold_client)(struct request *req);
 	/* Called when a read of this client has failed in a pool with `on_error: miss`. May be
 	 * NULL. */
@@ -180,8 +181,9 @@ struct core_flows {
 	struct flow *ready;   /* flows that start or continue in this loop iteration */
 	uint32_t older_count; /* how many flows began under an earlier snapshot */
 	uint32_t generation;  /* incremented for each new snapshot */
-	/* Among the plain reads of moving keys, one in `reads_per_import` makes the proxy move
-	 * ("import") its key to the new server. This counts the reads since the last import. */
+	/* After every `reads_per_import` plain reads of moving keys, the proxy moves ("imports")
+	 * the key being read to its new server. This field counts the reads since the last
+	 * import. */
 	uint32_t read_count;
 	uint32_t reads_per_import;   /* only tests set it; 0: use the default */
 	struct key_imports *imports; /* keys that are being moved; NULL before the first */

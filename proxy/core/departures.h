@@ -2,12 +2,12 @@
  * requests in flight.
  *
  * TCP does not distinguish a client that has closed from one that has only shut down its sending
- * side, as `nc` does. The second kind still reads its replies. So the proxy guesses by time. If a
- * client closes after waiting at least GAVE_UP_AFTER_US for a reply, it has probably timed out. We
- * say that it has *given up*. A client that has waited less than that is taken to be half-closed,
- * and still gets its replies, but only for HALF_CLOSED_US. After that time, it too counts as having
- * given up. The time starts at the close, and restarts when the proxy resumes reading the client's
- * input.
+ * side, as `nc` does. The second kind still reads its replies. So the proxy guesses from how long
+ * the client has waited. If a client closes after waiting at least GAVE_UP_AFTER_US for a reply, it
+ * has probably timed out. We say that it has *given up*. A client that has waited less than that is
+ * taken to be half-closed, and still gets its replies, but only for HALF_CLOSED_US. After that
+ * timeout, this client also counts as having given up. The timeout starts at the close, and
+ * restarts when the proxy resumes reading the client's input.
  *
  * In all functions, `client` is the client's id, which is request.lane.
  *
@@ -33,8 +33,8 @@ void departure_unref(struct core *core, uint32_t client);
  * unless the client has already given up. */
 void departure_note_progress(struct core *core, uint32_t client);
 /* Treat the client as having given up. Call it when the proxy drops one of the client's requests.
- * The client's later writes are then dropped too, so that they do not run without the request
- * before them. */
+ * The client's later writes are then dropped too, because they must not run if an earlier request
+ * was skipped. */
 void departure_give_up(struct core *core, uint32_t client);
 
 bool departure_is_listed(const struct core *core, uint32_t client);

@@ -22,8 +22,8 @@ static const struct marking markings[] = {
 			   .growth_percent = 50,
 			   .jitter_min_percent = 5,
 			   .jitter_max_percent = 50 },
-	/* No server is marked down. The probe settings are still needed, because a server is also
-	 * probed after it has shown that our topology is outdated (DEST_FENCED). */
+	/* No server is marked down. The probe settings are still needed, because probes also go to
+	 * a server for which our topology is outdated (DEST_FENCED). */
 	[TKO_NEVER] = { .probes_early = true, .growth_percent = 100, .jitter_max_percent = 20 },
 };
 
@@ -82,9 +82,9 @@ static void set_probes(struct failure_policy *p, const struct pool_spec *spec)
 	/* With `tko: mcrouter` (`is_shared`), probes have the same timeout as requests, so a server
 	 * that is too slow for requests stays down.
 	 *
-	 * After a rack's server has refused a connection, new writes to that server wait behind a
-	 * probe. If the probe times out, those writes fail, and the server misses them. So give the
-	 * probe at least as much time as the writes would have had. */
+	 * In a Dynomite rack, after a server has refused a connection, new writes to that server
+	 * wait for the result of a probe. If the probe times out, those writes fail, and the server
+	 * misses them. So give the probe at least as much time as the writes would have had. */
 	if (p->marking->is_shared && spec->timeout_ms > 0)
 		p->probe_timeout_ms = p->refused_probe_timeout_ms = spec->timeout_ms;
 	else if (spec->distribution == RING_DYNOMITE)

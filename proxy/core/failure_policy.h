@@ -1,13 +1,13 @@
 /* failure_policy.h - the rules by which a pool treats a failing server.
  *
  * failure_policies[] has one row for each kind of pool. Each pool gets a copy of its row when the
- * topology is loaded. Some options, such as `tko` and `write_extra_ms`, can be set in several kinds
- * of pool. They override single fields of the pool's copy. The code in proxy/server reads the
+ * topology is loaded. Options that apply to several kinds of pool, such as `tko` and
+ * `write_extra_ms`, then override single fields of that copy. The code in proxy/server reads the
  * policy rather than the pool's options. Only the timeouts come directly from the options.
  * tests/unit/proxy/test_failure_policy.c generates the manual's table from the rows.
  *
  * Terms:
- * - A *probe* is a request that tests whether a server that is marked down is back.
+ * - A *probe* is a request to a server that is marked down. It tests whether the server is back.
  * - A server is *silent* while it owes a reply and sends nothing.
  * - The *gutter* is the other servers of the pool, which stand in for a server that is down.
  * - A *late write* has timed out, but the server may still run it.
@@ -46,8 +46,8 @@ enum {
 	 * whole timeout, because it may be running a slow command. */
 	GUTTER_MEMCACHED_PERCENT = 70,
 	/* In a pool with a gutter, the interval between probes. Each probe opens a new connection.
-	 * It does not wait for the previous probe's connection, because the kernel resends a lost
-	 * SYN only after 1 s. */
+	 * Waiting for the previous probe to connect would be slow, because the kernel resends a
+	 * lost SYN only after 1 s. */
 	GUTTER_PROBE_US = 250000,
 };
 
@@ -55,7 +55,7 @@ enum {
  * struct. */
 struct marking {
 	bool marks_down;
-	bool is_shared; /* the workers count failures together, and tell each other */
+	bool is_shared; /* workers count failures together, and mark the server down together */
 	/* A single failure marks the server down if its error is `fatal_error` or ERR_REFUSED. */
 	enum err fatal_error;
 	bool probes_early;	 /* probe ahead of schedule if the server seems to be back */
@@ -73,10 +73,10 @@ struct marking {
  * has not sent yet. */
 enum policy_reset {
 	RESET_NEVER,
-	/* Reset if the writes in flight are recorded in a journal. With a journal, healing
-	 * (routes/heal) repairs the keys of those writes by copying them from other racks. If the
-	 * kernel delivered a write after that repair, the write would take effect twice: once in
-	 * the copied value, and once by itself. */
+	/* Reset if the proxy records its writes in flight in a journal. Healing (routes/heal) later
+	 * repairs each key in the journal, by copying the key from another rack (a replica of the
+	 * pool). If the kernel delivered a write after that repair, the write would take effect
+	 * twice: once in the copied value, and once by itself. */
 	RESET_WITH_JOURNAL,
 	/* For pools with a gutter. The proxy later deletes the keys of failed writes, and a write
 	 * must not arrive after that delete. */
@@ -92,11 +92,11 @@ struct failure_policy {
 	 * for the nodes of a Redis Cluster. */
 	bool retries;
 	/* The main thread takes a failing server out of the ring (process/auto_eject.h). In such a
-	 * pool, an error reply such as -LOADING counts as a failure too. Requests do not trigger
-	 * early probes of an ejected server. */
+	 * pool, an error reply such as -LOADING counts as a failure too. An ejected server is not
+	 * probed early when requests arrive. */
 	bool ejects;
-	/* A late write blocks the writes on all other connections to its server:
-	 * server/conn/late_writes.h. */
+	/* While a server has a late write, writes on all other connections to that server are
+	 * blocked: server/conn/late_writes.h. */
 	bool blocks_late_writes;
 
 	/* The remaining members come from the pool's options. */
@@ -112,9 +112,9 @@ struct failure_policy {
 	uint64_t write_extra_us; /* writes wait this much longer than reads */
 	/* With a gutter: a server that is silent this long is marked down. */
 	uint64_t silence_us;
-	/* With a gutter: this much silence is enough to mark a server down, if there is a second
-	 * sign that it has failed. There are two such signs: a client that waited for the server
-	 * has disconnected, or another worker has found the server down. */
+	/* With a gutter: if there is a second sign that a server has failed, this much silence is
+	 * enough to mark the server down. There are two such signs: a client that waited for the
+	 * server has disconnected, or another worker has found the server down. */
 	uint64_t hangup_silence_us;
 	/* With a gutter: a connection must survive a network outage of this length
 	 * (io_outlast_break()). 0 means the default. */

@@ -1,9 +1,9 @@
 /* binary.h - clients that speak memcached's binary protocol.
  *
- * Each binary request is translated into a text request, which a server or the proxy itself
- * answers. The client's reply handler then translates the reply back. The handler needs parts of
- * the binary request for that. They are kept in the request's `out` buffer, which is otherwise
- * unused until there is a reply.
+ * Each binary request is translated into a text request, which is answered by a server or by the
+ * proxy itself. The client's reply handler then translates the reply back. The handler needs parts
+ * of the binary request for that. Those parts are kept in the request's `out` buffer, which is
+ * otherwise unused until there is a reply.
  *
  * Threads:   the worker's own.
  */

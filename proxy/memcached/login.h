@@ -7,9 +7,10 @@
 
 #include "proxy/session/client_state.h"
 
-/* For a memcached client that must log in first: answer one request at the start of data[0..n).
+/* Answers one request at the start of data[0..n), for a memcached client that has yet to log in.
  * Returns the request's length, or 0 if it is incomplete. Also returns 0 if the pool no longer
- * requires a login. The request must then be parsed again, as an ordinary request. */
+ * requires a login; in that case the caller must parse the request again, as an ordinary
+ * request. */
 size_t client_log_in(struct client_conn *c, const struct route *entry, const char *data, size_t n,
 		     struct parse_resume *resume);
 

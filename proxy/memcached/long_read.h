@@ -1,13 +1,13 @@
 /* long_read.h - serves a memcached read of very many keys in batches.
  *
- * The proxy holds each reply in memory as a whole, and the reply to such a read may have gigabytes.
- * So it asks for the next keys only after it has written the previous values to the client's
- * socket. The client's further requests are paused meanwhile. The client sees a single reply,
- * because the proxy removes the END of all batches but the last.
+ * The proxy holds each reply in memory as a whole, and the reply to such a read may take gigabytes.
+ * So the proxy asks for the next batch of keys only after it has written the previous batch's
+ * values to the client's socket. The client's further requests are paused meanwhile. The client
+ * sees a single reply, because the proxy removes the END of all batches but the last.
  *
  * A long `gat` is also batched, for another reason. memcached accepts long lines only for `get` and
- * `gets`. After a long `gat`, memcached would close the proxy's connection, which other clients use
- * too.
+ * `gets`. If it got a long `gat`, memcached would close the proxy's connection, which other clients
+ * use too.
  *
  * Threads:   the worker's own.
  */

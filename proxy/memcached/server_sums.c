@@ -126,8 +126,8 @@ struct pool_walk {
 	json_t *sums;
 };
 
-/* Calls `fn` for each pool behind `entry`. A proxy that runs as a Dynomite node uses only the pool
- * of its local server, as it does for INFO. */
+/* Calls `fn` for each pool to which the route `entry` leads. A proxy that runs as a Dynomite node
+ * uses only the pool of its local server, as it does for INFO. */
 static void each_pool(const struct route *entry,
 		      void (*fn)(const struct server_pool *pool, void *ctx), struct pool_walk *walk)
 {

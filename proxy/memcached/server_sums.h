@@ -1,16 +1,16 @@
 /* server_sums.h - sums the figures of memcached's `stats` over the servers of a pool.
  *
- * A worker asks the servers when a client sends `stats`, and keeps the sums for two seconds. The
- * sums are a JSON object from names to integers, so they also cover counters that a future
- * memcached may add.
+ * When a client sends `stats`, the worker asks the servers, and keeps the sums for two seconds. The
+ * sums are a JSON object that maps any name to an integer, so counters that a future memcached adds
+ * are summed too.
  *
- * In the functions below, `entry` is the route at which the client's requests enter. It leads to
+ * In the functions below, `entry` is the first route that the client's requests take. It leads to
  * one or more pools.
  *
  * Threads:   the worker's own.
  * Ownership: the sums of a pool are pool_slot.sums.
- * Errors:    a server that is down or late is left out. If no server answers, the figures are
- *            omitted, because a client would take 0 for a real value.
+ * Errors:    a server that is down or answers too late is left out. If no server answers, the
+ *            figures are omitted, because a client would take 0 for a real value.
  */
 #ifndef TWINRING_PROXY_MEMCACHED_SERVER_SUMS_H
 #define TWINRING_PROXY_MEMCACHED_SERVER_SUMS_H

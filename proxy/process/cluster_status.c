@@ -30,8 +30,8 @@ static json_t *shard_json(const struct cluster_node *primary)
 			 "slot_ranges", "copies", copy_json(primary));
 }
 
-/* True if the node is the primary of a shard. A failed primary without slots does not count. Its
- * replica has taken over, although the Cluster still lists the failed node as a primary. */
+/* True if the node is the primary of a shard. A failed primary without slots does not count. The
+ * Cluster still lists such a node as a primary, but its replica has taken over. */
 static bool is_shard(const struct cluster_node *node)
 {
 	return node->is_primary && (node->slot_count > 0 || !node->has_failed);

@@ -1,8 +1,9 @@
 /* detect_protocol.h - ask servers whether they are memcached or Redis.
  *
- * Threads:   main, before it serves. The call blocks for DNS, and then for two seconds at most.
+ * Threads:   main, before the proxy serves clients. The call blocks for DNS, and then for two
+ *            seconds at most.
  * Ownership: nothing is kept.
- * Errors:    a server that gives no known answer is KIND_UNKNOWN.
+ * Errors:    a server without a recognizable answer is KIND_UNKNOWN.
  */
 #ifndef TWINRING_PROXY_PROCESS_DETECT_PROTOCOL_H
 #define TWINRING_PROXY_PROCESS_DETECT_PROTOCOL_H

@@ -22,8 +22,8 @@ struct dns_servers {
 	const struct dns_pool *options; /* points into p->config */
 	char *pool;
 	struct dns_watch *watch;
-	/* True once the pool's servers have come from an answer of `watch`, or have matched one.
-	 * Until then, an answer is used even if it flaps, or drops many servers. */
+	/* True once the pool's servers have been equal to a DNS answer from `watch`. Until then, an
+	 * answer is used even if DNS keeps changing, or if the answer drops many servers. */
 	bool has_followed;
 	char trouble[TROUBLE_MAX];
 };
@@ -136,8 +136,7 @@ static void on_news(void *ctx)
 
 /* --- the list ------------------------------------------------------------------------------ */
 
-/* Unlinks and returns the entry of this pool, if it watches the same DNS source. Else returns
- * NULL. */
+/* Unlinks and returns the entry of this pool, if that entry watches `source`. Else returns NULL. */
 static struct dns_servers *take_entry(struct dns_servers **list, const char *pool,
 				      const struct dns_source *source)
 {

@@ -1,8 +1,8 @@
 /* dns_servers.h - looks up the servers of a pool in DNS, if the pool is defined in the proxy's own
  * configuration file and has the option `dns`.
  *
- * When the DNS answer changes, the pool's ring changes at once. No data is moved, so a key that
- * gets another server is a miss there. Until DNS first answers, a pool has one unreachable
+ * When the DNS answer changes, the pool's ring changes at once. No data is moved, so a key that is
+ * assigned to another server becomes a miss. Until DNS first answers, a pool has one unreachable
  * placeholder server, because the code that handles requests cannot deal with an empty pool.
  *
  * A topology is the set of all pools with their servers. Once an agent has sent a topology, the
@@ -17,10 +17,10 @@
 
 #include "proxy/process/state.h"
 
-/* Call it when the configuration `c` has been loaded or reloaded. `t` is a copy of c->topology, so
- * its pools with the option `dns` have no servers yet. Each of these pools gets the servers that it
- * has in `running`, the topology in use so far. If `running` is NULL or does not have the pool, the
- * pool gets the placeholder. */
+/* Call it when the configuration `c` has been loaded or reloaded. `t` is a copy of c->topology, in
+ * which the pools with the option `dns` have no servers yet. Each of these pools gets the servers
+ * that it has in `running`, the topology in use so far. If `running` is NULL or does not have the
+ * pool, the pool gets the placeholder. */
 void dns_servers_carry_over(const struct config *c, const struct topology *running,
 			    struct topology *t);
 /* Watch the DNS names in p->config. Call it whenever that configuration is replaced. */

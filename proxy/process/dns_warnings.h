@@ -1,8 +1,8 @@
 /* dns_warnings.h - reports the pools whose DNS names cannot be looked up.
  *
- * Requests keep working while DNS is down, so the checks for failing requests (fault_watch.h) miss
- * the problem. A warning's text must stay the same as long as its cause does, because each new text
- * makes the agent write to the fleet's shared configuration.
+ * Requests keep working while DNS is down, so fault_watch.h, which looks for failing requests, does
+ * not notice the problem. A warning's text must stay the same as long as its cause does, because
+ * each new text makes the agent write to the fleet's shared configuration.
  *
  * Threads:   main only.
  * Ownership: the result is a new reference.

@@ -16,8 +16,8 @@
 #include "proxy/stats/slowness.h"
 
 /* LOOK_US is the least time between two checks. The caller's timer fires once a second, but may
- * fire a little early. LOOK_US is under a second, so that an early call is not skipped. For the
- * same reason, a point of the history may be added up to EARLY_US early. */
+ * fire a little early. LOOK_US is under a second, so that such an early call still runs its check.
+ * For the same reason, a point of the history may be added up to EARLY_US early. */
 enum { LOOK_US = 950000, EARLY_US = 100000 };
 
 struct fault_look {
@@ -59,11 +59,11 @@ static json_t *rack_report(const struct config *config, const struct server_pool
 			 differing + flagged > 0 ? repair_advice(config, pool->spec->name) : NULL);
 }
 
-/* Logs that a rack needs a repair, or no longer does. When this rack misses a write, a server in
- * another rack records that in a "hint". If that server cannot store any more hints, it stores a
- * "flag" instead, which says that this rack may have missed a write of any key. The warning is
- * repeated only when the number of flags has grown, or when the number of differing keys has grown
- * tenfold. */
+/* Logs that a rack needs a repair, or that it no longer needs one. When this rack misses a write, a
+ * server in another rack records that in a "hint". If that server cannot store any more hints, it
+ * stores a "flag" instead, which says that this rack may have missed a write of any key. The
+ * warning is repeated only when the number of flags has grown, or when the number of differing keys
+ * has grown tenfold. */
 static void look_at_rack(const struct config *config, const struct server_pool *pool)
 {
 	struct stats_pool *stats = pool->stats;
@@ -133,8 +133,8 @@ static void look_at_refusals(const struct server_pool *pool, bool is_new,
 			log_change(pool->spec->name, NULL, FAULT_NONE, f);
 }
 
-/* Checks whether the pool's hit rate has collapsed. Metrics are kept per worker; the main thread
- * keeps this gauge in the slot of worker 0, and is its only writer. */
+/* Checks whether the pool's hit rate has collapsed. Each worker has its own slot of metrics. The
+ * gauge `hits_collapsed` is in the slot of worker 0, but only the main thread writes that gauge. */
 static void look_at_hits(struct stats_pool *stats, const struct fault_look *look)
 {
 	struct hit_watch *w = stats->hit_watch;
@@ -156,8 +156,8 @@ static void look_at_hits(struct stats_pool *stats, const struct fault_look *look
  * an error because a server did not answer, the pool sets a flag (faults_has_unanswered()). The
  * status then says that requests have failed in this outage.
  *
- * This function clears the flag once all servers are available again. It does not clear the flag
- * just because the errors have stopped for a while: the errors of one outage may be far apart. */
+ * This function clears the flag only when all servers are available again. A pause in the errors is
+ * not enough, because the errors of one outage may be far apart. */
 static void look_at_outage(const struct server_pool *pool)
 {
 	if (!pool->gutter || !faults_has_unanswered(pool->stats)) return;
@@ -175,8 +175,8 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	const struct fault_counts now = { .worked = requests > failed ? requests - failed : 0,
 					  .failed = failed };
 	/* The proxy itself may fail requests during a transition, or while its topology is
-	 * outdated. Both causes are gone once the pool has a new configuration without a
-	 * transition. So forget the pool's earlier failures then. */
+	 * outdated. A new configuration without a transition ends both causes. So when the pool
+	 * gets such a configuration, forget its earlier failures. */
 	if (stats->faults->subject != 0 && stats->faults->subject != pool->serial &&
 	    !pool->in_transition)
 		faults_reset(stats->faults, now);
@@ -188,8 +188,8 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	log_change(pool->spec->name, NULL, was, stats->faults->fault);
 	look_at_hits(stats, look);
 	look_at_outage(pool);
-	/* During a transition, a server may be in both the current and the next ring. It has a
-	 * single state, so check it only once. */
+	/* During a transition, a server may be in both the current and the next ring. Such a server
+	 * has a single fault state, so check it only once. */
 	const uint32_t next_count = pool->next != NULL ? pool->next->spec->server_count : 0;
 	for (uint32_t i = 0; i < next_count; i++)
 		pool->next->servers[i].stats->faults->is_joining = true;

@@ -14,18 +14,20 @@
 
 #include "proxy/process/state.h"
 
-/* Grant or renew the lease for `ms`. If the proxy has no valid lease, and requests still use an
- * older snapshot, the new lease is deferred until those requests have ended. There is only one
- * lease for all snapshots. Granting it at once would let those requests act on the older snapshot's
- * phase, which the fleet may have left meanwhile. */
+/* Grant or renew the lease for `ms`.
+ *
+ * One lease covers all snapshots. Suppose that the proxy has no valid lease, and that some requests
+ * still use an older snapshot. The other proxies may have left that snapshot's phase meanwhile, and
+ * a new lease would let those requests act on the outdated phase. So in that case the lease is
+ * deferred until those requests have ended. */
 void proxy_lease(struct proxy *p, uint32_t ms);
 bool proxy_lease_has_lapsed(const struct proxy *p);
 /* True if a transition needs a lease, and this proxy has none. The proxy then refuses requests for
  * the keys that are moving. */
 bool proxy_lacks_lease(const struct proxy *p);
 uint64_t proxy_lease_left_ms(const struct proxy *p);
-/* Call it when no request of an older snapshot is in flight any more. If proxy_lease() has deferred
- * a lease, that lease now begins. It still ends `ms` after the call of proxy_lease(). */
+/* Call it when all requests that used an older snapshot have finished. If proxy_lease() has
+ * deferred a lease, that lease now begins. It still ends `ms` after the call of proxy_lease(). */
 void proxy_lease_begin(struct proxy *p);
 
 #endif

@@ -1,7 +1,7 @@
 /* life.h - the states of the process, and what may happen in each.
  *
- * - Starting: there is no snapshot (built configuration) yet. Control calls, signals and messages
- *   from other threads wait.
+ * - Starting: there is no snapshot (built configuration) yet. Calls on the control socket, signals,
+ *   and messages from other threads all have to wait.
  * - Warming: the first snapshot exists, and the startup code starts each listener when its pools
  *   are ready.
  * - Serving: every listener accepts clients. Only this state allows a takeover, in which a new
@@ -11,7 +11,8 @@
  *   succeeded or failed. The process that survives then does the reload.
  * - Draining: the proxy has given up its listeners, and finishes its requests. The configuration no
  *   longer changes.
- * - Stopped: the event loop is about to end. Messages from other threads are only freed.
+ * - Stopped: the event loop is about to end. Messages from other threads are freed without being
+ *   handled.
  *
  * Threads:   main only.
  * Ownership: nothing is stored; the state is computed from struct proxy.
@@ -39,7 +40,7 @@ enum life_act {
 	ACT_CONFIGURE, /* reload, or set the state of a Dynomite node */
 	/* start the listeners after a reload; in Warming, that is left to the startup code */
 	ACT_START_LISTENERS,
-	/* resend saved deletes; push back popped list elements that reached no client */
+	/* resend saved deletes; return list elements that were popped but reached no client */
 	ACT_RESEND,
 	ACT_TAKEOVER,
 };

@@ -152,8 +152,8 @@ static void page_help(const struct visit *v);
 static const struct row {
 	const char *path;
 	void (*make)(const struct visit *v); /* NULL: the page is not supported */
-	/* If the page is supported, this is the text that /help prints after the path. If not, it
-	 * is the error message. */
+	/* For a supported page, the text that /help prints after the path. For an unsupported page,
+	 * the error message. */
 	const char *text;
 	bool changes;
 } rows[] = {
@@ -171,7 +171,7 @@ static const struct row {
 	{ "/state/get_state", page_state, "", false },
 	{ "/state/", set_state, "<standby|writes_only|resuming|normal>", true },
 	{ "/get_timeout_factor", page_timeout_factor, "", false },
-	/* These two paths ask for settings that always apply here, so they just answer OK. */
+	/* These two paths ask for settings that this proxy always has, so they just answer OK. */
 	{ "/set_timeout_factor/1", page_ok, "", false },
 	{ "/read_repairs/disable", page_ok, "", false },
 	{ "/set_timeout_factor/", NULL, "change 'timeout' in the file, and send SIGHUP", false },

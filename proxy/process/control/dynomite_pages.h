@@ -4,8 +4,8 @@
  *            adopt the change, because an operator's script may rely on the change as soon as it
  *            gets the reply.
  * Ownership: nothing is kept.
- * Errors:    Dynomite answers OK to anything. Here a wrong value gets 400, an unknown path gets
- *            404, and a feature that we do not have gets 501.
+ * Errors:    Dynomite answers OK to anything. This proxy does not: a wrong value gets 400, an
+ *            unknown path gets 404, and a feature that we do not have gets 501.
  */
 #ifndef TWINRING_PROXY_PROCESS_CONTROL_DYNOMITE_PAGES_H
 #define TWINRING_PROXY_PROCESS_CONTROL_DYNOMITE_PAGES_H

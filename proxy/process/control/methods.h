@@ -1,4 +1,5 @@
-/* methods.h - what the methods of the control socket do to a proxy, and the events that it sends.
+/* methods.h - implements the methods of the proxy's control socket, and sends events to its
+ * subscribers.
  *
  * Threads:   main only.
  * Ownership: see control_fn in socket.h.
@@ -13,11 +14,11 @@
 /* The `ctx` of these methods is the proxy. */
 extern const struct control_ops control_methods;
 
-/* Call it when no request routed by an older topology is in flight any more. It notifies the
- * callers that wait for this. */
+/* Call it when all requests that were routed by an older topology have finished. It notifies the
+ * control socket's clients that are waiting for this. */
 void proxy_control_drained(struct proxy *p);
-/* Send the servers' health to subscribers: once a second, and at once when one goes down or comes
- * back. */
+/* Send the servers' health to subscribers: once a second, and at once when a server goes down or
+ * comes back. */
 void proxy_control_health(struct proxy *p);
 
 #endif

@@ -16,7 +16,7 @@
 /* Returns the slow requests of all pools, the newest first. The list is cut to NOTABLE_SLOW
  * entries, which is also the limit for each pool. */
 json_t *slow_json(const struct snapshot *s);
-/* Returns the hot keys pool by pool, the hottest first. */
+/* Returns the hot keys, grouped by pool. Within a pool, the hottest key comes first. */
 json_t *hot_json(const struct proxy *proxy);
 
 /* One entry of slow_json(). */
