@@ -12,7 +12,8 @@
  * protocol, the old routes may no longer be valid. The change must then include "routes", so that
  * the proxy checks the routes again.
  *
- * Threads:   a topology shares pools with those derived from it, so one thread must own them all.
+ * Threads:   a topology shares pools with the topologies that are derived from it, so one thread
+ *            must own all these topologies.
  * Ownership: the caller frees the results.
  * Errors:    ERR_INVALID, with a JSON path and a reason.
  */
@@ -21,15 +22,15 @@
 
 #include "common/model/pool/topology.h"
 
-/* Compute the change between two JSON documents of whole topologies. This is fast for a pool whose
- * JSON object both documents share, because the contents need no comparison. Returns NULL if `from`
- * is NULL, or if the documents differ in lineage, epoch or step, which a change cannot express. The
- * caller must then send the whole topology. */
+/* Compute the change between two JSON documents of whole topologies. If both documents point to the
+ * same JSON object for a pool, that pool's contents are not compared, which saves time. A change
+ * cannot express a difference in lineage, epoch or step. Returns NULL if the documents have such a
+ * difference, or if `from` is NULL. The caller must then send the whole topology. */
 json_t *topology_change_between(const json_t *from, const json_t *to);
 
 /* Apply `change` to `base`, and check the result like a whole topology. The result shares the
- * unchanged pools with `base`. A new pool is inserted before the first pool whose name sorts after
- * its own. */
+ * unchanged pools with `base`. A new pool is inserted before the first pool with a name that sorts
+ * later. */
 enum err topology_change_apply(const struct topology *base, const json_t *change,
 			       struct topology **topology_out, struct err_at *where_out);
 

@@ -1,9 +1,9 @@
 /* gutter_check.h - which pools may have `gutter_ms`.
  *
- * The gutter is a short-lived fallback cache: the other servers take the keys of a server that does
- * not answer. Two rules are checked elsewhere. spec.c refuses `gutter_ms` for storage pools.
- * topology_routes.c refuses it if a route uses the pool as one of several replicas of the same
- * keys.
+ * The gutter is a short-lived fallback cache: while a server does not answer, the other servers
+ * cache its keys. Two rules about `gutter_ms` are checked outside this module. spec.c refuses
+ * `gutter_ms` for storage pools. topology_routes.c refuses it if a route uses the pool as one of
+ * several replicas of the same keys.
  *
  * Threads:   any; the functions are pure.
  * Ownership: texts are static.

@@ -1,5 +1,5 @@
-/* helm_mark.h - recognize a spec (a pool's configuration) that our Helm chart has written, by the
- * comment in its first line.
+/* helm_mark.h - tells whether our Helm chart has written a spec (a pool's configuration). Such a
+ * spec has a special comment in its first line.
  *
  * Each `helm upgrade` rewrites such a spec from the release's values. That undoes all changes by
  * operators, except pins (servers forced in or out of the ring).

@@ -2,14 +2,14 @@
  * (its configuration).
  *
  * The spec is in the tree (the fleet's shared state). But `twinringctl top` and the web pages get
- * their data from the proxies, and so does `twinringctl status` when the tree is unreachable. To
- * show the origin, these "displays" need it from the proxies.
+ * their data from the proxies, and so does `twinringctl status` when the tree is unreachable. So
+ * these "displays" must get the origin from the proxies too.
  *
  * The topology that an agent sends to its proxies cannot carry the origin, because older proxies
  * refuse a topology with an unknown member. So the coordinator writes {POOL: ORIGIN} to
- * ORIGINS_PATH in the tree. Each agent passes that on to its proxies, and the proxies pass it to
- * the displays. The origin is only displayed; no program bases a decision on it. An ORIGIN is a
- * JSON object with these optional members:
+ * ORIGINS_PATH in the tree. Each agent passes that document on to its proxies, and the proxies pass
+ * it to the displays. The origin is only displayed; no program bases a decision on it. An ORIGIN is
+ * a JSON object with these optional members:
  *
  * 	"dns": true                 the pool has the option `dns`
  * 	"pods": {SERVER: POD}       the pod of each server whose name is just an address
@@ -31,8 +31,8 @@
 
 #define ORIGINS_PATH "lock/origins"
 
-/* Parse the content of ORIGINS_PATH. Returns {POOL: ORIGIN} as a new reference; it is empty if the
- * text is not a JSON object. */
+/* Parse the content of ORIGINS_PATH. Returns {POOL: ORIGIN} as a new reference. The result is empty
+ * if the text is not a JSON object. */
 json_t *origins_parse(struct slice text);
 
 /* Whether the pool's servers come from DNS. `origins` is NULL if the agent or proxy is too old to

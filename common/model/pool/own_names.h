@@ -4,8 +4,8 @@
  * only a prefix, the line `Name:` of its comment shows what the code appends to that prefix.
  *
  * The script also checks that no other file defines such a name. And it checks that the name of a
- * permanent key has only one colon: agents up to 0.3.0 delete any key of ours that has a second
- * colon.
+ * permanent key has only one colon, because agents up to 0.3.0 delete any key of ours that has a
+ * second colon.
  *
  * Terms: the mover is the part of the coordinator that moves keys during a ring change. The epoch
  * counts a pool's ring changes, and the step counts the stages within one epoch. A mark is the
@@ -26,11 +26,11 @@
  * at first. Once the key is gone from its old server, the step `release` (redis_import.h) may
  * replace that value with the current mark.
  *
- * The two fields below are in the same hash, but are not records. REDIS_RECORDS_ID_KEY holds an id
- * that changes when records are evicted or freed. A record keeps a delayed move of its key from
- * overwriting a newer value. So the server refuses a move that began under an earlier id: the key's
- * record may be gone. REDIS_RECORDS_EXCESS_KEY exists only in a cache pool, and counts the bytes of
- * the records that the server stored while it was full. */
+ * The two fields below are in the same hash, but are not records. A record keeps a delayed move of
+ * its key from overwriting a newer value. That protection is lost when records are evicted or
+ * freed. So REDIS_RECORDS_ID_KEY holds an id that changes at those times, and the server refuses a
+ * move that began under an earlier id. REDIS_RECORDS_EXCESS_KEY exists only in a cache pool, and
+ * counts the bytes of the records that the server stored while it was full. */
 #define REDIS_RECORDS_ID_KEY	 RESP_OWN_PREFIX "id"
 #define REDIS_RECORDS_EXCESS_KEY RESP_OWN_PREFIX "excess"
 

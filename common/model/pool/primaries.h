@@ -1,18 +1,18 @@
-/* primaries.h - the node pools/P/primaries. It records which instance of each server is the
- * primary, and which replicas may have confirmed a write.
+/* primaries.h - the node pools/P/primaries in the tree (the fleet's shared state). The node records
+ * which instance of each server is the primary, and which replicas may have confirmed a write.
  *
  * 	{"format": 1, "serial": 12, "coordinator": TOKEN, "servers": {"s0": {"term": 3,
  * 	 "primary": "10.0.1.1:6379", "process": RUN_ID, "followers": {"10.0.2.1:6379": RUN_ID},
  * 	 "alone": false, "intact_since": 0}}}
  *
- * This is a node of the tree (the fleet's shared state), with one record for each server of pool P.
+ * The node has one record for each server of pool P. Terms:
  *
  * - An instance ("copy" in identifiers) is one Redis process of a server.
  * - The term is a number that grows with each promotion of one of the server's instances.
  * - A follower is a replica that is listed in the server's record.
  * - A replica "confirms" a write when it tells the primary that it has the write, so that WAIT
  *   counts this replica.
- * - A write is "acknowledged" when the client has been told that it succeeded.
+ * - A write is "acknowledged" when the client has been told that the write succeeded.
  *
  * The invariant: unless `alone` is set, each acknowledged write is on one of the followers. Only
  * the coordinator writes the node, by compare-and-set, and each write raises `serial`.
@@ -47,9 +47,9 @@ struct copy_process {
 	char process[COPY_PROCESS_SIZE];
 };
 
-/* A "position" says how new the data of an instance is. It comes from two Redis keys on that
- * instance. `term` is from the label, a key that the coordinator writes. `progress` is the value of
- * REDIS_PROGRESS_KEY, a counter that grows with writes. */
+/* A "position" says how new the data of an instance is. The position is read from two Redis keys on
+ * that instance. `term` is from the label, a key that the coordinator writes. `progress` is the
+ * value of REDIS_PROGRESS_KEY, a counter that grows with writes. */
 struct data_position {
 	uint64_t term, progress;
 };
@@ -59,11 +59,11 @@ enum follower_state {
 	/* The replica is in a full sync, and CLIENT PAUSE keeps it from applying later writes. So
 	 * it confirms only the writes that are in the snapshot. */
 	FOLLOWER_JOINING,
-	/* As FOLLOWER_JOINING, with two more guarantees (agent/promote/joining.h). The replica's
-	 * password on the primary has been changed, so it cannot start another full sync. And
-	 * another follower already has all writes of the present snapshot. So this replica is never
-	 * the only one that has confirmed a write, and a promotion may ignore it. For one
-	 * exception, see matters() in agent/promote/failover.c. */
+	/* As FOLLOWER_JOINING, with two more guarantees (agent/promote/joining.h). First, the
+	 * replica's password on the primary has been changed, so the replica cannot start another
+	 * full sync. Second, another follower already has all writes of the present snapshot. So
+	 * this replica is never the only one that has confirmed a write, and a promotion may ignore
+	 * it. For one exception, see matters() in agent/promote/failover.c. */
 	FOLLOWER_HELD,
 	/* The replica may have confirmed writes in the past, but confirms no new ones. Either the
 	 * primary sends it nothing, or the primary continues without replicas. */
@@ -78,8 +78,8 @@ struct follower_entry {
 
 /* A range of writes that may be lost. A gap arises when a primary restarts with outdated data.
  * `from` is the position of that data, and `until_term` is the term that began with the restart.
- * Another instance may still hold the lost writes if its position is after `from` and its term is
- * before `until_term`. We say that this instance is inside the gap. */
+ * If another instance has a position after `from` and a term before `until_term`, it may still hold
+ * the lost writes. We say that such an instance is inside the gap. */
 struct data_gap {
 	struct data_position from;
 	uint64_t until_term;
@@ -108,15 +108,15 @@ struct primary_record {
 	uint32_t follower_count;
 	bool alone; /* some acknowledged writes may be on the primary only */
 	/* The record may be out of date, for example after the tree was restored from a backup. The
-	 * coordinator does not act on it until all instances have answered. The JSON member is
-	 * "doubted", and is left out when false. */
+	 * coordinator does not act on such a record until all instances have answered. The JSON
+	 * member is "doubted", and is left out when false. */
 	bool is_doubted;
 
 	uint64_t primary_since; /* the term in which `primary` became the primary; 0: not known */
 	/* These two fields are set after a planned promotion. `heir_of` is the run_id of the
-	 * previous primary. `heir_since` is the term in which the previous primary took over. The
-	 * new primary has every write that the previous one executed from that term on. Both fields
-	 * are copied into the label. */
+	 * previous primary. `heir_since` is the term in which that instance became the primary. The
+	 * new primary has every write that the previous primary executed from that term on. Both
+	 * fields are copied into the label. */
 	char heir_of[COPY_PROCESS_SIZE];
 	uint64_t heir_since;
 	/* The primary's traits. A replica can take over only if its traits are at least as good. */
@@ -126,8 +126,8 @@ struct primary_record {
 	 * So an instance at or beyond `cutoff` has every write that those replicas have.
 	 * cutoff.term is 0 if the cutoff is not known. */
 	struct data_position cutoff;
-	/* True if some writers do not raise the progress counter, such as proxies of release 0.2.0.
-	 * Two instances at the same position may then have different data. */
+	/* True if some writers, such as proxies of release 0.2.0, do not raise the progress
+	 * counter. Two instances at the same position may then have different data. */
 	bool has_uncounted_writes;
 	struct data_gap gaps[PRIMARIES_GAPS_MAX]; /* the oldest first */
 	uint32_t gap_count;

@@ -9,9 +9,10 @@
  * the report has two more members: "newest" in the server's object, and "data" in each instance's
  * object. See the structs below.
  *
- * This node of the tree (the fleet's shared state) is only displayed: no program bases a decision
- * on it. The coordinator writes it for pools with `promoted_by: agent` or `operator`. It writes a
- * change of "lag_bytes" alone at most every REPLICA_REPORT_LAG_MS, and any other change at once.
+ * The report is a node of the tree (the fleet's shared state). It is only displayed: no program
+ * bases a decision on it. The coordinator writes it for pools with `promoted_by: agent` or
+ * `operator`. If only "lag_bytes" has changed, the coordinator rewrites the node at most every
+ * REPLICA_REPORT_LAG_MS. It writes any other change at once.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: a report has no pointers. JSON that is returned is a new reference.

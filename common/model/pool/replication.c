@@ -60,8 +60,9 @@ bool pool_is_replicated(const struct pool_spec *p)
 
 bool server_moves_wait_for_replica(const struct pool_spec *p, const struct server_spec *s)
 {
-	/* With `promoted_by: other`, no listed replicas and `write_copies: 1`, the server may have
-	 * no replica at all. Do not wait for a replica then, or the keys could never move. */
+	/* If the pool has `promoted_by: other` and `write_copies: 1`, and the server lists no
+	 * replicas, the server may really have none. A wait for a replica would then never end, and
+	 * the keys could not move. */
 	const bool may_be_single = pool_promoted_by(p) == PROMOTED_BY_OTHER &&
 				   s->replicas.count == 0 && pool_write_copies(p) == 1;
 	return server_is_replicated(p, s) && !may_be_single;

@@ -15,8 +15,8 @@
 #include "common/model/pool/topology.h"
 
 /* The progress counter (REDIS_PROGRESS_KEY) grows with writes, and shows which instance has the
- * newest data. The coordinator initializes the counter to at least PROGRESS_MIN. The counter starts
- * from zero instead if a flush has deleted it, or if the coordinator is of release 0.2.0. So a
+ * newest data. The coordinator initializes the counter to at least PROGRESS_MIN. But if a flush has
+ * deleted the counter, or if the coordinator runs release 0.2.0, the counter starts from zero. So a
  * value below PROGRESS_MIN says nothing about how new the data is. */
 #define PROGRESS_MIN 1000000000000000
 
@@ -41,11 +41,12 @@ uint32_t pool_failover_timeout_ms(const struct pool_spec *p);
 /* As pool_failover_timeout_ms(), plus BUSY_PRIMARY_MS if the coordinator promotes. */
 uint32_t pool_stall_timeout_ms(const struct pool_spec *p);
 /* Returns the timeout from which other time limits, such as pool_confirm_ms(), are derived. A
- * pool's `timeout_ms` may include extra time for waiting out a blocked primary, and that time
- * should not lengthen the other limits. So in a pool whose replicas the coordinator promotes, this
- * function subtracts up to BUSY_PRIMARY_MS from `timeout_ms`. The subtraction stops at
- * pool_failover_timeout_ms(), which is 5000. For example, 3000 stays 3000, anything from 5000 to
- * 20000 gives 5000, and 30000 gives 15000. For any other pool, the result is `timeout_ms`. */
+ * pool's `timeout_ms` may include extra time, so that requests can wait while a slow command blocks
+ * the primary. That extra time should not lengthen the other limits. So in a pool whose replicas
+ * the coordinator promotes, this function subtracts up to BUSY_PRIMARY_MS from `timeout_ms`. The
+ * subtraction never takes the value below pool_failover_timeout_ms(), which is 5000. For example,
+ * 3000 stays 3000, anything from 5000 to 20000 gives 5000, and 30000 gives 15000. For any other
+ * pool, the result is `timeout_ms`. */
 uint32_t pool_plain_timeout_ms(const struct pool_spec *p);
 
 /* The coordinator stops waiting for a replica that takes longer than this to confirm a write. */
@@ -56,15 +57,15 @@ uint32_t pool_confirm_ms(const struct pool_spec *p);
 bool pool_is_coordinated(const struct pool_spec *p);
 
 /* True if `s` may have several instances, so that its primary has to be discovered. That is the
- * case if `s` lists `replicas`. With `promoted_by: sentinel` or `other`, it is the case for every
- * server, because replicas need not be listed there. If false, `s` is used like a server of a pool
- * without replicas. */
+ * case if `s` lists `replicas`. With `promoted_by: sentinel` or `other`, the result is true for
+ * every server, because such a pool need not list its replicas. If the result is false, `s` is used
+ * like a server of a pool without replicas. */
 bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s);
 /* True if server_is_replicated() is true for any server of this ring. */
 bool pool_is_replicated(const struct pool_spec *p);
 
-/* During a ring change, proxies and the coordinator move keys between servers. True if a move to or
- * from `s` must wait until a replica of `s` has the move's writes. Moves wait even with
+/* During a ring change, proxies and the coordinator move keys between servers. True if moving a key
+ * to or from `s` must wait until a replica of `s` has that change. The wait applies even with
  * `write_copies: 1`, because a ring change must not lose keys that were stored long ago. */
 bool server_moves_wait_for_replica(const struct pool_spec *p, const struct server_spec *s);
 

@@ -12,10 +12,10 @@
 /* The rules for every pool, wherever it comes from. */
 void pool_check_replication(const struct pool_spec *p, const struct node *at, struct report *r);
 
-/* Call this for a pool whose replicas no coordinator will promote. It reports an error if the pool
- * relies on a coordinator anyway, that is, if `promoted_by` is `agent` or `operator`. With
- * replicas, `agent` is also the default. `needs` names what the pool is missing, such as "'mode:
- * storage'". */
+/* Call this function if no coordinator will promote the pool's replicas. It reports an error if the
+ * pool relies on a coordinator anyway. A pool does so if `promoted_by` is `agent` or `operator`;
+ * for a pool with replicas, `agent` is the default. `needs` names what the pool is missing, such as
+ * "'mode: storage'". */
 void pool_check_no_coordinator(const struct pool_spec *p, const char *needs, const struct node *at,
 			       struct report *r);
 

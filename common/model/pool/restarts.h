@@ -1,10 +1,10 @@
 /* restarts.h - a list of the server restarts that a nanny has noticed in the last few minutes. A
  * nanny is an agent that probes servers.
  *
- * The list is [{"pool", "server", "process", "at"}]. The agent publishes it in its node agents/ID
- * of the tree (the fleet's shared state). "process" identifies the restarted process, so all
- * nannies report the same value for one restart. "at" is the Unix time in ms at which this nanny
- * noticed the restart.
+ * The list is [{"pool", "server", "process", "at"}]. The agent publishes the list in the node
+ * agents/ID of the tree (the fleet's shared state). "process" identifies the restarted process, so
+ * all nannies report the same value for one restart. "at" is the Unix time in ms at which this
+ * nanny noticed the restart.
  *
  * Threads:   any.
  * Ownership: the caller owns the list.

@@ -17,10 +17,10 @@ struct server_set {
 /* Append a server of weight 1. Its name is derived from its address, as for any unnamed server. */
 void server_set_add(struct server_set *set, const char *host, uint16_t port);
 /* Append a dot to the host of a server from server_set_add(), so that lookups skip the search list
- * of resolv.conf. The host must be fully qualified, as the target of an SRV record is. A ring names
- * an unnamed server after its host, so the dot would move keys. To prevent that, this function
- * gives the server an explicit name: the one that a ring of this `kind` derives from the host
- * without the dot. */
+ * of resolv.conf. The host must be fully qualified, as the target of an SRV record is. A ring
+ * places an unnamed server by hashing its address, so the added dot would move keys to other
+ * servers. To prevent that, this function gives the server an explicit name: the one that a ring of
+ * this `kind` derives from the host without the dot. */
 void server_set_add_final_dot(struct server_set *set, uint32_t index, enum ring_kind kind);
 /* Sort by name, with cache-9 before cache-10, and drop duplicates. A new server of a numbered
  * series thus comes last, and the other servers keep their indexes. That matters for distributions

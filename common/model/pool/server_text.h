@@ -27,9 +27,9 @@ server_read_fn server_read_dynomite;
  * NULL. */
 bool server_text_is_address(const char *text, struct endpoint *endpoint_out);
 
-/* Read a number as nutcracker does: decimal digits into 32 bits, silently wrapping around.
- * *wrapped_out says whether it wrapped. False: the text is not a number, or it wraps to a negative
- * one. */
+/* Read a number as nutcracker does: decimal digits are parsed into 32 bits, and a number that is
+ * too large silently wraps around. *wrapped_out says whether it wrapped. False: the text is not a
+ * number, or it wraps to a negative one. */
 bool nutcracker_number(const char *text, size_t n, uint32_t *number_out, bool *wrapped_out);
 
 #endif

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Security strength in bits: 80 is that of RSA-1024, and 112 that of RSA-2048. Dynomite's sample
- * key is RSA-1024. */
+/* Security strength in bits: RSA-1024 has 80, and RSA-2048 has 112. Dynomite's sample key is
+ * RSA-1024. */
 enum { LEAST_SECURITY = 80, GOOD_SECURITY = 112, FILE_MAX_BYTES = 1 << 20 };
 
 static bool can_sign(const EVP_PKEY *key)

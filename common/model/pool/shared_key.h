@@ -1,9 +1,9 @@
-/* shared_key.h - read and check a private key that all nodes of a Dynomite cluster share. TLS
- * between the nodes uses it in place of certificates.
+/* shared_key.h - read and check a private key that all nodes of a Dynomite cluster share. For TLS
+ * between the nodes, this key takes the place of certificates.
  *
  * Threads:   any; a call reads the file.
  * Ownership: the caller frees a key with EVP_PKEY_free().
- * Errors:    `why` gets a sentence about the file, without its name.
+ * Errors:    `why` gets a sentence about the file, without the file's name.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_SHARED_KEY_H
 #define TWINRING_COMMON_MODEL_POOL_SHARED_KEY_H

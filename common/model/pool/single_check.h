@@ -20,16 +20,16 @@
 /* Checks the pool, which was read from `at`. */
 void pool_check_single(const struct pool_spec *p, const struct node *at, struct report *r);
 
-/* Returns false if one of the two pools has `distribution: single`, and the other pool uses its
- * server too. The other pool does so if it:
+/* If one of the two pools has `distribution: single`, check that the other pool does not use that
+ * pool's server. Returns false if the other pool:
  * - lists an address of that server's primary or replicas;
  * - has the same master name at a shared Sentinel; or
  * - names the single pool in its option `failover`. */
 bool pools_keep_single_apart(const struct pool_spec *pool, const struct pool_spec *other,
 			     struct err_at *why_out);
 /* Apply pools_keep_single_apart() to all pools of a file, which were read from the mapping `pools`.
- * Do not call this for a topology from an agent: a proxy refuses the whole topology after one
- * error, so a conflict between two pools would block changes to all other pools. */
+ * Do not call this function for a topology from an agent. After one error a proxy refuses the whole
+ * topology, so a conflict between two pools would block changes to all other pools. */
 void topology_check_single(const struct topology *t, const struct node *pools, struct report *r);
 
 #endif

@@ -14,12 +14,12 @@
 #include "common/model/pool/topology.h"
 
 /* The name of the only pool that may have no servers. Every listener needs a pool, from which it
- * takes its protocol, its limits and its counters. So the mcrouter importer adds this pool if a
- * file defines no pools. */
+ * takes its protocol, its limits and its counters. So if an mcrouter file defines no pools, the
+ * importer adds an empty pool of this name. */
 #define POOL_WITHOUT_SERVERS "(no servers)"
 
 /* Read the mapping `pools`, in our own syntax, into `t`, which has no pools yet. If `pools` is
- * NULL, report that `doc` is missing it.
+ * NULL, report that `doc` has no such mapping.
  *
  * A pool with the key `dns` gets its servers from DNS, so it need not list any. `with_dns` is the
  * table of the extra options of such a pool. This function skips those options, and the caller must
@@ -34,7 +34,8 @@ bool topology_reserve(struct topology *t, uint32_t count, const struct node *at,
 void pool_init(struct pool_spec *p, const char *name, const struct node *n, enum setting_dialect d,
 	       struct report *r);
 /* Read one pool in our own form from the mapping `n`. `beside` is NULL, or a table of options to
- * skip because the caller reads them itself. Whether the failover pool exists is not checked. */
+ * skip because the caller reads them itself. The function does not check that the failover pool
+ * exists. */
 void pool_read_native(struct pool_spec *p, const char *name, const struct node *n,
 		      const struct settings *beside, struct report *r);
 /* Read one server from each of `count` nodes and check them as a set; `at` is the pool. */

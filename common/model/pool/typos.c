@@ -75,7 +75,8 @@ static unsigned count_numbers(const char *text, size_t n)
 
 /* Warn if the server's name looks like a second server, as in "a:6379:1 b:6379:1". Do not warn of
  * "a:6379:1 b:6379", where only the first address has a weight. That form is usually intended:
- * server a has replaced server b, and has b's address as its name so that no key moves. */
+ * host "a" has replaced host "b", and the server keeps the old address as its name so that no key
+ * moves. */
 static void check_comma(const struct server_spec *s, const struct node *at, struct report *r)
 {
 	if (at->kind != NODE_STRING || s->name == NULL) return;
@@ -101,7 +102,7 @@ static void check_replicas(const struct server_spec *s, const struct node *at, s
 	}
 }
 
-/* The message does not quote the URL, which may hold a password. */
+/* The message does not quote the URL, because the URL may hold a password. */
 static void check_url(const struct server_spec *s, const struct node *at, struct report *r)
 {
 	const char *text = at->kind == NODE_STRING ? at->text : s->endpoint.host;

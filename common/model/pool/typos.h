@@ -1,4 +1,4 @@
-/* typos.h - warnings for what is valid, but is probably a typing mistake.
+/* typos.h - warns of settings that are valid, but are probably typing mistakes.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: nothing is kept.
@@ -10,7 +10,7 @@
 #include "common/model/pool/topology.h"
 
 /* Warn of a forgotten comma, a URL in place of a host, and servers or racks whose names differ only
- * in case. nodes[i] is where server i was written. */
+ * in case. nodes[i] is the document's node for server i. */
 void typos_check_servers(const struct pool_spec *p, const struct node *const *nodes,
 			 struct report *r);
 /* Returns a rack of t's pools whose name differs from `rack` only in case. Returns NULL if there is

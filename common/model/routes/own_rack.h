@@ -19,9 +19,9 @@ struct own_rack {
 	bool spools;		 /* the proxy can store failed deletes and retry them */
 };
 
-/* Expand the routes in place. An expanded route prefers one of its racks, the "local" rack. That is
- * the proxy's own rack, if the route lists it. Otherwise it is the first listed rack in the proxy's
- * site, or else the first listed rack. */
+/* Expand the routes in place. An expanded route prefers one of its racks, the "local" rack. If the
+ * route lists the proxy's own rack, that is the local rack. The second choice is the first listed
+ * rack in the proxy's site, and the last choice is the first listed rack. */
 void own_rack_apply(struct route_spec **tree, const struct topology *t, const struct own_rack *own);
 
 #endif

@@ -105,8 +105,9 @@ json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		   bool spools)
 {
 	struct rack_layout layout = { racks, count, own, false };
-	/* With one rack, use a plain PoolRoute. The routes below refuse commands that would have a
-	 * different effect in each rack, such as SPOP. With one rack, those commands are safe. */
+	/* With one rack, use a plain PoolRoute. The routes for several racks would refuse commands
+	 * such as SPOP, which have a different effect in each rack. With one rack, those commands
+	 * are safe. */
 	if (count == 1) return json_pack("{s:s, s:s}", "type", "PoolRoute", "pool", racks[0].pool);
 	json_t *reads = read_route(&layout, read);
 	layout.spools = spools && protocol == PROTOCOL_MEMCACHED;
@@ -115,8 +116,8 @@ json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		return json_pack("{s:s, s:o, s:{s:o}}", "type", "RoutingGroupRoute",
 				 "default_policy", writes, "routing_group_policies", "get_like",
 				 reads);
-	/* Name `get` and `gets` one by one, because the group "get_like" also includes `gat`. That
-	 * command changes the TTL, so it must reach every replica. */
+	/* Name `get` and `gets` one by one, because the group "get_like" also includes `gat`. `gat`
+	 * changes the TTL, so it must reach every replica. */
 	return json_pack("{s:s, s:o, s:{s:O, s:o}}", "type", "OperationSelectorRoute",
 			 "default_policy", writes, "operation_policies", "get", reads, "gets",
 			 reads);

@@ -1,7 +1,7 @@
 /* rack_route.h - build the route that replicates requests over several racks.
  *
  * A rack is a pool that holds one replica of all keys, and a site (datacenter) is a group of racks.
- * The route depends on the level of consistency and on the rack of the proxy:
+ * The route depends on the level of consistency and on the rack of the proxy; see
  * deploy/doc/reference/racks.md.
  *
  * Threads:   any.
@@ -38,8 +38,9 @@ struct rack_place {
 json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		   enum consistency read, enum consistency write, enum protocol protocol,
 		   bool spools);
-/* Build the route for writes that arrive from another site. It sends them to all racks of the local
- * site. It answers as soon as one rack has the write, so that a hanging rack causes no delay. */
+/* Build the route for writes that arrive from another site. The route sends each write to all racks
+ * of the local site. It answers as soon as one rack has the write, so that a hanging rack causes no
+ * delay. */
 json_t *rack_route_of_forwarder(const struct rack_place *racks, uint32_t count, uint32_t own,
 				enum protocol protocol);
 

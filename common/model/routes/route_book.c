@@ -7,8 +7,8 @@
 
 struct named_route {
 	const struct node *route;
-	/* Equals `route` if the book has created that node from JSON and must free it; else
-	 * NULL. */
+	/* If the book has created `route` from JSON, this field points to the same node, and the
+	 * book must free it. Otherwise the field is NULL. */
 	struct node *owned;
 	UT_hash_handle hh;
 };

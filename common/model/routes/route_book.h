@@ -3,7 +3,7 @@
  * A "book" looks up routes by name. Routes can refer to each other by name, and each reference is
  * expanded separately. So a few lines can expand to billions of YAML or JSON values. To limit time
  * and memory, a book counts the values of all its expansions, and allows at most ROUTE_VALUES_MAX.
- * This limit is its "budget".
+ * This limit is the book's "budget".
  *
  * Threads:   one owner.
  * Ownership: a book borrows its document. The nodes that it finds live until route_book_fini().

@@ -10,8 +10,9 @@ static bool is_among(const char *word, const char *const *words)
 	return *words != NULL;
 }
 
-/* The list includes "flushall", so an OperationSelectorRoute may name a child for it. That choice
- * has no effect: as in mcrouter, `flush_all` always goes to every pool of the route tree. */
+/* The list includes "flushall", so an OperationSelectorRoute may name a child for that operation.
+ * Doing so has no effect: as in mcrouter, `flush_all` always goes to every pool of the route
+ * tree. */
 bool route_is_memcached_operation(const char *name)
 {
 	static const char *const operations[] = { "get",    "gets",    "gat",	   "gats",

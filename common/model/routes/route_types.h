@@ -56,10 +56,9 @@ struct route_param {
 	bool (*is_choice)(const char *word, route_command_fn *is_redis_command);
 };
 
-/* Says which children get a key from a route of this type, while all servers are up. From this the
- * agent works out whether an edit of the routes would make stored keys unreachable. If so, it
- * refuses the edit. A child whose data no client ever reads, such as the shadow of a ShadowRoute,
- * does not count. */
+/* Says to which children a route of this type sends a key, while all servers are up. The agent uses
+ * this to refuse an edit of the routes that would make stored keys unreachable. A child does not
+ * count if no client ever reads its data, as with the shadow of a ShadowRoute. */
 enum route_spread {
 	SPREAD_FIRST_CHILD,
 	SPREAD_POOL,

@@ -1,7 +1,7 @@
 /* route_values.h - reads the value of one option of a route into its field.
  *
- * Some options of a route give its child routes or name a pool. route_reader.c reads those options,
- * and this module reads all others.
+ * Some options of a route hold its child routes, or the name of a pool. route_reader.c reads those
+ * options, and this module reads all others.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: the options own their texts and lists until route_values_fini().

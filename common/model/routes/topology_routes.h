@@ -21,13 +21,13 @@ bool route_count_use(struct route_book *book, const char *name);
 
 /* Returns the first pool of the route `name`, borrowed from `t`. That pool's options decide which
  * commands the route's clients may use. Returns NULL if there is no such route, or if the route has
- * no pool. Also returns NULL if a route that works only with memcached leads to Redis pools. */
+ * no pool. Also returns NULL if the route leads to Redis pools, but works only with memcached. */
 const struct pool_spec *route_first_pool(const struct topology *t, const char *name);
 
-/* A listener takes its limits and counters from a pool, even if its route names none, as with a
- * NullRoute. For such a route, use this function in place of route_first_pool(). Returns the first
- * pool of `t` with this protocol, or NULL if there is none. Also returns NULL if the route does not
- * exist, names a pool, or does not support the protocol. */
+/* A listener always needs a pool, from which it takes its limits and counters. But some routes,
+ * such as NullRoute, name no pool. For such a route, use this function in place of
+ * route_first_pool(). Returns the first pool of `t` with this protocol, or NULL if there is none.
+ * Also returns NULL if the route does not exist, names a pool, or does not support the protocol. */
 const struct pool_spec *route_stand_in_pool(const struct topology *t, const char *name,
 					    enum protocol protocol);
 
@@ -43,9 +43,9 @@ void topology_read_routes(struct topology *t, const struct node *routes, struct 
 /* As topology_read_routes(), but skips each route whose name is not in t->routes yet. The agent
  * uses this to find out whether an edit would break a route that is in use. */
 void topology_read_routes_again(struct topology *t, const struct node *routes, struct report *r);
-/* As topology_read_routes(), for routes from the fleet's shared state. A route that is invalid, or
- * whose pool was removed, is left out, and the log says why. It is not an error, because one error
- * would make all proxies refuse the whole topology. */
+/* As topology_read_routes(), for routes from the fleet's shared state. If a route is invalid, or
+ * its pool was removed, the route is left out, and the log says why. No error is reported, because
+ * one error would make all proxies refuse the whole topology. */
 void topology_read_good_routes(struct topology *t, const struct node *routes);
 /* Check the route at `n`, and add it as `name`. It may refer to the routes in `routes`, which may
  * be NULL. */
@@ -53,8 +53,9 @@ void topology_read_route(struct topology *t, const char *name, const struct node
 			 const struct node *routes, struct report *r);
 
 /* True if every type of route may use this pool. False for a Redis Cluster, a pool with
- * `distribution: single`, and a pool with a gutter. Routes that store the same keys in several
- * pools, as replicas of each other, cannot use these three kinds. */
+ * `distribution: single`, and a pool with a gutter. Some routes store the same keys in several
+ * pools, which then act as replicas of each other. Such routes cannot use these three kinds of
+ * pool. */
 bool routes_allow_anywhere(const struct pool_spec *pool);
 /* Returns false if a route in `routes` uses `pool` as a replica, although the pool cannot be one.
  * *where_out then says where. `routes` may be NULL. */
