@@ -1,8 +1,8 @@
 /* side_link.h - a second connection to a primary, for commands that may block.
  *
- * WAIT blocks its connection, and so does a write while somebody has paused the primary. On the
- * coordinator's main connection (replica_link.h), that would look like a failure of the primary. So
- * the coordinator uses this side link for two jobs:
+ * WAIT blocks its connection, and so does a write to a paused primary. On the coordinator's main
+ * connection (replica_link.h), a blocked command would look like a failure of the primary. So the
+ * coordinator uses this side link for two jobs:
  * - It increments the progress counter, a key that shows how new a Redis's data is (progress.h).
  * - It tests how fast the replicas confirm a write.
  *
@@ -17,8 +17,8 @@
 #include "common/client/server_conn.h"
 
 /* Called with the result of a test. `goal` is the replication offset that replicas had to confirm.
- * `early` and `after` are parsed from the primary's INFO replication. `early` is read after waiting
- * for at most LAG_WARNING_MS, and `after` at the end of the whole wait. */
+ * `early` and `after` are parsed from the primary's INFO replication. `early` shows the state after
+ * a first wait of at most LAG_WARNING_MS, and `after` shows the state at the end of the test. */
 typedef void (*side_link_test_fn)(void *ctx, uint64_t goal, const struct replica_view *early,
 				  const struct replica_view *after);
 

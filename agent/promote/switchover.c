@@ -12,9 +12,8 @@
 
 enum {
 	DRAIN_US = 1000000, /* writes pause at most this long for the target to catch up */
-	/* Once the target has caught up, the switchover is aborted only after this longer time,
-	 * which also counts from the start of the pause. The remaining steps take that long only if
-	 * an instance stops answering. */
+	/* Once the target has caught up, this limit replaces DRAIN_US. Both count from the start of
+	 * the pause. The remaining steps exceed this limit only if an instance stops answering. */
 	FINISH_US = 3000000,
 	/* an operator's request waits this long for its target to be in sync */
 	PATIENCE_US = 10000000,
@@ -28,8 +27,8 @@ enum {
 };
 
 /* True if the primary refuses writes, and `copy` has all of the primary's data. A primary that
- * refuses writes also refuses to sync replicas, so compare the data instead of measuring the
- * lag. */
+ * refuses writes also refuses to sync replicas, so a replica's lag cannot be measured. Compare the
+ * data instead. */
 static bool has_all_of_sick_primary(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);
@@ -176,8 +175,8 @@ static struct primary_record record_of(const struct server_case *c, const struct
 	return next;
 }
 
-/* The last steps: cut the followers, check the target's data, and record it as the primary. The old
- * primary is already cut, so its data is final. */
+/* The last steps: cut the followers, check the target's data, and record the target as the primary.
+ * The old primary is already cut, so its data is final. */
 static bool finish(struct server_case *c, struct copy *primary, struct copy *target,
 		   struct step *out)
 {

@@ -16,9 +16,9 @@
  *
  * The target is the follower that is to become the primary. The primary pauses its writes until the
  * target has reached the same replication offset. Then the coordinator cuts the primary and the
- * followers, and records the target as the primary. The coordinator may fail after it has cut the
- * primary, and before it has recorded the target. The next coordinator then finds that the recorded
- * primary is cut, makes that instance a master again, and starts over.
+ * followers, and writes the target into the record as the new primary. Suppose that the coordinator
+ * fails between the cut and that write. The next coordinator then finds that the recorded primary
+ * is cut, makes that instance a master again, and starts over.
  *
  * A planned promotion, or "switchover", begins at an operator's request. It also begins if the
  * primary:
@@ -34,8 +34,8 @@
 
 #include "agent/promote/server_case.h"
 
-/* Begin a switchover if one is due, and put its first step in *out. Returns false if none begins
- * now. Call it when the primary is healthy, and healthy_primary_next() has no step. */
+/* Begin a switchover if one is due, and put its first step in *out. Returns false if no switchover
+ * begins now. Call it when the primary is healthy, and healthy_primary_next() has no step. */
 bool switchover_begin(struct server_case *c, struct step *out);
 /* Put the next step in *out. Returns false if the rules must wait. Call it while a switchover is
  * under way and the primary answers. */

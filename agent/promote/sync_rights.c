@@ -5,10 +5,10 @@
 #include "agent/promote/replica_view.h"
 #include "common/base/memory.h"
 
-/* An operator may restrict a user after the coordinator has revoked its SYNC and PSYNC. Such a user
- * must not get those rights back. REPLCONF reveals this case: it is in the same ACL categories as
- * SYNC and PSYNC, but the coordinator never revokes it. So if a user has lost REPLCONF, an operator
- * has restricted that user. */
+/* Suppose that the coordinator has revoked a user's SYNC and PSYNC, and an operator then restricts
+ * the same user. That user must not get the two rights back. To detect this case, look at REPLCONF.
+ * It is in the same ACL categories as SYNC and PSYNC, but the coordinator never revokes REPLCONF.
+ * So if a user has lost REPLCONF, an operator has restricted that user. */
 enum { SYNC = 1, PSYNC = 2, REPLCONF = 4, ALL_THREE = 7 };
 
 static const struct {
@@ -82,8 +82,8 @@ void sync_rights_take(struct slice user_rules, const char *own_user, struct batc
 	}
 }
 
-/* True if the user still exists, and no operator has taken REPLCONF from it. `had` has the rights
- * that the marker recorded. */
+/* True if the user still exists, and no operator has taken REPLCONF from it. `had` is the user's
+ * former rights, as the marker (sync_rights.h) recorded them. */
 static bool is_unrestricted(struct slice user_rules, const char *name, unsigned had)
 {
 	struct resp_cursor list = users_of(user_rules);

@@ -1,17 +1,17 @@
-/* sync_rights.h - revokes the right to send SYNC and PSYNC from a primary's ACL users, and restores
- * it.
+/* sync_rights.h - revokes the right to send SYNC and PSYNC from a primary's ACL users, and later
+ * restores that right.
  *
  * WAIT counts any replica, even one that the coordinator does not know and would never promote. So
- * only the coordinator's own replicas may replicate from a primary. They log in with ACL users that
- * the coordinator has created. All other users lose SYNC and PSYNC.
+ * only the coordinator's own replicas may replicate from a primary. Those replicas log in with ACL
+ * users that the coordinator has created. All other users lose SYNC and PSYNC.
  *
- * For each user that loses them, the coordinator creates a "marker" on the same Redis. A marker is
- * a disabled ACL user whose name encodes the former rights. A later coordinator can restore the
- * rights from the marker. And if the reduced rights are saved to an ACL file, the marker is saved
- * with them.
+ * For each user that loses these rights, the coordinator creates a "marker" on the same Redis. A
+ * marker is a disabled ACL user whose name encodes the former rights. A later coordinator can
+ * restore the rights from the marker. And if the reduced rights are saved to an ACL file, the
+ * marker is saved with them.
  *
- * The pool's own user, with which Twinring logs in, needs no marker. It always gets both rights
- * back, because backup tools often log in as that user.
+ * The pool's own user, with which Twinring logs in, needs no marker. That user always gets both
+ * rights back, because backup tools often log in as that user.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller owns the batch.

@@ -42,7 +42,7 @@ const char *failure_text(const struct failure *f)
 	return f != NULL ? f->text : "";
 }
 
-/* Search the whole reply, because Redis 6 embeds the error of a script's command in its own
+/* Search the whole reply, because Redis 6 wraps the error of a script's command in a longer
  * message. The -EPOCH errors are about the transition's mark. They come from the scripts
  * later_mark.lua and wrong_mark.lua. */
 enum failure_code failure_code_of_reply(struct slice reply)

@@ -49,7 +49,7 @@ const char *failure_text(const struct failure *f);
 enum failure_code failure_code_of_reply(struct slice reply);
 /* Sets "error_code" in `doc` if something has failed, and "error_server" if `f` names a server. */
 void failure_add_to(json_t *doc, const struct failure *f);
-/* The "error_server" of `doc` if its failure has this code; else NULL. */
+/* If the "error_code" of `doc` is `code`, returns its "error_server". Otherwise returns NULL. */
 const char *failure_server_in(const json_t *doc, enum failure_code code);
 
 #endif

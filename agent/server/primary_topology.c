@@ -96,8 +96,9 @@ static void move_to_primaries(struct pool_spec *pool, const struct primary_watch
 		struct server_spec *s = &pool->servers[i];
 		if (!server_is_replicated(pool, s)) continue;
 		const struct primary_place *place = primary_watch_find(watch, s);
-		/* A server without a name is placed in the ring by its address. So give it its
-		 * present ring name first, or the new address would move it in the ring. */
+		/* A server without a name is placed in the ring by its address. Changing the
+		 * address would therefore move the server in the ring. To prevent that, first make
+		 * its present ring name its explicit name. */
 		if (!s->name) s->name = xstrdup(s->ring_name);
 		endpoint_fini(&s->endpoint);
 		s->endpoint = endpoint_of(place);

@@ -1,9 +1,9 @@
 /* primary_topology.h - copies a topology (the list of pools and their servers), and gives each
  * server with replicas the address of its current primary.
  *
- * This is for code that can use only one address for each server. Examples are the nannies' probes,
- * the files that the agent exports for other programs, and the counting of keys. In the copy, a
- * server without a known primary has "" as its host.
+ * The copy is for code that can use only one address for each server. Examples are the nannies'
+ * probes, the files that the agent exports for other programs, and the counting of keys. In the
+ * copy, a server without a known primary has "" as its host.
  *
  * Threads:   the event loop's thread. on_change comes from the loop, and may call
  *            primary_topology_get().

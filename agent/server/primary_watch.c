@@ -140,9 +140,9 @@ static void begin_search(struct watched_primary *x, const struct pool_spec *pool
 	x->has_searched = false;
 	x->loss = NULL;
 	/* The search recognizes a primary by its label (label.h). Each label contains the fleet's
-	 * lineage. SEARCH_ANY_CLUSTER accepts any lineage ("cluster" means the fleet here), because
-	 * a label can be out of date. A recreated tree has a new lineage, and the labels keep the
-	 * old one until the coordinator rewrites them. */
+	 * id (lineage), but that id can be out of date. A recreated tree has a new id, and the
+	 * labels keep the old id until the coordinator rewrites them. So pass SEARCH_ANY_CLUSTER,
+	 * which accepts any id. "Cluster" means the fleet here. */
 	x->search = primary_search_new(&options, SEARCH_ANY_CLUSTER, pool, s);
 }
 

@@ -1,8 +1,8 @@
 /* primary_watch.h - tracks which Redis is the primary of each server with replicas in one pool.
  *
- * The watch searches for a primary in the same way as proxies do, whichever program does the
+ * The watch searches for a primary in the same way as proxies do, no matter which program does the
  * promotions (the option `promoted_by`). A primary that stops answering remains the known primary
- * until another one is found.
+ * until another primary is found.
  *
  * Work on a server, such as moving keys, is valid only as long as the same Redis process is the
  * primary. So a connection that was set up with primary_watch_aim() fails if it reaches any other
@@ -40,8 +40,8 @@ struct primary_watch;
 
 struct primary_watch *primary_watch_new(struct io_loop *l, void (*on_change)(void *ctx), void *ctx);
 /* Watch the servers of these rings. `next` may be NULL; if `ring` is NULL too, nothing is watched.
- * For a server that is no longer in either ring, the watch remembers the last primary, because the
- * clean-up after a transition needs it. */
+ * If a server has left both rings, the watch still remembers its last primary, because the clean-up
+ * after a transition needs that address. */
 void primary_watch_set(struct primary_watch *w, const struct pool_spec *ring,
 		       const struct pool_spec *next);
 /* True when the first search for each watched primary has ended, with or without success. */

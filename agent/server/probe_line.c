@@ -60,8 +60,8 @@ struct probe_conn *probe_conn_new(struct io_loop *l, const struct server_peer *p
 	struct server_peer once = *peer;
 	once.retry_ms = NEVER_MS;
 	*c = (struct probe_conn){ .events = events, .ctx = ctx, .peer_hash = hash_of(peer) };
-	/* Vary the number of uses, so that a nanny that has just started does not renew all its
-	 * connections in the same second. */
+	/* Vary the number of uses, because an agent opens all its probe connections together when
+	 * it starts. It should not renew them all in the same second. */
 	c->uses_left = PROBE_LINE_USES +
 		       XXH3_64bits_withSeed(&now, sizeof(now), c->peer_hash) % PROBE_LINE_USES;
 	c->conn = server_conn_new(l, &once, &own, c);

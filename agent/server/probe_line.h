@@ -1,10 +1,11 @@
 /* probe_line.h - keeps the connection of a successful health probe open for the next probes of the
  * same server. A "line" is the slot that holds this connection between two probes.
  *
- * An open connection does not show whether the server still accepts new ones. So after a connection
- * has served 10 to 20 probes, the next probe opens a new one. The old connection stays open until a
- * probe succeeds on a new one. That matters for a server that is at its limit of clients. Closing
- * the old connection first would free a place for the new one, and the server would seem healthy.
+ * An open connection does not show whether the server still accepts new connections. So after a
+ * connection has served 10 to 20 probes, the next probe opens a new one. The old connection stays
+ * open until a probe succeeds on a new connection. Suppose that the server is at its limit of
+ * clients. If the old connection were closed first, the new connection would take its place, and
+ * the server would seem healthy.
  *
  * Lines use at most half of the process's limit on file descriptors. Beyond that, each probe opens
  * a new connection.

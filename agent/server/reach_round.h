@@ -4,11 +4,12 @@
  * connections. A server is reached if any of its instances answers, even with an error. The scope
  * says which servers are probed:
  * - REACH_NAMED: only the servers in the argument `named`.
- * - REACH_ALL: all servers whose replicas the coordinator manages. In addition, if `named` has a
- *   server of a cache pool, all servers of that pool.
+ * - REACH_ALL: all servers whose replicas the coordinator manages. If `named` has a server of a
+ *   cache pool, all servers of that pool are probed too.
  *
  * Threads:   the event loop's thread. `done` is never called from within reach_round_start().
- * Ownership: arguments are copied or shared. The owner frees the round, also from within `done`.
+ * Ownership: arguments are copied or shared. The owner frees the round, and may do so inside
+ *            `done`.
  * Errors:    an instance that cannot be probed is not reached.
  */
 #ifndef TWINRING_AGENT_SERVER_REACH_ROUND_H

@@ -1,4 +1,5 @@
-/* redis_memory.h - how much memory a Redis server has, and how much of it the keys of a pool take.
+/* redis_memory.h - how much memory a Redis server has, and how much of that memory is used by a
+ * pool's keys.
  *
  * Redis does not report the memory of one database. So this module assumes that all keys of the
  * server have the same size, and splits the memory among the databases in proportion to their key
@@ -27,7 +28,7 @@ struct redis_memory {
 	uint64_t keys, data_bytes;
 	uint32_t name_bytes; /* the average length of a key's name */
 	/* The fraction of keys, 0 to 1, that have a hash tag. A ring change keeps a list of such
-	 * keys, which takes memory. */
+	 * keys, and that list takes memory. */
 	double tagged_part;
 	uint64_t commands_per_s;
 	/* The CPU use between the last two INFO replies, in percent of one core. It is 0 until the
@@ -52,7 +53,8 @@ void redis_memory_ask_again(struct redis_memory *m, struct server_conn *c);
 void redis_memory_read(struct redis_memory *m, struct slice reply);
 /* Returns the memory use at which a cache's ring change must stop moving keys to this server. The
  * limit is a little below maxmemory, because a full Redis refuses writes if it cannot evict enough
- * keys. Returns 0 if no limit is needed: the server has no maxmemory, or `evicts_most` is true. */
+ * keys. If the server has no maxmemory, or `evicts_most` is true, no limit is needed and the result
+ * is 0. */
 uint64_t redis_memory_fill_limit(const struct redis_memory *m);
 
 #endif

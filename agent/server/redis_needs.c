@@ -124,9 +124,9 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 		const struct slice error = resp_text(resp_next(&rest));
 		if (error.n == 0) continue;
 		/* If the server does not know HPTTL and HPEXPIREAT, its hash fields have no TTLs,
-		 * and nothing is lost. If the server knows these commands but forbids them, its
-		 * fields may have TTLs that we cannot copy. Then record the refusal under
-		 * NEED_ALWAYS, which rules out a ring change. */
+		 * so a move loses nothing. If the server knows these commands but forbids them, its
+		 * fields may have TTLs that we cannot copy. In this second case, record the refusal
+		 * under NEED_ALWAYS, which rules out a ring change. */
 		const bool forbidden =
 		    rows[i].need == NEED_FIELD_TTLS && !memmem(error.p, error.n, "Unknown", 7);
 		note_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,

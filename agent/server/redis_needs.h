@@ -1,14 +1,14 @@
-/* redis_needs.h - the commands that a ring change sends to Redis servers, and a test of them (the
- * "trial").
+/* redis_needs.h - the commands that a ring change sends to Redis servers, and a test of whether a
+ * server allows them (the "trial").
  *
  * A managed Redis service may not offer some of these commands, and an ACL may forbid some. The
- * trial runs each command once, on keys of its own. A single script writes these keys and deletes
+ * trial runs each command once, on special test keys. A single script writes these keys and deletes
  * them again, so no client sees them. That script can write even on a server that has reached
  * maxmemory. deploy/doc/reference/servers.md lists the same commands.
  *
  * Threads:   the event loop's thread.
- * Ownership: the caller owns a trial. It must last until its connection is freed.
- * Errors:    if the connection breaks, the result is incomplete: begin again on the next one.
+ * Ownership: the caller owns a trial. The trial must last until its connection is freed.
+ * Errors:    if the connection breaks, the result is incomplete: begin again after reconnecting.
  */
 #ifndef TWINRING_AGENT_SERVER_REDIS_NEEDS_H
 #define TWINRING_AGENT_SERVER_REDIS_NEEDS_H
@@ -79,9 +79,9 @@ static inline bool redis_lacks(const struct redis_lacks *l, enum redis_need need
  * not about one type. */
 const char *redis_need_type(enum redis_need need);
 
-/* The next two functions detect restarts of a server that does not allow INFO. This one loads a
- * unique script, the "token", and `fn` gets the script's SHA-1. If the server later no longer has
- * the script, it has restarted, or a client has sent SCRIPT FLUSH. */
+/* The next two functions detect restarts of a server that does not allow INFO. redis_load_token()
+ * loads a unique script, the "token", and `fn` gets the script's SHA-1. If the script is later
+ * gone, either the server has restarted or a client has sent SCRIPT FLUSH. */
 void redis_load_token(struct server_conn *c, server_answer_fn fn, void *ctx);
 /* Ask whether the server still has the token `sha`. The reply is RESP_SCRIPT_FOUND if the token is
  * there, and a different array if it is gone. The reply can also be an error. */

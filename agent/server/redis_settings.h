@@ -29,7 +29,7 @@ json_t *redis_settings_read(struct slice reply);
 /* Adds to the object `names` each setting whose value differs between `a` and `b`. */
 void redis_settings_compare(json_t *a, const json_t *b, json_t *names);
 
-/* Appends the names in alphabetical order: "hz, maxmemory". It leaves out the values, because they
+/* Appends the names in alphabetical order: "hz, maxmemory". The values are left out, because they
  * may be secret. */
 void redis_settings_put_names(json_t *names, struct scratch *out);
 

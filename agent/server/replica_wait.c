@@ -116,7 +116,8 @@ void replica_wait_look(struct replica_wait *w, struct server_conn *conn, enum re
 		       replica_wait_fn done, void *ctx)
 {
 	replica_wait_start(w, conn, rule, done, ctx);
-	/* Setting `way` after the start is safe. If the start chose to increment the counter, it
-	 * has only sent a GET so far, and reads `way` when the reply arrives. */
+	/* It is not too late to change `way`. If replica_wait_start() chose to increment the
+	 * counter, it has only sent a GET so far. `way` is not read until the reply to that GET
+	 * arrives. */
 	w->way = PROGRESS_NOT_COUNTED;
 }

@@ -1,20 +1,20 @@
 /* replica_wait.h - waits until a replica has all writes that a primary has run so far.
  *
- * The wait must cover the writes of all connections, not only of ours. But since Redis 7.2, WAIT
+ * The wait must cover the writes of all connections, not just our own. But since Redis 7.2, WAIT
  * covers only what its own connection has changed. So our connection first makes a change of its
- * own, which is replicated after all earlier writes.
+ * own. Redis replicates in order, so a replica that has this change also has all earlier writes.
  *
  * That change is an increment of the progress counter, a key that shows how new a Redis's data is
  * (agent/promote/progress.h). The counter has to be incremented after writes anyway. If the server
  * has no such counter, the connection sends a PUBLISH instead, which is also replicated.
  *
- * The wait fails if the connection still leads to the old primary after a promotion, because the
- * old primary has no replicas any more.
+ * After a promotion, the connection may still lead to the old primary. The wait then fails, because
+ * the old primary has no replicas any more.
  *
  * Threads:   the event loop's thread. `done` is never called from within replica_wait_start().
  * Ownership: the caller owns the struct. It must last until `done` is called, or until the
  *            connection is freed.
- * Errors:    `done` gets the reason, also when the connection breaks.
+ * Errors:    `done` gets the reason for a failure, even for a broken connection.
  */
 #ifndef TWINRING_AGENT_SERVER_REPLICA_WAIT_H
 #define TWINRING_AGENT_SERVER_REPLICA_WAIT_H

@@ -36,8 +36,9 @@ static void on_list(void *ctx, const struct server_answer *answer)
 	scratch_fini(&name);
 }
 
-/* Our FT.SEARCH request names an index that does not exist, so it always fails. If the command is
- * available, the error is "no such index" rather than an unknown or forbidden command. */
+/* Our FT.SEARCH request names an index that does not exist, so it always fails. The kind of error
+ * shows whether the command is available. If it is, the error is "no such index". Otherwise the
+ * error says that the command is unknown or forbidden. */
 static void on_search(void *ctx, const struct server_answer *answer)
 {
 	struct search_indexes *indexes = ctx;

@@ -1,14 +1,14 @@
 /* search_indexes.h - ask a Redis server for its search indexes.
  *
  * RediSearch and valkey-search keep their indexes outside the keys, so a ring change does not move
- * them. FT._LIST lists the indexes. Redis 8 counts that command as administrative, so the pool's
- * user may not be allowed to send it. In that case this module reads the number of indexes from
- * INFO. If INFO has no such number either, the module tries FT.SEARCH. If the server allows
- * FT.SEARCH, the result says that it may have indexes.
+ * the indexes. FT._LIST lists the indexes. Redis 8 counts that command as administrative, so the
+ * pool's user may not be allowed to send it. In that case this module reads the number of indexes
+ * from INFO. If INFO has no such number either, the module tries FT.SEARCH. If the server allows
+ * FT.SEARCH, the result says that the server may have indexes.
  *
  * Threads:   the event loop's thread.
- * Ownership: the caller owns the result. It must last until its connection is freed.
- * Errors:    if the connection breaks, the result is incomplete: ask again on the next one.
+ * Ownership: the caller owns the result. The result must last until its connection is freed.
+ * Errors:    if the connection breaks, the result is incomplete: ask again after reconnecting.
  */
 #ifndef TWINRING_AGENT_SERVER_SEARCH_INDEXES_H
 #define TWINRING_AGENT_SERVER_SEARCH_INDEXES_H

@@ -117,8 +117,8 @@ void size_settings_compare(const json_t *settings, const json_t *old, json_t *wo
 		if (!read_value(settings, s, value) || !read_value(old, s, wanted) ||
 		    !is_worse(s->order, value, wanted))
 			continue;
-		/* If the old servers differ, report the best of their values. The operator then has
-		 * to fix the new server only once. */
+		/* If the old servers have different values, report the best one. The operator then
+		 * has to fix the new server only once. */
 		const char *best =
 		    json_string_value(json_array_get(json_object_get(worse, s->name), 1));
 		if (best == NULL || is_worse(s->order, best, wanted))

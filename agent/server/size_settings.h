@@ -7,7 +7,7 @@
  *
  * Threads:   any; the functions are pure.
  * Ownership: the objects are the caller's.
- * Errors:    a setting that one of two servers does not report is not compared.
+ * Errors:    a setting is compared only if both servers report it.
  */
 #ifndef TWINRING_AGENT_SERVER_SIZE_SETTINGS_H
 #define TWINRING_AGENT_SERVER_SIZE_SETTINGS_H

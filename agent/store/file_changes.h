@@ -1,7 +1,7 @@
 /* file_changes.h - for a tree that is stored as files: works out from inotify's events which nodes
  * may have changed.
  *
- * When in doubt, it reports that every node may have changed.
+ * When in doubt, this module reports that every node may have changed.
  *
  * Threads:   the owner's.
  * Ownership: start with a zeroed struct, and free its contents with file_changes_fini().

@@ -9,7 +9,7 @@
 
 #include "agent/store/store.h"
 
-/* Open the tree in `dir`. If `dir` is missing, it is created, provided that its parent exists.
+/* Open the tree in `dir`. If `dir` is missing but its parent exists, `dir` is created.
  *
  * A node is either a file NAME or a directory NAME. A directory's data, if any, is in the file
  * NAME.data next to it. A spec written by hand may also be called spec.yml, spec.yaml or spec.json.

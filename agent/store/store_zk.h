@@ -17,21 +17,23 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
 		      uint32_t session_ms, const struct store_events *events,
 		      struct store **store_out, struct err_at *where_out);
 
-/* A node is "open" if its ACL lets everybody access it. A tree that was created open may still have
- * agents without the digest, and they must be able to use the nodes that other agents create.
+/* A node is "open" if its ACL lets everybody access it. If a tree was created with open nodes, some
+ * of its agents may not have the digest yet. Those agents must be able to use the nodes that other
+ * agents create.
  *
- * So after this call, the store gives a new node an open ACL if both its parent and the tree's
- * top-level node `cluster` are open. Two kinds of node are always restricted to the digest:
+ * So after this call, a new node gets an open ACL if both its parent and the tree's top-level node
+ * `cluster` are open. Two kinds of node are always restricted to the digest:
  * - live/ID, which each running agent creates. `twinringctl secure` checks this node to learn
- *   whether the agent has the digest. An open node would mean that the agent has none.
+ *   whether the agent has the digest. If the node were open, the agent would seem to have no
+ *   digest.
  * - The usage reports in usage/told/, because they contain key names.
  *
  * Does nothing if the store has no digest, or is not ZooKeeper. */
 void store_zk_share_open_tree(struct store *s);
 
 /* From now on, if the store connects to a standalone ZooKeeper that does not have the tree, it
- * disconnects and tries the other servers (zk_choice.h). It uses a server without the tree only as
- * a last resort. Does nothing for a store that is not ZooKeeper. */
+ * disconnects and tries the other servers (zk_choice.h). A server that does not have the tree is
+ * used only as a last resort. Does nothing for a store that is not ZooKeeper. */
 void store_zk_look_for_tree(struct store *s);
 /* Call it when another store, `found`, has just connected to a ZooKeeper server. Both stores must
  * have the same source. `s` moves its session to that server in two cases:

@@ -72,7 +72,8 @@ static unsigned count_of(const char *list)
 	return count;
 }
 
-/* To make an even list odd, write it twice and then add its first address: A,B becomes A,B,A,B,A.
+/* If the list has an even number of entries, write it twice and then add its first address: A,B
+ * becomes A,B,A,B,A.
  *
  * The shorter A,B,A would cause a problem. The library ignores a new list that has the same length
  * as the old list and contains all the old addresses. So when a server C is added, the library

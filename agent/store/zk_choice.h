@@ -1,8 +1,9 @@
 /* zk_choice.h - builds the list of ZooKeeper servers that a session should try.
  *
  * On Debian, a newly installed ZooKeeper starts at once, as a standalone server without data. Such
- * a server accepts sessions even while the real ensemble is down. So an agent remembers the servers
- * that do not have the tree, and tries the others.
+ * a server accepts sessions even while the real ensemble is down. An agent that connects there
+ * finds no tree. So the agent remembers the servers that do not have the tree, and tries the
+ * others.
  *
  * Threads:   any; a call touches only its arguments.
  * Ownership: lists are "ADDRESS:PORT,...", as in zk_addresses.h. The caller frees what is returned.
@@ -13,7 +14,7 @@
 
 #include "common/base/slice.h"
 
-/* Add `address` to *list, unless it is there. *list may be NULL. */
+/* Add `address` to *list, unless the list already has it. *list may be NULL. */
 void zk_choice_add(char **list, const char *address);
 /* Returns the addresses of `all` that are not in `some`, or NULL if there are none. `some` may be
  * NULL. */
@@ -25,12 +26,12 @@ bool zk_choice_is_ensemble(struct slice config);
  * (ZOOKEEPER-2466). With an even number of addresses, the library would try only half of them, and
  * would never pause between attempts. */
 char *zk_choice_odd(const char *all);
-/* Returns a list that makes the library connect to `address` only. The list repeats that address
- * until it is longer than zk_choice_odd(all).
+/* Returns a list that makes the library connect to `address` only. The address is repeated so often
+ * that the list is longer than zk_choice_odd(all).
  *
- * Whenever its list grows, the library rebalances, and may move to another server. Thanks to the
- * repetitions, the list shrinks when the caller later switches back to zk_choice_odd(all). So the
- * library stays connected to `address`. */
+ * The length matters when the caller later switches back to zk_choice_odd(all). If that switch made
+ * the list longer, the library would rebalance, and might move to another server. Because the list
+ * gets shorter instead, the library stays connected to `address`. */
 char *zk_choice_only(const char *all, const char *address);
 
 #endif

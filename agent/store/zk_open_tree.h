@@ -2,7 +2,7 @@
  * digest). The node is either "open", so that everybody can access it, or "closed", so that access
  * needs the digest.
  *
- * A new node is open if both the node `cluster` and the new node's parent are open. That lets
+ * A new node is open if both the node `cluster` and the new node's parent are open. This rule lets
  * agents without the digest keep working in a tree that has not been secured yet
  * (store_zk_share_open_tree()). `twinringctl secure` closes `cluster` before any other node. From
  * then on no new node is open.
@@ -41,8 +41,8 @@ void zk_open_tree_ask(const struct zk_caller *caller, const char *path,
 		      void (*fn)(void *ctx, enum zk_sharing answer));
 
 /* Call it after creating an open node at `path`, perhaps together with its parents. `twinringctl
- * secure` may have run since zk_open_tree_ask(), and missed these nodes. So this function closes
- * them if `cluster` is closed now. */
+ * secure` may have run between zk_open_tree_ask() and the creation, and would then have missed the
+ * new nodes. So if `cluster` is closed now, this function closes the new nodes too. */
 void zk_open_tree_recheck(const struct zk_caller *caller, const char *path);
 
 #endif

@@ -150,9 +150,10 @@ static void remove_all(struct zk_watches *w)
 	}
 }
 
-/* True if all watches should be removed. Normally that is when their number has doubled. But once
- * the watches take ZK_WATCHES_BYTES, their number cannot grow any more, and unneeded watches would
- * block new ones forever. So in that case, a growth by ZK_WATCHES_SPARE is enough. */
+/* True if all watches should be removed. Normally their number must first have doubled. But once
+ * the watches fill ZK_WATCHES_BYTES, their number cannot grow, and so might never double. Unneeded
+ * watches would then block new ones forever. So in that case, a growth by ZK_WATCHES_SPARE is
+ * enough. */
 static bool has_grown(const struct zk_watches *w)
 {
 	const uint32_t count = HASH_COUNT(w->watched);

@@ -1,15 +1,15 @@
 /* zk_watches.h - tracks the watches of one ZooKeeper session, and limits their number.
  *
- * When it reconnects, ZooKeeper's client library sends all its watches in one packet. The server
+ * After a reconnect, ZooKeeper's client library sends all its watches in one packet. The server
  * refuses a packet above 1 MB, and the library then retries forever. So among the children of one
  * parent node (a "folder"), only the first ZK_WATCHES_PER_FOLDER get a watch. That way even a huge
  * fleet cannot fill the packet. The other paths are polled: the store periodically reports them as
- * changed, and a caller that still needs one reads it again.
+ * changed, and a caller that still needs such a path reads it again.
  *
  * ZooKeeper keeps a watch until its node changes, so watches on the nodes of a removed pool would
  * pile up. Therefore all watches are removed from time to time, and their paths are reported as
- * changed. The callers then set the watches that they still need. The next removal comes when there
- * are about twice as many watches as the callers have set again.
+ * changed. The callers then set the watches that they still need. When the number of watches has
+ * about doubled from that level, all are removed again.
  *
  * Threads:   the event loop's thread.
  * Ownership: paths are copied. They include the chroot.
@@ -44,15 +44,15 @@ struct zk_watches_events {
 struct zk_watches;
 
 struct zk_watches *zk_watches_new(const struct zk_watches_events *events);
-/* Call it before a read that wants a watch. Returns true if the read may set one. Otherwise the
- * path will be polled. */
+/* Call it before a read that wants a watch. Returns true if the read may set the watch. Otherwise
+ * the path will be polled. */
 bool zk_watches_admit(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* Call it when a reply shows that the watch is set. */
 void zk_watches_note(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* Call it when the watch has fired, or turns out not to have been set. */
 void zk_watches_forget(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
-/* Call it every ZK_WATCHES_TICK_US while connected. It polls paths and removes watches, through the
- * callbacks. */
+/* Call it every ZK_WATCHES_TICK_US while connected. The function uses the callbacks to poll paths
+ * and to remove watches. */
 void zk_watches_tick(struct zk_watches *w);
 /* Call it when the session has ended. */
 void zk_watches_clear(struct zk_watches *w);

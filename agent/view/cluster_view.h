@@ -1,7 +1,7 @@
 /* cluster_view.h - adds a Redis Cluster's state to the status of its pool, and prints the table of
- * its slots.
+ * the Cluster's slots.
  *
- * The agent never asks a Cluster. All that it shows comes from the reports of proxies:
+ * The agent never asks a Cluster. All that the agent shows comes from the reports of proxies:
  * common/model/usage/cluster_report.h.
  *
  * Threads:   any, but only one thread may print.

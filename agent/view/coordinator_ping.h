@@ -14,8 +14,9 @@
 
 #define PING_PATH "lock/ping"
 
-/* Ask the coordinator, and return true if no answer comes in time. PING_PATH is ephemeral. If it
- * disappears during the wait, as when the coordinator loses its session, the result is false. */
+/* Ask the coordinator, and return true if no answer comes in time. PING_PATH is ephemeral. If that
+ * node disappears during the wait, for example because the coordinator has lost its session, the
+ * result is false. */
 bool coordinator_is_silent(struct store_client *c);
 
 #endif

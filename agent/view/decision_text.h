@@ -2,7 +2,7 @@
  *
  * An entry's members `what` and `why` are meant for scripts and webhooks, and use internal terms
  * such as phases, rings and epochs. The sentence for operators is not stored, but built when the
- * entry is read. So it is also available for entries that older agents wrote.
+ * entry is read. So even entries that older agents wrote get such a sentence.
  *
  * Threads:   any; the function touches only its argument.
  * Ownership: the entry is borrowed.
@@ -13,8 +13,8 @@
 
 #include <jansson.h>
 
-/* Add the member "text" to the entry. It describes everything except the time, the author and the
- * pool. */
+/* Add the member "text" to the entry. The text describes everything except the time, the author and
+ * the pool. */
 void decision_add_text(json_t *entry);
 
 #endif

@@ -22,10 +22,11 @@ struct server_silence {
 
 bool host_can_wait_for_server(const struct pool_spec *ring, const json_t *agent)
 {
-	/* The host's agent and proxies must be new enough. Their age shows in the newest ring
-	 * format that they support. For memcached, they only need to have a gutter. For Redis,
-	 * some requests can fail despite the gutter, and the ejection must then not be delayed. So
-	 * the programs must also report these failures, which they do from format 7 on. */
+	/* The host's agent and proxies must be new enough. To tell, check the newest ring format
+	 * that they support. For memcached, support for the gutter is enough. For Redis, some
+	 * requests can fail despite the gutter, and the ejection must not be delayed while they do.
+	 * So the agent and proxies must also be able to report these failures, which requires
+	 * format 7. */
 	const json_int_t needed =
 	    ring->protocol == PROTOCOL_REDIS ? RING_BODY_FORMAT_HANGUP : RING_BODY_FORMAT_GUTTER;
 	const json_t *exports = json_object_get(agent, "exports"), *proxy = NULL;
@@ -76,8 +77,8 @@ static struct server_silence silence_of(const struct pool_view *v, const json_t 
 	return s;
 }
 
-/* True if host_can_wait_for_server() holds for all hosts. It reads the agents' nodes from the tree,
- * because the status document has only a part of each node. */
+/* True if host_can_wait_for_server() holds for all hosts. The function reads the agents' nodes from
+ * the tree, because the status document has only a part of each node. */
 static bool hosts_can_wait(struct store_client *c, const struct pool_spec *ring,
 			   const json_t *report)
 {

@@ -13,8 +13,8 @@
 #include <jansson.h>
 
 /* Add `fault` to `list`, and return its entry, which the list owns. If the list already has the
- * same error for the same server, no entry is added. The existing entry gets the earlier of the two
- * start times. */
+ * same error for the same server, no entry is added; instead, the existing entry gets the earlier
+ * of the two start times. */
 json_t *fault_list_add(json_t *list, const json_t *fault);
 
 /* Returns the first fault of this server in `list`, or NULL. While a transition moves the server to

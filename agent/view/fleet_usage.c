@@ -24,8 +24,8 @@ static json_t *choose_hosts(const struct fleet_usage *f, const struct client_nam
 	return hosts;
 }
 
-/* Create or update the question's node. It may have to be created again, because it is deleted when
- * the session expires. *since_out gets the id of the node's creation (czxid). */
+/* Create or update the question's node. The node is deleted when the session expires, so it may
+ * have to be created again. *since_out gets the id of the node's creation (czxid). */
 static enum store_rc keep_asking(struct fleet_usage *f, struct store_client *c, json_t *hosts,
 				 int64_t *since_out)
 {

@@ -3,14 +3,14 @@
  * The "usage" is a report of what has kept the proxies busy, such as hot keys and busy clients.
  *
  * The caller creates the ephemeral node usage/asked/NAME, the "question", which lists hosts. While
- * it exists, each of these hosts keeps its answer up to date in the ephemeral node usage/told/AGENT
- * (follow/usage_reporter.h).
+ * the question exists, each of these hosts keeps its answer up to date in the ephemeral node
+ * usage/told/AGENT (follow/usage_reporter.h).
  *
  * Threads:   one; calls block.
  * Ownership: begin with a zeroed struct fleet_usage. The question's node is deleted by
  *            fleet_usage_end(), or when the session ends. Documents are new references.
- * Errors:    as the store returns them. A host that has not answered is no error; the document
- *            lists it.
+ * Errors:    as the store returns them. If a host has not answered, that is not an error; the
+ *            document lists the host as silent.
  */
 #ifndef TWINRING_AGENT_VIEW_FLEET_USAGE_H
 #define TWINRING_AGENT_VIEW_FLEET_USAGE_H
@@ -22,8 +22,8 @@
 #define USAGE_ASKED "usage/asked"
 #define USAGE_TOLD  "usage/told"
 
-/* At most this many hosts are asked. In a larger fleet, they are picked at even intervals from the
- * sorted list of names. */
+/* At most this many hosts are asked. In a larger fleet, the hosts are picked at even intervals from
+ * the sorted list of names. */
 enum { FLEET_HOSTS_MAX = 100 };
 
 struct fleet_usage {
@@ -40,8 +40,8 @@ struct fleet_usage {
  * - "hosts": {"live": N, "answered": [AGENT...], "silent": [AGENT...]}
  *
  * `own` is this host's usage as read directly from its proxies, or NULL. An agent may omit key
- * names from its answer in the tree, for example if everybody can read that node. So `own` replaces
- * the usage in this host's answer. */
+ * names from its answer in the tree, for example if everybody can read the answer's node. So `own`
+ * replaces the usage in this host's answer. */
 enum store_rc fleet_usage_read(struct fleet_usage *f, struct store_client *c, const json_t *own,
 			       json_t **out);
 /* Stop asking. `c` may be NULL. */

@@ -53,8 +53,8 @@ void index_loss_find(const struct index_question *q, struct index_loss *out)
 	*out = (struct index_loss){ 0 };
 	if (!any_old_server_has_indexes(q) || !compare_moves(q->from, q->to, NULL, &moves)) return;
 	const bool has_several = q->to->server_count > 1;
-	/* compare_moves() uses sample keys without hash tags, so it does not see the keys that move
-	 * when the pool's hash tag setting changes. */
+	/* compare_moves() uses sample keys without hash tags, so it misses the keys that move
+	 * because of a changed hash tag setting. */
 	const bool moves_tags = has_several && !hash_cut_equal(&q->from->cut, &q->to->cut);
 	json_t *names = json_object();
 	out->ends_searches = q->from->server_count == 1 && (has_several || pool_is_cluster(q->to));

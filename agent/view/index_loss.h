@@ -1,9 +1,9 @@
 /* index_loss.h - finds the search indexes that a change of a Redis pool would leave behind.
  *
  * A ring change moves keys, but not the search indexes over them. So when keys leave a server that
- * has an index, that index is "left behind", or lost. The exception is an index whose name exists
- * on all servers of the new ring. A pool that grows beyond one server loses all its indexes,
- * because a search can ask only one server.
+ * has an index, that index is "left behind", or lost. But if all servers of the new ring have an
+ * index of the same name, the index is not lost. A pool that grows beyond one server loses all its
+ * indexes, because a search can ask only one server.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the question is borrowed. The caller frees the result with index_loss_fini().
@@ -38,9 +38,8 @@ void index_loss_fini(struct index_loss *loss);
 /* Describe a loss: append a sentence without its full stop, of less than 500 bytes. */
 void index_loss_text(const struct index_loss *loss, struct scratch *out);
 
-/* Append sentences to the JSON array `out`. They are for a storage pool whose spec already has a
- * change that would lose an index on `server`. They tell the operator what can be done about
- * that. */
+/* Append to the JSON array `out` sentences that tell the operator what to do. Call this if a
+ * storage pool's spec already has a change that would lose an index on `server`. */
 void index_loss_advise(const char *pool, const char *server, json_t *out);
 
 #endif
