@@ -30,8 +30,8 @@ static const struct pool_server *find_server(const struct proxy *p, const struct
 }
 
 /* Sets one server's gauges. The server's overflow flag says that pending deletes were lost, and
- * asks the agent for a flush. This function clears the flag in three cases, in which a flush is
- * needless or nobody would do it:
+ * asks the agent for a flush. This function clears the flag if the flush is needless, or if nobody
+ * would do it. There are three such cases:
  * - The server has left the pool.
  * - The server is ejected, and so will be flushed anyway before it returns.
  * - There is no agent, and all remaining deletes have been sent. Only the counter `lost_deletes`

@@ -1,9 +1,9 @@
-/* missed_changes.h - the main thread's work on the gutter's pending deletes
- * (spool/pending_deletes.h).
+/* missed_changes.h - the main thread's work on pending deletes (spool/pending_deletes.h).
  *
- * A pending delete removes a stale value from a cache server that has missed a write while it was
- * unavailable. This module hands these deletes to a worker for sending, shows them in the
- * statistics, and takes over those of an earlier process.
+ * If a cache server misses a write while it is unavailable, it keeps a stale value. A pending
+ * delete removes that value when the server is back. This module hands these deletes to a worker
+ * for sending, shows them in the statistics, and takes over the deletes that an earlier process has
+ * left.
  *
  * Threads:   main only.
  * Ownership: struct proxy owns the pending deletes.
@@ -33,7 +33,7 @@ void missed_changes_adopt(struct proxy *p);
 /* Returns an in-memory file with all pending deletes, for the next process. Returns -1 if there are
  * none, or after an error, which is logged. */
 int missed_changes_pack(const struct proxy *p);
-/* Take over the pending deletes in a file from missed_changes_pack(), and close it. */
+/* Take over the pending deletes in `fd`, a file from missed_changes_pack(). Closes `fd`. */
 void missed_changes_unpack(struct proxy *p, int fd);
 
 #endif

@@ -31,9 +31,9 @@ enum dynomite_state node_state_at_start(const struct options *o)
  * connects to that server directly.
  *
  * While the local server is being filled with data, reads from it must fail. But only a whole pool
- * can refuse reads, and the rack's pool also has other servers. So during the fill, the node
- * connects to its own `dyn_listen` port instead, as the other nodes do. The pool behind that port
- * contains only the local server, and refuses the reads. */
+ * can refuse reads, and the rack's pool also has other servers, which must keep answering. So
+ * during the fill, the node connects to its own `dyn_listen` port instead, as the other nodes do.
+ * The pool behind that port contains only the local server, and refuses the reads. */
 static void point_at_store(struct pool_spec *own_rack, const struct dynomite_file *f, bool filling)
 {
 	for (uint32_t i = 0; i < own_rack->server_count; i++) {

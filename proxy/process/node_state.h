@@ -2,7 +2,7 @@
  * dyn_o_mite.yml): its state, and its consistency levels.
  *
  * The states, such as standby, are listed in node_state_names.h. To change the state, the main
- * thread rewrites options of the configuration, and hands the new configuration to the workers. So
+ * thread sets some options in the configuration, and hands the new configuration to the workers. So
  * the workers need not know about states. The change applies to all requests once
  * proxy_all_adopted() is true.
  *
@@ -16,8 +16,8 @@
 #include "common/model/routes/rack_route.h"
 #include "proxy/process/state.h"
 
-/* Returns the state that the previous process has passed on in a takeover, or else the state from
- * the command line. Call it once, before any thread starts. */
+/* If this process replaces a running one (a takeover), returns that process's state. Otherwise
+ * returns the state from the command line. Call it once, before any thread starts. */
 enum dynomite_state node_state_at_start(const struct options *o);
 
 /* Set the options of `c` for this state. Does nothing unless `c` comes from a dyn_o_mite.yml. */
@@ -25,8 +25,8 @@ void node_state_configure(struct config *c, enum dynomite_state state);
 
 /* Change the node's state. The state survives a reload, and a takeover by a new process. */
 enum err proxy_set_node_state(struct proxy *p, enum dynomite_state state, struct err_at *where_out);
-/* Handles a worker's message MAIN_FILL: twinringctl begins to copy data into the node's local
- * server, or has finished. During this fill, the node is in the state writes_only. */
+/* Handles a worker's message MAIN_FILL, which says that twinringctl has begun or finished copying
+ * data into the node's local server. During this fill, the node is in the state writes_only. */
 void proxy_on_fill(struct proxy *p, bool begins);
 
 /* Change the consistency levels. They last until the configuration file is reloaded. */

@@ -20,9 +20,9 @@ char *option_join_long(const char *argument);
 char *option_toggle(const char *text);
 /* Accepts a decimal number up to `max`. */
 char *option_number(const char *text, uint32_t max);
-/* Accepts a path or a name that is not empty, not too long, and has no control characters. */
+/* Accepts a path or a name unless it is empty, is too long, or has control characters. */
 char *option_name(const char *text);
-/* Clean up a comma-separated list: remove blanks around items, empty items and repeated items. */
+/* Clean up a comma-separated list: trim each item, and drop empty or repeated items. */
 char *option_list(const char *text);
 /* Like option_list(), for a list of ports. */
 char *option_ports(const char *text);

@@ -38,12 +38,12 @@ static bool can_write_folder(const char *path)
 }
 
 /* Chooses a directory for the proxy's files, and stores it in *folder. The first choice is the
- * directory of --spool. The second is the present *folder, if it is writable. The third is a
- * fallback. It is needed because the proxy runs as Dynomite's Unix user, who may not be allowed to
- * write to our default directory.
+ * directory of --spool. The second is the directory already in *folder, if it is writable. The
+ * third is a fallback, which is needed because the proxy runs as Dynomite's Unix user, who may not
+ * be allowed to write to our default directory.
  *
- * The fallback is under /var/tmp. Anybody can write there, so an existing directory is used only if
- * this user owns it. */
+ * The fallback is under /var/tmp. Anybody can write there. So if the fallback directory exists
+ * already, it is used only if this user owns it. */
 static void choose_folder(const struct options *o, char **folder)
 {
 	struct stat about;
@@ -90,8 +90,9 @@ static void set_write_extra(struct topology *t, uint32_t ms)
 
 /* Raises the timeouts of incoming connections, so that they survive a network interruption. During
  * an interruption, the other Dynomite nodes wait up to pool_spec_break_ms() for this node to answer
- * their writes. This node must keep their connections open for just as long. It does not know their
- * settings, but all nodes use the same timeouts, so it takes that time from its own pools. */
+ * their writes. This node must keep their connections open for just as long. This node cannot see
+ * the other nodes' settings. But all nodes use the same timeouts, so it computes their wait from
+ * its own pools. */
 static void outlast_outages(struct config *c)
 {
 	uint32_t break_ms = 0;

@@ -29,9 +29,9 @@ void password_watch_run(struct proxy *p)
 		const struct pool_spec *pool = &p->topology->pools[i];
 		if (!pool_password_file_changed(pool, &at)) continue;
 		if (t == NULL) t = topology_share(p->topology);
-		/* The new topology shares its pools with the old one, and proxy_apply() rereads the
-		 * password files only of pools that are not shared. So give the new topology its
-		 * own copy of this pool. */
+		/* The new topology shares its pools with the old one, but proxy_apply() does not
+		 * reread the password file of a shared pool. So give the new topology its own copy
+		 * of this pool. */
 		pool_spec_unshare(&t->pools[i]);
 	}
 	if (t != NULL && proxy_apply(p, t, &at) == ERR_NONE)

@@ -13,13 +13,15 @@
 
 #include "proxy/process/state.h"
 
-/* Route by `t` from now on. Takes ownership of `t` even on failure, which leaves the current
- * topology active. */
+/* Route by `t` from now on. Always takes ownership of `t`. On failure, the current topology stays
+ * active. */
 enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out);
 /* Call it when an authorized peer, such as the agent, has confirmed that the active topology is up
- * to date. If the proxy had treated the topology as stale, it publishes a new snapshot. */
+ * to date. If the proxy had treated the topology as stale, this function publishes a new
+ * snapshot. */
 enum err proxy_confirm(struct proxy *p, struct err_at *where_out);
-/* True if a pool or server is not served because the topology is, or may be, out of date. */
+/* True if the proxy refuses to use some pool or server, because the topology is or may be out of
+ * date. */
 bool proxy_is_fenced(const struct proxy *p);
 /* True if every worker routes by the newest snapshot. */
 bool proxy_all_adopted(const struct proxy *p);

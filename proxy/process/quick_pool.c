@@ -27,7 +27,8 @@ static json_t *server_list(const char *text)
 }
 
 /* The options that the handbook recommends for a new pool. A Redis server may hold the only copy of
- * its data. So a Redis pool gets no gutter, and its failures are not turned into misses. */
+ * its data. So a Redis pool gets no gutter (a fallback cache), and its failures are not turned into
+ * misses. */
 static json_t *pool_options(enum server_kind kind)
 {
 	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");

@@ -1,6 +1,7 @@
 /* quick_pool.h - the configuration of `twinring-proxy --servers`, which needs no file.
  *
- * Threads:   main, before it serves. It may block while it asks the servers for their protocol.
+ * Threads:   main, before the proxy serves clients. The call may block while it asks the servers
+ *            for their protocol.
  * Ownership: the generated configuration text lives until options_fini().
  * Errors:    are written to `messages`.
  */

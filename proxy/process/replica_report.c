@@ -38,9 +38,9 @@ json_t *replica_report_of(const struct proxy *p, const struct pool_spec *pool,
 	return state != NULL ? describe(state->result) : NULL;
 }
 
-/* Each worker has its own slot of metrics. The metrics below belong to no worker, so the main
- * thread stores them in the slot of worker 0. No other thread writes them. `state` is NULL if the
- * server no longer has replicas. */
+/* Each worker has its own slot of metrics. The metrics below belong to no worker. They are stored
+ * in the slot of worker 0, but only the main thread writes them. `state` is NULL if the server no
+ * longer has replicas. */
 static void set_stats(struct stats_server *stats, const struct search_state *state)
 {
 	static const struct search_result none = { 0 };
@@ -60,7 +60,7 @@ static void set_stats(struct stats_server *stats, const struct search_state *sta
 void replica_report_to_stats(const struct proxy *p, uint64_t new_in)
 {
 	/* During a transition, the current and the next ring may each have a server of the same
-	 * name. Go backwards, so that the current ring's report is written last and stays. */
+	 * name. Go backwards, so that the current ring's report overwrites the next ring's. */
 	for (uint32_t i = p->snapshot != NULL ? p->snapshot->pool_count : 0; i-- > 0;) {
 		const struct server_pool *pool = p->snapshot->pools[i];
 		if (new_in != 0 ? pool->serial != new_in : !pool->has_replicas) continue;

@@ -81,8 +81,9 @@ static bool take_record(void *ctx, const struct pending_record *record)
 }
 
 /* Records the processes whose deletes this proxy has taken over. Only the latest PREDECESSORS_MAX
- * are kept. The list is for the agent, which waits only SAVED_DELETES_WAIT_S seconds for a stopped
- * process to appear in it. More restarts than PREDECESSORS_MAX are unlikely in that time. */
+ * are kept. That is enough: after a process has stopped, the agent waits only SAVED_DELETES_WAIT_S
+ * seconds for it to appear in this list. More than PREDECESSORS_MAX restarts are unlikely in that
+ * time. */
 static void add_predecessors(struct proxy *p, json_t *processes)
 {
 	json_array_extend(processes, p->predecessors);
@@ -122,8 +123,8 @@ void saved_deletes_take(struct proxy *p)
 		unlink(path);
 		const time_t age_s = (time_t)(clock_wall_us() / 1000000) - written;
 		/* If the proxy has an agent, ignore a file that is too old. The agent already
-		 * treats its deletes as lost, and has the servers flushed instead. Without an agent
-		 * nobody flushes the servers, so even an old file is used. */
+		 * treats the file's deletes as lost, and arranges a flush of the servers instead.
+		 * Without an agent nobody flushes the servers, so even an old file is used. */
 		if (p->pushed && age_s > SAVED_DELETES_WAIT_S)
 			log_warn("%s is ignored: it is %lld s old, so its deletes count as lost",
 				 path, (long long)age_s);

@@ -1,13 +1,14 @@
-/* saved_deletes.h - keeps the gutter's pending deletes across a stop and a start.
+/* saved_deletes.h - keeps pending deletes across a restart of the proxy.
  *
- * A pending delete removes a stale value from a cache server that has missed a write. A proxy that
- * stops writes its pending deletes to a file beside the saved topology. The next proxy reads and
+ * A pending delete removes a stale value from a cache server that has missed a write. When a proxy
+ * stops, it saves its pending deletes to a file beside the saved topology. The next proxy reads and
  * deletes that file, and tells the agent which processes the deletes came from
  * (agent/follow/host_gutter.h).
  *
  * The file begins with one line of JSON, {"format": 7, "processes": [CLIENT_NAME...]}. "processes"
- * names the process that wrote the file, followed by the earlier processes whose deletes it had
- * taken over. The rest of the file has one record for each delete (spool/pending_record.h).
+ * names the process that wrote the file, followed by the earlier processes whose deletes that
+ * process had taken over. The rest of the file has one record for each delete
+ * (spool/pending_record.h).
  *
  * Threads:   main only.
  * Ownership: the state is p->predecessors.
@@ -25,7 +26,8 @@ bool saved_deletes_are_coming(const struct proxy *p);
 /* Call it after the workers have exited. Returns false if no file was written. */
 bool saved_deletes_write(struct proxy *p);
 /* Take over the deletes in the file, if there is one. Call it before serving, and then once a
- * second, because the previous process may still be draining and write the file later. */
+ * second, because the previous process may still be finishing its requests, and will write the file
+ * only afterwards. */
 void saved_deletes_take(struct proxy *p);
 
 #endif

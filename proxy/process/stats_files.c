@@ -24,8 +24,8 @@ struct stats_files {
 
 /* Creates the directory for the files. It is called before each write, because somebody may remove
  * the directory at any time. Parent directories are created only if --stats-root is given. The
- * default path's parent, /var/mcrouter, is never created: if it is missing, no monitoring on this
- * host reads the files. */
+ * default path's parent, /var/mcrouter, is never created: its absence means that no monitoring on
+ * this host reads the files. */
 static void make_root(const struct stats_files *f)
 {
 	char *path = xstrdup(f->root);

@@ -5,7 +5,7 @@
  *
  * Threads:   main only.
  * Ownership: struct proxy owns its `struct stats_files`.
- * Errors:    the first failure is logged, and the files are written again after each interval.
+ * Errors:    the first failure is logged, and the proxy tries again after each interval.
  */
 #ifndef TWINRING_PROXY_PROCESS_STATS_FILES_H
 #define TWINRING_PROXY_PROCESS_STATS_FILES_H

@@ -4,8 +4,9 @@
  * When a proxy is stopped, its agent may be stopped next. The fleet can then change its cache pools
  * without waiting for this host (agent/follow/host_stop.h), so the topology on the disk may be
  * outdated at the next start. Therefore a proxy that stops while its agent is connected leaves an
- * empty file, the mark, beside the saved topology. If the next process finds the mark, it does not
- * serve cache pools until an agent has confirmed the topology, or until 10 s after its own start.
+ * empty file, the mark, beside the saved topology. If the next process finds the mark, it serves
+ * cache pools only after an agent has confirmed the topology. It waits at most 10 s from its own
+ * start.
  *
  * Threads:   main only.
  * Ownership: the state is part of struct proxy.

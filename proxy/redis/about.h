@@ -2,8 +2,8 @@
  *
  * The answers come from the proxy's command table, and from the servers' list of commands
  * (catalogs.h). If the client asks about a command that is in neither of them, these functions set
- * `ask_servers`, and the caller forwards the client's request to the servers. The reply that the
- * function has written is then used only if no server answers.
+ * `ask_servers`, and the caller forwards the client's request to the servers. The function still
+ * writes a reply of its own, which is used if no server answers.
  *
  * Threads:   the worker's own.
  */

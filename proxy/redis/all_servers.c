@@ -35,8 +35,8 @@ static bool changes_info(const struct op_info *info)
 	       info->id == RESP_CONFIG_SET || info->id == RESP_CONFIG_RESETSTAT;
 }
 
-/* Forget the cached INFO even after an error, because some servers may have changed. CONFIG
- * RESETSTAT resets the proxy's own counters only if it has succeeded on the servers. */
+/* Forget the cached INFO even after an error, because some servers may have changed. The proxy's
+ * own counters are reset only if CONFIG RESETSTAT has succeeded on the servers. */
 static void on_info_changed(struct frame *f, struct request *req, const struct answer *a)
 {
 	if (req->info->id == RESP_CONFIG_RESETSTAT && !a->err && a->kind != REPLY_ERROR)

@@ -15,12 +15,12 @@
 struct client_conn;
 
 /* Call it for a command that goes to all servers (OP_ALL). Returns true if it has handled the
- * command. Returns false if the command is no special case; the caller then sends it to all
+ * command. Returns false if the command is not a special case; the caller then sends it to all
  * servers. */
 bool client_all_answer(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* Call it for an OP_ALL command inside MULTI. If the command would be refused outside a
- * transaction, it sends that refusal and returns true. Returns false if the command may be
- * queued. */
+ * transaction, this function sends that refusal and returns true. Returns false if the command may
+ * be queued. */
 bool client_all_refuse_queued(struct client_conn *c, const struct route *entry,
 			      const struct command *cmd);
 /* Append the commands of the transaction `text` to `out`, each rewritten for the server by

@@ -3,8 +3,9 @@
  * Clients share the connections to a server, so no command may block there. Instead, the client
  * waits in the proxy. When a server reports that a key has changed (CLIENT TRACKING), the proxy
  * sends that server the nonblocking form of the command, such as LPOP. This request is called a
- * pop. A command's keys may be on different servers. The proxy sends a client's pops one at a time,
- * because two pops at once could take two elements for a client that wants one.
+ * pop. A command's keys may be on different servers. Even so, the proxy sends only one pop at a
+ * time for each client, because two pops at once could take two elements for a client that wants
+ * one.
  *
  * - wait_command.h: the client's command, and its nonblocking form
  * - waiter.h: one waiting client; chooses the key to pop, and the client for each element
@@ -14,9 +15,9 @@
  * - server/tracking/tracker.h: the connection on which a server reports changes
  *
  * If a pop gets no answer, the server may still have removed an element. So the client gets an
- * error at once, even if its other keys are on healthy servers. After a pop has timed out, no
- * further pop is sent for its key until the late answer has come or the connection is closed
- * (owed_pops.h).
+ * error at once, even if its other keys are on healthy servers. If a pop has timed out, the proxy
+ * sends the next pop for that key only after the late answer has come, or after the connection has
+ * closed (owed_pops.h).
  *
  * Threads:   the worker's own.
  */
@@ -25,8 +26,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Starts a blocking command. The proxy reads no further command of the client until it has answered
- * this one. */
+/* Starts a blocking command. The proxy reads the client's next command only after this one is
+ * answered. */
 void client_wait(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* Ends the client's wait without an answer. The client still gets the replies to its earlier
  * requests. Does nothing if the client is not waiting. */
@@ -34,8 +35,8 @@ void client_end_wait(struct client_conn *c);
 /* For CLIENT UNBLOCK: ends the client's wait as if it had timed out, or with an error. Returns
  * false if the client is not waiting. */
 bool client_unblock(struct client_conn *c, bool with_error);
-/* Call it when the worker has a new version of the configuration (a view), while the old one still
- * exists. */
+/* Call it when the worker has a new version of the configuration (a view), before the old version
+ * is freed. */
 void waits_adopt(struct worker *w);
 /* Call it when the worker exits. Elements that are still being put back are saved in a file if
  * possible (put_back.h), and are otherwise lost. */

@@ -5,11 +5,11 @@
  * neither delivered to a client nor returned to their key (put_back.h).
  *
  * Each worker writes one JSON file into a folder beside the saved topology. The next process
- * removes the file before it pushes the elements. So even if it crashes, no element is put back
- * twice.
+ * removes the file before it pushes the elements. So even if that process crashes, no element is
+ * put back twice.
  *
- * Elements of databases other than 0 go into a second file (format 7). That file's name has a
- * suffix that older releases ignore, because they would push these elements into database 0.
+ * Elements of databases other than 0 go into a second file (format 7). Older releases would push
+ * these elements into database 0, so that file has a suffix which they ignore.
  *
  * Threads:   any; the calls block until the disk is done.
  * Ownership: lists are JSON arrays, which only this module reads.
@@ -28,7 +28,8 @@ struct kept_elements {
 	const char *pool;
 	/* If not NULL, the proxy must first check that this server's current primary has run the
 	 * pop (retry/write_check.h). A primary that was promoted in a failover may have missed the
-	 * pop. It then still has the elements, and pushing them back would duplicate them. */
+	 * pop. Such a primary still has the elements, and pushing them back would duplicate
+	 * them. */
 	const char *server;
 	struct write_origin origin;
 	struct wait_question undo;

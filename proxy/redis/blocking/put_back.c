@@ -30,13 +30,13 @@ struct put_back {
 	struct wait_sender by;
 	struct io_timer timer;
 	struct wait_question q;
-	const char *pool; /* the pool's name; the listener may lead to another pool later */
+	const char *pool; /* the pop's pool; its listener may lead to another pool later */
 	/* If not 0, only the primary with this pool_server.id may get the elements. A replica may
 	 * have missed the pop, and still have the elements. If that replica were promoted, the push
 	 * would duplicate them. */
 	uint64_t primary_id;
-	/* If not NULL, the push waits until a check has shown that the current primary of this
-	 * server has run the pop (retry/write_check.h). */
+	/* If not NULL, this names a server. The push waits until a check has shown that the
+	 * server's current primary has run the pop (retry/write_check.h). */
 	char *unproven_at;
 	struct write_origin origin;
 	uint32_t tries;
@@ -70,9 +70,9 @@ static void put_back_lose(struct put_back *b, const char *why)
 /* True if the failed push has not run, and a later attempt can succeed.
  *
  * A push to a server that was marked down (`was_down`) counts as not run, because the proxy
- * normally fails it without sending it. But while the proxy probes whether the server is back, it
- * may send the push behind the probe, so the push may have run after all. The retry then duplicates
- * the element, which is better than losing it. */
+ * normally fails such a push without sending it. There is one exception: when the proxy sends a
+ * probe to test whether the server is back, the push may follow on the same connection, and may
+ * run. The retry then duplicates the element, which is better than losing it. */
 static bool was_not_done(const struct request *req, const struct answer *a)
 {
 	if (slice_begins(a->bytes, SLICE("-WRONGTYPE ")) ||
@@ -183,7 +183,8 @@ static void put_back_send(struct put_back *b)
 		put_back_lose(b, "its pool is gone");
 }
 
-/* Sends the push. If `unproven_at` is set, it first checks that the server has run the pop. */
+/* Sends the push. If `unproven_at` is set, this function first checks that the server has run the
+ * pop. */
 static void put_back_resume(struct put_back *b)
 {
 	struct worker *w = b->by.worker;
@@ -208,14 +209,15 @@ void put_backs_send(struct worker *w)
 	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		if (!b->is_new) break;
 		/* An exiting worker leaves the entries with `unproven_at` to put_backs_close().
-		 * They need a check first, and the worker would not read its reply. */
+		 * Those entries need a check first, and the worker would exit before the check's
+		 * reply arrives. */
 		if (!w->stopping || (w->core.view && !b->unproven_at)) put_back_resume(b);
 	}
 }
 
 /* Saves the remaining elements, oldest first. Returns true if it has written a file. Elements with
- * a `primary_id` are not saved. They may go back only to that primary, and its id means nothing to
- * the next process. */
+ * a `primary_id` are not saved. They may go back only to that primary, and the primary's id means
+ * nothing to the next process. */
 static bool put_backs_save(const struct worker *w)
 {
 	char name[NAME_MAX];

@@ -2,9 +2,9 @@
  * because the client of a BLPOP has disconnected.
  *
  * The proxy returns the elements with a push, such as LPUSH. If the push fails because keys are
- * moving or the server is unreachable, it is retried for a minute. In a pool with replicas it is
- * retried until it succeeds. Elements that are left when the worker exits are saved in a file
- * (element_file.h).
+ * moving or the server is unreachable, it is retried for a minute. In a pool with replicas, the
+ * push is retried until it succeeds. Elements that are left when the worker exits are saved in a
+ * file (element_file.h).
  *
  * Threads:   the worker's own.
  * Ownership: the elements are copied into a list of the worker.
@@ -26,8 +26,8 @@ void put_back(const struct wait_sender *by, const struct wait_command *command,
 	      const struct request *req, const struct answer *a);
 /* Like put_back(), for a pop that has failed but may have run. For example, the primary has
  * returned elements, but no replica has confirmed the pop. Such elements go back only to that
- * primary, because a promoted replica may still have them. If the pop got no reply at all, its
- * elements are unknown, and the possible loss is only logged. */
+ * primary. A promoted replica may still have them, so a push there could duplicate them. If the pop
+ * got no reply at all, its elements are unknown, and the possible loss is only logged. */
 void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *command,
 		       const struct request *req, const struct answer *a);
 

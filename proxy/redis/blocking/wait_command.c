@@ -154,7 +154,7 @@ bool wait_commands_ask_alike(const struct wait_command *a, const struct wait_com
 	return same;
 }
 
-/* Reads the options before STREAMS. Returns false if there is one other than GROUP, COUNT or
+/* Reads the options before STREAMS. Returns false if there is an option other than GROUP, COUNT or
  * NOACK. */
 static bool read_stream_options(const struct wait_command *c, struct slice *group_out)
 {

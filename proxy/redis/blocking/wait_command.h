@@ -32,7 +32,8 @@ struct wait_command {
 	/* The keys are `key_count` arguments from argv[first_key] on. */
 	uint32_t first_key, key_count;
 	/* For XREAD: true if each key is read in a separate request. It is set when one of the keys
-	 * no longer holds a stream, because a request for all keys would then fail. */
+	 * has been replaced by a value of another type, because a request for all keys would then
+	 * fail. */
 	bool reads_singly;
 	uint32_t argc;
 	struct slice argv[]; /* the arguments, without the command's name and the timeout */
@@ -57,8 +58,8 @@ static inline struct slice wait_command_key(const struct wait_command *c, uint32
 	return c->argv[c->first_key + i];
 }
 
-/* The number of leading keys that the command waits for. BLMOVE does not wait for its
- * destination. */
+/* Returns how many keys the command waits for, counted from the first. That is all keys, except for
+ * the destination of a move such as BLMOVE. */
 static inline uint32_t wait_command_awaited_count(const struct wait_command *c)
 {
 	return c->kind->form == WAIT_MOVE ? 1 : c->key_count;
@@ -93,7 +94,7 @@ void wait_command_put_interest(const struct wait_command *c, uint32_t i, struct 
  * An example is XREADGROUP with CLAIM. */
 bool wait_command_needs_polls(const struct wait_command *c);
 
-/* True for an XREAD whose id for key `i` is still '$'. */
+/* True for an XREAD whose '$' for key `i` has not been replaced by a real id yet. */
 bool wait_command_lacks_id(const struct wait_command *c, uint32_t i);
 /* Replace the '$' of key `i` with `id`. Returns false if `id` is not a valid id. */
 bool wait_command_set_id(struct wait_command *c, uint32_t i, struct slice id);
@@ -101,8 +102,8 @@ bool wait_command_set_id(struct wait_command *c, uint32_t i, struct slice id);
 /* Returns an upper bound for the size of what wait_command_put() appends. */
 size_t wait_command_bytes(const struct wait_command *c);
 /* Append the blocking command as a client would send it, with the timeout `timeout_us`. If the
- * client's database is a key prefix, `prefix_bytes` is the length of that prefix, which is removed
- * from each key. */
+ * proxy emulates the client's database by prefixing its keys, `prefix_bytes` is the length of that
+ * prefix. The prefix is removed from each key. */
 void wait_command_put(const struct wait_command *c, uint64_t timeout_us, size_t prefix_bytes,
 		      struct scratch *out);
 

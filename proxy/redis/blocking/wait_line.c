@@ -11,11 +11,11 @@ enum {
 	POLL_MAX_US = 100000,
 	CHECK_ROUND_US = 1000000, /* each quiet line is polled at most once in this time */
 	CHECK_STEP_US = 10000, /* all workers together poll at most one quiet line in this time */
-	/* When the server's tracking table is full, it evicts keys as fast as they are added, and
-	 * reports each as changed. Tracking those keys again would cause more evictions, in an
-	 * endless loop. So if no pop finds an element after a report, renewing that key's tracking
-	 * is rate-limited: to 500 such renewals a second for each worker. Keys beyond the limit are
-	 * polled instead. */
+	/* When the server's tracking table is full, the server evicts a key from the table for each
+	 * key that is added, and reports the evicted key as changed. Tracking those keys again
+	 * would cause more evictions, in an endless loop. The sign of such an eviction is a report
+	 * after which no pop finds an element. So each worker renews the tracking of at most 500
+	 * such keys a second, and polls the others. */
 	VAIN_STEP_US = 2000,
 	VAIN_BURST_US = 1000000,
 	UNUSED_US = 1000000,
@@ -54,8 +54,8 @@ static void lines_on_turn_end(struct frame *f, struct request *req, const struct
 }
 
 /* To get a callback at the end of the loop iteration, create a dummy request and fail it with
- * request_fail_later(). The event loop already delivers such failures at that point, so it needs no
- * extra code for waiting clients. */
+ * request_fail_later(). The event loop already delivers such failures at the end of each iteration,
+ * so the loop needs no extra code for waiting clients. */
 void wait_lines_schedule(struct wait_lines *all)
 {
 	struct core *core = &all->worker->core;
@@ -160,10 +160,9 @@ void wait_line_on_nothing(struct wait_line *l, uint64_t sent_at, const struct re
 	const bool is_large =
 	    !a->err && slice_begins(a->bytes, SLICE("-TRYAGAIN " REDIS_STILL_MOVING));
 	/* In `BLPOP a b 0`, the key `a` has priority. So while `a` has elements but is still
-	 * moving, the client must not pop from `b`. If this answer does not say that `a` is still
-	 * moving, the client may go on to `b`, because the answer has brought no element of `a`
-	 * either. Set `has_new_failure` even if nothing has failed, only to have the line's clients
-	 * reviewed. */
+	 * moving, the client must not pop from `b`. Once an answer neither says that `a` is still
+	 * moving nor brings an element, the client may go on to `b`. So the line's clients must be
+	 * reviewed. Setting `has_new_failure` triggers that review, even if nothing has failed. */
 	l->has_new_failure |= l->is_large && !is_large;
 	l->is_large = is_large;
 	if (!must_try_again(a)) l->delayed_us = 0;
@@ -256,12 +255,13 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 		l->is_polled = false;
 		if (l->poll_us >= 2 * POLL_MIN_US) l->poll_us /= 2;
 		/* The server tracks the key now. Check the key once more in three cases:
-		 * - It exists, so it may have changed since the last answer.
+		 * - The key exists. It may have got an element between the last answer and the
+		 *   start of tracking.
 		 * - The command is XREADGROUP, whose clients must get an error if the stream is
 		 *   missing.
 		 * - The key is not in database 0. The tracker looks for keys only in database 0, so
-		 *   its "missing" says nothing about this key. (The server still reports changes of
-		 *   that name in any database.) */
+		 *   its "missing" says nothing about this key. (The server still reports changes to
+		 *   a key of that name in any database.) */
 		if (event == TRACK_FOUND_PRESENT || l->kind->takes == RESP_XREADGROUP ||
 		    l->sender.database != 0)
 			line_on_change_now(l);
@@ -275,7 +275,7 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 	case TRACK_LOST:
 		/* The tracking connection is lost. The shared connection that carries the pops may
 		 * be broken too, although nobody has noticed yet. A pop on a broken connection has
-		 * an unknown outcome, so send none now, and wait for the next poll. */
+		 * an unknown outcome, so send no pop now, and wait for the next poll. */
 		l->poll_us = POLL_MIN_US;
 		/* In a Redis Cluster, forget the key's server. If the key's slot is migrating away,
 		 * that server would refuse each new attempt to track the key. */
@@ -310,8 +310,8 @@ void wait_line_rest(struct wait_line *l)
 		io_timer_set(&l->poll, l->poll_us);
 }
 
-/* Polls the key. It prefers a count to a pop, because a count loses no element if the server
- * stalls. */
+/* Polls the key, with a count if possible. If the server stalls, a pop could lose an element, but a
+ * count cannot. */
 static void line_ask_again(struct wait_line *l)
 {
 	if (wait_line_may_have(l) || l->pops + l->counts > 0) return;

@@ -1,24 +1,24 @@
 /* wait_line.h - the queue of clients that wait for one key in a blocking command, and what the
- * worker knows about that key. It decides when the key's server must be asked again; waiter.h sends
- * the pops.
+ * worker knows about that key. This module decides when the key's server must be asked again;
+ * waiter.h sends the pops.
  *
  * Terms:
  * - A line is such a queue. Its clients all wait for the same thing: an element of one list or
  *   sorted set, a stream entry for one consumer group, or a stream entry after one id.
  * - A pop is the nonblocking form of a client's command, such as LPOP for BLPOP.
- * - A count is an LLEN or ZCARD, which tells how many pops are worth sending. It removes nothing,
- *   so counts may be sent for many keys at once.
- * - A report is an invalidation from the server for a key that it tracks (CLIENT TRACKING;
- *   tracker.h).
+ * - A count is an LLEN or ZCARD, which tells how many pops are worth sending. A count removes
+ *   nothing, so a client may have counts in flight for many keys at once.
+ * - A report is an invalidation message, which the server sends when a tracked key changes (CLIENT
+ *   TRACKING; tracker.h).
  * - A line is quiet if its key had no element, and the server will report the next change.
  * - A line is due if it needs attention at the end of the loop iteration, for example because a
  *   report or an answer has arrived.
  *
- * After a report, the line assumes that the key may have elements. That assumption ends when a pop
- * or count that was sent after the report finds nothing. The line then asks the server to track the
- * key again, and becomes quiet. A key that cannot be tracked is polled every 5 to 100 ms. Quiet
- * lines are polled too, slowly and round-robin, because servers do not report some changes, such as
- * SWAPDB.
+ * After a report, the line assumes that the key may have elements. It keeps that assumption until a
+ * later pop or count finds nothing. Only requests sent after the report qualify. The line then asks
+ * the server to track the key again, and becomes quiet. A key that cannot be tracked is polled
+ * every 5 to 100 ms. Quiet lines are polled too, slowly and round-robin, because servers do not
+ * report some changes, such as SWAPDB.
  *
  * The fields *_at are values of a logical clock, wait_lines_tick(). If an answer sets such a field,
  * the value is the time at which the request was sent, not the time at which the answer arrived.
@@ -60,17 +60,17 @@ struct wait_line {
 	struct wait_sender sender;
 
 	uint64_t changed_at;	   /* the last time at which the key may have got an element */
-	uint64_t filled_at;	   /* the key's first change since it was last found empty */
+	uint64_t filled_at;	   /* when the key first changed after being found empty */
 	uint64_t checked_at;	   /* when the key was last found without an element */
 	enum line_finding finding; /* why that check found no element */
 	enum err err;		   /* the error, for LINE_DELAYED and LINE_FAILED */
-	/* When the current series of LINE_DELAYED results began; 0 if the last result was
-	 * different. */
+	/* When the current series of LINE_DELAYED results began; 0 if the last result was not
+	 * LINE_DELAYED. */
 	uint64_t delayed_us;
 	char *server;	      /* the name of the server that failed, or NULL */
 	bool has_new_failure; /* a request has failed, so the line's clients must be reviewed */
-	/* A transition is still moving the key to another server. The key has elements, but they
-	 * cannot be popped until the move has finished. */
+	/* The key is large, and a transition (a ring change) is still moving it to another server.
+	 * The key has elements, but they cannot be popped until the move has finished. */
 	bool is_large;
 	bool last_pop_hit;
 	bool is_polled;
@@ -91,8 +91,8 @@ struct wait_line {
 	uint64_t counted_at;
 	uint64_t unused_since_us;
 	bool is_due, can_count, needs_polls;
-	/* Since the server was last asked to track the key: `was_woken` is set if a report has
-	 * come, and `has_served` if a pop has found an element. */
+	/* `was_woken` is set when a report comes, and `has_served` when a pop finds an element.
+	 * Both are cleared whenever the server is asked to track the key. */
 	bool was_woken, has_served;
 	char text[]; /* the line's hash key in wait_lines.by_name, followed by the Redis key */
 };
@@ -111,10 +111,10 @@ struct wait_lines {
 	struct line_queue due, awaited, unused;
 	uint32_t awaited_count, unused_count;
 	struct io_timer check, sweep;
-	/* A report was "in vain" if the line then got no element from the key. This field limits
-	 * how often lines renew their tracking after such reports. Each such renewal moves
-	 * `vain_until_us` forward by VAIN_STEP_US. While it is more than VAIN_BURST_US in the
-	 * future, those lines poll their keys instead. wait_line.c explains why. */
+	/* A rate limiter. A report is "in vain" if the line gets no element from the key
+	 * afterwards. Whenever a line renews its tracking after such a report, `vain_until_us`
+	 * moves forward by VAIN_STEP_US. While `vain_until_us` is more than VAIN_BURST_US in the
+	 * future, such lines poll their keys instead of renewing. wait_line.c explains why. */
 	uint64_t vain_until_us;
 	struct trackers trackers;
 	struct scratch name;
@@ -131,8 +131,8 @@ static inline uint64_t wait_lines_tick(struct wait_lines *all)
 	return ++all->clock;
 }
 
-/* Have all->run called at the end of this loop iteration. If it is running now, it runs once
- * more. */
+/* Schedules a call of all->run for the end of this loop iteration. If all->run is running now, it
+ * will be called once more. */
 void wait_lines_schedule(struct wait_lines *all);
 /* Returns the next line that is due, or NULL. The caller gets a reference to the line. */
 struct wait_line *wait_lines_next_due(struct wait_lines *all);
@@ -155,8 +155,8 @@ bool wait_line_is_quiet(const struct wait_line *l);
 /* Call it for a line that has clients, but whose key has no element. Starts tracking or polling the
  * key. */
 void wait_line_rest(struct wait_line *l);
-/* Send a count, unless a count that was sent after the logical time `since` is still in flight.
- * Returns false if the key cannot be counted, and needs a pop instead. */
+/* Makes sure that a count is in flight which was sent after the logical time `since`. Returns false
+ * if the key cannot be counted, and needs a pop instead. */
 bool wait_line_count(struct wait_line *l, uint64_t since);
 
 /* Record that a pop, sent at `sent_at`, has returned an element. */

@@ -3,8 +3,9 @@
 #include "proxy/routes/multi.h"
 #include "proxy/shared/owed_pops.h"
 
-/* The name of the pool's server that has not answered an earlier pop of these keys, or NULL. A
- * server that has left the pool does not count, because it gets no further pop anyway. */
+/* If a server of the pool still owes the answer to a timed-out pop of these keys, returns that
+ * server's name. Otherwise returns NULL. A server that has left the pool does not count, because it
+ * gets no further pop anyway. */
 static const char *server_owing_pop(const struct server_pool *pool, const struct slice *keys,
 				    uint32_t key_count)
 {

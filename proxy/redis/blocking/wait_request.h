@@ -2,13 +2,13 @@
  * pops: nonblocking forms such as LPOP.
  *
  * The requests use the pool's route and the shared connections, like a client's own requests. So
- * they follow keys that move to another server, and replicas confirm their writes.
+ * they reach a key even if it moves to another server, and their writes are confirmed by replicas.
  *
  * Threads:   the worker's own.
  * Ownership: the callback in the frame `bottom` gets the answer, and must call wait_request_drop().
- *            A worker does not exit before that.
- * Errors:    arrive as answers. A pop fails without being sent if an earlier pop of its key has
- *            timed out and is still unanswered (owed_pops.h).
+ *            A worker does not exit before that call.
+ * Errors:    arrive as answers. If an earlier pop of the same key has timed out and is still
+ *            unanswered, a new pop fails without being sent (owed_pops.h).
  */
 #ifndef TWINRING_PROXY_REDIS_BLOCKING_WAIT_REQUEST_H
 #define TWINRING_PROXY_REDIS_BLOCKING_WAIT_REQUEST_H

@@ -24,7 +24,7 @@ struct waiters {
 	TAILQ_HEAD(, waiter) pending;
 	uint32_t pending_count;
 	/* For each listener: `blocked` is its number of blocked waiters, and `slots` points to the
-	 * pool metrics in which that number was added to the gauge POOL_blocked_clients. */
+	 * metrics whose gauge POOL_blocked_clients includes that number. */
 	uint32_t blocked[LISTENERS_MAX];
 	struct pool_slot *slots[LISTENERS_MAX];
 };
@@ -140,8 +140,8 @@ void waiter_give_up(struct waiter *x)
 	waiter_tell(x, &(struct answer){ .bytes = nil, .kind = REPLY_MISS });
 }
 
-/* Gives the client the popped element. For BLPOP and similar commands, it adds the key, which the
- * reply to LPOP does not have. */
+/* Gives the client the popped element. For BLPOP and similar commands, the client's reply must
+ * include the key. The reply to LPOP has no key, so this function adds it. */
 static void waiter_give(struct waiter *x, const struct request *by, const struct answer *a)
 {
 	struct core *core = &x->sender.worker->core;
@@ -176,9 +176,11 @@ static const struct server_pool *waiter_single_pool(const struct waiter *x)
 }
 
 /* Call it when the waiter has timed out, and the server of the line `delayed` could not be asked.
- * Returns true if the client should get nil, as after a normal timeout. Returns false if it should
- * get an error. It gets nil only in a pool with `distribution: single`, and only if a failover is
- * expected and the line has been delayed for less than the pool's `timeout_ms`. */
+ * Returns true if the client should get nil, as after a normal timeout. Returns false if the client
+ * should get an error. Nil requires all of these:
+ * - The pool has `distribution: single`.
+ * - A failover is expected.
+ * - The line has been delayed for less than the pool's `timeout_ms`. */
 static bool waiter_hides_delay(const struct waiter *x, const struct wait_line *delayed)
 {
 	const struct server_pool *pool = waiter_single_pool(x);
@@ -188,8 +190,8 @@ static bool waiter_hides_delay(const struct waiter *x, const struct wait_line *d
 }
 
 /* True if the command's timeout passed so long ago that the client may have stopped waiting, and
- * would discard an element. Always false for a stream: its entries are delivered even then, because
- * they cannot be put back. */
+ * would discard an element. Always false for a stream: its entries are delivered however late,
+ * because they cannot be put back. */
 static bool waiter_is_too_late(const struct waiter *x)
 {
 	return x->client && x->until_us && x->command->kind->form != WAIT_STREAMS &&
@@ -207,9 +209,9 @@ static bool place_needs_own_pop(const struct wait_place *p)
 	return p->needs_own_pop || (p->line->finding == LINE_OTHER_TYPE && !p->waiter->has_waited);
 }
 
-/* True if this waiter need not check the key now. The key must have been checked after x->since,
- * without finding an element. If the key has changed since then, it must be checked again, unless
- * the waiter has timed out. */
+/* True if this waiter need not check the key now. That requires a check after x->since that found
+ * no element. If the key has changed after that check, it needs another one, unless the waiter has
+ * timed out. */
 static bool place_is_done(const struct wait_place *p)
 {
 	const struct waiter *x = p->waiter;
@@ -276,8 +278,9 @@ static struct wait_line *line_of(const struct waiter_request *pop)
 	return pop->waiter->places[pop->key].line;
 }
 
-/* Returns the oldest waiter that can use the reply to this pop, or NULL. A client that began to
- * wait after an XREAD was sent cannot use its reply, which may be missing newer entries. */
+/* Returns the oldest waiter that can use the reply to this pop, or NULL. If the pop is an XREAD,
+ * clients that began to wait after it was sent cannot use the reply, which may be missing newer
+ * entries. */
 static struct waiter *pop_find_taker(const struct waiter_request *pop)
 {
 	const struct waiter *asker = pop->waiter;
@@ -337,8 +340,9 @@ static void pop_on_late(struct frame *f, struct request *req, const struct answe
 	if (a->in_doubt) pop_undo(pop, req, a);
 	const bool has_element = a->kind != REPLY_ERROR && !wait_answer_is_nothing(a);
 	/* A Redis Cluster may have promoted a replica meanwhile, which still has the element.
-	 * Delivering the element could then duplicate it, so hand it to put_back_in_doubt()
-	 * instead, which returns it only to the primary that popped it. */
+	 * If a client got the element now, the new primary could deliver it a second time. So call
+	 * put_back_in_doubt() instead, which returns the element only to the primary that ran the
+	 * pop. */
 	if (has_element && req->pool->slots && !wait_command_is_whole(pop->waiter->command))
 		pop_undo(pop, req, a);
 	else if (has_element) pop_on_element(pop, req, a);
@@ -421,8 +425,8 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 
 /* --- sending pops -------------------------------------------------------------------------- */
 
-/* Send a count for each key from `first` on whose state is unknown. The counts go out together, so
- * they take one round trip. */
+/* Starting at `first`, send a count for each key whose state is unknown. The counts go out
+ * together, so they take one round trip. */
 static void waiter_count_keys(struct waiter *x, const struct wait_place *first)
 {
 	for (const struct wait_place *p = first; p < x->places + x->place_count; p++)
@@ -477,9 +481,10 @@ static bool place_awaits_earlier_keys(const struct wait_place *p)
 	return awaits;
 }
 
-/* Send as many pops as the key seems to have elements, or one pop if that number is not known. A
- * waiter that has had no pop yet gets one regardless of that number, so that the server validates
- * its command. But that waiter does not overtake the waiters ahead of it in the line. */
+/* Send as many pops as the key seems to have elements, or one pop if that number is not known. If
+ * no pop has been sent for a waiter yet, send one regardless of that number, so that the server
+ * validates the waiter's command. But that waiter does not overtake the waiters ahead of it in the
+ * line. */
 static void line_serve(struct wait_line *l)
 {
 	bool has_idle_waiters = false;
@@ -507,8 +512,8 @@ static void line_serve(struct wait_line *l)
 
 /* --- the end of the loop iteration --------------------------------------------------------- */
 
-/* Call it when none of the waiter's keys has an element. The waiter becomes blocked, or gets its
- * timeout or an error. */
+/* Call it when none of the waiter's keys has an element. The waiter becomes blocked, or its client
+ * gets nil (a timeout) or an error. */
 static void waiter_settle(struct waiter *x)
 {
 	const struct wait_line *failed = NULL;
@@ -637,8 +642,8 @@ static void waiter_on_newest(struct frame *f, struct request *req, const struct 
 	waiter_request_free(r);
 }
 
-/* Starts the wait. In XREAD, '$' means the newest entry at the moment when the client asked, so
- * that id is read first. */
+/* Starts the wait. In XREAD, '$' means the newest entry at the moment when the client asked, so the
+ * proxy first reads that entry's id. */
 static void waiter_begin(struct waiter *x)
 {
 	x->id_delay = ERR_NONE;

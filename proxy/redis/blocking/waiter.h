@@ -7,18 +7,20 @@
  * - A line is the queue of waiters for one key, and a place is a waiter's entry in a line.
  *
  * A waiter has a place in the line of each of its keys. At most one pop is in flight for a waiter,
- * so the proxy never takes more elements than clients want. The pops of all waiters are sent
+ * so the proxy never pops more elements than clients want. The pops of all waiters are sent
  * together at the end of the loop iteration, oldest waiter first.
  *
  * A new waiter takes from the first of its keys that has an element. Once all its keys have been
- * found empty, it is *blocked*. It then takes from the key that gets an element first, as in Redis.
+ * found empty, the waiter is *blocked*. A blocked waiter takes from the key that gets an element
+ * first, as in Redis.
  *
  * Threads:   the worker's own.
- * Ownership: the client owns its waiter until it is answered or disconnects. After that, the waiter
+ * Ownership: the client owns its waiter until the client is answered or disconnects. After that,
+ * the waiter
  *            lives on until its requests in flight have ended. If such a request returns an
  *            element, the element goes to another waiter, or is pushed back.
  * Errors:    a pop without an answer may have taken an element, so its client gets the error. Any
- *            other failure reaches a client only when all its keys have failed.
+ *            other failure reaches a client only when the requests for all its keys have failed.
  */
 #ifndef TWINRING_PROXY_REDIS_BLOCKING_WAITER_H
 #define TWINRING_PROXY_REDIS_BLOCKING_WAITER_H
@@ -30,8 +32,8 @@
 struct waiter {
 	struct client_conn *client; /* NULL once the client is answered or has disconnected */
 	/* The client's request. It reserves this reply's position among the client's replies.
-	 * Unlike other requests, it holds no reference to a version of the configuration (a
-	 * view). */
+	 * Unlike other requests, it holds no reference to the configuration (the view), because the
+	 * wait may be long. */
 	struct request *req;
 	struct wait_command *command;
 	uint64_t until_us; /* when the wait times out; 0 if it has no timeout */
@@ -59,20 +61,21 @@ struct waiter {
 	bool has_waited;
 	bool is_overdue;
 	/* The client has closed its connection, and the waiter holds a reference to the client's
-	 * record in core/departures.h. The retry queue needs that record to drop a pop that is
-	 * still queued after the client has been freed. */
+	 * record in core/departures.h. The waiter's pop may still be in a retry queue after the
+	 * client has been freed. The queue then needs that record to know that it must drop the
+	 * pop. */
 	bool holds_departure;
-	/* The waiter has timed out while a key's server could not be asked, as during a failover.
-	 * It sends one last pop for each such key. Unlike other pops, these may wait for a new
-	 * primary. */
+	/* The waiter has timed out, but the servers of some of its keys could not be asked, as
+	 * during a failover. The waiter sends one last pop for each such key. Unlike other pops,
+	 * these may wait for a new primary. */
 	bool is_at_last_try;
 	bool follows_requests; /* the client had earlier requests in flight when it began to wait */
 	uint32_t place_count;  /* 0 until the waiter has joined its lines */
 	struct wait_place places[];
 };
 
-/* Starts the client's wait. The proxy reads no further command of the client until it has answered
- * this one. Takes ownership of `command`. */
+/* Starts the client's wait. The proxy reads the client's next command only after this one is
+ * answered. Takes ownership of `command`. */
 void waiter_new(struct client_conn *c, const struct route *entry, const struct command *cmd,
 		struct wait_command *command);
 /* Answer the client. Frees the waiter, unless a request is in flight. */
@@ -82,8 +85,8 @@ void waiter_give_up(struct waiter *x);
 /* Like waiter_tell(), but without an answer. The caller must drop x->req. */
 void waiter_end(struct waiter *x);
 
-/* Call it when the worker has a new version of the configuration (a view), while the old one still
- * exists. */
+/* Call it when the worker has a new version of the configuration (a view), before the old version
+ * is freed. */
 void waiters_adopt(struct worker *w);
 /* Call it after the last client has left, and the last answer has arrived. */
 void waiters_close(struct worker *w);
