@@ -1,8 +1,8 @@
 /* tree_topology.h - builds the topology that an agent pushes to its proxies, from what the agent
  * has read in the tree (the fleet's shared state).
  *
- * The topology has the routes and each pool of the tree. The tree stores two things for each pool.
- * The pool's ring lists its servers and options. The pool's state says which servers are ejected.
+ * The topology contains the routes and all pools of the tree. For each pool, the tree stores a
+ * "ring", which lists the servers and options, and a "state", which says which servers are ejected.
  * If the state ejects a server that the ring does not list, that ejection is ignored.
  *
  * Threads:   any; the functions are pure.
@@ -30,8 +30,8 @@ struct tree_before {
 	const bool *is_same; /* for each pool: true if its inputs are the same as for `doc` */
 };
 
-/* Build only the document, without checking its pools. The result holds references to `routes` and
- * to the unchanged pools of before->doc, rather than copies. */
+/* Build only the document, without checking its pools. The result does not copy `routes` or the
+ * unchanged pools of before->doc; it holds references to them. */
 enum err tree_document(const struct tree_pool *pools, uint32_t count, const json_t *routes,
 		       uint64_t version, const struct tree_before *before, json_t **doc_out,
 		       struct err_at *where_out);

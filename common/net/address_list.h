@@ -24,9 +24,9 @@ bool address_lists_overlap(const struct address_list *a, const struct address_li
 
 /* Moves the address to the front. False: the list does not have it. */
 bool address_list_prefer(struct address_list *list, const struct net_addr *addr);
-/* Replaces the list with `newer`. If `newer` has the address in use, that address stays first. So
- * we do not switch addresses just because a DNS server rotates its answers. Returns true if the
- * address in use has changed. */
+/* Replaces the list with `newer`. If the address that is in use is also in `newer`, that address
+ * stays first. So we do not switch addresses just because a DNS server rotates its answers. Returns
+ * true if the address in use has changed. */
 bool address_list_update(struct address_list *list, const struct address_list *newer);
 
 #endif

@@ -15,10 +15,10 @@
 
 enum { TICKS_PER_S = 4, NS_PER_S = 1000000000 };
 
-/* The state of one resolver call. A timer signal (a "tick") interrupts the calling thread. The
- * handler shuts the library's TCP socket down if it has been open for too long. Another thread
- * could not do that safely: the library may close the socket at any moment, and the descriptor may
- * then belong to another connection. */
+/* The state of one resolver call. A timer signal (a "tick") interrupts the calling thread. If the C
+ * library's TCP socket has been open for too long, the signal handler shuts the socket down.
+ * Another thread could not do that safely: the library might close the socket just before, and the
+ * descriptor might then be reused for an unrelated connection. */
 struct dns_call {
 	const struct __res_state *resolver; /* this thread's resolver state */
 	ino_t socket;			    /* the inode of the TCP socket at the last tick */

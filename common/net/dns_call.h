@@ -2,9 +2,9 @@
  * forever.
  *
  * The C library applies the `timeout` of /etc/resolv.conf only to UDP. Over TCP it waits forever.
- * So if a TCP connection stays open for longer than that timeout, the functions of this module shut
- * it down. The library then tries the next name server. We do not use a separate DNS library,
- * because such libraries ignore the non-DNS sources in nsswitch.conf.
+ * So if a TCP connection stays open for longer than that timeout, this module shuts the connection
+ * down. The library then tries the next name server. We do not use a separate DNS library, because
+ * such libraries ignore the non-DNS sources in nsswitch.conf.
  *
  * Threads:   any. The calls block. They use the signal SIGRTMIN, in the calling thread only.
  * Ownership: as the functions of the C library.

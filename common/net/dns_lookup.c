@@ -29,8 +29,8 @@ static bool read_target(const ns_msg *message, const ns_rr *record, char target[
 	if (size <= 0 || dn_expand(ns_msg_base(*message), ns_msg_end(*message),
 				   ns_rr_rdata(*record) + SRV_TARGET, target, NS_MAXDNAME) != size)
 		return false;
-	/* Use lower case: resolvers may change the case of letters, and a server's name decides
-	 * which keys it gets. */
+	/* Convert to lower case, because resolvers may change the case of letters. A server's name
+	 * decides which keys the server gets, so such a change would move keys. */
 	for (char *c = target; *c != '\0'; c++) *c = (char)tolower((unsigned char)*c);
 	if (target[0] == '\0') return true;
 	return dns_name_is_valid(target) && ns_get16(ns_rr_rdata(*record) + SRV_PORT) != 0;
@@ -127,8 +127,8 @@ static const char *ask(struct dns_question *q, enum dns_transport transport, str
 }
 
 /* Get a complete answer: try EDNS first, and then TCP if needed. TCP is needed if the answer is
- * lost, or may be incomplete. UDP without EDNS is the last resort, because Consul returns only
- * three records over it. We use it only if the name server refuses EDNS. */
+ * lost, or may be incomplete. UDP without EDNS is the last resort, because Consul then returns only
+ * three records. We use plain UDP only if the name server refuses EDNS. */
 static const char *ask_for_all(const struct dns_source *source, int family, struct server_set *out)
 {
 	struct dns_question q = { .source = source, .family = family };

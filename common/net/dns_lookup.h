@@ -2,8 +2,8 @@
  *
  * The C library does the lookup, with the search list and the options of /etc/resolv.conf. An
  * answer is used only if it is complete, because a partial answer would look like a pool that has
- * shrunk. So the query uses EDNS. It is repeated over TCP if there is no answer, or if the answer
- * is truncated or nearly fills a packet.
+ * shrunk. So the query uses EDNS. If there is no answer, or if the answer is truncated or nearly
+ * fills a packet, the query is repeated over TCP.
  *
  * Threads:   any. dns_lookup() blocks for as long as the timeouts of resolv.conf allow.
  * Ownership: the caller frees the servers with server_set_fini().

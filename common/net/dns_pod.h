@@ -1,12 +1,12 @@
 /* dns_pod.h - find the name of the pod that has an IP address, by a reverse DNS lookup.
  *
- * The pod's name is the first label of a PTR record. Kubernetes publishes such a record for each
- * pod of a StatefulSet, as long as the pod is ready. Outside Kubernetes, that label is the short
- * name of a host.
+ * The pod's name is the first label (the text before the first dot) of the name in a PTR record.
+ * Kubernetes publishes such a record for each pod of a StatefulSet, as long as the pod is ready.
+ * Outside Kubernetes, that label is the short name of a host.
  *
  * Threads:   any. The call blocks for as long as the timeouts of resolv.conf allow.
  * Ownership: nothing is kept.
- * Errors:    the name is empty.
+ * Errors:    after any failure, the returned name is empty.
  */
 #ifndef TWINRING_COMMON_NET_DNS_POD_H
 #define TWINRING_COMMON_NET_DNS_POD_H

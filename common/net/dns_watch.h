@@ -1,8 +1,8 @@
-/* dns_watch.h - ask DNS for the servers of a pool repeatedly, and tell steady answers from flapping
- * ones.
+/* dns_watch.h - ask DNS for the servers of a pool repeatedly, and detect whether the answers are
+ * steady or flapping.
  *
  * Threads:   all calls, and the callback, on the loop's thread. Each lookup has a thread of its
- *            own, so a name that hangs delays no other.
+ *            own, so a lookup that hangs does not delay other lookups.
  * Ownership: the source is copied. dns_watch_free() does not wait for a lookup that hangs.
  * Errors:    in struct dns_news.
  */
@@ -15,7 +15,8 @@
 
 struct dns_watch;
 
-/* The result of the latest lookup. Before the first one it has neither servers nor a problem. */
+/* The result of the latest lookup. Until the first lookup ends, `servers` is empty and `problem` is
+ * NULL. */
 struct dns_news {
 	struct server_set servers;
 	const char *problem; /* why `servers` must not be used, as a static text; or NULL */

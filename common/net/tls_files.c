@@ -128,7 +128,7 @@ static bool load_authorities(const struct tls_spec *s, enum tls_reading reading,
 /* --- a shared key -------------------------------------------------------------------------- */
 
 /* Wrap the key in a self-signed certificate, because TLS carries a public key only in a
- * certificate. Peers ignore its other fields. */
+ * certificate. Peers ignore the certificate's other fields. */
 static X509 *certificate_for(EVP_PKEY *key)
 {
 	static const unsigned char subject[] = "twinring node";
@@ -147,7 +147,7 @@ static X509 *certificate_for(EVP_PKEY *key)
 }
 
 /* The handshake proves that the peer has the private key of its certificate. So it is enough to
- * check that its public key is the same as ours. */
+ * check that the public key in that certificate is the same as ours. */
 static int verify_shared_key(X509_STORE_CTX *store, void *ssl)
 {
 	const EVP_PKEY *theirs = X509_get0_pubkey(X509_STORE_CTX_get0_cert(store));

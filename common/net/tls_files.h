@@ -30,9 +30,10 @@ uint64_t tls_files_stamp(const struct tls_spec *s);
 enum tls_reading {
 	TLS_FIRST_READING,
 	/* A reload, during which the certificates from an earlier reading may still be in use. A
-	 * reload never prompts for a passphrase. With `ca: system`, a reload fails if the system's
-	 * CA file is damaged, so that the earlier certificates stay in use. The first reading does
-	 * not check that file, and OpenSSL silently ignores the damage. */
+	 * reload never prompts for a passphrase. If the option is `ca: system` and the system's CA
+	 * file is damaged, a reload fails, so that the earlier certificates stay in use. In
+	 * contrast, the first reading does not check that file, and OpenSSL silently ignores the
+	 * damage. */
 	TLS_LATER_READING,
 };
 

@@ -9,9 +9,9 @@
 
 #include <jansson.h>
 
-/* Add one host's traffic to `sum`, which starts as an empty object. Rates add up, means are
- * weighted by the request rate, and each quantile is the highest among the hosts. "marked_down" is
- * dropped, because it applies to one host only. */
+/* Add one host's traffic to `sum`, which starts as an empty object. Rates are added, and averages
+ * are weighted by the request rate. For each quantile, the sum keeps the highest value among the
+ * hosts. "marked_down" is dropped, because it applies to one host only. */
 void traffic_sum_add(json_t *sum, const json_t *traffic);
 /* Call this after the last host. */
 void traffic_sum_finish(json_t *sum);

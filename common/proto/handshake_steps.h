@@ -1,10 +1,10 @@
-/* handshake_steps.h - adapt the handshake to servers that do not support all of it, such as other
- * proxies.
+/* handshake_steps.h - adapt the handshake to servers that do not support all its requests. Such a
+ * server may itself be a proxy.
  *
  * A new connection begins with a handshake: a few requests ("steps") from codec.handshake(). Some
  * servers, such as twemproxy, close the connection on a command that they do not know. We want to
- * leave such a step out. But a hangup alone proves nothing, because a TCP relay closes every
- * connection while its server is down.
+ * leave such a step out. But a hangup alone does not prove that the step is unsupported. For
+ * example, a TCP relay also closes every connection while the server behind it is down.
  *
  * So after a hangup, the next connection begins with a "check": a request that every kind of server
  * answers. A reply to the check proves that the server is up. If the server answers the check, but
@@ -46,16 +46,16 @@ struct handshake_quirks {
  * and `proven` are values of enum handshake_step. */
 struct handshake_trial {
 	uint8_t suspect; /* the step on which the server has hung up once */
-	/* The step that the server has answered on this socket with an error such as "unknown
-	 * command". If a hangup follows, that error is proof enough: later handshakes leave the
-	 * step out, and no check is needed. */
+	/* The step that got an error such as "unknown command" on this socket. If a hangup follows,
+	 * that error proves that the step is unsupported: later handshakes leave the step out, and
+	 * no check is needed. */
 	uint8_t refused;
 	uint8_t proven; /* the step found to be unsupported at the last hangup */
 	uint8_t hangups;
 	bool owes_check; /* this socket begins with a check, which has no reply yet */
 	/* True if the server has replied on this socket. The server is then up, so a hangup can be
-	 * blamed on the current step. Exception: it is false after the errors -NOAUTH, -DENIED and
-	 * "too many clients", because a server may hang up after those whatever the step. */
+	 * blamed on the current step. But the errors -NOAUTH, -DENIED and "too many clients" set
+	 * this field to false, because after those errors a server may hang up at any step. */
 	bool is_heard;
 };
 
@@ -80,23 +80,23 @@ const struct op_info *handshake_next(const struct codec *codec, const struct poo
  * handshake_put_check() first. */
 void handshake_trial_on_connected(struct handshake_trial *trial);
 const struct op_info *handshake_put_check(const struct codec *codec, struct scratch *out);
-/* Call it when the server has answered `step`. Returns false if the reply belongs to the check; the
- * caller then ignores its content. */
+/* Call this when the server has answered `step`. Returns false if the reply belongs to the check;
+ * the caller then ignores its content. */
 bool handshake_trial_on_reply(struct handshake_quirks *quirks, struct handshake_trial *trial,
 			      enum handshake_step step, struct slice reply);
-/* Call it when the server has closed the connection instead of answering `step`. Returns true if
+/* Call this when the server has closed the connection instead of answering `step`. Returns true if
  * the caller should reconnect at once. */
 bool handshake_trial_on_hangup(struct handshake_quirks *quirks, struct handshake_trial *trial,
 			       enum handshake_step step);
 
-/* True if this Redis reply says that a login is required. It may be the reply to any request. */
+/* True if this Redis reply, which may answer any request, says that a login is required. */
 bool handshake_wants_login(struct slice reply);
-/* Call it when handshake_wants_login() is true. `quirks` may say that this server does not know
- * AUTH. Such a server would not ask for a login, so a different server must have replaced it at the
- * same address. This function then clears `quirks`, so that later handshakes include all steps
- * again, and returns true. */
+/* Call this when handshake_wants_login() is true. A server that does not know AUTH would never ask
+ * for a login. So if `quirks` says that the server does not know AUTH, a different server must now
+ * run at the same address. In that case, this function clears `quirks` and returns true. Later
+ * handshakes then include all steps again. */
 bool handshake_restore_login(struct handshake_quirks *quirks);
-/* True if the reply reports a temporary state of the server, so it does not show whether the
+/* True if the reply reports a temporary state of the server. Such a reply does not show whether the
  * command is supported. Works for both protocols. */
 bool handshake_must_ask_again(struct slice reply);
 /* True if this reply to AUTH says that the server needs no password. */

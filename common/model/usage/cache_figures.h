@@ -1,4 +1,4 @@
-/* cache_figures.h - the statistics of a pool's local caches: the member "local_cache" of its
+/* cache_figures.h - the statistics of a pool's local caches: the member "local_cache" of the pool's
  * traffic report.
  *
  * A local cache holds values inside each proxy. The member is {"hits_per_s", "misses_per_s",

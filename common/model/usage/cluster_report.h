@@ -1,5 +1,5 @@
-/* cluster_report.h - read and merge the JSON reports of proxies about a Redis Cluster, and describe
- * them in sentences. The "map" says which node owns each slot. A report is:
+/* cluster_report.h - read and merge the JSON reports that proxies give about a Redis Cluster, and
+ * describe the reports in sentences. The "map" says which node owns each slot. A report is:
  *
  *	{"has_map": true, "is_down": false, "epoch": 6, "trouble": null or why the map is missing or
  *	 old, "slots_without_owner": 0, "ranges_without_owner": [[FIRST, LAST]],
@@ -40,8 +40,8 @@ json_t *cluster_report_sum(const json_t *report);
 /* The shards as a list of servers, in the form of `twinringctl servers --json`. `measured`:
  * {SERVER: TRAFFIC}; may be NULL. */
 json_t *cluster_report_servers(const json_t *report, const json_t *measured);
-/* The shard that has this slot, borrowed. NULL: no shard has it, or the shard's list of ranges is
- * truncated. */
+/* The shard that has this slot, borrowed. NULL: no shard has the slot, or the slot's range was cut
+ * from a truncated list. */
 const json_t *cluster_report_owner(const json_t *report, uint32_t slot);
 
 /* Merge `reports` into `sum`. Both are {POOL: REPORT}, from the proxies of one host. If both have a
@@ -51,7 +51,7 @@ const json_t *cluster_report_owner(const json_t *report, uint32_t slot);
 void cluster_reports_add(json_t *sum, json_t *reports);
 /* Combine all hosts' reports on `pool`. `agents` is a list of agents, each of which has its reports
  * in the member "clusters". The result is the report with the best map, plus a list of the hosts
- * that have trouble. It is an empty object if no host has reported. */
+ * that have trouble. If no host has reported, the result is an empty object. */
 json_t *cluster_report_of_hosts(const json_t *agents, const char *pool);
 
 #endif

@@ -26,7 +26,8 @@ struct figure_words figure_bytes(double bytes);
 /* "0.4", "1200" */
 struct figure_words figure_rate(double per_second);
 
-/* Add the text `name` to the list "hosts" of `entry`, unless it is there. "" adds nothing. */
+/* Add the text `name` to the list "hosts" of `entry`, unless the list already has it. An empty name
+ * adds nothing. */
 void figure_add_host(json_t *entry, const char *name);
 /* Format a list of names as in "web1, web2 and 3 more". Returns a new reference. */
 json_t *figure_names(const json_t *hosts);

@@ -133,8 +133,8 @@ static const json_t *next_slow_command(const struct writer *w, bool scripts, con
 	return found;
 }
 
-/* Add findings for slow commands or scripts. True if one of them names the pool's slowest
- * request. */
+/* Add findings for slow commands or scripts. Returns true if one of these findings names the pool's
+ * slowest request. */
 static bool find_commands(struct writer *w, bool scripts)
 {
 	const json_t *c = NULL;
@@ -168,8 +168,8 @@ static void find_slowest(struct writer *w)
 
 /* --- what is heavy ------------------------------------------------------------------------- */
 
-/* True if the key has at least HOT_PERCENT of the requests. 1 % is enough if the key has at most
- * HOT_RIVALS_MAX rivals: other keys with at least a third of its share. */
+/* True if the key has at least HOT_PERCENT of the requests. If the key has at most HOT_RIVALS_MAX
+ * rivals, 1 % is enough. A rival is another key that gets at least a third as many requests. */
 static bool stands_out(const struct writer *w, const json_t *key)
 {
 	const double percent = figure_of(key, "percent");
@@ -180,8 +180,8 @@ static bool stands_out(const struct writer *w, const json_t *key)
 	return percent >= HOT_PERCENT || (percent >= 1 && rivals <= HOT_RIVALS_MAX);
 }
 
-/* Attach the advice `help` to the latest finding. Skip it if it would repeat the advice of the
- * preceding finding. Takes over the reference to `help`. */
+/* Attach the advice `help` to the latest finding. If the finding before that already has the same
+ * advice, attach nothing. Takes over the reference to `help`. */
 static void add_help(struct writer *w, json_t *help)
 {
 	const size_t count = json_array_size(w->findings);
@@ -211,8 +211,8 @@ static void find_keys(struct writer *w)
 	}
 }
 
-/* Add findings for the largest values. Skip a value if the previous finding named the same
- * client. */
+/* Add findings for the largest values. Skip a value if its client is the one that the previous
+ * finding names. */
 static void find_values(struct writer *w)
 {
 	const json_t *v = NULL, *named = NULL;
@@ -308,8 +308,8 @@ json_t *findings_of(const json_t *usage)
 	json_object_foreach (pools, name, value)
 		all[count++] = (struct ranked_name){ name, figure_of(value, "p99_us") };
 	/* A pool that is used only through a route has no requests of its own, so it is missing
-	 * from "pools". If it has slow servers, add it, with a huge latency so that it comes
-	 * first. */
+	 * from "pools". If such a pool has slow servers, add the pool here. Give it a huge latency,
+	 * so that it sorts first. */
 	json_object_foreach (with_slow_servers, name, value)
 		if (json_object_get(pools, name) == NULL)
 			all[count++] = (struct ranked_name){ name, 1e15 };

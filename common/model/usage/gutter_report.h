@@ -3,13 +3,14 @@
  *
  * While a server is down ("away"), the pool's other servers act as a fallback cache for its keys:
  * the gutter. The keys of the server that is down are then "at the gutter". For each write that the
- * server misses, the proxy keeps a pending delete, which removes the stale value when the server
- * returns.
+ * server misses, the proxy keeps a pending delete. When the server returns, the proxy sends that
+ * delete to remove the stale value.
  *
  * The status of a pool gets the member "gutter": {SERVER: {"is_away", "since": MS or null, "hosts",
  * "host_count", "waiting_deletes", "has_lost_deletes", "lost_hosts"}}.
- * - "hosts" lists the hosts that send the server's keys to the gutter, and "lost_hosts" those that
- *   have lost pending deletes. Both are empty if the proxies were asked directly, without agents.
+ * - "hosts" lists the hosts that send the server's keys to the gutter, and "lost_hosts" lists the
+ *   hosts that have lost pending deletes. Both lists are empty if the proxies were asked directly,
+ *   without agents.
  * - "host_count" is the number of hosts that use the pool.
  * - "requests_fail": true is added if requests have failed during the outage.
  *
@@ -42,7 +43,7 @@ struct gutter_news {
 	bool is_away, has_lost_deletes, requests_fail;
 };
 
-/* Add `news` to `pool`, the pool's status, unless there is nothing to report. */
+/* `pool` is the pool's status. If `news` has anything to report, add it to `pool`. */
 void gutter_report_add(json_t *pool, const struct gutter_news *news);
 /* True if the keys of `server` are at the gutter on some host. */
 bool gutter_report_is_away(const json_t *pool, const char *server);

@@ -2,9 +2,9 @@
  * server.
  *
  * The proxy puts only facts into its report, and the program that displays the report builds the
- * advice from them. This is for security. Reports pass through the fleet's shared state, and advice
- * names commands to run. If reports contained the advice, anyone who can write to that state could
- * trick operators into running a harmful command.
+ * advice from them. This is for security. Reports pass through the fleet's shared state, and the
+ * advice contains commands for operators to run. If reports contained the advice, anyone who can
+ * write to that state could trick operators into running a harmful command.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.

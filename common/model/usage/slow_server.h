@@ -3,8 +3,9 @@
  *
  * A proxy reports {POOL: {SERVER: SLOW}}. SLOW is {"since": MS, "mean_us", "peers_us"}. "mean_us"
  * is the mean latency of the slow server, and "peers_us" is that of the pool's faster servers.
- * After reports are merged, SLOW may also have "hosts". SERVER is normally the server's name. It is
- * NAME@ADDRESS for a replica, and for a new address to which the server is moving.
+ * After reports are merged, SLOW may also have "hosts". SERVER is normally the server's name. If
+ * the slow process is a replica, or is at a new address to which the server is moving, SERVER is
+ * NAME@ADDRESS.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed; the sentence is a new reference.

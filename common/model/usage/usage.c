@@ -16,8 +16,9 @@ static const struct list_kind {
 	/* Entries that are equal in these members are merged. If this array is empty, entries are
 	 * never merged. */
 	const char *same[MEMBERS_MAX];
-	/* The members that a merge adds up. If this array is empty, a merge just keeps the entry
-	 * with the higher rank. An entry's rank is the value of the member that `rank` names. */
+	/* The members whose values are added when entries are merged. If this array is empty, a
+	 * merge just keeps the entry with the higher rank. An entry's rank is the value of the
+	 * member that `rank` names. */
 	const char *summed[MEMBERS_MAX];
 	const char *rank;
 	/* The name of a pool's total rate, such as "keys_per_s". An entry's "percent" is its
@@ -154,8 +155,8 @@ static json_t *sorted(json_t *list, const char *rank)
 }
 
 /* Returns a string that is equal for entries that must be merged; the caller frees it. Returns NULL
- * for an entry that is never merged. That includes entries whose key was hidden, because the real
- * keys may differ. */
+ * for an entry that is never merged. An entry whose key is shown as "(hidden)" is never merged,
+ * because two such entries may stand for different keys. */
 static char *identity_of(const struct list_kind *kind, const json_t *entry)
 {
 	if (kind->same[0] == NULL) return NULL;
@@ -226,7 +227,8 @@ static void derive(const struct list_kind *kind, const json_t *pools, json_t *en
 		json_object_set_new(entry, "percent",
 				    json_real(per_s < all ? 100 * per_s / all : 100));
 	}
-	/* Commands that the proxy answers itself have a time of 0, and get no mean. */
+	/* If the proxy answers a command itself, the command's time is 0, and its entry gets no
+	 * "mean_us". */
 	if (time_us > 0 && per_s >= 0.001) set_figure(entry, "mean_us", time_us / per_s);
 }
 

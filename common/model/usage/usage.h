@@ -18,8 +18,8 @@
 json_t *usage_new(void);
 /* Add a report to the sum. `host` is the host that has made the report, or "". */
 void usage_add(json_t *sum, const json_t *report, const char *host);
-/* Call it after the last usage_add(). It computes shares and means, sorts each list in descending
- * order, and truncates it. If `pool` is not NULL, only that pool is kept. */
+/* Call this function after the last usage_add(). It computes shares and means, sorts the lists in
+ * descending order, and truncates them. If `pool` is not NULL, only that pool is kept. */
 void usage_finish(json_t *sum, const char *pool);
 
 /* Replace the name of every Redis or memcached key in the report with "(hidden)", and set

@@ -14,8 +14,8 @@
 enum parse_result mc_refusal_of_mcrouter(const struct mc_request *r, enum parse_result how,
 					 struct slice *text);
 
-/* In the functions below, `head` is the request's command line. A value may follow that line, and
- * is never changed. */
+/* In the functions below, `head` is the request's command line. The functions never change the
+ * value that may follow that line. */
 
 enum op_group mc_group(const struct op_info *info);
 /* Returns the classic text command that corresponds to a meta command. Any other command is

@@ -1,9 +1,10 @@
 /* codec_mc_meta.h - memcached's meta commands, and the tagging of cas tokens.
  *
  * In a pool with `cas_tags`, the proxy XORs a tag into each cas token. The tag is a hash that
- * identifies the server process. The proxy applies it to the tokens in replies, and removes it from
- * the tokens in requests by a second XOR. If a client's token goes to another server, that server's
- * tag is different, so the token does not match there.
+ * identifies the server process. The proxy applies the tag to the tokens in replies, and removes it
+ * from the tokens in requests by a second XOR. Suppose that a client got its token from one server,
+ * and its next request goes to another server. The second XOR then uses a different tag, so the
+ * token does not match there.
  *
  * Threads, ownership, errors: as codec.h.
  */
@@ -77,8 +78,8 @@ static inline bool mc_item_is(const struct mc_item *i, const char *code)
 	return memcmp(i->code, code, 2) == 0;
 }
 /* On a miss, an `mg` with the flag N creates an empty item as a placeholder. Returns true for such
- * an item. We treat it as a miss, although classic commands such as `get` return it as an empty
- * value. An item that is marked stale is not a placeholder. */
+ * an item. We treat a placeholder as a miss, although classic commands such as `get` return it as
+ * an empty value. An item that is marked stale is not a placeholder. */
 static inline bool mc_item_is_placeholder(const struct mc_item *i)
 {
 	return (i->won || i->leased) && !i->stale && i->size == 0;

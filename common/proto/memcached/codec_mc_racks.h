@@ -1,8 +1,8 @@
 /* codec_mc_racks.h - memcached requests that go to several replicas of the same keys.
  *
- * With racks, each key is stored on one server of each rack. Each server makes cas tokens of its
- * own. So replicas with equal data return different tokens, and only the replica that issued a
- * token can check it.
+ * A rack is a pool that holds one replica of all keys, so each key is stored on one server of each
+ * rack. Each server makes cas tokens of its own. So replicas with equal data return different
+ * tokens, and only the replica that issued a token can check it.
  *
  * Threads, ownership, errors: as codec.h.
  */
@@ -13,14 +13,16 @@
 
 /* Does the request ask for a cas token? */
 bool mc_asks_for_token(const struct op_info *info, struct slice head);
-/* True for `mg KEY C<token>`. The server omits the value if the token matches its item. */
+/* True for `mg KEY C<token>`. If the token matches the stored item, the server omits the value from
+ * its reply. */
 bool mc_reads_if_changed(const struct op_info *info, struct slice head);
 /* Is the request a read that sets the TTL? */
 bool mc_reads_and_writes(const struct op_info *info, struct slice head);
 /* Does the request depend on a cas token? */
 bool mc_has_token(const struct op_info *info, struct slice head);
 /* Append the request without its cas token, so that it becomes unconditional. mc_reads_if_changed()
- * or mc_has_token() must be true for it. Returns the new operation: `cas` becomes `set`. */
+ * or mc_has_token() must be true for the request. Returns the new operation: `cas` becomes
+ * `set`. */
 const struct op_info *mc_put_without_token(const struct op_info *info, struct slice head,
 					   struct scratch *out);
 

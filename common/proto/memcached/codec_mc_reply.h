@@ -20,9 +20,10 @@ enum reply_kind mc_merge(const struct op_info *info, const uint16_t *part_of_key
 void mc_put_failure(enum err e, const char *server, struct scratch *out);
 
 /* Parse the client flags of a storage command. Returns false unless `s` is an unsigned 64-bit
- * number. Only its low 32 bits are kept, as in memcached, so that we never forward a number that
- * the server might refuse. Sets *plain to false if `s` differs from the result printed in decimal,
- * as "007" does. It never sets *plain to true, so one variable can serve all numbers of a line. */
+ * number. As in memcached, only the low 32 bits are kept. So we never forward a larger number,
+ * which the server might refuse. If printing the result in decimal would not give `s` again, as for
+ * "007", *plain is set to false. The function never sets *plain to true, so one variable can serve
+ * all numbers of a line. */
 bool mc_parse_flags(struct slice s, uint32_t *out, bool *plain);
 /* As mc_parse_flags(), for an exptime, which is signed. */
 bool mc_parse_exptime(struct slice s, int32_t *out, bool *plain);

@@ -12,9 +12,9 @@ extern const struct op_info mc_ops[MC_OP_COUNT];
  * is valid at only one server. Only commands that carry cas tokens have a row; the other rows are
  * zero.
  *
- * This table's rows for meta commands are only for requests that the proxy creates itself. They
- * alter the token in a request, but leave the token in the reply as the server sent it. A client's
- * meta command uses the next table. */
+ * This table's rows for meta commands are only for requests that the proxy creates itself. With
+ * these rows, the proxy alters the token in the request, but leaves the token in the reply as the
+ * server sent it. A client's meta command uses mc_client_tagged_ops instead. */
 extern const struct op_info mc_tagged_ops[MC_OP_COUNT];
 /* As mc_tagged_ops, for the meta commands that clients send. The tokens in the replies are
  * altered. */
@@ -34,9 +34,9 @@ void mc_args_split(struct mc_request *r, struct mc_args *args);
 void mc_args_noreply(struct mc_request *r, const struct mc_args *args);
 
 /* True if the line has two spaces where the key belongs. Either the client has sent an empty key,
- * or it separates its arguments with extra spaces. The two cases put the length of the body at
- * different positions, and we cannot tell them apart. So if we refuse such a line, we do not know
- * how many bytes of body to skip. */
+ * or it separates its arguments with extra spaces. We cannot tell these two cases apart, and in
+ * each case a different argument holds the length of the body. So if we refuse such a line, we do
+ * not know how many bytes of body to skip. */
 bool mc_key_is_missing(const struct mc_request *r);
 
 /* Refuse the request with the reply `text`. If the request has "noreply", no reply is sent. */
@@ -46,7 +46,7 @@ enum parse_result mc_refuse(struct mc_request *r, enum parse_result how, struct 
 enum parse_result mc_refuse_body(struct mc_request *r, uint32_t bytes, struct slice text);
 /* Refuse a value that is too large. As in memcached, the key is then deleted, so that nobody reads
  * its stale value. This function puts that delete request into cmd->info, cmd->key and cmd->head,
- * and the proxy sends it to the server. */
+ * and the proxy sends the delete to the server. */
 enum parse_result mc_refuse_value(struct mc_request *r, uint32_t bytes);
 
 /* Set the command's only key. */
@@ -62,7 +62,7 @@ void mc_rebuild_arg(struct scratch *out, struct slice arg);
 void mc_rebuild_i64(struct scratch *out, int64_t v);
 void mc_rebuild_u64(struct scratch *out, uint64_t v);
 /* Append a cas token, padded to 20 digits. With `cas_tags`, mc_tag_sent() later alters the token in
- * place, and the altered token may need all 20. */
+ * place, and the altered token may need all 20 digits. */
 void mc_put_token(struct scratch *out, uint64_t v);
 /* In a pool with `cas_tags`, replace the command's row with its variant from mc_tagged_ops. */
 enum parse_result mc_tagged(struct mc_request *r, enum parse_result result);

@@ -9,8 +9,8 @@
 
 #include "common/proto/memcached/codec_mc_types.h"
 
-/* The mode `hash` lists every key exactly once, but lists nothing while the server's hash table
- * grows. Older servers support only the mode `all`. */
+/* The mode `hash` lists every key exactly once. But while the server is enlarging its hash table,
+ * this mode lists nothing. Older servers support only the mode `all`. */
 #define METADUMP_HASH "lru_crawler metadump hash\r\n"
 #define METADUMP_ALL  "lru_crawler metadump all\r\n"
 

@@ -19,8 +19,8 @@ enum parse_result resp_fatal(struct parser *p, struct command *cmd, const char *
 
 /* Set the info, the key and the key list of `cmd` from its arguments, cmd->argv[0..argc). cmd->argv
  * must be p->argv. For a command that is not forwarded (OP_REFUSED), put the reply into cmd->error.
- * May grow p->argv. Returns PARSE_OK, or PARSE_UNSURE if the servers must first be asked about the
- * command. */
+ * May grow p->argv. Returns PARSE_UNSURE if the proxy must first ask the servers about the command,
+ * and otherwise PARSE_OK. */
 enum parse_result resp_resolve(struct parser *p, const struct codec_limits *limits,
 			       struct command *cmd);
 
@@ -44,8 +44,8 @@ bool resp_count(struct slice s, uint64_t max, uint64_t *value_out);
  * error instead. `sent` is the request. `reply` must be complete and valid.
  *
  * A transaction has one of two forms:
- * - RESP_TRANSACTION: MULTI, the commands and EXEC form one request, whose reply has a value for
- *   each of them.
+ * - RESP_TRANSACTION: MULTI, the commands and EXEC form one request, and its reply has one value
+ *   for each of these commands.
  * - RESP_TRANSACTION_PARTS: the transaction may be split among servers by command, as an MGET is
  *   split by key. In the parsed request, `argv` has two entries for each command: its routing key
  *   (command_key()), and its full text. */
@@ -68,15 +68,16 @@ uint32_t resp_find_block(const struct command *cmd);
 bool resp_next_command(struct parser *p, const struct codec_limits *limits, struct slice *rest,
 		       struct command *cmd);
 /* Fill *out from the text of a transaction, MULTI and EXEC included, as parse_request() would. `id`
- * is RESP_TRANSACTION or RESP_TRANSACTION_PARTS. Returns false if `limits` forbid one of its
- * commands. That can happen if the configuration has changed since the client queued the
- * command. */
+ * is RESP_TRANSACTION or RESP_TRANSACTION_PARTS. Returns false if `limits` forbid one of the
+ * transaction's commands. That can happen if the configuration has changed since the client queued
+ * the command. */
 bool resp_read_transaction(struct parser *p, const struct codec_limits *limits, struct slice text,
 			   enum resp_id id, struct command *out);
 
-/* Append a "held read" (RESP_HELD_READ): MULTI, EXISTS key..., `request` and EXEC as one request.
- * During a ring change, EXISTS shows whether the server still had the keys at the moment when
- * `request` read them. The server answers with four values, which count as one reply. */
+/* Append a "held read" (RESP_HELD_READ), which sends MULTI, EXISTS key..., `request` and EXEC as
+ * one request. During a ring change, keys may move to another server at any time. EXISTS shows
+ * whether this server had the keys at the moment when `request` read them. The server answers with
+ * four values, which count as one reply. */
 void resp_put_held(struct scratch *out, const struct slice *keys, uint32_t key_count,
 		   struct slice request);
 

@@ -25,7 +25,7 @@ enum op_group resp_group_of(const struct op_info *info);
 const struct op_info *resp_put_no_touch(struct scratch *out);
 /* Append CLIENT ID, whose reply is an integer. */
 const struct op_info *resp_put_own_id(struct scratch *out);
-/* Append CLIENT KILL, to make the server close another connection of ours. */
+/* Append CLIENT KILL, which makes the server close another of our connections. */
 const struct op_info *resp_put_kill_id(struct scratch *out, uint64_t id);
 /* Append a GET of the server's label, the key that says which pool and server the Redis belongs to
  * (common/model/pool/label.h). The reply is a string, or nil. */

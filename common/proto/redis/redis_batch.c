@@ -52,8 +52,9 @@ enum redis_import_result redis_batch_read_dump(struct slice reply, struct redis_
 	if (is_array && rest.left == 4) return read_long_dump(rest, dump_out);
 	if (is_plain) value = resp_text(reply);
 	else if (is_array && rest.left == 1) value = resp_text(resp_next(&rest));
-	/* Leave all other replies to redis_import_read(). That includes an empty value: we must not
-	 * pass it on, because an empty value tells the target that the key does not exist. */
+	/* Leave all other replies to redis_import_read(). That includes a reply with an empty
+	 * value. We must not send an empty value to the target, because the target would conclude
+	 * that the key does not exist. */
 	if (value.n == 0) return redis_import_read(IMPORT_DUMP, reply, dump_out);
 	*dump_out = redis_dump_none();
 	dump_out->value = (struct slice){ value.p, value.n + 2 }; /* with its CRLF */

@@ -10,11 +10,11 @@
  * key would. It returns an array with one answer for each key. An error for one key does not affect
  * the others. The script may stop early, so that it does not block the server for long. The array
  * is then shorter than the batch, and the remaining keys are untouched. A reply that is not an
- * array applies to all keys. One such reply is the error -EPOCH: the request was built for another
- * stage of the ring change than the one that the server is in.
+ * array applies to all keys. One such reply is the error -EPOCH. It means that the request was
+ * built for one stage of the ring change, but the server is in another.
  *
- * If a ring change is aborted, keys move back, so source and target swap roles. A key is then
- * called `given` if it had already moved to the new server before the abort.
+ * If a ring change is aborted, keys move back, so source and target swap roles. In an abort, a key
+ * is called `given` if it had moved to the new server before the abort began.
  *
  * For each key, the dump step gives either the same answer as the script for a single key, or one
  * of these:
@@ -23,8 +23,7 @@
  * - an array of one element: the key's DUMP.
  * - an array of four elements: the value, the TTL, `given`, and a note.
  *
- * The bulk string and the array of one element are only for keys that have no TTL and are not
- * `given`.
+ * The first two forms are used only for keys that have no TTL and are not `given`.
  *
  * The note in the array of four elements is one of these:
  * - "p": the value is the plain text of a short string.
@@ -52,14 +51,14 @@ enum redis_batch_step {
 };
 
 /* Begin the request for `key_count` keys. The caller then appends each key as a bulk string. With
- * BATCH_RESTORE, each key is followed by redis_batch_put_value(). A key larger than `max_bytes` is
- * not dumped. */
+ * BATCH_RESTORE, call redis_batch_put_value() after each key. A key larger than `max_bytes` is not
+ * dumped. */
 void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
 			  const struct redis_import *im, uint64_t max_bytes, uint32_t key_count);
 /* As redis_import_read(), for one key's answer to BATCH_DUMP. */
 enum redis_import_result redis_batch_read_dump(struct slice reply, struct redis_dump *dump_out);
 /* Append a key's value for BATCH_RESTORE. `read_ms` is the time, on the target's clock, at which
- * the TTL was read. If it is 0, the TTL counts from the value's arrival. */
+ * the TTL was read. If `read_ms` is 0, the TTL starts when the value arrives at the target. */
 void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, uint64_t read_ms);
 
 /* Parse the reply of lua/drop_leftovers.lua. Each call of that script deletes some of the internal

@@ -3,27 +3,27 @@
  *
  * A key moves from its source server to its target server (redis_import.h). That leaves two things
  * behind:
- * - The source has a "kept copy", a backup of the key. It is needed until the target has the key on
- *   disk and at a replica.
- * - The target has a "record" that the key has arrived. The record prevents a second move, which
- *   could bring back a stale value. So the record is needed while the source may have the key or
- *   its kept copy, whether in memory or in a snapshot. It is also needed while a dump of the key
- *   may be in flight to the target.
+ * - The source has a "kept copy", a backup of the key. The copy is needed until the key is on the
+ *   target's disk and on one of the target's replicas.
+ * - The target has a "record" that the key has arrived. The record keeps the key from being moved a
+ *   second time, which could bring back a stale value. So the record is needed while the source may
+ *   have the key or its kept copy, whether in memory or in a snapshot. It is also needed while a
+ *   dump of the key may be in flight to the target.
  *
  * A checkpoint deletes the kept copies and the records. agent/move/chores/checkpoint.c takes these
  * steps:
  * 1. The targets list their records. Only these records, and their kept copies, are freed.
  * 2. The targets wait until their replicas have the keys, and save to disk. Now no crash can lose
  *    one of these keys.
- * 3. `drop`: each source deletes the kept copies of the listed keys. It skips a key that it still
- *    has under its real name, because that key's move is not finished.
+ * 3. `drop`: each source deletes the kept copies of the listed keys. If the source still has a key
+ *    under its real name, that key's move is not finished, so the source skips the key.
  * 4. The sources wait until their replicas have these deletes, and save to disk. Now no crash can
- *    bring one of these keys back.
- * 5. `note`: each source that never evicts sets a key that says "I have saved to disk". Until then,
- *    even a key that a client creates at the target gets a record, because the source's snapshot
- *    might contain a stale value of it. After this step, a key that the source does not have is not
- *    in its snapshot either, so new keys need no record. A source that evicts cannot promise that,
- *    because an evicted key may still be in its snapshot.
+ *    bring one of these keys back to its source.
+ * 5. `note`: each source that never evicts sets a key that says "I have saved to disk". Before this
+ *    step, even a key that a client creates at the target gets a record, because the source's
+ *    snapshot might contain a stale value of that key. After this step, if the source does not have
+ *    a key, its snapshot does not have the key either. So new keys need no record. A source that
+ *    evicts cannot promise that, because an evicted key may still be in its snapshot.
  * 6. `free`: the targets delete the records. A dump that is still in flight could now bring back a
  *    stale value. To prevent that, each target gives its set of records a new id. Each dump carries
  *    the id that its sender knew, and the target refuses a dump with an outdated id.
@@ -50,8 +50,8 @@ enum {
 };
 
 enum {
-	/* A checkpoint is due once a server uses more than this share of its maxmemory, provided
-	 * that it would free enough memory (see below). A large checkpoint may begin earlier. */
+	/* A checkpoint is due when a server uses more than this share of its maxmemory, and the
+	 * checkpoint would free enough memory (see below). A large checkpoint may begin earlier. */
 	CHECKPOINT_FULL_PERCENT = 95,
 	/* "Enough" means that the records and the names of kept copies together take at least 1 %
 	 * of maxmemory, and at least this many bytes. */
