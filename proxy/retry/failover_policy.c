@@ -25,8 +25,8 @@ struct failover_entry {
 	 * contains a pop (entry_precedes_late_pop()). */
 	bool is_closing_pop;
 	bool is_late; /* a stray pop whose try has timed out; its reply may still come */
-	/* True if the write check in flight began after this request ran. Only then does the result
-	 * of that write check apply to this request. */
+	/* True if the write check in flight began after this request ran. The result of an earlier
+	 * write check says nothing about this request. */
 	bool is_in_check;
 };
 
@@ -64,7 +64,7 @@ static void fini_queue(struct retry_queue *q)
 	dest_unref(((struct failover_queue *)q)->primary);
 }
 
-/* Look `d` up in the view in which the request was routed. d->server will not do, because it may
+/* Look `d` up in the view in which the request was routed. d->server cannot be used, because it may
  * belong to a newer view. Sets `*ring_out` to the pool that contains the server. Returns NULL if
  * the request's view does not contain `d`. */
 static const struct pool_server *server_in_view(const struct request *req, const struct dest *d,
@@ -128,7 +128,7 @@ static bool is_primary_of(const struct dest *d, uint64_t search)
 }
 
 /* Point q->primary at the server's primary in the newest view. Returns false if the server is gone,
- * or has no replicas any more. */
+ * or no longer has replicas. */
 static bool queue_follow(struct failover_queue *q)
 {
 	uint32_t place = 0;
@@ -143,13 +143,13 @@ static bool queue_follow(struct failover_queue *q)
 	return true;
 }
 
-/* True if a waiting request may still be sent. `was` is the ring with which it was routed, and `is`
+/* True if a waiting request may still be sent. `was` is the ring that routed the request, and `is`
  * is the current ring.
  *
  * A ring change proceeds in numbered steps. Before each step, the coordinator waits until every
  * proxy has finished its older requests. So the current ring is normally at most one step ahead of
- * a request's ring. If it is further ahead, the coordinator has stopped waiting for this proxy, and
- * the key may already be on another server. */
+ * a request's ring. If the current ring is further ahead, the coordinator has stopped waiting for
+ * this proxy, and the key may already be on another server. */
 static bool ring_is_recent(const struct server_pool *was, const struct server_pool *is)
 {
 	const struct pool_spec *from = was->label_spec, *to = is->label_spec;
@@ -168,7 +168,7 @@ static bool ring_lacks_lease(const struct core *core, const struct server_pool *
 }
 
 /* Returns ERR_NONE if the waiting request may still go to the server that it was routed to.
- * Otherwise returns the error that forbids it. */
+ * Otherwise returns an error that says why not. */
 static enum err entry_route_error(const struct failover_entry *e)
 {
 	const struct failover_queue *q = queue_of(e);
@@ -188,7 +188,8 @@ void failover_delay_polls(const struct dest *was)
 }
 
 /* True if the request is a poll that has to wait for POLL_DELAY_US after a failover. During that
- * time the poll is not sent, and a reply that the old primary has given it is not delivered. */
+ * time the poll is not sent. If the old primary has already answered the poll, that reply is held
+ * back too. */
 static bool entry_is_early_poll(const struct failover_entry *e)
 {
 	const struct failover_queue *q = queue_of(e);
@@ -196,11 +197,11 @@ static bool entry_is_early_poll(const struct failover_entry *e)
 	       core_now(q->base.core) < q->primary->retries.polls_from_us;
 }
 
-/* True if `e` must fail, to keep a long-delayed pop in its queue from running on a new primary.
- * This applies to pools with `on_error: close`. A client of such a pool may time out on its pop but
- * keep its connection open, so the proxy cannot see that the client has stopped waiting. The client
- * assumes that a pop sent to a dead Redis never runs. If the new primary did run the pop, the
- * client would discard the late reply, and the popped element would be lost.
+/* True if `e` must fail because its queue has a long-delayed pop, which must not run on a new
+ * primary. This applies to pools with `on_error: close`. A client of such a pool may time out on
+ * its pop but keep its connection open, so the proxy cannot see that the client has stopped
+ * waiting. The client assumes that a pop sent to a dead Redis never runs. If the new primary did
+ * run the pop, the client would discard the late reply, and the popped element would be lost.
  *
  * The proxy fails the request at the head of the queue, even if the pop is further back. With
  * `on_error: close`, that failure closes the client's connection before any request has run, so the
@@ -257,7 +258,7 @@ static void prepare(struct retry_entry *base, struct request *try)
 
 /* --- pops ---------------------------------------------------------------------------------- */
 
-/* No client gets the reply of this pop. Have redis/blocking/put_back.c put its elements back. */
+/* No client gets the reply of this pop. Ask redis/blocking/put_back.c to put the elements back. */
 static void entry_give_up_pop(const struct failover_entry *e, enum stray_fate fate,
 			      struct slice reply)
 {
@@ -324,7 +325,7 @@ static void entry_on_reply(struct failover_entry *e, const struct answer *a)
 	retry_entry_end(&e->base, &failure);
 }
 
-/* Handle a try that ended with an error, although the server has run the request or may have. */
+/* Handle a try that has ended with an error, but that the server may have run anyway. */
 static void entry_on_doubt(struct failover_entry *e, struct request *try, const struct answer *a)
 {
 	struct retry_entry *base = &e->base;
@@ -369,7 +370,7 @@ static void judge(struct retry_entry *base, struct request *try, const struct an
 	e->is_late = false;
 	/* The proxy cannot tell a closed connection from a half-closed one, whose client still
 	 * reads replies. If the client has closed and the pop was slow, the client has probably
-	 * timed out. So assume that it will not read this reply. */
+	 * timed out. So assume that the client will not read this reply. */
 	if (e->is_pop && core_now(core) >= try->start_us + GAVE_UP_AFTER_US &&
 	    departure_exists(core, try->lane))
 		departure_give_up(core, try->lane);

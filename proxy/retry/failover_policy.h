@@ -1,5 +1,5 @@
-/* failover_policy.h - the retry policy for a Redis server with replicas. It sends requests to the
- * newest known primary, so that they survive a failover.
+/* failover_policy.h - the retry policy for a Redis server with replicas. The policy sends each
+ * request to the newest known primary, so that requests survive a failover.
  *
  * Terms:
  * - A *try* is a copy of a client's request. The retry queue (queue.h) sends the try, and keeps the
@@ -13,18 +13,20 @@
  * - The request is *held*. The policy asks the current primary whether that primary has the write.
  *   This question is a *write check* (write_check.h). If the primary has the write, the client gets
  *   the reply.
- * - If the client of a pop has already got an error, the pop is *stray*. Once the primary proves
- *   that it has run the pop, the popped elements are put back. There is no time limit for that.
+ * - If the request is a pop whose client has already got an error, the pop is *stray*. Once the
+ *   primary proves that it has run the pop, the popped elements are put back. There is no time
+ *   limit for that.
  * - As an exception, a pop needs no proof if the primary died right after answering it. A primary
  *   sends the pop to its replicas at the same time as it sends the reply, so the next primary has
- *   almost certainly run it too.
- * - Some connections store markers on the server, which show which of their writes have run
- *   (server/conn/conn_position.h). A write on such a connection is held even if no reply has come.
- *   The write is sent again if the next primary proves that it does not have the write.
+ *   almost certainly run the pop too.
+ * - On some connections, the proxy also writes markers to the server (server/conn/conn_position.h).
+ *   The markers show which of the connection's writes have run. A write on such a connection is
+ *   held even if no reply has come. If the next primary proves that it does not have the write, the
+ *   write is sent again.
  *
  * Threads:   the worker's own.
  * Ownership: as in queue.h. A waiting request keeps its snapshot in use. A ring change cannot
- *            proceed until the old snapshot is released, so it waits for the request.
+ *            proceed until the old snapshot is released, so the ring change waits for the request.
  * Errors:    if a held request times out, its client gets the error from the failed confirmation.
  */
 #ifndef TWINRING_PROXY_RETRY_FAILOVER_POLICY_H
@@ -58,13 +60,13 @@ struct stray_pop {
 };
 
 /* With `distribution: single`, polls wait this long after a failover. The delay is for Celery. A
- * failover closes the connections of subscribers. When Celery notices that, it closes all its other
- * connections too, and loses any element that one of them has just received. So no element may be
- * delivered until Celery has noticed. Celery may not notice until its requests in flight at the old
- * primary have ended, which takes up to DEPOSED_US. */
+ * failover closes the connections of subscribers. When Celery notices the closed connection, it
+ * closes all its other connections too, and loses any element that one of them has just received.
+ * So the proxy must deliver elements only after Celery has noticed. Celery might notice only when
+ * its requests in flight at the old primary have ended, which takes up to DEPOSED_US. */
 enum { POLL_DELAY_US = DEPOSED_US + 500000 };
-/* Call it when the worker has a new view. It applies to pools with `distribution: single`. `was` is
- * the pool's primary in the previous view. If that primary has been replaced, polls to its
+/* Call it when the worker has a new view. This function is for pools with `distribution: single`.
+ * `was` is the pool's primary in the previous view. If that primary has been replaced, polls to its
  * successor wait for POLL_DELAY_US. */
 void failover_delay_polls(const struct dest *was);
 

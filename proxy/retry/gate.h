@@ -6,8 +6,9 @@
  *
  * The usual obstacle is WAIT, which the proxy sends after writes to confirm that a replica has
  * them. Redis runs no later request of that connection until the WAIT ends. Meanwhile reads take a
- * second connection, the *bypass*. A read may use the bypass only once the server has run all
- * requests that were sent before the WAIT. README.md, "The gate", lists all cases.
+ * second connection, the *bypass*. But a read must not overtake earlier requests. So it may use the
+ * bypass only after the server has run all requests that precede the WAIT. README.md, "The gate",
+ * lists all cases.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept.
@@ -33,8 +34,8 @@ struct gate {
 };
 
 /* `writes` is true if the request may change something. If the request's client has other requests
- * in flight on the bypass, pass that connection as `in_use`, so that a read follows them there.
- * Otherwise pass NULL. */
+ * in flight on the bypass, pass that connection as `in_use`, so that a read uses the same
+ * connection and stays behind them. Otherwise pass NULL. */
 struct gate gate_for(const struct dest *d, const struct request *req, bool writes,
 		     const struct conn *in_use);
 

@@ -22,8 +22,9 @@ static const struct retry_policy *policy_of(const struct dest *d, const struct r
 	if (d->pool->slots != NULL)
 		return req->slot != 0 && req->via.kind == LANE_SHARED ? &slot_policy : NULL;
 	/* On a private connection, only two kinds of requests need a queue: WATCH, which may wait
-	 * there for a primary, and writes. A write is always sent directly, but a queue takes it
-	 * over if it runs into trouble, such as a failed confirmation (on_trouble()). */
+	 * in the queue for a primary, and writes. A write is always sent directly, and enters a
+	 * queue only after a problem, such as a failed confirmation by the replicas
+	 * (on_trouble()). */
 	const bool fits_lane = req->via.kind != LANE_OWN || req->info->id == RESP_WATCH ||
 			       outcome_effect(req) == EFFECT_WRITE;
 	return req->unheard_bytes == 0 && fits_lane ? &failover_policy : NULL;
@@ -108,8 +109,8 @@ static bool take_in_cluster(struct dest *d, struct request *req)
 static bool primary_takes_direct(const struct dest *d, const struct request *req)
 {
 	/* Redis tracks watched keys per connection, so a request on a private connection cannot
-	 * move to another connection. Only WATCH itself can wait in a queue before it is sent,
-	 * until there is a primary. */
+	 * move to another connection. The exception is WATCH itself: if there is no primary, WATCH
+	 * waits in a queue before it is sent. */
 	if (req->via.kind == LANE_OWN)
 		return req->info->id != RESP_WATCH ||
 		       (dest_state(d) == DEST_READY && d->detour != DETOUR_DEPOSED &&
@@ -128,8 +129,8 @@ static bool primary_takes_direct(const struct dest *d, const struct request *req
 }
 
 /* True if the client has queued requests that wait for a primary. The local cache's own reads do
- * not count, because they do not wait: if one fails, the cache sends the client's original read
- * instead. The cache's reads have RETRY_MODE_ONE_TRY and `keeps_dest`. */
+ * not count, because they do not wait: if such a read fails, the cache sends the client's original
+ * read instead. The cache's reads have RETRY_MODE_ONE_TRY and `keeps_dest`. */
 static bool client_waits_for_primary(const struct dest *d, struct request *req)
 {
 	const struct retry_entry *e = NULL;
@@ -200,7 +201,7 @@ const struct retry_hooks retry_hooks = { .take = take,
 void retry_adopt(struct core *core, const struct snapshot_view *old)
 {
 	/* In the new view a slot may have another owner. New requests to that owner could overtake
-	 * the direct requests that are still in flight to the old one. So dest_on_trouble() moves
+	 * the direct requests that are still in flight to the old owner. So dest_on_trouble() moves
 	 * those direct requests into queues. */
 	for (uint32_t i = 0; i < old->pool_count; i++) {
 		const struct server_pool *pool = old->pools[i];

@@ -1,8 +1,8 @@
 /* intake.h - decides which requests go into a retry queue (queue.h).
  *
- * Most requests are *direct*: they go straight to a connection, which keeps their order. A client
- * gets a queue for a server, or for a slot of a Redis Cluster, when one of its requests has to
- * wait. It also gets one when its direct requests may have to be sent again.
+ * Most requests are *direct*: they go straight to a connection, which keeps their order. A queue
+ * holds one client's requests for one server, or for one slot of a Redis Cluster. It is created
+ * when a request has to wait, or when direct requests may have to be sent again.
  *
  * A *view* is a worker's snapshot of the topology, together with its connections. A *private
  * connection* is reserved for one client, as between WATCH and EXEC.

@@ -29,8 +29,8 @@ uint64_t retry_wait_us(const struct server_pool *pool)
 
 static void queues_on_turn_end(struct frame *f, struct request *req, const struct answer *a);
 
-/* Have the queues run at the end of this loop iteration. They cannot run at once: an answer arrives
- * while a connection is being processed, and sending a try could close that connection.
+/* Schedule the queues to run at the end of this loop iteration. They cannot run at once: an answer
+ * arrives while a connection is being processed, and sending a try could close that connection.
  *
  * This function creates a dummy request that fails at the end of the iteration, and the request's
  * callback runs the queues. That way the event loop needs no special code for retry queues. */
@@ -272,7 +272,7 @@ static void entry_free(struct retry_entry *e)
 	buf_unref(e->memory);
 }
 
-/* Unlink the entry first, because answering may make the client send its next request. */
+/* Unlink the entry first, because the answer may start the client's next request. */
 void retry_entry_end(struct retry_entry *e, const struct answer *a)
 {
 	entry_unlink(e);
@@ -323,8 +323,9 @@ void retry_entry_note_run(struct retry_entry *e)
 	}
 }
 
-/* The read has overtaken an earlier request, so the read must be sent again. Keep its reply
- * meanwhile: if the earlier requests fail without running, that reply is still correct. */
+/* The read has overtaken an earlier request, so its reply may be outdated, and the read must be
+ * sent again. Keep the reply meanwhile: if all earlier requests fail without running, that reply is
+ * still correct. */
 static void entry_repeat_read(struct retry_entry *e, const struct answer *a, enum err why)
 {
 	struct retry_queue *q = e->queue;
@@ -380,7 +381,7 @@ static struct write_ticket entry_ticket(struct retry_entry *e)
 
 /* If `e` is a delayed write, a newer write of the same keys could overtake it on another
  * connection. To prevent that, register `e` in shared/pending_writes.h, so that the newer write
- * waits. This is done in two cases:
+ * waits. This is done in the two cases in which a client may send such a newer write:
  * - The client has disconnected. It may reconnect and write the same keys again.
  * - The write runs even if its client leaves (request_outlives_client()). For example, a client
  *   that wants no reply does not wait for the write, and may already be sending the next one. */
@@ -466,8 +467,8 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	if (!departure_exists(core, req->lane) || request_outlives_client(req)) return false;
 	/* A blocking command ends when its client disconnects, even in a healthy pool. */
 	if (req->via.is_poll) return true;
-	/* The client has closed its connection. But it may only have half-closed it, and still be
-	 * reading replies. So the proxy has to guess whether the client has timed out:
+	/* The client has closed its connection. But that may be only a half-close, after which the
+	 * client still reads replies. So the proxy has to guess whether the client has timed out:
 	 * - If an outage has delayed the request, assume a timeout, and drop the request.
 	 * - If a slow WAIT has delayed a write, assume a timeout too, and drop the write.
 	 * - Keep any other read.
@@ -479,9 +480,8 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	return true;
 }
 
-/* Returns UINT64_MAX if the entry has no deadline now. If an entry has not failed, and is only
- * waiting for tries in flight, it needs no deadline, because those tries have their own
- * timeouts. */
+/* Returns UINT64_MAX if the entry has no deadline now. An entry needs none while it has not failed
+ * and only waits behind other entries' tries, because those tries have their own timeouts. */
 static uint64_t entry_deadline_us(const struct retry_entry *e)
 {
 	const struct retry_queue *q = e->queue;
@@ -516,8 +516,8 @@ static struct dest *entry_locate(struct retry_entry *e)
 }
 
 /* End a waiting entry, normally with an error. The entry may have kept the reply to an earlier try
- * (entry_repeat_read()). That reply is delivered instead of the error if `is_first` is true, which
- * means that no earlier request can still run and make the reply wrong. */
+ * (entry_repeat_read()). `is_first` means that no earlier request can still run, so that the kept
+ * reply is correct. In that case the client gets the kept reply instead of the error. */
 static void entry_give_up(struct retry_entry *e, bool is_first)
 {
 	const enum err why = e->err != ERR_NONE ? e->err : e->queue->delay;
@@ -538,7 +538,7 @@ static void queue_review(struct retry_queue *q)
 		if (e->state == RETRY_HELD && e->until_us < q->next_end_us)
 			q->next_end_us = e->until_us;
 		/* The client has disconnected, and may reconnect and write again while this try is
-		 * stuck behind other requests. The newer write must wait for this one. */
+		 * stuck behind other requests. The newer write must wait for this try. */
 		if (e->state == RETRY_SENT && departure_exists(q->core, q->key.client))
 			entry_claim_order(e);
 		if (e->state != RETRY_WAITING) continue;
@@ -573,10 +573,10 @@ static void late_write_on_end(struct frame *f, struct request *try, const struct
 }
 
 /* Call it when a try has ended. If the try is a write that has timed out, the server may still run
- * it. Its client gets an error, and may write the same keys again on another connection. So this
+ * it. The client gets an error, and may write the same keys again on another connection. So this
  * function registers the try as a pending write (shared/pending_writes.h), and returns that
  * registration. The client's new write then waits until the try is answered, or the try's
- * connection has closed. If the try is not a write that has timed out, returns NULL. */
+ * connection has closed. For any other try, returns NULL. */
 static struct pending_write *entry_claim_late(struct retry_entry *e, const struct request *try)
 {
 	const int late = REQ_QUEUED | REQ_EXPIRED;
@@ -675,7 +675,7 @@ static struct retry_entry *queue_first_waiting(const struct retry_queue *q)
 }
 
 /* The PING was sent on behalf of the first waiting request. If the PING fails, the policy handles
- * that as a failure of that request. */
+ * the error as if a try of that request had failed. */
 static void ping_on_answer(struct frame *f, struct request *ping, const struct answer *a)
 {
 	struct retry_queue *q = f->owner;

@@ -7,10 +7,10 @@
  * Terms:
  * - An *entry* is one request in a queue.
  * - A *try* is a copy of that request. The queue sends only tries, and keeps the original.
- * - A *policy* (struct retry_policy) chooses where a try goes, and interprets its answer.
- * - The *gate* (gate.h) delays a try while the try would get stuck at its server. The usual cause
- *   is Redis's WAIT command, which the proxy sends after writes to confirm that a replica has them.
- *   Redis runs no later request of that connection until the WAIT ends.
+ * - A *policy* (struct retry_policy) chooses where a try goes, and interprets the try's answer.
+ * - The *gate* (gate.h) holds a try back as long as the server could not run it at once. The usual
+ *   cause is Redis's WAIT command, which the proxy sends after writes to confirm that a replica has
+ *   them. Redis runs no later request of that connection until the WAIT ends.
  * - A *review* checks all entries of a queue for timeouts, and for clients that have disconnected.
  * - A *view* is a worker's snapshot of the topology, together with its connections.
  *
@@ -28,7 +28,7 @@
 
 enum retry_state {
 	RETRY_SENT,    /* a try of the request is in flight */
-	RETRY_WAITING, /* waits to be sent; that is safe because it has not run, or only reads */
+	RETRY_WAITING, /* waits to be sent; the request has not run, or is only a read */
 	/* The policy is finding out whether the request has run. Later requests wait for the
 	 * result. */
 	RETRY_HELD,
@@ -61,12 +61,12 @@ struct retry_entry {
 	bool asks; /* the next try is preceded by ASKING */
 	/* True for a multi-key request or a transaction in a Cluster. While the slot is migrating,
 	 * a node may refuse such a request, but run the request that follows it. So later writes
-	 * wait until it is answered. */
+	 * wait until this request is answered. */
 	bool is_wide;
 };
 
-/* Each queue holds the requests for one of three *stages*: the local cache, the replicas, or the
- * primary. A read may pass through one queue of each stage, in that order. */
+/* A read may go first to the local cache, then to the replicas, and then to the primary. Each of
+ * these three *stages* has its own queues. */
 enum retry_stage { STAGE_PRIMARY, STAGE_REPLICAS, STAGE_CACHE };
 
 struct retry_key {
@@ -84,7 +84,7 @@ struct retry_queue {
 	struct core *core;
 	TAILQ_HEAD(, retry_entry) entries;
 	uint32_t counts[RETRY_STATES];
-	/* The server that got the tries in flight, or the last try. Holds a reference. */
+	/* The server to which the latest try was sent. Holds a reference. */
 	struct dest *dest;
 	bool is_cautious; /* send one try at a time, until the oldest request has succeeded */
 	bool is_busy;	  /* the policy has a request of its own in flight */
@@ -100,8 +100,7 @@ struct retry_queue {
 	struct retry_entry *unsent;
 	uint32_t troubled_count; /* how many waiting entries have `err` set */
 	uint32_t wide_count;	 /* how many entries in flight have `is_wide` set */
-	/* If an entry gives up waiting and its `err` is not set, its request fails with this
-	 * error. */
+	/* The error for a request that gives up waiting, if its entry has no `err` of its own. */
 	enum err delay;
 	uint64_t served_us; /* when a request of this queue last succeeded */
 	uint64_t pause_us, next_try_us, next_end_us, timer_us;
@@ -140,7 +139,7 @@ struct retry_policy {
 	/* Processes the entries in RETRY_HELD and RETRY_STRAY. Only a policy that uses these states
 	 * needs it. */
 	void (*tend)(struct retry_queue *q);
-	/* Called when a request has to wait for the first time, to count it in a metric. */
+	/* Called the first time that a request has to wait. It counts the wait in a metric. */
 	void (*count_wait)(const struct retry_queue *q);
 };
 
@@ -154,8 +153,8 @@ struct retry_queue *retry_queue_find(const struct core *core, struct retry_key k
 /* Appends `req` to its queue, and sends it if possible. Never answers `req` before returning. */
 void retry_queue_join(const struct retry_policy *policy, struct retry_key key, struct dest *d,
 		      struct request *req);
-/* Take over `req`, which is already in flight on `c`. It goes to the front of its queue, because it
- * is older than all queued requests. To take over several requests, call this for the newest
+/* Take over `req`, which is already in flight on `c`. `req` goes to the front of its queue, because
+ * it is older than all queued requests. To take over several requests, call this for the newest
  * request first. Returns a try, which the caller must put into the connection in place of `req`. */
 struct request *retry_queue_adopt(const struct retry_policy *policy, struct retry_key key,
 				  const struct conn *c, struct request *req);
@@ -187,8 +186,8 @@ void retry_entry_done(struct retry_entry *e, const struct answer *a);
  * not allowed to wait, it fails instead. */
 void retry_entry_again(struct retry_entry *e, enum err why, enum retry_pace pace);
 /* Record that the request has run, or may have. If the request is a write that has overtaken an
- * earlier request, the earlier one will not be sent again, because the two would run in the wrong
- * order. */
+ * earlier request, the earlier request will not be sent again, because it would then run after the
+ * write. */
 void retry_entry_note_run(struct retry_entry *e);
 /* Answers the request, unless it already has an answer. The entry stays in the queue. */
 void retry_entry_answer(struct retry_entry *e, const struct answer *a);

@@ -10,8 +10,8 @@
 
 struct redirect_mail;
 
-/* Finds out whether the client with the id `target` exists in the same pool. When the result
- * arrives, it is stored in t->check, and t->client resumes. */
+/* Finds out whether a client with the id `target` exists, and uses the same pool as t->client. When
+ * the result arrives, it is stored in t->check, and t->client resumes. */
 void redirect_check(struct tracking *t, uint64_t target);
 /* Send invalidations to the client's target. `keys` are RESP values. If the target has
  * disconnected, the target's worker reports that, and t->mode.is_broken is set later. */

@@ -17,8 +17,8 @@ static void invalidate_in_database(const struct client_conn *c, const struct rou
 	}
 }
 
-/* Called when a replica has answered the read `command`. Invalidates its keys in all databases,
- * because the client may have selected another database since the read began. */
+/* Called when a replica has answered the read `command`. Invalidates the command's keys in all
+ * databases, because the client may have selected another database since the read began. */
 static void on_answer(struct core *core, uint32_t client, const struct server_pool *pool,
 		      struct slice command)
 {

@@ -1,9 +1,9 @@
 /* replica_answers.h - keeps a client with CLIENT TRACKING from caching a value that a replica has
  * returned.
  *
- * A replica may still have the stale value after the primary has sent the invalidation for a
- * change. So a tracked read tries the primary first. If a replica answers instead, an invalidation
- * follows the reply.
+ * Suppose that a key changes, and the primary sends its invalidation. A lagging replica can still
+ * return the old value afterwards, and the client would cache that value. So a tracked read tries
+ * the primary first. If a replica answers instead, the proxy invalidates the key after the reply.
  *
  * Threads:   the worker's own.
  */

@@ -126,8 +126,8 @@ static bool take_phrase(struct lua_reader *r)
 		take(r, "KEYS");
 		return true;
 	}
-	/* Reject KEYS[...] before a comma or an equals sign, because it may be the target of an
-	 * assignment. */
+	/* If a comma or an equals sign follows KEYS[...], reject the script: it may be assigning to
+	 * KEYS. */
 	if (is_at(r, "KEYS")) return take_named_key(r) && !is_at(r, "=") && !is_at(r, ",");
 	if (is_at_indirection(r)) return false;
 	advance(r);

@@ -1,4 +1,5 @@
-/* script_text.h - finds out from its text whether a Lua script reads only the keys in KEYS.
+/* script_text.h - analyzes a Lua script's text, to find out whether the script reads only the keys
+ * in KEYS.
  *
  * The answer is yes only if all of this is true:
  * - Each Redis call names its command by a string literal.

@@ -35,8 +35,8 @@ bool tracked_command_is_allowed(const struct client_conn *c, const struct route 
 	return may;
 }
 
-/* True if a CLIENT CACHING applies to the command after `cmd`. As in Redis, its effect lasts
- * through a transaction and through other CLIENT commands. */
+/* True if CLIENT CACHING applies to the command that follows `cmd`. As in Redis, the effect of
+ * CLIENT CACHING lasts through a transaction and through other CLIENT commands. */
 static bool choice_after(const struct command_walk *walk, const struct command *cmd,
 			 bool in_transaction)
 {
@@ -94,7 +94,8 @@ static void find_wait(struct command_walk *walk, const struct command *cmd)
  *
  * A script can read keys that it does not declare, and the proxy does not learn their names. After
  * running such a script, the client may have cached any key of the script's server
- * (script_reads.h). For a client without BCAST, t->listenings has entries only in that case. */
+ * (script_reads.h). For a client without BCAST, a non-empty t->listenings means that it has run
+ * such a script. */
 static bool may_have_cached(const struct tracking *t, const struct command *cmd, struct slice key)
 {
 	if (t->mode.is_broadcast)
@@ -105,22 +106,23 @@ static bool may_have_cached(const struct tracking *t, const struct command *cmd,
 }
 
 /* Invalidate a key that the client itself writes. The proxy does not wait for the server's report,
- * which could arrive after the write's reply. By then the client might have read the stale value
- * from its cache. */
+ * which could arrive after the write's reply. Between the reply and the report, the client could
+ * read the stale value from its cache. */
 static void invalidate_written(struct tracking *t, const struct command *cmd, uint32_t i)
 {
 	const struct slice key = command_key(cmd, i);
 	const struct slice name = key_behind(key, t->client->session.prefix_bytes);
-	/* NOLOOP is not applied in a transaction. A write there can be skipped or fail while EXEC
-	 * itself succeeds, so tracking_on_failed_write() would not be called. */
+	/* NOLOOP is ignored in a transaction. NOLOOP is safe only if tracking_on_failed_write() is
+	 * called for each failed write. But a queued write can fail or be skipped while EXEC itself
+	 * succeeds, and then there is no such call. */
 	const bool may_skip =
 	    t->mode.skips_own && !t->client->session.in_transaction && !t->has_changed_database;
 	if (!may_have_cached(t, cmd, key) ||
 	    (may_skip && (own_writes_note(t, cmd, i) || foreseen_writes_begin(t, cmd))))
 		return;
 	own_writes_forget(t, key);
-	/* For a blocking command, send the notice when the wait ends. Keep tracking the key until
-	 * then, because other clients may change it during the wait. */
+	/* For a blocking command, send the invalidation when the wait ends. Keep tracking the key
+	 * until then, because other clients may change it during the wait. */
 	const bool waits = cmd->info->local == LOCAL_WAIT;
 	notice_key(t, name, waits ? NOTICE_OF_WAIT : NOTICE_OF_COMMAND);
 	if (!waits) read_keys_forget(t, key);
@@ -131,8 +133,8 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	struct tracking *t = walk->owner;
 	const struct op_info *info = cmd->info;
 	/* Treat a script that has no keys and runs on all servers as a flush, because it may read
-	 * or delete any key. resp_is_broadcast() tests for such a script, and has nothing to do
-	 * with BCAST. */
+	 * or delete any key. resp_is_broadcast() tests for such a script. Despite its name, that
+	 * function has nothing to do with BCAST. */
 	const bool flushes =
 	    info->id == RESP_FLUSHALL || info->id == RESP_FLUSHDB || resp_is_broadcast(info);
 	if (info->id == RESP_SELECT && client_has_databases(t->client)) {

@@ -1,11 +1,11 @@
-/* tracked_commands.h - inspects each command of a tracking client before it begins.
+/* tracked_commands.h - inspects each command of a tracking client before the command begins.
  *
  * A tracking client is one that has sent CLIENT TRACKING ON. A report is an invalidation that a
  * server sends to the proxy. tracking_state.h defines the other terms.
  *
- * A read waits until its servers track its keys. Meanwhile the servers are also asked to track the
- * keys of the client's later reads, so that a pipeline waits only once. The reads of a transaction
- * wait at EXEC.
+ * Before a read is sent, the proxy asks the servers to track the read's keys, and waits for their
+ * confirmation. It also asks for the keys of later reads in the client's pipeline, so that the
+ * pipeline waits only once. The reads of a transaction wait at EXEC.
  *
  * Threads:   the worker's own.
  */
@@ -22,7 +22,7 @@ struct later_input {
 };
 
 /* Call it only if c->tracking is set. Returns true if the caller must pause the client, and parse
- * the command again later. Returns false if the command must begin now. */
+ * the command again later. Returns false if the caller must begin the command now. */
 bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd, struct later_input later);
 /* False if the client's user may not run the command. */

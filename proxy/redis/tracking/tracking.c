@@ -24,7 +24,7 @@ struct server_verdict {
 };
 
 /* Checks whether a server is willing to report changes. An unreachable server is no reason to
- * refuse tracking, because its keys cannot be read either. */
+ * refuse tracking: the client cannot read that server's keys, and so cannot cache them. */
 static void judge_server(struct dest *d, void *ctx)
 {
 	struct server_verdict *v = ctx;
@@ -85,7 +85,8 @@ static void invalidate_reads(struct tracking *t, uint64_t since_us)
 }
 
 /* Called when a read has failed, and `on_error: miss` turns the failure into a miss. The client
- * must not cache that miss, so the keys of its reads in flight are invalidated. */
+ * must not cache that miss, so this function invalidates the keys of the client's reads in
+ * flight. */
 static void on_failure_as_miss(struct core *core, uint32_t client)
 {
 	struct tracking *t = tracking_find(worker_of(core), client);
@@ -162,7 +163,7 @@ static void answer_tracking(struct local_reply *a, struct tracking *t, const str
 	t->prefixes = prefixes;
 	t->mode = mode;
 	t->digests = key_servers_digests(c);
-	t->used_us = tracking_now(t); /* makes invalidations wait for this command's reply */
+	t->used_us = tracking_now(t); /* invalidations must follow this command's reply */
 	tracking_count_at(t, client_pool_slot(c, entry->pool)->m);
 	c->worker->core.routes.on_failure_as_miss = on_failure_as_miss;
 	if (mode.is_broadcast) broadcast_join(t);
@@ -170,8 +171,8 @@ static void answer_tracking(struct local_reply *a, struct tracking *t, const str
 
 /* --- the other commands -------------------------------------------------------------------- */
 
-/* Only validates CLIENT CACHING. tracked_commands.c records its effect, also inside a
- * transaction. */
+/* Only validates CLIENT CACHING. The command's effect is recorded by tracked_commands.c, which also
+ * handles it inside a transaction. */
 static void answer_caching(struct local_reply *a, const struct tracking_mode *mode)
 {
 	const bool is_yes = resp_is(arg(a, 2), "yes");
@@ -244,9 +245,9 @@ bool tracking_binds(const struct client_conn *c)
 	       client_has_channel(c, SLICE(INVALIDATE_CHANNEL));
 }
 
-/* Invalidates the client's keys if its user, its databases or their servers have changed. A moving
- * slot of a Redis Cluster does not affect a client with BCAST, because such a client gets the
- * reports of all nodes. */
+/* Invalidates the client's keys after a change of the client's user, of its databases, or of the
+ * servers that hold those databases. A moving slot of a Redis Cluster does not affect a client with
+ * BCAST, because such a client gets the reports of all nodes. */
 static void follow_databases(struct tracking *t)
 {
 	const struct key_digests was = t->digests, is = key_servers_digests(t->client);

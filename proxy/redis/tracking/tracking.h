@@ -1,8 +1,8 @@
 /* tracking.h - CLIENT TRACKING: switches it on and off, and reports its state.
  *
- * The guarantee: after a key has changed, a client that has read it gets an invalidation, or is
- * disconnected. To learn of changes, the proxy has the servers report them on extra connections,
- * called links. tracking_state.h has the data structures.
+ * The guarantee: after a key has changed, each client that has read the key either gets an
+ * invalidation or is disconnected. To learn of changes, the proxy asks the servers to report them
+ * on extra connections, called links. tracking_state.h has the data structures.
  *
  * Threads:   the worker's own.
  * Errors:    if the guarantee cannot be kept, CLIENT TRACKING ON gets an error that says why.
@@ -13,8 +13,8 @@
 #include "proxy/session/client_state.h"
 
 /* Call it before CLIENT TRACKING is answered. Returns true if the caller must pause the client.
- * That is the case until the servers have confirmed that they report changes, and until the
- * REDIRECT target has been looked up. */
+ * The client waits for two things: the servers must confirm that they report changes, and the
+ * REDIRECT target must be looked up. */
 bool tracking_must_wait(struct client_conn *c, const struct command *cmd);
 /* Answer CLIENT TRACKING, CACHING, GETREDIR or TRACKINGINFO. Returns false if local_redis() must
  * answer instead. */
@@ -38,8 +38,8 @@ void tracking_end(struct client_conn *c);
  * the keys that the client has read, nor the client ids for REDIRECT. */
 bool tracking_binds(const struct client_conn *c);
 
-/* Call it when the worker has a new version of the configuration (a view), while the old one still
- * exists, and before trackers_adopt(). */
+/* Call it when the worker has a new version of the configuration (a view), before trackers_adopt(),
+ * and before the old version is freed. */
 void tracking_adopt(struct worker *w);
 /* Sends the invalidations that are due, and may close clients. If w->tracking is set, call it in
  * each loop iteration, before the clients' output is sent. */

@@ -11,8 +11,8 @@
 #define NO_REDIRECT_TARGET "The client ID you want redirect to does not exist"
 
 /* Parses the command in `a`. `mode` and `prefixes` are the client's current settings. Returns false
- * after writing an error to `a`. In any case the caller frees *prefixes_out, which has both the old
- * and the new prefixes. */
+ * after writing an error to `a`. *prefixes_out gets both the old and the new prefixes. The caller
+ * must free it, even after an error. */
 bool tracking_options_read(struct local_reply *a, const struct tracking_mode *mode,
 			   const struct key_prefixes *prefixes, struct tracking_mode *mode_out,
 			   struct key_prefixes *prefixes_out);

@@ -16,8 +16,8 @@
 #include "proxy/redis/tracking/key_servers.h"
 
 /* A notice normally waits for the replies to the client's earlier commands (notices.h). If those
- * replies are slow, a copy of the notice is sent ahead of them at this interval. Lost links are
- * checked at the same interval. */
+ * replies are slow, the proxy also sends a copy of the notice ahead of them, once in each
+ * TRACKING_TICK_US. Lost links are checked at the same interval. */
 enum { TRACKING_TICK_US = 250000 };
 /* While a command waits for links to open, the proxy checks them at this interval. */
 enum { TRACKING_LOOK_AGAIN_US = 2000 };
@@ -28,8 +28,8 @@ enum foresight_step { FORESIGHT_NONE, FORESIGHT_ASKED, FORESIGHT_KNOWN, FORESIGH
 
 /* With NOLOOP, a client wants no invalidation for its own writes, but a report does not say who has
  * written. So before a write such as INCR, the proxy gets a prediction of the key's next state and
- * of the write's reply. If both come true, the client gets no invalidation (foreseen_writes.h).
- * This struct holds the prediction for the client's latest write. */
+ * of the write's reply. If both predictions turn out right, the client gets no invalidation
+ * (foreseen_writes.h). This struct holds the prediction for the client's latest write. */
 struct foresight {
 	enum foresight_step step;
 	uint8_t prefix_bytes;
@@ -46,13 +46,14 @@ struct tracking {
 	UT_hash_handle hh;
 	struct key_prefixes prefixes; /* for BCAST: at least one prefix, which may be empty */
 	bool has_chosen;	      /* CLIENT CACHING applies to the next command */
-	/* True if the client has used a database without a key prefix (option `databases`). There
-	 * it sees the keys of the prefixed databases too, under their whole names. So with BCAST it
-	 * needs invalidations under those names as well. */
+	/* The option `databases` can emulate a database by a key prefix. This field is true if the
+	 * client has used a database without a prefix. In such a database, the keys of the emulated
+	 * databases are visible too, with their prefixes. So with BCAST, the client also needs
+	 * invalidations under those prefixed names. */
 	bool knows_whole_keys;
 	/* The client has used SELECT to switch between the server's real databases. NOLOOP is then
-	 * ignored: a report names no database, so the proxy could not tell whether it is about the
-	 * client's own write. */
+	 * ignored: a report names no database, so the proxy could not tell whether the report is
+	 * about the client's own write. */
 	bool has_changed_database;
 	bool is_target;		   /* the client is the target of a REDIRECT */
 	bool is_waiting;	   /* the client's next command is waiting for servers */
@@ -76,7 +77,7 @@ struct tracking {
 	bool must_tell_broken; /* the client must get the message tracking-redir-broken */
 	bool is_due;
 	LIST_ENTRY(tracking) due;
-	uint64_t generation; /* 1 + how often the client was told to invalidate everything */
+	uint64_t generation; /* starts at 1; rises with each notice for all keys */
 
 	struct read_key *keys; /* the keys that servers track for the client (read_keys.c) */
 	/* The keys that the client may have cached, least recently read first. */
@@ -127,15 +128,16 @@ static inline struct slice key_behind(struct slice key, size_t prefix_bytes)
 	return (struct slice){ key.p + prefix_bytes, key.n - prefix_bytes };
 }
 
-/* Returns the client's state, which it allocates if there is none. */
+/* Returns the client's state, and creates it first if necessary. */
 struct tracking *tracking_get(struct client_conn *c);
 /* Returns the state of the client with this id, or NULL if the client has none or has
  * disconnected. */
 struct tracking *tracking_find(const struct worker *w, uint32_t client);
 /* Frees the state. Tracking must be off. */
 void tracking_free(struct tracking *t);
-/* Moves the client and its keys from the gauges in t->metrics to the gauges in `metrics`. If
- * `metrics` is NULL, they are only subtracted from the old gauges. */
+/* Gauges count the tracking clients and their keys. This function subtracts the client's share from
+ * the gauges in t->metrics. Unless `metrics` is NULL, it adds that share to the gauges in
+ * `metrics`. */
 void tracking_count_at(struct tracking *t, uint64_t *metrics);
 /* Check this client's invalidations at the end of this loop iteration. */
 void tracking_mark_due(struct tracking *t);

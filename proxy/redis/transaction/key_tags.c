@@ -57,8 +57,8 @@ static bool compared_keys_refuses(const struct compared_keys *set, struct client
 	return true;
 }
 
-/* True if all keys of the command must be on one server. That is not so for BLPOP and similar
- * commands outside a transaction, because the proxy pops from each key separately. */
+/* True if all keys of the command must be on one server. It is false for BLPOP and similar commands
+ * outside a transaction, because the proxy pops from each key separately. */
 static bool needs_one_server(const struct client_conn *c, const struct op_info *info)
 {
 	if (info->route != OP_LOCAL) return info->route == OP_SAME;

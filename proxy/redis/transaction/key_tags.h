@@ -2,8 +2,8 @@
  * one server.
  *
  * Keys with different hash tags share a server only by chance. With `keys_together: tag`, a command
- * with such keys is refused. With `keys_together: server`, it runs if the keys do share a server,
- * and is counted in the metric `keys_by_chance`.
+ * with such keys is refused. With `keys_together: server`, the command runs if the keys do share a
+ * server, and is counted in the metric `keys_by_chance`.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept.

@@ -63,9 +63,9 @@ static void on_tick(int fd, short what, void *owner)
 	const uint64_t now = core_now(&w->core);
 	/* `promised` counts the clients that were woken for a free lane, but have not taken it yet.
 	 * Their lanes count as taken. But a woken client may be held up by something else, and its
-	 * lane would then stay unused. So release these reservations at each tick. Keep them only
-	 * if a lane was lent or given back in this loop iteration: that may have woken a client,
-	 * which has had no time to take its lane. */
+	 * lane would then stay unused. So each tick normally cancels these reservations. The
+	 * exception is a loop iteration in which a lane was lent or given back: a client may have
+	 * just been woken, and has had no time to take its lane. */
 	if (s->moved_us != now) s->promised = 0;
 	if (!first) return;
 	if (s->lent >= worker_limits(w)->watch_max) {

@@ -2,13 +2,14 @@
  *
  * These commands depend on the state of their connection, so they cannot use the shared
  * connections. A lane ("own lane" in server/base/dest.h) is a set of connections, one to each
- * server, that only one client uses at a time. A guard is a client's state for WATCH (watch.h).
+ * server, which is used by only one client at a time. A guard is a client's state for WATCH
+ * (watch.h).
  *
- * A worker starts with a limit of 32 lanes. They serve many clients, because most clients give a
- * lane back within a few round trips. A client that finds no free lane waits in a queue. While the
- * queue stalls or moves slowly, the worker adds lanes, up to `watch_max`. It never takes a lane
- * away from a client. The connections of a lane stay open for the next client. They close when the
- * lane has been idle for a minute or two.
+ * A worker starts with a limit of 32 lanes. That is enough for many clients, because most clients
+ * give a lane back within a few round trips. A client that finds no free lane waits in a queue.
+ * While the queue stalls or moves slowly, the worker adds lanes, up to `watch_max`. The worker
+ * never takes a lane away from a client. The connections of a lane stay open for the next client.
+ * They close when the lane has been idle for a minute or two.
  *
  * Threads:   the worker's own.
  * Ownership: the state is worker.watches. Guards are borrowed.
@@ -24,10 +25,10 @@ enum { NO_LANE = UINT16_MAX };
 void own_lanes_init(struct worker *w);
 void own_lanes_fini(struct worker *w);
 
-/* Returns true if the client has to wait for a lane. It is then in the queue, and is resumed when
- * its turn has come. */
+/* Returns true if the client has to wait for a lane. The client is then in the queue, and is
+ * resumed when its turn has come. */
 bool own_lanes_must_wait(struct client_conn *c);
-/* Takes the client out of the queue, if it is in it. */
+/* Removes the client from the queue. Does nothing if the client is not queued. */
 void own_lanes_forget(struct client_conn *c);
 
 /* Lend a lane to `g` without waiting. Returns NO_LANE if `watch_max` lanes are in use. */

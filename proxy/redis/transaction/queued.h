@@ -42,11 +42,11 @@ void client_spoil_transaction(struct client_conn *c);
 /* Forget all that was queued. */
 void client_end_transaction(struct client_conn *c);
 
-/* True if each server runs its own part of a transaction: `transactions: per_server`. */
+/* True with `transactions: per_server`, where each server runs its own part of a transaction. */
 bool transaction_runs_per_server(const struct route *entry);
 /* True if the transaction `text` can be split between servers. For that, the keys of each command
- * must all be on one server. During a transition, a command also qualifies if all its keys are
- * moving to the same server. */
+ * must all be on one server. During a transition (a ring change), a command also qualifies if all
+ * its keys are moving to the same server. */
 bool transaction_may_part(struct core *core, const struct route *entry, struct slice text);
 /* Returns the client's commands in the form in which servers get them. The result is valid as long
  * as the transaction. */

@@ -54,9 +54,9 @@ const char *queued_refusal(const struct client_conn *c, const struct route *entr
 	if (c->session.prefix_bytes &&
 	    (id == RESP_DBSIZE || id == RESP_FLUSHDB || id == RESP_RANDOMKEY))
 		return "this database is a key prefix, of which servers know nothing";
-	/* Refuse a QUEUED_OWN command of a subscribed client. The proxy writes that command's
-	 * result separately from the other results, so a pub/sub message could land between two
-	 * results of EXEC. */
+	/* If the client has subscribed to channels, refuse any command that the proxy runs itself.
+	 * The proxy writes such a command's result separately from the other results, so a pub/sub
+	 * message could land between two results of EXEC. */
 	if (c->session.subscribed && queued_form_of(entry, info) == QUEUED_OWN)
 		return "the client has subscribed to channels";
 	return NULL;
@@ -98,11 +98,11 @@ static uint32_t timeout_place(const struct command *cmd)
  * inside MULTI, but the timeout still matters in two cases:
  * - If the server refuses the MULTI, it runs the following commands outside a transaction. A
  *   blocking command then really blocks, and must not stall the shared connection for long.
- * - A queued WAIT is not part of the server's transaction: the proxy runs it afterwards. It must
- *   not delay the reply to EXEC for long.
+ * - A queued WAIT is not part of the server's transaction: the proxy runs it afterwards. That WAIT
+ *   must not delay the reply to EXEC for long.
  *
- * A timeout that is not a plain integer is left as it is, so that the server can reject it if it is
- * invalid. */
+ * A timeout that is not a plain integer is left as it is, so that the server can reject an invalid
+ * value. */
 static void put_with_short_timeout(const struct command *cmd, struct scratch *out)
 {
 	const uint32_t at = timeout_place(cmd);
@@ -146,8 +146,9 @@ static bool put_keys(struct slice result, size_t prefix_bytes, struct scratch *o
 	return true;
 }
 
-/* The reply of BLPOP and similar commands begins with the key. Append it without the database's
- * prefix. Returns false for a reply that is not an array, such as that of BLMOVE. */
+/* The reply of BLPOP and similar commands begins with the key. Append the reply, but remove the
+ * database's prefix from that key. Returns false for a reply that is not an array, such as that of
+ * BLMOVE. */
 static bool put_popped(struct slice result, size_t prefix_bytes, struct scratch *out)
 {
 	struct resp_cursor rest;
@@ -185,7 +186,7 @@ static void put_completed(const struct request *exec, const struct command *cmd,
 	scratch_fini(&own);
 }
 
-/* The client stays in the last database that its transaction has selected. */
+/* Records a SELECT from a transaction. As in Redis, its effect lasts beyond EXEC. */
 static void follow_select(struct client_conn *c, const struct command *cmd, struct slice result)
 {
 	int64_t number = 0;

@@ -1,10 +1,11 @@
 /* queued_forms.h - says which commands may be part of a transaction, and in which form they run.
  *
  * Most commands go to the server as they are. Some, such as BLPOP, KEYS and INFO, are rewritten, or
- * the proxy has to change their result. Those that concern only the proxy, such as CLIENT ID, go to
- * no server. The proxy runs them after the servers have run the rest (results.h).
+ * the proxy has to change their result. Commands that concern only the proxy, such as CLIENT ID,
+ * are not sent to a server. The proxy runs them itself, after the servers have run the other
+ * commands (results.h).
  *
- * In the functions below, `entry` is the route at which the client's requests enter.
+ * In the functions below, `entry` is the first route that the client's requests take.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept; texts are appended to the caller's buffer.

@@ -13,7 +13,7 @@
 #define LOCK_MS "10000" /* the lock's TTL, so that it expires if its proxy dies */
 
 enum {
-	PATIENCE_US = 11000000, /* how long to wait for the lock of another rename */
+	PATIENCE_US = 11000000, /* how long to wait while another rename has the lock */
 	PAUSE_US = 2000,	/* the pause before a retry is 1 to 8 times this long */
 	ROUNDS_MAX = 50,	/* the most attempts if the source key keeps changing */
 };
@@ -23,8 +23,8 @@ enum rename_step {
 	RENAME_WRITE,
 	RENAME_REMOVE,
 	RENAME_UNDO,
-	/* Releases the lock. Afterwards the client gets rename.reply. If that is empty, the rename
-	 * restarts instead. */
+	/* Releases the lock. Afterwards the client gets rename.reply. If rename.reply is empty, the
+	 * rename restarts instead. */
 	RENAME_UNLOCK,
 };
 

@@ -2,11 +2,12 @@
  * that the client queued.
  *
  * There are three such cases:
- * - The client's database is a key prefix. The prefix is removed from the keys in the results.
- * - The transaction is spread: MSET, MGET, DEL and similar commands have become one command for
+ * - The proxy emulates the client's database by a key prefix. The prefix is removed from the keys
+ *   in the results.
+ * - The transaction is "spread": MSET, MGET, DEL and similar commands have become one command for
  *   each key, so that each can run on its own server. Their results are joined again.
  * - Some commands were rewritten, or are run by the proxy itself (queued_forms.h). The proxy runs
- *   its own commands only after EXEC has succeeded on the servers.
+ *   its commands only after EXEC has succeeded on the servers.
  *
  * Threads:   the worker's own.
  */

@@ -5,9 +5,9 @@
  * The client's transaction runs on its lane. The client's state for all this is its *guard*.
  *
  * Sometimes the proxy cannot tell whether a key has changed, because a connection was lost or the
- * key now belongs to another server. It then treats the key as changed, so that EXEC returns nil
- * and the client tries again. A key that a transition is moving is watched at its new server
- * (watch_fetch.h).
+ * key now belongs to another server. The proxy then treats the key as changed, so that EXEC returns
+ * nil and the client tries again. If a transition (a ring change) is moving a key, the key is
+ * watched at its new server (watch_fetch.h).
  *
  * Threads:   the worker's own.
  */
@@ -21,13 +21,13 @@ struct guarded_server {
 	struct dest *dest;
 	const struct conn *conn;
 	/* The keys that are watched at this server, as RESP arguments. guards_adopt() checks
-	 * whether they still belong to this server. EXEC may have to watch them again on a spare
-	 * lane, if the server has no CLIENT INFO (watched_exec.c). */
+	 * whether they still belong to this server. If the server has no CLIENT INFO, EXEC may have
+	 * to watch the keys again on a second, "spare" lane (watched_exec.c). */
 	struct scratch keys;
 	uint32_t key_count;
 	uint16_t listener; /* the listener that led to the server's pool */
-	/* Normally 0. It is set in a Redis Cluster if the keys' slot is migrating to `dest`, and
-	 * the keys are already there. Its value is then 1 + the slot, as in request.slot. */
+	/* Redis Cluster: if the keys' slot is migrating to `dest`, and the keys have already
+	 * arrived, this is 1 + the slot, as in request.slot. Otherwise it is 0. */
 	uint16_t asked_slot;
 };
 
@@ -72,8 +72,8 @@ struct guard *guard_of(struct client_conn *c);
 extern const struct slice guard_denied;
 /* Gives the lane back, and frees the guard. */
 void guard_free(struct guard *g);
-/* Returns the guard's entry for the server with the route `leaf`, or NULL if it has no connection
- * to that server. */
+/* Returns the guard's entry for the server with the route `leaf`, or NULL if the guard has no
+ * connection to that server. */
 struct guarded_server *guard_find(const struct guard *g, const struct route *leaf);
 void guard_add(struct guard *g, const struct route *leaf, struct dest *dest);
 /* Send a request on the guard's connection to the server `s`. */
@@ -83,8 +83,8 @@ bool guard_has_lost(const struct guard *g, const struct guarded_server *s);
 /* True if a watched key may have changed in a way that the servers would not detect at EXEC. */
 bool guard_is_torn(const struct guard *g);
 /* For a request on a lane to a Redis Cluster: true if the request has not run, and a retry may
- * succeed. That is so after a redirection, for example. On a lane, the proxy follows a redirection
- * only for the client's first WATCH. */
+ * succeed. An example is a redirection (-MOVED or -ASK). On a lane, the proxy itself follows a
+ * redirection only for the client's first WATCH. */
 bool guard_is_turned_away(const struct request *req, const struct answer *a);
 
 #endif

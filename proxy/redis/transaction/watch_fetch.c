@@ -11,8 +11,8 @@
 #include "proxy/session/replies.h"
 
 /* Client libraries retry a transaction when EXEC returns nil, but not after an error. So a move
- * that takes too long (ERR_MOVING) is not reported as an error, and only counts as a change of the
- * key. */
+ * that takes too long (ERR_MOVING) is not reported as an error. It counts as a change of the key,
+ * so that EXEC returns nil. */
 static void note_failure(struct guard *g, const struct request *req, const struct answer *a)
 {
 	struct scratch *error = &g->fetch.error;
@@ -75,8 +75,8 @@ static void fetch_for_exec(struct client_conn *c, const struct route *entry)
 	const struct guard *g = c->guard;
 	/* Fetch the watched keys too. This proxy may have missed some phases of a transition.
 	 * During those phases, a watched key may have belonged to another server, and may have been
-	 * written there. The fetch moves it back to the server that watches it, so that EXEC
-	 * notices the change. */
+	 * written there. The fetch moves the key back to the server on which it is watched, so that
+	 * EXEC notices the change. */
 	for (uint32_t i = 0; i < g->count; i++)
 		for (struct slice rest = scratch_slice(&g->servers[i].keys); rest.n > 0;)
 			fetch_key(c, entry, resp_text(resp_next_value(&rest)), RESP_FETCH);
@@ -99,7 +99,7 @@ static bool has_moving_keys(const struct server_pool *pool)
 	return pool->in_transition;
 }
 
-/* False if the command is going to be refused. No key should be moved for such a command. */
+/* Returns false if the command is going to be refused, so that no key is moved in vain. */
 static bool will_run(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	const struct pool_spec *home = client_home(c, entry)->pool->spec;

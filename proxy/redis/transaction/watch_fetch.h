@@ -3,11 +3,11 @@
  *
  * WATCH at a key's old server would miss the writes that go to the key's new server. So the proxy
  * first moves the keys of a WATCH to their new server, as it does for a write, and then watches
- * them there. Before EXEC, it moves the keys of the queued commands. This module calls such a move
- * a *fetch*.
+ * them there. Before EXEC, the proxy moves the keys of the queued commands. This module calls such
+ * a move a *fetch*.
  *
- * During a fetch, the client's command stays in its input buffer, and it is parsed again when the
- * keys have arrived. If the worker has a newer configuration (snapshot) by then, the keys are
+ * During a fetch, the command stays in the client's input buffer. The command is parsed again when
+ * the keys have arrived. If the worker has a newer configuration (snapshot) by then, the keys are
  * fetched again.
  *
  * A guard is a client's state for WATCH (watch.h). It includes a lane, the client's private
