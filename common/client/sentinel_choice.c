@@ -53,7 +53,7 @@ static void follow_highest_epoch(struct sentinel_choice *c, const struct sentine
 			best = one;
 	}
 	if (best == NULL || best->epoch < c->epoch) return;
-	/* One Sentinel alone can make us leave a working master only if it has a higher epoch. */
+	/* A single Sentinel needs a higher epoch than ours to make us leave a working master. */
 	if (best->epoch > c->epoch || (state != MASTER_WORKS && !is_former(c, &best->master)))
 		sentinel_choice_set(c, &best->master, best->epoch);
 }

@@ -3,11 +3,11 @@
  * 	{"process": RUN_ID, "to": "10.0.2.1:6379", "lose_writes": false, "outcome": "open",
  * 	 "why": null}
  *
- * twinringctl writes the request to that node in the tree (the fleet's shared state). If the node
- * holds an earlier request that was already answered, twinringctl replaces it. P is the pool, and S
- * is the server's name as encoded by node_name(). The coordinator answers in the same node, by
- * compare-and-set: "done" when the new primary takes writes, or "refused". The coordinator does not
- * delete the node, so that twinringctl can read the answer.
+ * twinringctl writes the request to the node pools/P/promote/S in the tree (the fleet's shared
+ * state). If the node holds an earlier request that was already answered, twinringctl replaces it.
+ * P is the pool, and S is the server's name as encoded by node_name(). The coordinator answers in
+ * the same node, by compare-and-set: "done" when the new primary takes writes, or "refused". The
+ * coordinator does not delete the node, so that twinringctl can read the answer.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: a request has no pointers.
