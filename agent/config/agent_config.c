@@ -317,8 +317,8 @@ static const struct setting agent_items[] = {
 	{ .key = "nanny", .type = SETTING_CUSTOM, FIELD(nanny), .ops = &nanny_role_ops,
 	  .unit = "auto, true, false", .def = "auto",
 	  .help = "whether this agent probes servers and votes on ejections. With `auto`, the "
-		  "coordinator picks up to three agents, in different racks if possible. It picks "
-		  "none if a running agent has `nanny: true`" },
+		  "coordinator picks up to three agents, in different racks if possible. If any "
+		  "running agent has `nanny: true`, the coordinator picks none" },
 	{ .key = "coordinator", .type = SETTING_BOOL, FIELD(coordinator), .def = "true",
 	  .help = "whether this agent may be elected coordinator" },
 	{ .key = "run_dir", .type = SETTING_CUSTOM, FIELD(run_dir), .ops = &agent_path_ops,
@@ -354,15 +354,14 @@ static const struct setting agent_items[] = {
 	{ .key = "deregister_after_ms", .type = SETTING_U32, FIELD(deregister_after_ms),
 	  .max = UINT32_MAX, .def = "0", .unit = "ms",
 	  .help = "the coordinator deregisters a host whose agent has been silent this long, so "
-		"that ring changes stop waiting for it. The coordinator always waits longer "
-		"than the pools' `lease_ms`. 0 means never. Use the same value on all "
-		"agents. The option is [unsafe if proxies can outlive their "
-		"agent](hosts.md#a-host-that-is-gone)" },
+		"that ring changes stop waiting for it. The actual delay always exceeds the pools' "
+		"`lease_ms`. 0 means never. Use the same value on all agents. The option is "
+		"[unsafe if proxies can outlive their agent](hosts.md#a-host-that-is-gone)" },
 	{ .key = "leave_at_stop_ms", .type = SETTING_U32, FIELD(leave_at_stop_ms), .max = 86400000,
 	  .def = "0", .unit = "ms",
 	  .help = "meant for pods. After SIGTERM, the agent waits up to this long for its proxies "
-		"to exit, and then deregisters the host. It needs write access to `run_dir`. With "
-		"0, the agent exits immediately, and the host stays registered" },
+		"to exit, and then deregisters the host. The agent needs write access to "
+		"`run_dir`. With 0, the agent exits immediately, and the host stays registered" },
 	{ .key = "cache_max_age_ms", .type = SETTING_U32, FIELD(cache_max_age_ms), .max = UINT32_MAX,
 	  .def = "3600000", .unit = "ms",
 	  .help = "if the tree is unreachable for this long, the agent's copy expires. Newly "
@@ -438,8 +437,8 @@ const struct settings output_settings = {
 		"If the file format cannot describe a pool, the agent omits that pool and logs an "
 		"error.\n\n"
 		"With `failover: ring`, the files omit ejected servers. libketama and nutcracker "
-		"then recompute the whole ring. Unlike Twinring's proxies, they may thus move a "
-		"few keys between healthy servers.",
+		"then recompute the whole ring, which can move a few keys between healthy servers. "
+		"Twinring's proxies do not.",
 	.items = output_items, .count = COUNT(output_items),
 };
 /* clang-format on */

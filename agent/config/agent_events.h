@@ -26,7 +26,7 @@
 	  "a pool's state in the tree is invalid, and needs an operator") \
 	X(STATE_WHOLE, "state whole", "the pool's state is valid again") \
 	X(PUT_BACK, "put back", \
-	  "the agents restored changes that the tree had lost, as after loading a backup") \
+	  "the tree lost changes, as when a backup is loaded, and agents restored them") \
 	X(TRANSITION_BEGUN, "transition begun", "a ring change started") \
 	X(STEP, "step", "a transition entered its next phase") \
 	X(TRANSITION_DONE, "transition done", "the new ring is active") \
@@ -57,7 +57,7 @@
 	  "a pool's hit rate fell below half of its usual level") \
 	X(COLLAPSE_ENDED, "collapse ended", "the hit rate has recovered on all hosts") \
 	X(PANIC_BEGUN, "panic begun", "`ejection.cap_percent` keeps a failing server in the ring") \
-	X(PANIC_ENDED, "panic ended", "the cap no longer blocks an ejection") \
+	X(PANIC_ENDED, "panic ended", "`ejection.cap_percent` no longer blocks an ejection") \
 	X(BLIND_BEGUN, "blind begun", \
 	  "too few nannies are voting, so the pool's servers cannot be ejected") \
 	X(BLIND_ENDED, "blind ended", "enough nannies vote again") \

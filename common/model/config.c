@@ -476,9 +476,9 @@ static const struct setting listener_items[] = {
 	  .help = "the route that serves these clients, instead of `pool`" },
 	{ .key = "protocol", .type = SETTING_ENUM, FIELD(protocol),
 	  .words = listener_protocol_word, .def = "(the pool's)",
-	  .help = "needed only if the route names no pool, as with NullRoute. For command "
-		  "permissions, metrics and pub/sub, the listener then borrows the proxy's first "
-		  "pool with this protocol. That pool must exist" },
+	  .help = "needed only if the route names no pool, as with NullRoute. The listener then "
+		  "uses the proxy's first pool with this protocol for command permissions, metrics "
+		  "and pub/sub. That pool must exist" },
 	{ .key = "backlog", .type = SETTING_U32, FIELD(backlog), .max = NUMBER_MAX,
 	  .def = "512", .alias = "backlog", .help = "the length of the TCP accept queue" },
 	{ .key = "client_connections", .type = SETTING_U32, FIELD(client_connections),

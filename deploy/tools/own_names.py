@@ -17,7 +17,7 @@ HEAD = """# What Twinring writes to servers
 
 **Keys that begin with `twinring:` are reserved.** The proxy refuses Redis commands on these keys, \
 and hides them from `KEYS`, `SCAN` and `DBSIZE`. The [glossary](glossary.md) explains terms such \
-as mover. In the names below, EPOCH is a ring change's number, such as `7`, or `7-r` while an \
+as mover. In the names below, EPOCH is a ring change's number, such as `7`. It is `7-r` while an \
 aborted change moves keys back. MARK identifies one step of the change.
 
 The coordinator also [changes settings](servers.md#replicas) of servers with replicas, and keeps \

@@ -37,8 +37,8 @@ void stats_render_doc(struct scratch *out)
 		       "the tables:\n\n"
 		       "- `latency_p50_us`, `latency_p99_us`, `latency_p999_us`, `latency_sum_us` "
 		       "and `latency_count` cover the time since startup, per pool and server.\n"
-		       "- `recent_p50_us` and `recent_p99_us` cover the last minute. They are 0 if "
-		       "it had no replies.\n"
+		       "- `recent_p50_us` and `recent_p99_us` cover the last minute. Without "
+		       "recent replies, they are 0.\n"
 		       "- `cmd_NAME` counts each command that was used.\n"
 		       "- `local_cache_limit_bytes` is the size of a pool's `local_cache`.\n"));
 	doc_rows(out, "Per pool (label `pool`)", "pool", stats_pool_metrics, POOL_METRIC_MAX);

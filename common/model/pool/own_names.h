@@ -42,7 +42,7 @@
  * Lifetime: until you delete it */
 #define REDIS_LABEL_KEY "twinring:label"
 
-/* Content:  how many instances must have a write, 1 or 2
+/* Content:  how many instances (1 or 2) must confirm each write
  * Writer:   coordinator
  * Size:     one number
  * Lifetime: while the coordinator manages the replicas */
@@ -54,10 +54,10 @@
  * Lifetime: until you delete it */
 #define REDIS_PROGRESS_KEY "twinring:progress"
 
-/* Content:  with `distribution: single`, markers for recovering writes after a failover
+/* Content:  with `distribution: single`, markers that show which writes survived a failover
  * Writer:   proxies
  * Size:     at most 16,384 small fields
- * Lifetime: until you delete it; it starts again when full */
+ * Lifetime: until it is full, or you delete it */
 #define REDIS_POSITIONS_KEY RESP_OWN_PREFIX "positions"
 
 /* --- Keys of a ring change ----------------------------------------------------------------- */
@@ -69,7 +69,7 @@
 #define REDIS_EPOCH_KEY RESP_OWN_PREFIX "epoch"
 
 /* Name:     EPOCH
- * Content:  keys that moved to this server. `twinring:moved:EPOCH:MARK` holds its `run_id`
+ * Content:  which keys moved here. `twinring:moved:EPOCH:MARK` holds this server's `run_id`
  * Writer:   proxies, mover
  * Size:     per key, 80 bytes plus its name
  * Lifetime: the change's duration, or less with [checkpoints](transitions.md#checkpoints) */
@@ -132,7 +132,7 @@
 #define REDIS_SYNC_PREFIX RESP_OWN_PREFIX "sync:"
 
 /* Name:     DIGEST
- * Content:  the old server's value of a key that existed on both servers. `status` reports it
+ * Content:  if both servers had a key, the old server's value. `twinringctl status` reports it
  * Writer:   proxies, mover
  * Size:     the key's size
  * Lifetime: until you delete it */
@@ -150,7 +150,7 @@
  * Content:  the [hints](healing.md#missed-writes) for writes that the rack POOL has missed
  * Writer:   proxies
  * Size:     at most 2 % of the memory, shared with `twinring:differs/POOL`
- * Lifetime: until the keys are repaired or reported */
+ * Lifetime: until healing repairs the keys or reports them */
 #define REDIS_HINTS_PREFIX RESP_OWN_PREFIX "lacks/"
 
 /* Name:     POOL
@@ -180,7 +180,7 @@
 
 /* Name:     ID
  * Content:  a key that is being copied in pieces
- * Writer:   `copies repair`
+ * Writer:   `twinringctl copies repair`
  * Size:     up to the key's size
  * Lifetime: at most an hour */
 #define REDIS_REPAIR_PREFIX RESP_OWN_PREFIX "repair:"
@@ -214,7 +214,7 @@
  * Lifetime: at most `gutter_ms` */
 #define REDIS_GUTTER_USED_PREFIX OWN_GUTTER_PREFIX "used/"
 
-/* Content:  the key of memcached's login `set`. Only a server without `-Y` stores it
+/* Content:  the `set` that logs in to memcached. Only a server without `-Y` stores it
  * Writer:   proxies
  * Size:     user and password
  * Lifetime: it expires immediately */
@@ -226,7 +226,7 @@
  * Writer:   proxies, coordinator */
 #define REDIS_COPIES_CHANNEL REDIS_COPIES_KEY
 
-/* Content:  when a key move starts and ends, so that proxies can hide its keyspace events
+/* Content:  each key move's start and end, so that proxies hide the move's keyspace events
  * Writer:   proxies, mover */
 #define REDIS_QUIET_CHANNEL RESP_OWN_PREFIX "quiet"
 

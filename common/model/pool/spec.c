@@ -800,11 +800,10 @@ static const struct setting health_items[] = {
 	  .help = "the timeout of a probe. It must not exceed `interval_ms`" },
 	{ .key = "fall", .type = SETTING_U32, FIELD(health.fall), .min = 1, .max = 1000,
 	  .def = "(3; 11 in a cache without replicas, unless the probe is http or script)",
-	  .help = "a nanny votes against a server after this many consecutive failed probes. If "
-		"left at the default of 11, they need not be consecutive: each success cancels one "
-		"failure. Three refused connections within 0.3 s then also suffice. With replicas, "
-		"setting `fall` replaces the [15 s wait for a busy "
-		"primary](replicas.md#a-busy-primary)" },
+	  .help = "a nanny votes against a server after this many consecutive failed probes. Where "
+		"the default of 11 applies, a success cancels only one failure, and three refused "
+		"connections within 0.3 s also trigger the vote. With replicas, setting `fall` "
+		"replaces the [15 s wait for a busy primary](replicas.md#a-busy-primary)" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
 	  .def = "(5; 1 in a storage pool without replicas)",
 	  .help = "a nanny withdraws its vote after this many consecutive successful probes" },
@@ -851,18 +850,18 @@ const struct settings spec_ejection_settings = {
 	.title = "pool spec ejection",
 	.intro = "`ejection` of a pool spec limits the ejections that [nannies vote "
 		"for](failures.md#nannies-eject-a-server).\n\n"
-		"In a cache without replicas, the limits that you leave unset are looser. A "
-		"server that refuses connections is ejected without counting against them. Nor "
-		"does `cap_percent` count servers that still fail a minute after their ejection. "
-		"If it blocks a new ejection, recovered servers return at once to make room.",
+		"In a cache without replicas, the limits that you leave unset are looser. Those "
+		"limits do not count a server that refuses connections. `cap_percent` also ignores "
+		"servers that still fail a minute after their ejection. If `cap_percent` blocks an "
+		"ejection, ejected servers that have recovered return immediately to make room.",
 	.items = ejection_items, .count = COUNT(ejection_items),
 };
 
 static const struct setting moving_items[] = {
 	{ .key = "slices", .type = SETTING_U32, FIELD(moving.slices), .max = TRANSITION_SLICES,
 	  .def = "0",
-	  .help = "keys switch to their new servers in this many batches: 1 or 16. 0 means 16 in a "
-		"fleet of over 500 agents, and otherwise 1" },
+	  .help = "keys switch to their new servers in 1 or 16 batches. With 0, fleets of over 500 "
+		"agents use 16, and others use 1" },
 	{ .key = "hold_max_ms", .type = SETTING_U32, FIELD(moving.hold_max_ms), .max = 3600000,
 	  .def = "0", .unit = "ms",
 	  .help = "the time limit of the phase `hold`, in which writes to moving keys wait. At the "
@@ -871,17 +870,17 @@ static const struct setting moving_items[] = {
 	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(moving.hold_park_ms),
 	  .max = HOLD_PARK_MAX_MS, .def = "(depends on `timeout_ms`)",
 	  .unit = "ms", .help = "how long a write waits in `hold` before it fails. The default is "
-		"`timeout_ms`, but at least 250 and at most 60000. With `gutter_on_hangup`, it is "
-		"at most 1000. With `timeout_ms: 0`, it is 5000. With replicas, the [plain "
-		"timeout](replicas.md#the-plain-timeout) replaces `timeout_ms`" },
+		"`timeout_ms`, but at least 250 and at most 60000. With `gutter_on_hangup`, the "
+		"default is at most 1000. With `timeout_ms: 0`, it is 5000. With replicas, the "
+		"[plain timeout](replicas.md#the-plain-timeout) replaces `timeout_ms`" },
 	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
 	  .def = "600000", .unit = "ms",
 	  .help = "a cache [gives up](transitions.md#when-a-cache-gives-up) on a transition after "
 		"this long without progress. Unmoved keys then become misses" },
 	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
 	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
-	  .help = "large Redis keys are copied in pieces of 512k, or of this size if it is "
-		  "smaller. A single element is never split" },
+	  .help = "the piece size for copying large Redis keys. Sizes above 512k count as 512k. A "
+		  "single element is never split" },
 	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
 	  .def = "0",
 	  .help = "keys moved per second from each server. 0 [adapts the "
@@ -895,8 +894,8 @@ static const struct setting moving_items[] = {
 	  .help = "bytes moved per second, for all servers together. 0 means no limit" },
 	{ .key = "latency_max_ms", .type = SETTING_U32, FIELD(moving.latency_max_ms),
 	  .max = NUMBER_MAX, .def = "50", .unit = "ms",
-	  .help = "halve the pace while a server's latency exceeds this, if clients are using that "
-		  "server. 0 disables this" },
+	  .help = "while clients are using a server and its latency exceeds this, halve the pace. "
+		  "0 disables this" },
 	{ .key = "accept_worse", .type = SETTING_BOOL, FIELD(moving.accept_worse), .def = "false",
 	  .help = "let a storage pool move keys to a server that is [less safe than the old "
 		"one](transitions.md#storage-pools-wait), for example in persistence, eviction "
@@ -948,9 +947,9 @@ static const struct setting spec_items[] = {
 	  .help = "`out` ejects a server manually. `in` prevents its ejection" },
 	{ .key = "has_data", .type = SETTING_READER,
 	  .unit = "mapping of server names to their addresses",
-	  .help = "declares that a server's new address already has its keys, as a promoted "
-		  "replica does. The address change then moves and deletes nothing there. This "
-		  "applies to one change only" },
+	  .help = "declares that a server's keys are already at its new address, such as a "
+		  "promoted replica. The address change then neither moves nor deletes keys there. "
+		  "This applies to one change only" },
 	{ .key = "lease_ms", .type = SETTING_U32, FIELD(lease_ms), .max = NUMBER_MAX,
 	  .def = "60000", .unit = "ms",
 	  .help = "during a transition, how long a proxy may serve the pool without hearing from "
