@@ -16,9 +16,8 @@
  *
  * Threads:   the worker's own.
  * Ownership: the client owns its waiter until the client is answered or disconnects. After that,
- * the waiter
- *            lives on until its requests in flight have ended. If such a request returns an
- *            element, the element goes to another waiter, or is pushed back.
+ *            the waiter lives on until its requests in flight have ended. If such a request returns
+ *            an element, the element goes to another waiter, or is pushed back.
  * Errors:    a pop without an answer may have taken an element, so its client gets the error. Any
  *            other failure reaches a client only when the requests for all its keys have failed.
  */

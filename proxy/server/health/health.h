@@ -6,9 +6,9 @@
  * health_on_failure(). The states are:
  *
  *   DEST_READY    Requests go to the server.
- *   DEST_TKO The server is marked down, so requests fail at once. With `write_extra_ms`, writes may
- *   still be sent; a reply to one counts as a successful probe. DEST_FENCED The server's label, a
- *   key that the coordinator writes, shows that our topology
+ *   DEST_TKO      The server is marked down, so requests fail at once. With `write_extra_ms`,
+ *                 writes may still be sent; a reply to one counts as a successful probe.
+ *   DEST_FENCED   The server's label, a key that the coordinator writes, shows that our topology
  *                 is outdated. Requests fail at once.
  *
  * Terms:
