@@ -84,7 +84,7 @@ struct retry_queue {
 	struct core *core;
 	TAILQ_HEAD(, retry_entry) entries;
 	uint32_t counts[RETRY_STATES];
-	/* The server to which the latest try was sent. Holds a reference. */
+	/* The server last chosen for a try, which may not be sent yet. Holds a reference. */
 	struct dest *dest;
 	bool is_cautious; /* send one try at a time, until the oldest request has succeeded */
 	bool is_busy;	  /* the policy has a request of its own in flight */

@@ -16,8 +16,8 @@ enum {
 	CALL_HINTS = 2048,
 	WAITING_BYTES_MAX = 64 << 20,
 	KEPT_BYTES = 65536,
-	/* While writes are in flight, we remind a server this often which racks have not answered
-	 * yet. The server forgets those racks 10 s after the last reminder. */
+	/* While writes are late (heal_in_flight.h), we remind a server this often which racks have
+	 * not answered yet. The server forgets those racks 10 s after the last reminder. */
 	TELL_AGAIN_US = 3000000,
 };
 

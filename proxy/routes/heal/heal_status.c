@@ -38,7 +38,8 @@ void status_begin_catch_up(struct healer *h)
  * The node is not ready before its first polls, or while its own server is unreachable. While its
  * server is catching up, the node reports that it is not ready only if another rack can serve its
  * clients:
- * - If the node's server is being filled, the other rack can be any rack that is not being filled.
+ * - If the node's server is being filled, the other rack can be in any site. That rack's server
+ *   must be ready, and must already have its keys.
  * - If the node's server is only being repaired or compared, the other rack must be in the same
  *   site (data center), and must have all writes. */
 static bool local_server_is_behind(struct healer *h)

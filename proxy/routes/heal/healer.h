@@ -132,7 +132,8 @@ struct heal_server {
 		uint32_t until, ticks;
 	} rests[WALK_COUNT];
 	/* When filling of some target begins, this field saves the flag that this server has about
-	 * the target's rack, or NULL. The flag is cleared when the target has been filled. */
+	 * the target's rack, or NULL. The flag is cleared when the target has been filled, unless
+	 * it also applies to other servers of that rack. */
 	char *flag_before_fill;
 	/* Each mark has a timestamp. When filling copies keys to this server, the timestamp of the
 	 * server's mark is saved here. If a later walk finds the same timestamp in the mark, some
