@@ -31,9 +31,9 @@
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
 		     json_t *pool);
 
-/* `report` is one host's report. Add its faults to `list`, except those that must be ignored (see
- * the top of this file). Returns false if no fault is left. If this process runs in a Kubernetes
- * pod, each new entry gets the member "seen_in_pod", with `agent` as its value. */
+/* `report` is one host's report. Add its faults to `list`, except those that are out of date or
+ * concern an ejected server. Returns false if no fault is left. If this process runs in a
+ * Kubernetes pod, each new entry gets the member "seen_in_pod", with `agent` as its value. */
 bool pool_faults_of_host(const struct diagnosis_context *scene, const struct pool_state *state,
 			 const char *agent, const json_t *report, json_t *list);
 

@@ -119,9 +119,9 @@ static void gather(struct key_ballot *b, uint32_t tolerance_ms)
 	b->stores.filling |= b->suspects;
 	const uint32_t flagged = hints_flagged(b->racks, b->verdict->key);
 	b->is_reported = flagged != 0;
-	/* A flag's holder may have restarted since the flag was set. In the restart, the holder may
-	 * have lost the writes that the flagged rack had missed. So that flag does not prove that
-	 * the holder has the newer value. */
+	/* If a flag's holder has restarted since the flag was set, the holder may have lost the
+	 * writes that the flagged rack had missed. Such a flag does not prove that the holder has
+	 * the newer value. */
 	b->old_lacking = flagged & ~b->stores.barred;
 	b->all = b->stores;
 	for (const struct key_hint *n = b->hints; n->node != NULL; n++) add_hint(b, n);

@@ -162,8 +162,7 @@ static bool target_turn(struct flush_server *n)
 	if (has_flush(n)) return true;
 	/* By the time keys move, an earlier job has already sent the flush to all targets. A target
 	 * can have lost that flush only by restarting, and a restarted server reports no flush time
-	 * at all. So a target that reports any flush time has not restarted, and needs nothing
-	 * more. */
+	 * at all. So a target that reports any flush time needs nothing more. */
 	if (n->m->kind == MOVER_MOVE && n->flush.oldest_s != 0) return true;
 	/* A delayed flush would revive the items of this server's earlier flush. The job deletes
 	 * such items only on a server that joins. For a server that is already in the ring, wait
