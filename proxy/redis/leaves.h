@@ -26,7 +26,8 @@ void scan_leaf(const struct route *leaf, void *ctx);
  * `leaf`. */
 bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key);
 
-/* True if the server is up and can have keys. A Cluster node without slots normally has none. */
+/* True if the server is up and can have keys. A Cluster node without slots is left out, except
+ * during a rebalance (all_leaf_is_keyless()). */
 bool leaf_is_up(const struct route *leaf, const struct snapshot_view *view);
 
 /* True if the pool has only this server (`distribution: single`), and the server has replicas that

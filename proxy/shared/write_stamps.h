@@ -2,8 +2,8 @@
  *
  * Each key has a *stamp*, a 64-bit counter. Its upper half counts all writes that have ever begun,
  * and its lower half counts the writes that are in flight. A cache reads the stamp before it sends
- * a read to the server. If the stamp showed no write in flight, the cache may store the reply. The
- * cache may then serve the reply as long as the stamp is unchanged. Keys with the same hash share a
+ * a read to the server. The cache may store the reply only if the stamp showed no write in flight.
+ * It may then serve the reply only while the stamp is unchanged. Keys with the same hash share a
  * stamp, which only costs a few more misses.
  *
  * Threads:   any; stamps are atomic.

@@ -3,9 +3,9 @@
  *
  * With NOLOOP, a client wants no invalidation for its own writes. But a report, the invalidation
  * that a server sends to the proxy, does not say who has written. So before a write such as INCR, a
- * script on the server predicts the key's next state and the write's reply. If both predictions
- * come true, the client gets no invalidation. This module checks the reply, and own_writes.h checks
- * the state.
+ * script on the server predicts the key's next state and the write's reply. The client's
+ * invalidation is left out only if both predictions come true. This module checks the reply, and
+ * own_writes.h checks the state.
  *
  * Checking only the state would not be enough. For example, a counter is 5, so the client's INCR is
  * predicted to make it 6. Another client increments the counter first, so the INCR returns 7. Then
@@ -17,7 +17,7 @@
  * write.
  *
  * The prediction delays the write by one round trip. So the proxy asks for a prediction only if the
- * client has no request in flight. In a pipeline, only the first command can therefore be delayed.
+ * client has no request in flight. A pipeline is therefore delayed at most once.
  *
  * Threads:   the worker's own.
  * Errors:    whenever the proxy is unsure, the client gets the invalidation.

@@ -3,9 +3,9 @@
  *
  * A report is an invalidation that a server sends to the proxy, on an extra connection called a
  * link. A report does not say who has written, and may stand for several writes. So the proxy reads
- * the key when the report comes. If the key still has the value that the client wrote, the client
- * gets no invalidation. That value is known after SET, MSET, DEL and similar commands. For other
- * writes, foreseen_writes.h predicts the key's state with the script foresee_write.lua.
+ * the key when the report comes. The client's invalidation is left out only if the key still has
+ * the value that the client wrote. That value is known after SET, MSET, DEL and similar commands.
+ * For other writes, foreseen_writes.h predicts the key's state with the script foresee_write.lua.
  *
  * Threads:   the worker's own.
  * Errors:    whenever the proxy is unsure, the client gets the invalidation.
