@@ -24,14 +24,15 @@
 
 #include "agent/promote/server_case.h"
 
-/* A follower whose lag is below this limit is allowed to confirm writes, and can take over from the
- * primary. */
+/* A follower whose lag is below this limit is in sync: writes can wait for its confirmation, and it
+ * can take over from the primary. */
 enum { IN_SYNC_US = 500000 };
 /* `twinringctl status` and `servers` warn of a follower that takes longer than this to confirm a
  * write. */
 enum { LAG_WARNING_MS = 500 };
 
-/* Measure each follower's replication progress. The recorded primary must answer. */
+/* Measure each follower's replication progress. Call this only while the recorded primary
+ * answers. */
 void lag_measure(struct server_case *c);
 /* True if the instance is a fit follower, and lagged by at most `age_us` when the primary was last
  * polled. */

@@ -106,9 +106,10 @@ static bool may_have_its_data(const struct server_case *c, const struct copy *co
  * cutoff, the primary has every write that the follower had at the cutoff, and the coordinator need
  * not wait.
  *
- * A silent follower that keeps its connection can still receive writes beyond the cutoff. After a
- * restart of the primary, the coordinator does not wait for such a follower either, so those later
- * writes may be lost. That breaks no guarantee: the primary was alone when it acknowledged them. */
+ * A follower that is recorded as disconnected may in fact still be connected to the primary, and
+ * receive writes beyond the cutoff. After a restart of the primary, the coordinator does not wait
+ * for such a follower either, so those later writes may be lost. That breaks no guarantee: the
+ * primary was alone when it acknowledged them. */
 static bool give_up(const struct server_case *c, uint32_t index, const char *fate, struct step *out)
 {
 	const struct follower_entry *follower = &c->record.followers[index];

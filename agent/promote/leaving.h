@@ -30,8 +30,9 @@
  * - During a full sync, a follower may not answer for a long time. It stays in the record as long
  *   as it is connected to the primary.
  * - While the primary is alone, a silent follower may stay in the record. An unfit follower may
- *   stay too, if it can still replicate. But WAIT would count the confirmations of both kinds. So
- *   the coordinator must remove them before it makes writes wait for a replica again.
+ *   stay too, if it can still replicate. But either follower may still confirm writes to the
+ *   primary, and WAIT would count that. So the coordinator must remove them before it makes writes
+ *   wait for a replica again.
  *
  * Threads, ownership, errors: as server_case.h.
  */

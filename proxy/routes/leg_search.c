@@ -71,7 +71,7 @@ static void search_pool(const struct route *pool, const struct ask *ask, const s
 			set->out[i] = route_locate(pool, key_at(set, i), &core->rng);
 }
 
-/* --- handles that see the keys of each server together --------------------------------------- */
+/* --- handles that get one request for each server --------------------------------------------- */
 
 /* The search first finds a key's target below a handle, for example server A. It then computes the
  * key's target at the handle, for example the leg through that handle to server A. Many keys share

@@ -16,9 +16,9 @@
 /* True if it is certain that no storage pool has keys on this server. Only then may the server be
  * flushed, or swept of stale keys. */
 bool flushing_is_allowed(const struct managed_pool *mp, const struct server_spec *s);
-/* Flush the server `s`, which belongs to the pool `of`. `of` is either `mp` itself, or a pool that
- * takes over keys from `mp`. The argument `name` is the name by which ejections refer to the server
- * (members.h). Returns true once the server is empty. */
+/* Flush the server `s` on behalf of the pool `mp`. The server's own pool, `of`, is either `mp` or a
+ * pool that takes over keys from `mp`. The argument `name` is the name by which ejections refer to
+ * the server (members.h). Returns true once the server is empty. */
 bool flushing_run(struct managed_pool *mp, struct managed_pool *of, const char *name,
 		  const struct server_spec *s);
 bool flushing_is_done(const struct managed_pool *mp, const char *name);

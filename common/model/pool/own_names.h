@@ -85,7 +85,7 @@
 /* Name:     EPOCH
  * Content:  an index of the moving keys by hash tag, if the pool allows scripts
  * Writer:   coordinator
- * Size:     per key, its name plus 150 bytes (15 bytes once memory is half full)
+ * Size:     per key, its name plus 150 bytes; a half-full server packs it to name plus 15 bytes
  * Lifetime: the change's duration; it shrinks as keys move */
 #define REDIS_TAGS_PREFIX RESP_OWN_PREFIX "tags:"
 
@@ -147,7 +147,7 @@
 /* --- Keys of racks ------------------------------------------------------------------------- */
 
 /* Name:     POOL
- * Content:  the [hints](healing.md#missed-writes) for writes that the rack POOL has missed
+ * Content:  the [hints](healing.md#missed-writes) for writes missed by the rack with pool POOL
  * Writer:   proxies
  * Size:     at most 2 % of the memory, shared with `twinring:differs/POOL`
  * Lifetime: until healing repairs the keys or reports them */

@@ -28,8 +28,8 @@ bool read_keys_prepare(struct tracking *t, const struct route *entry, struct sli
 uint64_t read_keys_awaited_until(const struct tracking *t, struct slice key);
 /* Call it when the read begins. It records that the client may cache the key. */
 void read_keys_on_read(struct tracking *t, struct slice key, bool by_script);
-/* True if the client may have the key in its cache. If `beside_scripts` is set, the client must
- * have read the key with a plain command such as GET, and not only in a script. */
+/* True if the client may have the key in its cache. If `beside_scripts` is set, reads inside
+ * scripts are ignored, and only plain commands such as GET count. */
 bool read_keys_has(const struct tracking *t, struct slice key, bool beside_scripts);
 void read_keys_forget(struct tracking *t, struct slice key);
 /* The next three functions only queue invalidations, so any callback may call them.

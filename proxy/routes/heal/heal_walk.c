@@ -139,7 +139,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	const struct batch_order order = {
 		.job = w->job,
 		/* Filling scans a server's keys before its hints. So a key that is found through a
-		 * hint has been handled once already. */
+		 * hint may have been handled already. */
 		.is_repeat = w->is_repeat || !has_keys,
 		.mark = w->mark,
 		.target = w->target->rack,
@@ -239,9 +239,8 @@ static bool flag_names_only(const struct heal_server *holder, const struct heal_
 }
 
 /* Call it when the target has been filled. The target now has the writes that it missed, so delete
- * the other servers' flags that apply only to the target. One of those servers may also have a flag
- * about a third rack, which says that the server has writes that the third rack has missed. The
- * target has copied those writes, so the target gets the same flag. */
+ * the other servers' flags that apply only to the target. The target also inherits their flags
+ * about other racks, because it has copied the writes that those racks have missed. */
 static void settle_flags(struct heal_server *target)
 {
 	struct healer *h = target->healer;

@@ -60,10 +60,9 @@ struct rack_vote {
 	uint32_t at, bytes; /* the position of the key's value in the replica's reply */
 	enum vote_state state;
 	/* Only with VOTE_FAILED: the replica has refused this write, for example because it is
-	 * full, but it still serves reads and commands such as LPOP. If another replica
-	 * acknowledged the write, the client's next read would still be answered by this replica,
-	 * and would not see the write. So no other replica may acknowledge the write in its
-	 * place. */
+	 * full, but it still serves reads and commands such as LPOP. No other replica may
+	 * acknowledge the write in its place, because the client's next read would still go to this
+	 * replica, and would not see the write. */
 	bool still_serves;
 };
 
