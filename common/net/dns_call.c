@@ -136,3 +136,8 @@ int dns_call_ptr(const char *name, unsigned char *answer, int room)
 	call_end(&call);
 	return n;
 }
+
+void dns_call_release_thread(void)
+{
+	if (_res.options & RES_INIT) res_nclose(&_res);
+}

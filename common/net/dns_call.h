@@ -31,5 +31,9 @@ int dns_call_addresses(enum dns_transport transport, const char *host, const cha
 int dns_call_srv(enum dns_transport transport, const char *name, unsigned char *answer, int room);
 /* As res_query() for PTR records. */
 int dns_call_ptr(const char *name, unsigned char *answer, int room);
+/* Free the calling thread's resolver state. The thread must make no lookup afterwards. The C
+ * library frees that state only after LeakSanitizer has stopped scanning the thread, so a process
+ * that exits at that moment would report a leak. */
+void dns_call_release_thread(void);
 
 #endif

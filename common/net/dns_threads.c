@@ -8,6 +8,7 @@
 
 #include "common/base/crash.h"
 #include "common/base/memory.h"
+#include "common/net/dns_call.h"
 
 struct dns_threads {
 	uint32_t threads_max;
@@ -58,6 +59,7 @@ static void *dns_threads_main(void *arg)
 		} /* full: it is readable anyway */
 	}
 	dns_threads_unref(p);
+	dns_call_release_thread();
 	return NULL;
 }
 
