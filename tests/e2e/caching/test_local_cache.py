@@ -131,9 +131,12 @@ def test_no_field_outlives_its_lifetime(world, program, read):
         began = time.monotonic()
         c.resp_all([("HSET", "h", "kept", 1, "brief", "value"),
                     ("HPEXPIRE", "h", 2000, "FIELDS", 1, "brief")])
-        reply = warm(proxy, lambda: c.resp(*read.split()))
-        unless_disturbed(time.monotonic() < began + 1.99, "the field may have expired")
-        assert b"value" in reply
+
+        def read_in_time():
+            reply = c.resp(*read.split())
+            unless_disturbed(time.monotonic() < began + 1.99, "the field may have expired")
+            return reply
+        assert b"value" in warm(proxy, read_in_time)
         return began
     began = undisturbed(cached)
     end = time.monotonic() + 2.01

@@ -240,7 +240,9 @@ def test_verbosity_by_signals(as_nutcracker, world):
         with Raw(addr) as c:
             c.send(b"no-such-command\r\n").line()
         time.sleep(0.2)  # the log is written by another thread
-        return log.read_bytes()[before:]
+        # A count of suppressed lines comes late, and is about earlier requests.
+        return [line for line in log.read_bytes()[before:].splitlines()
+                if not line.endswith(b" more like this suppressed")]
     for _ in range(6):
         tell(signal.SIGTTIN)
     assert wait_for(lines_of_a_refused_request, 5, "a line in the log")

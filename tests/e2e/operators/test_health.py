@@ -134,9 +134,10 @@ def test_a_failing_store_comes_before_a_harmless_cache(world, plane):
     hosts.ctl("server", "eject", "cache", "s1", expect=0)
     refusing.begin("OOM")
     Writer(world, hosts.proxies[1], ["store"])
-    text = hosts.wait_status("-OOM", "% of requests fail on web2\n", "s1 is out", expect=1)
+    text = hosts.wait_status("-OOM", "% of requests fail on web2\n", "\ncache  DEGRADED  s1 is out",
+                             expect=1)
     assert re.match(rf"store  DEGRADED  s1 is out of memory .*, since {TIME}\n", text), text
-    assert "twinringctl expand store " in text and "\ncache  DEGRADED  s1 is out" in text
+    assert "twinringctl expand store " in text
     store = hosts.pool("store")
     assert store["health"]["word"] == "DEGRADED" and store["failing_hosts"] == ["web2"]
     assert [(f["server"], f["error"]) for f in store["faults"]] == [("s1", "OOM")]

@@ -109,7 +109,7 @@ def test_no_proxy_takes_a_removed_primary_for_the_primary(world, plane):
     fleet.copies["s0"] = [new]
     fleet.write_spec()
     wait_for(lambda: info(old)["role"] == "master", 20, "it to be let go")
-    assert info(old, "server")["run_id"] not in str(label(old))
+    assert label(old)["process"] == info(new, "server")["run_id"]
     with fleet.proxy.raw() as c:
         assert c.resp("SET", "k", "new") == OK
     new.kill()
