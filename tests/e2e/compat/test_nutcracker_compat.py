@@ -240,12 +240,13 @@ def test_verbosity_by_signals(as_nutcracker, world):
         with Raw(addr) as c:
             c.send(b"no-such-command\r\n").line()
         time.sleep(0.2)  # the log is written by another thread
-        # A count of suppressed lines comes late, and is about earlier requests.
-        return [line for line in log.read_bytes()[before:].splitlines()
-                if not line.endswith(b" more like this suppressed")]
+        return log.read_bytes()[before:]
     for _ in range(6):
         tell(signal.SIGTTIN)
     assert wait_for(lines_of_a_refused_request, 5, "a line in the log")
+    # Each signal logs the new level. Of more than ten such lines in a second, the rest would be
+    # suppressed, and their count would be logged later.
+    time.sleep(1)
     for _ in range(14):  # 11 are enough: it is at the bottom when it takes the last one
         tell(signal.SIGTTOU)
     assert not lines_of_a_refused_request()

@@ -43,6 +43,10 @@ def progress(server):
 def test_each_write_is_counted_in_database_0_of_the_replica_before_its_reply(world, plane):
     fleet = start(world, plane)
     c, primary, [replica] = client(fleet, 1), fleet.primary(), fleet.replicas()
+    # The coordinator raises the counter once after each burst of writes. Stop it, so that only
+    # the proxy counts. The confirmed write makes the replica apply an increment that was sent.
+    fleet.agents[0].pause()
+    assert primary.call("PING") == b"+PONG\r\n" and c.resp("SET", "k", 0) == OK
 
     def counted(*commands):
         before = progress(replica)
@@ -55,8 +59,9 @@ def test_each_write_is_counted_in_database_0_of_the_replica_before_its_reply(wor
     assert counted(("COPY", "k", "k", "DB", 2)) and counted(("MOVE", "k", 3))
     assert counted(("MULTI",), ("SELECT", 2), ("MOVE", "k", 1), ("SELECT", 1), ("EXEC",))
     assert counted(("EVAL", "return redis.call('INCR', 'k')", 0))
-    reads = ("GET", "k"), ("SELECT", 3), ("GET", "k"), ("SELECT", 1)
-    assert not all(counted(*reads) for _ in range(20))  # the coordinator raises the counter too
+    before = progress(primary)
+    assert not counted(("GET", "k"), ("SELECT", 3), ("GET", "k"), ("SELECT", 1))
+    assert progress(primary) == before
 
     assert primary.call("CONFIG", "SET", "maxmemory", 1) == OK
     assert c.resp("SET", "k", 4).startswith(b"-OOM")
