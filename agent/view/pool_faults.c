@@ -309,23 +309,13 @@ static void add_silent(struct store_client *c, const struct pool_view *v, const 
 
 /* --- servers that pass their probes, but fail clients' requests --------------------------- */
 
-/* True if a listener of `proxy` leads directly to the pool, and not through a route. */
-static bool has_listener_for(const json_t *proxy, const char *pool)
-{
-	const json_t *name = NULL;
-	size_t i = 0;
-	json_array_foreach (json_object_get(proxy, "listens"), i, name)
-		if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0) return true;
-	return false;
-}
-
 static bool is_only_behind_routes(const json_t *agents, const char *pool)
 {
 	const json_t *agent = NULL, *proxy = NULL;
 	size_t i = 0, k = 0;
 	json_array_foreach (agents, i, agent)
 		json_array_foreach (json_object_get(agent, "proxies"), k, proxy)
-			if (has_listener_for(proxy, pool)) return false;
+			if (view_listens_for(proxy, pool)) return false;
 	return true;
 }
 
@@ -339,7 +329,7 @@ static bool may_use_pool(const json_t *agent, const char *pool, bool is_behind_r
 	if (!json_is_true(json_object_get(agent, "live"))) return false;
 	json_array_foreach (json_object_get(agent, "proxies"), i, proxy)
 		if (is_behind_routes || json_array_size(json_object_get(proxy, "listens")) == 0 ||
-		    has_listener_for(proxy, pool))
+		    view_listens_for(proxy, pool))
 			return true;
 	return false;
 }

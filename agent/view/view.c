@@ -329,6 +329,15 @@ enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out)
 	return e;
 }
 
+bool view_listens_for(const json_t *proxy, const char *pool)
+{
+	const json_t *name = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(proxy, "listens"), i, name)
+		if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0) return true;
+	return false;
+}
+
 static void agents_row(struct table *t, const json_t *a, const json_t *p)
 {
 	table_json(t, json_object_get(a, "agent"));

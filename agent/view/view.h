@@ -78,6 +78,9 @@ void view_path(const char *pool, const char *part, char path_out[STORE_PATH_MAX]
  * "faults", "clusters" and "dead_proxies", as in the tree. `wanted`: the version that proxies
  * should have; lag is how far below it they are. */
 enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out);
+/* `proxy` is an entry of "proxies". True if one of its listeners leads directly to the pool, and
+ * not through a route. */
+bool view_listens_for(const json_t *proxy, const char *pool);
 
 /* [{"agent", "abstains": null or why}], a new reference. */
 enum store_rc nannies_read(struct store_client *c, json_t **out);

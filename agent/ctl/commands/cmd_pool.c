@@ -684,19 +684,14 @@ static enum ctl_exit take_keys_back(struct ctl *c, const char *pool, uint32_t wa
  */
 static json_t *listening_proxies(struct ctl *c, const char *pool)
 {
-	json_t *agents = NULL, *a, *p, *l, *out = json_array();
-	size_t i, k, m;
+	json_t *agents = NULL, *a, *p, *out = json_array();
+	size_t i, k;
 	if (agents_read(c, 0, &agents) != CTL_OK) return out;
 	json_array_foreach (agents, i, a) {
 		json_array_foreach (json_object_get(a, "proxies"), k, p) {
-			json_array_foreach (json_object_get(p, "listens"), m, l) {
-				if (!json_is_string(l) || strcmp(json_string_value(l), pool) != 0)
-					continue;
-				json_array_append_new(out, json_sprintf("%s at %s",
-									out_string(p, "name"),
-									out_string(a, "agent")));
-				break;
-			}
+			if (!view_listens_for(p, pool)) continue;
+			json_array_append_new(out, json_sprintf("%s at %s", out_string(p, "name"),
+								out_string(a, "agent")));
 		}
 	}
 	json_decref(agents);

@@ -1,5 +1,6 @@
 """Advice for trouble that no agent acts on."""
 
+import json
 import time
 
 import pytest
@@ -8,6 +9,7 @@ from harness.checkers.advice import KEYS, POOL, Operator, Site, enters
 from harness.env import wait_for
 from harness.faults.relay import ChaosRelay
 from harness.processes.agent import Plane
+from harness.processes.ctl_tree import FAILED, FileTree
 
 
 @enters("INIT_LATE")
@@ -36,3 +38,21 @@ def test_a_server_passes_probes_and_fails_most_hosts(world):
     idle.stop()
     site.follow("EJECT_UNNOTICED")
     wait_for(lambda: site.store(KEYS), 30, "other servers to take the keys")
+
+
+@pytest.mark.parametrize("failing, is_advised", [(1, False), (2, True)])
+def test_most_hosts_includes_those_that_use_the_pool_through_routes(world, failing, is_advised):
+    files = FileTree(world)
+    files.alpha()
+    files.apply("alpha")
+    proxy = {"name": "p1", "version": files.json("status")["version"], "state": "drained",
+             "listens": ["another"]}
+    fault = {"server": "s1", "address": "127.0.0.1:11211", "error": "timeout",
+             "since": 1700000000000}
+    for number in range(3):
+        faults = {"alpha": {"faults": [fault]}} if number < failing else {}
+        files.write(f"agents/web{number}", json.dumps({"proxies": [proxy], "faults": faults}))
+        files.write(f"live/web{number}", "{}")
+    text = files.out("status", "--check", expect=FAILED)
+    assert "s1 does not answer in time" in text
+    assert ("twinringctl server eject alpha s1" in text) == is_advised
