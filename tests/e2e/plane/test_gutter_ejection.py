@@ -10,6 +10,7 @@ from harness.checkers.healing import calls
 from harness.clients.wire import command
 from harness.env import wait_for
 from harness.pools.gutter import key_at
+from harness.pools.promotions import info
 from harness.processes.agent import spec
 from harness.processes.last_release import programs_of
 
@@ -24,6 +25,10 @@ class Site:
     def __init__(self, world, plane, protocol="memcached", agent=None, old_coordinator=False,
                  **options):
         self.plane, self.servers = plane, world.servers(protocol, 3)
+        if protocol == "redis":
+            # If a nanny's first probe of a younger Redis times out, it assumes a restart.
+            wait_for(lambda: all(int(info(server, "server")["uptime_in_seconds"]) >= 3
+                                 for server in self.servers), 20, "an uptime of 3 s")
         self.relay = world.relay(self.servers[0].addr)
         self.spec = spec(protocol, [self.relay, *self.servers[1:]],
                          **{"health": QUICK, "ejection": {}, "gutter_ms": HOUR_MS, **options})
@@ -41,7 +46,7 @@ class Site:
         return self.plane.read(f"pools/p/votes/{server}/{self.agent.id}") or {}
 
     def fall_silent(self):
-        """A nanny that has no run id yet would take a Redis that has just started for restarted."""
+        """Let the nanny learn a Redis server's run id first."""
         if self.spec["protocol"] == "redis":
             wait_for(lambda: calls(self.servers[0], "ping") >= 3, 20, "whole probes")
         self.relay.down.stall()
