@@ -95,6 +95,7 @@ def is_about_replicas(panel):
     return "Instances:" in panel or "Replication lag" in panel
 
 
+@pytest.mark.short_timeouts
 def test_a_dead_server_raises_an_alert(world, system):
     servers, agent, proxy, prometheus = system
     for page in (agent.http("/metrics"), proxy.http("/metrics")[1]):
