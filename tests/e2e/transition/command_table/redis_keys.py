@@ -16,6 +16,9 @@ from .talk import OTHER, Ask
 PIECE_BYTES = 3000
 COPY_WAIT_S = 4  # a busy machine may need longer for the large keys of a pipeline
 FILLERS = [b"filler %02d " % i + b"x" * 400 for i in range(24)]
+# A scan reads whole buckets, in an order that depends on the server's random hash seed. With
+# FILLERS alone, the first piece can be the whole key.
+SCANNED_FILLERS = [b"filler %02d " % i + b"x" * 400 for i in range(40)]
 # A stream's node is as large as this from its first entry on, and small streams must be small.
 SETTINGS = ("notify-keyspace-events", "KEAn", "stream-node-max-bytes", 256,
             "client-output-buffer-limit", "pubsub 0 0 0")
@@ -30,7 +33,8 @@ WHERE = {"dual": {"untouched": (1, 0), "half": (1, 1), "moved": (0, 1), "deleted
 
 def making(kind, variant, size):
     """The commands that make a key, without its name. Variants have some elements in common."""
-    more = FILLERS[variant:] if size == LARGE else []
+    fillers = SCANNED_FILLERS if kind in ("set", "hash") else FILLERS
+    more = fillers[variant:] if size == LARGE else []
     names = [b"a", b"b", b"c", b"own%d" % variant, *more]
     numbered = list(enumerate(names, 1 + variant))
     if kind == "stream":
