@@ -259,15 +259,18 @@ def slow_change(world, back=False, target=None):
     return pool, client, keys, source, target
 
 
-def fill_up(server):
-    setting(server, "maxmemory", "1gb")  # with 0, the agent could take its next look only in 5 s
-    setting(server, "maxmemory", info(server, "used_memory") * 100 // 98)
+def keep_full_until(pool, server, condition, what):
+    """Set maxmemory again and again: Redis shrinks its clients' buffers, which can free 5 % of so
+    small a server."""
+    def has_happened():
+        setting(server, "maxmemory", info(server, "used_memory") * 100 // 98)
+        return condition()
+    pool.wait(has_happened, what)
+    setting(server, "maxmemory", "100mb")
 
 
 def checkpoint(pool, target):
-    fill_up(target)
-    pool.wait(lambda: record_count(target) < 100, "the checkpoint")
-    setting(target, "maxmemory", "100mb")
+    keep_full_until(pool, target, lambda: record_count(target) < 100, "the checkpoint")
 
 
 def finish(pool, back=False):
@@ -334,9 +337,7 @@ def test_a_source_that_cannot_save_keeps_the_records_and_stops_no_key(world):
     setting(source, "stop-writes-on-bgsave-error", "no")
     setting(source, "save", "3600 1")
     setting(source, "rdb-key-save-delay", 100000)
-    fill_up(target)
-    pool.wait(lambda: info(source, "rdb_bgsave_in_progress"), "the snapshot")
-    setting(target, "maxmemory", "100mb")
+    keep_full_until(pool, target, lambda: info(source, "rdb_bgsave_in_progress"), "the snapshot")
     child, = Path(f"/proc/{source.pid}/task/{source.pid}/children").read_text().split()
     os.kill(int(child), signal.SIGKILL)
     pool.wait(lambda: "could not be written" in json.dumps(pool.transition()), "the failure")
