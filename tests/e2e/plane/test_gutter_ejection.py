@@ -26,7 +26,8 @@ class Site:
                  **options):
         self.plane, self.servers = plane, world.servers(protocol, 3)
         if protocol == "redis":
-            # If a nanny's first probe of a younger Redis times out, it assumes a restart.
+            # A nanny assumes a restart if its first probe times out and Redis has only just
+            # started. Let Redis run for 3 s first.
             wait_for(lambda: all(int(info(server, "server")["uptime_in_seconds"]) >= 3
                                  for server in self.servers), 20, "an uptime of 3 s")
         self.relay = world.relay(self.servers[0].addr)

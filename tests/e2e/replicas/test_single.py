@@ -44,7 +44,8 @@ def test_each_write_is_counted_in_database_0_of_the_replica_before_its_reply(wor
     fleet = start(world, plane)
     c, primary, [replica] = client(fleet, 1), fleet.primary(), fleet.replicas()
     # The coordinator raises the counter once after each burst of writes. Stop it, so that only
-    # the proxy counts. The confirmed write makes the replica apply an increment that was sent.
+    # the proxy counts. Its last increment may still be in flight, so make one write: the reply
+    # comes only when the replica has caught up.
     fleet.agents[0].pause()
     assert primary.call("PING") == b"+PONG\r\n" and c.resp("SET", "k", 0) == OK
 
