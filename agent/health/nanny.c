@@ -425,9 +425,17 @@ static bool server_note_cause(struct probed_server *ps, const struct probe_resul
 static bool server_has_started_unseen(const struct probed_server *ps, const struct probe_result *r)
 {
 	enum { SLACK_S = 2 }; /* the uptime counts whole seconds */
-	return ps->owner->pool.gutter_ms > 0 && ps->has_failed && !ps->refuses &&
-	       !ps->incarnation[0] && r->uptime_s > 0 &&
+	const bool is_down = ps->refuses && !ps->is_brief;
+	return ps->owner->pool.gutter_ms > 0 && ps->has_failed && !is_down && !ps->incarnation[0] &&
+	       r->uptime_s > 0 &&
 	       r->uptime_s <= (clock_now_us() - ps->added_us) / 1000000 + SLACK_S;
+}
+
+/* True if nothing shows whether the server has restarted: this nanny has never identified the
+ * process, and without INFO there is no uptime either. */
+static bool server_has_unknown_age(const struct probed_server *ps, const struct probe_result *r)
+{
+	return r->lacks_info && !ps->incarnation[0] && ps->client_id == 0;
 }
 
 static bool server_note_process(struct probed_server *ps, const struct probe_result *r)
@@ -517,22 +525,26 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	const bool was_bad = ps->bad, was_brief = ps->is_brief;
 	bool changed = server_count_probe(ps, r);
 	const bool knows_more = server_note_cause(ps, r);
+	const bool may_be_new = was_brief && server_has_unknown_age(ps, r);
 	bool restarted = server_note_process(ps, r);
 	const struct health_spec *h = &ps->owner->pool.health;
 	/* A brief silence ejects no server. So the restart counts, also if it ends that silence. */
 	const bool may_serve = was_brief || (!ps->bad && !changed);
-	if (restarted && may_serve && h->has_default_fall && h->probe == PROBE_REDIS) {
-		server_set_bad(ps, true, "it was restarted, and may have loaded stale values");
+	if ((restarted || may_be_new) && may_serve && h->has_default_fall &&
+	    h->probe == PROBE_REDIS) {
+		server_set_bad(ps, true,
+			       restarted ? "it was restarted, and may have loaded stale values"
+					 : "it may have restarted: INFO is not allowed");
 		changed = !was_bad;
 		ps->refuses = true;
 		ps->is_presumed = false;
-		ps->is_certain = was_brief;
+		ps->is_certain = was_brief && restarted;
 	}
 	server_set_troubled(ps, ps->bad || ps->run > 0);
 	/* Review before voting: if this is the reason to abstain, the vote must not count. While
 	 * it abstains a timer reviews, so that thousands of votes do not each count all servers. */
 	if (changed && !n->abstains) nanny_review(n);
-	if (changed || restarted || knows_more) server_vote(ps, changed, restarted);
+	if (changed || restarted || may_be_new || knows_more) server_vote(ps, changed, restarted);
 	if (ps->bad || ps->run == 0) server_form_opinion(ps);
 }
 

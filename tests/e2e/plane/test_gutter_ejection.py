@@ -23,8 +23,8 @@ class Site:
     """A cache of three servers. The first, s0, is behind a relay."""
 
     def __init__(self, world, plane, protocol="memcached", agent=None, old_coordinator=False,
-                 **options):
-        self.plane, self.servers = plane, world.servers(protocol, 3)
+                 servers=None, **options):
+        self.plane, self.servers = plane, servers or world.servers(protocol, 3)
         if protocol == "redis":
             # A nanny assumes a restart if its first probe times out and Redis has only just
             # started. Let Redis run for 3 s first.
@@ -181,15 +181,27 @@ def test_a_request_that_failed_in_an_earlier_outage_ejects_no_redis(world, plane
 
 
 def restart_nanny(site):
+    """The new nanny starts during a silence."""
+    site.fall_silent()
     site.agent.stop()
     wait_for(lambda: not site.vote(), 30, "the end of the old vote")
     site.agent.launch()
     site.fall_silent()
 
 
+def expect_flush(site, restarted):
+    """End the silence. From now on `restarted` answers for s0, with a key from its snapshot."""
+    restarted.call("SET", "stale", "v")
+    site.relay.target = restarted.addr
+    site.relay.drop_all("reset")
+    site.relay.down.flow()
+    site.wait_ejected("s0")
+    wait_for(lambda: not site.plane.ejected(), 60, "the return")
+    assert restarted.call("EXISTS", "stale") == b":0\r\n"
+
+
 def test_a_nanny_that_starts_in_a_brief_silence_keeps_the_redis(world, plane):
     site = Site(world, plane, "redis")
-    site.fall_silent()
     time.sleep(4)  # so that the server is clearly older than the new nanny
     restart_nanny(site)
     site.relay.down.flow()
@@ -204,14 +216,52 @@ def test_a_redis_that_restarts_in_a_brief_silence_is_flushed(world, plane, is_ne
     site.fall_silent()
     if is_new_nanny:
         restart_nanny(site)
-    restarted, = world.redis(1)
-    restarted.call("SET", "stale", "v")
-    site.relay.target = restarted.addr
-    site.relay.drop_all("reset")
+    expect_flush(site, world.redis(1)[0])
+
+
+def test_a_refused_probe_does_not_hide_the_restart_from_a_new_nanny(world, plane):
+    """A machine that boots refuses connections until its Redis listens."""
+    site = Site(world, plane, "redis")
+    restart_nanny(site)
+    site.relay.up.cut_after = 0  # closes one connection
+    wait_for(lambda: site.vote().get("refuses"), 20, "the refused probe")
+    expect_flush(site, world.redis(1)[0])
+
+
+def site_without_info(world, plane, rights="-@dangerous", **options):
+    """Returns the site, and a spare server with the same user."""
+    *servers, spare = world.redis(4, options=["--user", "app", "on", ">secret", "~*", "&*",
+                                              "+@all", *rights.split()])
+    auth = {"user": "app", "password": "secret"}
+    return Site(world, plane, "redis", servers=servers, auth=auth, **options), spare
+
+
+@pytest.mark.parametrize("rights, rise", [("-@dangerous", 5), ("-@dangerous -script", 5),
+                                          ("-@dangerous", 1)])
+def test_without_info_a_new_nanny_assumes_a_restart(world, plane, rights, rise):
+    site, restarted = site_without_info(world, plane, rights, health={**QUICK, "rise": rise})
+    restart_nanny(site)
+    expect_flush(site, restarted)
+
+
+@pytest.mark.parametrize("rights", ["-@dangerous", "-@dangerous -script"])
+def test_without_info_a_nanny_that_knows_the_redis_keeps_it(world, plane, rights):
+    site, _ = site_without_info(world, plane, rights)
+    site.fall_silent()
     site.relay.down.flow()
-    site.wait_ejected("s0")
-    wait_for(lambda: not plane.ejected(), 60, "the return")
-    assert restarted.call("EXISTS", "stale") == b":0\r\n"
+    wait_for(lambda: not site.vote(), 20, "the end of the vote")
+    site.servers[1].kill()
+    site.wait_ejected("s1")
+
+
+def test_an_assumed_restart_needs_a_majority(world, plane):
+    site, _ = site_without_info(world, plane)
+    restart_nanny(site)
+    for name in ("web2", "web3"):
+        plane.put(f"lock/nanny/{name}", {"abstains": None})
+    site.relay.down.flow()
+    wait_for(lambda: not site.vote(), 20, "the end of the vote")
+    assert "may have restarted" in site.agent.log() and not plane.decided("ejected")
 
 
 def test_one_nanny_that_sees_such_a_restart_needs_no_majority(world, plane):
