@@ -798,6 +798,8 @@ static const struct {
 	{ "SINTER a b", "SINTER a b|" },
 	{ "EVAL_RO s 1 k", "" },
 	{ "SORT_RO l", "" },
+	{ "ARGREP a 0 9 EXACT b", "" },
+	{ "VSIM v ELE a", "" },
 };
 
 START_TEST(a_read_that_may_run_long_does_not_follow_a_silent_primary)
