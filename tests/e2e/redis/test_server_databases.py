@@ -300,6 +300,23 @@ def test_the_server_counts_each_subscriber(site):
     assert decode(listeners[0].resp_raw())[2] == b"last"
 
 
+@pytest.mark.parametrize("before, after, count", [("single", "ketama", 1), ("ketama", "single", 2)])
+def test_subscribers_are_closed_when_the_option_changes(site, before, after, count):
+    """Subscribers share a server connection in other pools, but not with `single`."""
+    site.reload(single(site.server, distribution=before))
+    old = site.client(0)
+    assert decode(old.resp("SUBSCRIBE", "old"))[2] == 1
+    site.reload(single(site.server, distribution=before, allow_flush=False))
+    assert decode(old.resp("PING")) == [b"pong", b""]
+    site.reload(single(site.server, distribution=after))
+    assert old.closed()
+    listeners = [site.client(0) for _ in range(2)]
+    for listener in listeners:
+        assert decode(listener.resp("SUBSCRIBE", "news"))[2] == 1
+    assert site.server.call("PUBLISH", "news", "hello") == b":%d\r\n" % count
+    assert [decode(listener.resp_raw())[2] for listener in listeners] == [b"hello"] * 2
+
+
 def test_keyspace_events_name_the_real_databases(site):
     assert site.server.call("CONFIG", "SET", "notify-keyspace-events", "KA") == OK
     listener = site.client(0)
