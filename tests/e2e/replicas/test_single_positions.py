@@ -16,6 +16,7 @@ from harness.processes.zookeeper import Ensemble
 pytestmark = pytest.mark.parametrize("database", [0, 2])
 UNCONFIRMED = b"-UNCONFIRMED"
 INCREMENT = command("INCR", "n")
+FIELDS_MAX = 16384  # as in position_mark.lua
 
 
 @pytest.fixture
@@ -140,6 +141,29 @@ def test_without_proof_a_write_stays_in_doubt(world, plane, database, change):
             primary.call("CLIENT", "KILL", f"127.0.0.1:{port}")
         assert primary.call("CLIENT", "UNPAUSE") == OK
     assert c.resp_raw().startswith(UNCONFIRMED) and c.resp("GET", "n") == b"$1\r\n1\r\n"
+
+
+@pytest.mark.parametrize("writes_again", [True, False], ids=["field is back", "field is gone"])
+def test_a_full_hash_of_positions_is_dropped(world, plane, database, writes_again):
+    """A connection gets its field back with its next write. Until then, nothing is proven."""
+    fleet, c = start(world, plane, database)
+    primary = fleet.primary()
+
+    def fields(server):
+        return decode(server.call("HLEN", "twinring:positions"))
+
+    closed = [word for n in range(FIELDS_MAX - fields(primary)) for word in (f"closed{n}", 1)]
+    primary.call("HSET", "twinring:positions", *closed)
+    assert c.resp("SET", "n", 1) == OK and fields(primary) == FIELDS_MAX
+    with fleet.proxy.raw(timeout=scaled(60)) as other:  # another database: a new connection
+        assert other.resp_all([("SELECT", 5), ("SET", "k", 1)]) == [OK, OK]
+    wait_for(lambda: all(fields(s) <= 1 for s in (primary, *fleet.replicas())), patience(10),
+             "the drop of the hash")
+    if writes_again:
+        assert c.resp("SET", "n", 1) == OK
+    stall_with(fleet, c, INCREMENT).kill()
+    assert c.resp_raw().startswith(b":2\r\n" if writes_again else UNCONFIRMED)
+    assert decode(c.resp("GET", "n")) == (b"2" if writes_again else b"1")
 
 
 def test_a_write_whose_reply_was_lost_does_not_run_again(own_plane, world, database):
