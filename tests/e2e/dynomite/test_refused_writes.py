@@ -4,7 +4,7 @@ answers reads or pops. The client would not find its write there, and a pop woul
 import pytest
 
 from harness.checkers.healing import OK, known_keys, notes, refuse_mends, wait_polled, wait_whole
-from harness.clients.wire import command
+from harness.clients.wire import command, decode
 from harness.env import wait_for
 from harness.pools.dynomite import started
 
@@ -30,6 +30,18 @@ def test_the_own_server_refuses(world, setting, word):
     configure(own, setting)
     reply = c.resp("RPUSH", "jobs", "a")
     assert reply.startswith(b"-UNCONFIRMED written to 2 of 3 copies") and word in reply
+
+
+@pytest.mark.slow
+def test_the_own_server_has_lost_a_script(world):
+    """The proxy lacks the script's text, and remembers that all racks had the script. The client
+    must not get NOSCRIPT either: it would send EVAL, and two racks would push twice."""
+    nodes, c = three_racks(world)
+    script = "return redis.call('RPUSH', KEYS[1], 'a')"
+    [digest] = {decode(node.store.call("SCRIPT", "LOAD", script)) for node in nodes}
+    assert c.resp("EVALSHA", digest, 1, "jobs") == b":1\r\n"
+    assert nodes[0].store.call("SCRIPT", "FLUSH") == OK
+    assert c.resp("EVALSHA", digest, 1, "jobs").startswith(b"-UNCONFIRMED written to 2 of 3 copies")
 
 
 def test_the_server_that_answers_for_a_dead_one_is_full(world):
