@@ -68,6 +68,16 @@ START_TEST(the_text_is_the_same_in_both_dialects)
 }
 END_TEST
 
+/* Redis 6 has no `rdb_saves`. The duration is -1 until a background save has ended. */
+START_TEST(redis_6_shows_a_snapshot_by_the_duration_of_its_save)
+{
+	ck_assert(redis_info_shows_snapshot(SLICE("rdb_last_bgsave_time_sec:0\r\n")));
+	ck_assert(redis_info_shows_snapshot(SLICE("rdb_last_bgsave_time_sec:12\r\n")));
+	ck_assert(!redis_info_shows_snapshot(SLICE("rdb_last_bgsave_time_sec:-1\r\n")));
+	ck_assert(!redis_info_shows_snapshot(SLICE(INFO)));
+}
+END_TEST
+
 START_TEST(a_part_is_found_by_its_whole_name)
 {
 	const struct slice value = SLICE("failed_calls=1,usec_per_call=0.5,calls=7,usec=20");
@@ -163,6 +173,7 @@ int main(void)
 	tcase_add_test(c, lines_without_a_colon_are_skipped);
 	tcase_add_test(c, a_section_ends_at_the_next_title);
 	tcase_add_test(c, the_text_is_the_same_in_both_dialects);
+	tcase_add_test(c, redis_6_shows_a_snapshot_by_the_duration_of_its_save);
 	tcase_add_test(c, a_part_is_found_by_its_whole_name);
 	tcase_add_test(c, databases_have_numbers);
 	tcase_add_test(c, replicas_have_numbers);
