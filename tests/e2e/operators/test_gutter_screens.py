@@ -148,6 +148,24 @@ def test_status_says_when_a_silent_server_will_be_ejected(world, plane, protocol
     assert paused - 3 < at_s < time.time()
 
 
+@pytest.mark.parametrize("options, has_nanny, why", [
+    ({}, True, "it answers the nannies"),
+    ({"health": {"probe": "none"}}, True, "the pool has no probes"),
+    ({}, False, "no agent is a nanny, so nobody votes on servers"),
+], ids=["answers", "no probes", "no nanny"])
+def test_status_says_why_a_server_will_not_be_ejected(world, plane, options, has_nanny, why):
+    """The test writes the report of a host that has not reached s1 for a long time."""
+    hosts = Hosts(world, plane, {"p": ("memcached", world.memcached(3), {**GUTTER, **options})},
+                  count=1, nanny=has_nanny)
+    for node in ("live/web2", "agents/web2"):
+        plane.put(node, {"host": "web2"})
+    plane.put("pools/p/gutter/s1/web2",
+              {"since": 1700000000000, "away": True, "notes": 0, "lost": False})
+    text = hosts.wait_status(f"s1 will not be ejected: {why}", expect=1)
+    assert "will be ejected" not in text and "about to be ejected" not in text
+    assert hosts.pool("p")["next_ejections"] == {"s1": {"at": None, "stays_because": why}}
+
+
 def test_status_says_that_a_silent_redis_fails_requests(world, plane):
     caches = world.redis(3)
     hosts = Hosts(world, plane, {"p": ("redis", caches, {**GUTTER, "pins": {"s1": "in"}})})
