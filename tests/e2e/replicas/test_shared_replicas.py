@@ -5,6 +5,7 @@ import pytest
 from harness.env import wait_for
 from harness.pools.promotions import Fleet
 from harness.processes.agent import spec
+from harness.processes.ctl import ctl
 from harness.processes.last_release import programs_of
 
 
@@ -45,3 +46,16 @@ def test_stored_pools_keep_running_with_a_warning(world, plane):
     for pool, other in ("pq", "qp"):
         wait_for(lambda: any(f"used by pool {other}, too: a promotion" in text
                              for text in plane.status(pool)["warnings"]), 20, "the warning")
+
+
+def test_a_recovered_pool_may_share_replicas(world, plane):
+    """`recover` declares the specs right, whichever servers the states in the tree name."""
+    fleet = Fleet(world, plane).start()
+    second_pool(fleet, servers=[f"{world.redis(1)[0].text}:1 s0"])
+    plane.wait_status("ok", "q")
+    second_pool(fleet)
+    assert "is used by pool p, too" in plane.wait_status("rejected", "q")["rejected"]["why"]
+    ctl("--source", plane.source, "recover")
+    wait_for(lambda: any("used by pool p, too: a promotion" in text
+                         for text in plane.status("q")["warnings"]), 30, "the warning")
+    plane.wait_status("ok", "q", seconds=30)
