@@ -9,6 +9,7 @@ from gutter_proxies import is_quick_restart
 REPORT_S = 2  # between a decision of the coordinator and its effect on a host
 # A flush may follow a loss this much later, if other servers have their turns first.
 LATEST_S = EMPTIED_S + 2 * TURN_S
+TRANSITION_ENDS = ("transition done", "transition undone")
 
 
 def read_decisions(site):
@@ -26,19 +27,23 @@ class FlushJudge:
     def __init__(self, decisions, absences, slow):
         self.decisions, self.absences, self.slow = decisions, absences, slow
 
-    def met_new_transition(self, absence):
-        """A transition after the flush does not count: the flushed server may return by it."""
-        margin_s = REPORT_S * self.slow
+    def met_new_targets(self, absence):
+        """True if keys began to move to other servers during the absence: a transition began, or a
+        server was ejected during one. A transition after the flush does not count: the flushed
+        server may return by it."""
+        margin_s, is_moving = REPORT_S * self.slow, False
         for d in self.decisions:
             if is_flush_for(d, absence.host) and d["at"] > absence.began:
                 break
-            if (d["what"] in ("transition begun", "returned")
+            begins = d["what"] in ("transition begun", "returned")
+            is_moving = (begins or is_moving) and d["what"] not in TRANSITION_ENDS
+            if ((begins or (is_moving and d["what"] == "ejected"))
                     and absence.began - margin_s < d["at"] < absence.ended + margin_s):
                 return True
         return False
 
     def must_keep_deletes(self, absence):
-        return is_quick_restart(absence) and not self.met_new_transition(absence)
+        return is_quick_restart(absence) and not self.met_new_targets(absence)
 
     def has_cause(self, host, when):
         return any(a.host is host and a.began < when < a.ended + LATEST_S * self.slow
