@@ -13,6 +13,7 @@ from harness.pools.gutter import key_at
 from harness.pools.promotions import info
 from harness.processes.agent import spec
 from harness.processes.last_release import programs_of
+from harness.processes.servers import AUTH, redis_without
 
 HOUR_MS = 3600000
 QUICK = {"interval_ms": 200, "timeout_ms": 200}  # and `fall` as by default
@@ -213,9 +214,10 @@ def test_a_nanny_that_starts_in_a_brief_silence_keeps_the_redis(world, plane):
 def test_a_redis_that_restarts_in_a_brief_silence_is_flushed(world, plane, is_new_nanny):
     """It may have loaded a snapshot."""
     site = Site(world, plane, "redis")
-    site.fall_silent()
     if is_new_nanny:
         restart_nanny(site)
+    else:
+        site.fall_silent()
     expect_flush(site, world.redis(1)[0])
 
 
@@ -230,10 +232,8 @@ def test_a_refused_probe_does_not_hide_the_restart_from_a_new_nanny(world, plane
 
 def site_without_info(world, plane, rights="-@dangerous", **options):
     """Returns the site, and a spare server with the same user."""
-    *servers, spare = world.redis(4, options=["--user", "app", "on", ">secret", "~*", "&*",
-                                              "+@all", *rights.split()])
-    auth = {"user": "app", "password": "secret"}
-    return Site(world, plane, "redis", servers=servers, auth=auth, **options), spare
+    *servers, spare = redis_without(world, 4, rights)
+    return Site(world, plane, "redis", servers=servers, auth=AUTH, **options), spare
 
 
 @pytest.mark.parametrize("rights, rise", [("-@dangerous", 5), ("-@dangerous -script", 5),

@@ -8,6 +8,7 @@ import pytest
 from harness.env import wait_for
 from harness.faults import netns
 from harness.processes.agent import spec
+from harness.processes.servers import AUTH, redis_without
 
 
 def test_a_redis_that_is_back_from_a_snapshot_before_any_probe_fails_is_emptied(world, plane):
@@ -47,13 +48,7 @@ def test_the_keys_of_a_restarted_redis_wait_for_a_late_agent(world, plane):
 
 
 QUICK = {"health": {"interval_ms": 200, "timeout_ms": 200}, "ejection": {}}
-AUTH = {"user": "app", "password": "secret"}
 NO_INFO = pytest.mark.parametrize("rights", ["-@dangerous", "-@dangerous -script"])
-
-
-def redis_without(world, count, rights):
-    return world.redis(count, options=["--user", "app", "on", ">secret", "~*", "&*", "+@all",
-                                       *rights.split()])
 
 
 def wait_probes(server):

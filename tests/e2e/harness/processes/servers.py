@@ -270,3 +270,12 @@ def start_all(servers):
 
 __all__ = ["LaunchFailed", "Memcached", "Monitor", "Nutcracker", "Redis", "Server", "Watch",
            "command", "nutcracker_yaml", "read_stats", "start_all"]
+
+
+AUTH = {"user": "app", "password": "secret"}
+
+
+def redis_without(world, count, rights):
+    """Servers on which the user in AUTH lacks these rights, such as "-@dangerous"."""
+    return world.redis(count, options=["--user", "app", "on", ">secret", "~*", "&*", "+@all",
+                                       *rights.split()])
