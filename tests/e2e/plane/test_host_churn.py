@@ -96,7 +96,7 @@ def key_of(server):
 
 
 def wait_stopped_or_passed_over(g, agent, late):
-    """Until the proxy of the silent agent refuses writes, or the step in force does without it."""
+    """Until the silent agent's proxy refuses writes, or the coordinator stops waiting for it."""
     key, step = key_of(g.old[0]), g.plane.state()["step"]
 
     def is_settled():
@@ -115,7 +115,7 @@ def test_a_host_that_is_cut_off_loses_no_write_at_a_lost_server_that_comes_back(
     wait_for(lambda: plane.state()["transition"].get("lost"), 20, "the server to be given up")
     wait_stopped_or_passed_over(g, second, late)
 
-    # End all agents: a coordinator would shut the lost server as soon as the server is back.
+    # Kill all agents, because a coordinator would fence the lost server as soon as it is back.
     agents = [agent for agent in g.agents if agent.alive()]
     for agent in agents:
         agent.kill()

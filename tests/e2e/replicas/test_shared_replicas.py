@@ -49,7 +49,7 @@ def test_stored_pools_keep_running_with_a_warning(world, plane):
 
 
 def test_a_recovered_pool_may_share_replicas(world, plane):
-    """`recover` declares the specs right, whichever servers the states in the tree name."""
+    """`recover` applies each pool's spec, even one that was rejected for sharing replicas."""
     fleet = Fleet(world, plane).start()
     second_pool(fleet, servers=[f"{world.redis(1)[0].text}:1 s0"])
     plane.wait_status("ok", "q")

@@ -145,7 +145,7 @@ def test_without_proof_a_write_stays_in_doubt(world, plane, database, change):
 
 @pytest.mark.parametrize("writes_again", [True, False], ids=["field is back", "field is gone"])
 def test_a_full_hash_of_positions_is_dropped(world, plane, database, writes_again):
-    """A connection gets its field back with its next write. Until then, nothing is proven."""
+    """Until a connection has written again, a failover leaves its write unconfirmed."""
     fleet, c = start(world, plane, database)
     primary = fleet.primary()
 

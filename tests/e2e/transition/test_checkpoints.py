@@ -260,8 +260,8 @@ def slow_change(world, back=False, target=None):
 
 
 def keep_full_until(pool, server, condition, what):
-    """Set maxmemory again and again: Redis shrinks its clients' buffers, which can free 5 % of so
-    small a server."""
+    """Set maxmemory on each poll. Redis shrinks its client buffers, and on a server this small
+    that can free 5 % of the memory."""
     def has_happened():
         setting(server, "maxmemory", info(server, "used_memory") * 100 // 98)
         return condition()
