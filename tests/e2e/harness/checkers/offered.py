@@ -22,7 +22,7 @@ READS = ["status", "status pages", "pool list", "pool show pages", "pool show or
          "pool show pages --effective", "pool history pages", "proxy list", "log", "servers",
          "trace pages key1", "diff pages", "validate pages", "export pages", "route list",
          "transition status", "transition status pages", "servers pages", "route show",
-         "slow --local", "top pages --once"]
+         "slow --local", "top pages --once", "doctor nutcracker.yml"]
 WRITES = ['pool add new protocol=memcached servers=["NEW"]',
           'pool add new protocol=redis servers=["NEW"]', "pool set pages timeout_ms=300",
           "pool remove pages", "import nutcracker.yml --prefix x", "expand pages NEW new",

@@ -12,7 +12,8 @@ import pytest
 
 from .. import env
 
-COMMITS = {"0.2.0": "b823d2f5", "0.3.0": "f6c216e4", "0.4.0": "b7eac5ec", "0.5.0": "60bccc7c"}
+COMMITS = {"0.2.0": "b823d2f5", "0.3.0": "f6c216e4", "0.4.0": "b7eac5ec", "0.5.0": "60bccc7c",
+           "0.6.0": "58adfec0"}
 LAST_VERSION = list(COMMITS)[-1]
 
 
