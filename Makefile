@@ -2,7 +2,7 @@
 MODE    ?= release
 B       := build/$(MODE)
 PREFIX  ?= /usr/local
-VERSION := 0.6.0
+VERSION := 0.7.0
 
 CFLAGS ?= -O2 -g
 ifeq ($(MODE),fuzz)

@@ -56,7 +56,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: twinring:0.6.0
+          image: twinring:0.7.0
           command: [twinring-proxy, -c, /etc/twinring/proxy.yml]
           ports:
             - {name: memcache, containerPort: 11211}
@@ -78,7 +78,7 @@ spec:
             - {name: config, mountPath: /etc/twinring, readOnly: true}
             - {name: run, mountPath: /run/twinring}
         - name: agent
-          image: twinring:0.6.0
+          image: twinring:0.7.0
           command: [twinring-agent, -c, /etc/twinring/agent.yml,
                     "--source=$(TWINRING_SOURCE)", "--id=$(POD_NAME)"]
           env:

@@ -36,7 +36,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: twinring:0.6.0
+          image: twinring:0.7.0
           command: [twinring-proxy, -c, /etc/twinring/proxy.yml]
           ports:
             - {name: proxy-metrics, containerPort: 9150}

@@ -8,7 +8,7 @@ from harness.checkers.advice import Operator, Site, enters
 from harness.env import wait_for
 from harness.pools.dns_pool import needs_root
 from harness.pools.headless import Headless, HeadlessSite, keep_reading, page_of
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import programs_of
 from harness.processes.proxy import Proxy
 from harness.processes.servers import Redis
 
@@ -53,7 +53,7 @@ def test_a_pool_that_gives_up_dns_is_advised_to_replace(world):
 @pytest.mark.parametrize("older", ["agent", "proxy"])
 def test_beside_an_older_program(world, older):
     """Nobody tells the screen whether the pool has `dns`."""
-    program = programs_of(LAST_VERSION) / f"twinring-{older}"
+    program = programs_of("0.5.0") / f"twinring-{older}"
     site = HeadlessSite(world, Headless(world))
     site.proxy.kill()
     site.agent.kill()

@@ -10,7 +10,7 @@ import pytest
 from harness.clients.wire import bulk, command, decode
 from harness.env import patience, scaled, wait_for
 from harness.pools.promotions import OK, Fleet, info, label
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import programs_of
 from harness.processes.proxy import pool
 
 JOBS = [b"job %d" % i for i in range(6)]
@@ -158,7 +158,7 @@ def test_saved_elements_return_to_their_database_and_an_older_proxy_leaves_them(
     folder = world.dir / "old.elements"
     subprocess.run(["cp", "-r", path.parent, folder], check=True)
     (folder / "z.json").write_text('{"format": 4, "pops": [1]}')
-    old.argv[0] = programs_of(LAST_VERSION) / "twinring-proxy"
+    old.argv[0] = programs_of("0.5.0") / "twinring-proxy"
     old.launch()
     wait_for(lambda: "1 pops are lost" in old.log(), patience(20), "the older proxy to look")
     old.stop()

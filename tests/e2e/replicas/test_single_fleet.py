@@ -425,6 +425,9 @@ def test_a_registered_older_host_prevents_it(world, plane, host, said):
     assert distribution(plane) == "single"
 
 
+BEFORE_SINGLE = [version for version in COMMITS if version < "0.6.0"]
+
+
 def run_as(process, version):
     process.argv[0] = programs_of(version) / process.argv[0].name
     return process
@@ -444,7 +447,7 @@ def beside_another_pool(world, plane):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", BEFORE_SINGLE)
 @pytest.mark.parametrize("joins", ["proxy", "host"])
 def test_older_programs_that_join_serve_only_the_other_pools(world, plane, joins, version):
     fleet, spare = beside_another_pool(world, plane)
@@ -462,7 +465,7 @@ def test_older_programs_that_join_serve_only_the_other_pools(world, plane, joins
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", BEFORE_SINGLE)
 def test_an_older_host_with_the_earlier_pool_reaches_only_database_0(world, plane, version):
     fleet = Fleet(world, plane, allow_flush=True).start()
     agent = run_as(plane.agent_unstarted(), version).launch()
@@ -489,7 +492,7 @@ def test_an_older_host_with_the_earlier_pool_reaches_only_database_0(world, plan
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", BEFORE_SINGLE)
 def test_an_older_coordinator_leaves_the_pool_to_a_newer_one(world, plane, version):
     fleet, spare = beside_another_pool(world, plane)
     primary, state = fleet.primary(), plane.raw("pools/p/state")
