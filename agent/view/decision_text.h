@@ -13,8 +13,8 @@
 
 #include <jansson.h>
 
-/* Add the member "text" to the entry. The text describes everything except the time, the author and
- * the pool. */
+/* Mask the entry's secret values, and add the member "text". The text describes everything except
+ * the time, the author and the pool. */
 void decision_add_text(json_t *entry);
 
 #endif

@@ -8,6 +8,7 @@
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "common/base/memory.h"
+#include "common/model/pool/secret_mask.h"
 
 enum { NEWS_BYTES = 1000, VALUE_CHARS = 120 };
 
@@ -60,11 +61,6 @@ static void add_servers(struct news *n, const struct pool_spec *from, const stru
 	json_decref(diff);
 }
 
-static bool may_be_secret(const char *path)
-{
-	return strstr(path, "auth") != NULL || strstr(path, "users") != NULL;
-}
-
 /* Releases both documents. */
 static void add_differences(struct news *n, json_t *was, json_t *is)
 {
@@ -74,7 +70,7 @@ static void add_differences(struct news *n, json_t *was, json_t *is)
 		const char *at = out_string(d, "at");
 		char *from = json_dumps(json_object_get(d, "from"), JSON_ENCODE_ANY);
 		char *to = json_dumps(json_object_get(d, "to"), JSON_ENCODE_ANY);
-		if (may_be_secret(at)) news_add(n, "~ %s changed", at);
+		if (secret_may_be_at(slice_of(at))) news_add(n, "~ %s changed", at);
 		else news_add(n, "~ %s: %.*s -> %.*s", at, VALUE_CHARS, from, VALUE_CHARS, to);
 		free(from);
 		free(to);

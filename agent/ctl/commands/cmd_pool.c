@@ -242,11 +242,17 @@ const struct ctl_command cmd_pool_add = {
 
 /* --- set ----------------------------------------------------------------------------------- */
 
-/* "timeout_ms=200 health.fall=5"; secrets cannot be there. */
+/* "timeout_ms=200 redis_users=<masked>", for the log, which the web page shows to anyone. */
 static void put_assignments(const struct args *a, struct scratch *out)
 {
-	for (unsigned i = 1; i < a->count; i++)
-		scratch_printf(out, "%s%.200s", i > 1 ? " " : "", a->operands[i]);
+	for (unsigned i = 1; i < a->count; i++) {
+		const char *text = a->operands[i];
+		const struct slice key = { text, strcspn(text, "=") };
+		if (i > 1) scratch_puts(out, SLICE(" "));
+		if (secret_may_be_at(key) && strlen(text) > key.n + 1)
+			scratch_printf(out, "%.*s=" SECRET_MASK, (int)key.n, text);
+		else scratch_printf(out, "%.200s", text);
+	}
 }
 
 static enum ctl_exit pool_set_run(struct ctl *c, const struct args *a)
@@ -345,14 +351,25 @@ static void history_print(const json_t *specs)
 	table_print(&t, "no earlier specs");
 }
 
+static json_t *history_spec_json(const struct ctl *c, const char *text)
+{
+	struct scratch with_hashes = { 0 }, shown = { 0 };
+	if (c->secrets) return json_string(text);
+	spec_show_text(c, slice_of(text), &with_hashes);
+	secret_mask_hashes(scratch_slice(&with_hashes), &shown);
+	json_t *out = json_stringn(shown.p, shown.n);
+	scratch_fini(&with_hashes);
+	scratch_fini(&shown);
+	return out != NULL ? out : json_null();
+}
+
 static enum ctl_exit pool_history_run(struct ctl *c, const struct args *a)
 {
 	json_t *specs, *one;
 	size_t i;
 	enum ctl_exit e = earlier_read(c, a->operands[0], &specs);
 	json_array_foreach (specs, i, one)
-		json_object_set_new(one, "spec",
-				    spec_show_json(c, slice_of(out_string(one, "spec"))));
+		json_object_set_new(one, "spec", history_spec_json(c, out_string(one, "spec")));
 	if (e == CTL_OK && c->json) out_json(json_incref(specs));
 	else if (e == CTL_OK) history_print(specs);
 	json_decref(specs);

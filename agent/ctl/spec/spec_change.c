@@ -318,6 +318,7 @@ enum ctl_exit history_read(struct ctl *c, const char *pool, json_t **out)
 		snprintf(path, sizeof(path), "%s/%s", dir, names.names[i - 1]);
 		struct client_node n = client_get(c->client, path, CLIENT_ONCE);
 		json_t *doc = n.rc == STORE_OK ? json_loadb(n.data, n.n, 0, NULL) : NULL;
+		secret_mask_change(doc);
 		if (json_is_object(doc)) json_array_append(*out, doc);
 		if (n.rc != STORE_OK && n.rc != STORE_NO_NODE) rc = n.rc;
 		json_decref(doc);

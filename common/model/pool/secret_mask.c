@@ -104,3 +104,56 @@ void secret_mask_text(struct slice text, const struct pool_spec *known, struct s
 	}
 	scratch_put(out, copied, (size_t)(end - copied));
 }
+
+void secret_mask_hashes(struct slice text, struct scratch *out)
+{
+	enum { HASH_CHARS = 64 };
+	for (size_t at = 0; at < text.n; at++) {
+		scratch_put(out, text.p + at, 1);
+		if (text.p[at] != '#') continue;
+		size_t n = 0;
+		while (at + 1 + n < text.n && isxdigit((unsigned char)text.p[at + 1 + n])) n++;
+		if (n < HASH_CHARS) continue;
+		scratch_puts(out, SLICE(SECRET_MASK));
+		at += n;
+	}
+}
+
+bool secret_may_be_at(struct slice path)
+{
+	static const char *const options[] = { "auth", "sentinel_auth", "redis_users",
+					       "sasl_users" };
+	for (size_t at = 0, end; at < path.n; at = end + 1) {
+		for (end = at; end < path.n && is_word(path.p[end]);) end++;
+		for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+			if (slice_eq((struct slice){ path.p + at, end - at }, slice_of(options[i])))
+				return true;
+	}
+	return false;
+}
+
+/* True if the text after "KEY=" shows no value: the value is masked, or the edit removes KEY. */
+static bool shows_no_value(const char *value)
+{
+	if (slice_begins(slice_of(value), SLICE(SECRET_MASK))) value += strlen(SECRET_MASK);
+	if (*value != ' ') return *value == '\0';
+	for (value++; is_word(*value) || *value == '.';) value++;
+	return *value == '=';
+}
+
+void secret_mask_change(json_t *entry)
+{
+	const char *what = json_string_value(json_object_get(entry, "what"));
+	for (const char *word = what; word != NULL && *word != '\0';) {
+		const struct slice key = { word, strcspn(word, "= ") };
+		const char *after = word + key.n;
+		if (*after == '=' && secret_may_be_at(key) && !shows_no_value(after + 1)) {
+			json_object_set_new(
+			    entry, "what",
+			    json_sprintf("%.*s=" SECRET_MASK, (int)(after - what), what));
+			return;
+		}
+		word += strcspn(word, " ");
+		word += strspn(word, " ");
+	}
+}

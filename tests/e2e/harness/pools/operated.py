@@ -53,6 +53,14 @@ class OperatedPool:
         """Start the agent or a proxy again, as the program under test."""
         self.run_as(process, CTL.parent)
 
+    def upgrade_all(self):
+        for process in (self.agent, *self.proxies):
+            self.upgrade(process)
+        self.use_new_ctl()
+
+    def use_new_ctl(self):
+        self.ctl_program = CTL
+
     def run_as(self, process, programs):
         """Start the agent or a proxy again, from this folder of programs."""
         process.stop()
