@@ -43,8 +43,9 @@ static enum pass_next restore_newer_state(struct pool_pass *p)
 
 static enum pass_next read_options(struct pool_pass *p)
 {
+	const bool is_read = options_read_in_force(p->mp, p->spec);
 	options_read_spec(p->mp, p->spec);
-	if (!options_read_in_force(p->mp, p->spec)) return PASS_END;
+	if (!is_read) return PASS_END;
 	dns_spec_update(p->mp, p->spec);
 	return PASS_GO_ON;
 }

@@ -22,12 +22,50 @@ void view_path(const char *pool, const char *part, char path_out[STORE_PATH_MAX]
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-static void view_parse_spec(struct pool_view *v)
+struct spec *view_read_policy(struct store_client *c, const char *pool,
+			      const struct pool_state *state)
+{
+	char path[STORE_PATH_MAX];
+	struct spec *options = NULL;
+	struct config_issues issues = { 0 };
+	if (state->policy[0] == '\0') return NULL;
+	snprintf(path, sizeof(path), "pools/%.200s/policies/%s", pool, state->policy);
+	struct client_node n = client_get(c, path, CLIENT_ONCE);
+	if (n.rc == STORE_OK) spec_parse(n.data, n.n, pool, path, &options, &issues);
+	config_issues_fini(&issues);
+	client_node_fini(&n);
+	return options;
+}
+
+static void view_parse_spec_as(struct pool_view *v, enum omitted_mode omitted)
 {
 	char label[STORE_PATH_MAX];
 	if (v->spec_node.rc != STORE_OK) return;
+	spec_free(&v->spec);
+	config_issues_fini(&v->issues);
 	view_path(v->name, "spec", label);
-	spec_parse(v->spec_node.data, v->spec_node.n, v->name, label, &v->spec, &v->issues);
+	spec_parse_as((struct slice){ v->spec_node.data, v->spec_node.n }, omitted, v->name, label,
+		      &v->spec, &v->issues);
+}
+
+/* Finds the mode in force, too. The policy is read only if the spec does not tell that mode. */
+static void view_parse_spec(struct store_client *c, struct pool_view *v)
+{
+	struct pool_state state = { 0 };
+	struct err_at unused;
+	const struct slice text = { v->state_node.data, v->state_node.n };
+	const bool has_state =
+	    v->state_node.rc == STORE_OK && pool_state_parse(text, &state, &unused) == ERR_NONE;
+	const bool is_applied =
+	    has_state && state.spec_version == (uint64_t)v->spec_node.stat.mzxid;
+	view_parse_spec_as(v, is_applied ? OMITTED_FOLLOWS_OPTIONS : OMITTED_IS_STORAGE);
+	const bool states_mode = v->spec != NULL && !v->spec->mode_assumed;
+	struct spec *policy =
+	    has_state && !(is_applied && states_mode) ? view_read_policy(c, v->name, &state) : NULL;
+	v->omitted = spec_omitted_mode(policy == NULL && is_applied ? v->spec : policy);
+	if (policy != NULL && !states_mode) view_parse_spec_as(v, v->omitted);
+	spec_free(&policy);
+	pool_state_fini(&state);
 }
 
 /* NULL: *at says why. */
@@ -92,7 +130,7 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 		found |= nodes[i].rc != STORE_NO_NODE && nodes[i].rc != STORE_INVALID;
 	}
 	if (!found) return STORE_NO_NODE;
-	if (parts & VIEW_SPEC) view_parse_spec(out);
+	if (parts & VIEW_SPEC) view_parse_spec(c, out);
 	const bool has_dns = view_has_dns(out);
 	if ((parts & VIEW_STATE) || has_dns) view_parse_state(c, out);
 	if (has_dns) view_complete_spec(out, out->spec);

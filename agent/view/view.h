@@ -27,6 +27,7 @@ struct pool_view {
 	struct client_node spec_node, state_node, status_node;
 	struct spec *spec;	     /* NULL: none, or invalid                          */
 	struct config_issues issues; /* of the spec                                     */
+	enum omitted_mode omitted;   /* for this spec and its edits; needs VIEW_SPEC */
 	bool is_closed;		     /* the reader may not read one of its rings         */
 	bool has_state;
 	struct pool_state state; /* when has_state                                  */
@@ -57,6 +58,10 @@ const struct pool_spec *view_pool(const struct pool_view *v);
 /* The pool after its transition; without a transition, the pool in force. NULL: neither is known.
  */
 const struct pool_spec *view_goal(const struct pool_view *v);
+/* The options in force, from the policy that `state` names. The caller frees them. NULL: there is
+ * no policy, or it cannot be read. */
+struct spec *view_read_policy(struct store_client *c, const char *pool,
+			      const struct pool_state *state);
 /* True if the spec is valid, and has the option `dns`. */
 bool view_has_dns(const struct pool_view *v);
 /* If `spec` has `dns`, give it the servers of view_goal(), if those are known. */

@@ -377,6 +377,7 @@ _twinringctl_command() {
 	('import') kind=file options=(
 	'--update[replace routes that differ; pools that exist stay as they are]'
 	'-u[replace routes that differ; pools that exist stay as they are]'
+	'--mode=[of Redis pools: storage, or cache if the data can be reloaded]:MODE:'
 	'--lose-keys[allow this change to make stored keys unreachable]'
 	'--store-port=[Dynomite: the port of Redis on the other nodes; default: as in `servers`]:PORT:'
 	'--own-host=[Dynomite: this node'\''s address, if the file has only a local one]:HOST:'

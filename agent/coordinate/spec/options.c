@@ -19,6 +19,7 @@ struct pool_options {
 	struct spec *spec;		      /* NULL: it cannot be parsed               */
 	char spec_ring[LABEL_RING_CHARS + 1]; /* pool_label_ring() of the ring that it wants */
 	char spec_sum[LABEL_RING_CHARS + 1];  /* of its text                                 */
+	enum omitted_mode omitted;	      /* with which it was parsed */
 	struct err_at refusal;
 	int64_t refusal_id; /* the spec whose refusal is in the log of decisions */
 	bool refused_now;   /* in this pass */
@@ -26,6 +27,7 @@ struct pool_options {
 	struct spec *in_force;
 	int64_t in_force_id;   /* state.spec_version ...                   */
 	char in_force_hex[65]; /* ... and state.policy when they were read */
+	bool is_pending;       /* their policy has not been read yet */
 	bool unwritten;	       /* they are known, but not in the tree yet  */
 	struct dns_source dns; /* of the spec in force, for the log: a policy lacks it */
 	bool knows_dns;
@@ -75,14 +77,20 @@ void options_read_spec(struct managed_pool *mp, const struct mirror_node *node)
 {
 	struct pool_options *o = mp->options;
 	note_dns_in_force(mp);
-	if (o->spec_id == node->stat.mzxid) return;
+	/* Nothing is applied while the policy is pending, so nothing is refused for its mode. */
+	const enum omitted_mode omitted =
+	    o->is_pending ? OMITTED_FOLLOWS_OPTIONS : spec_omitted_mode(o->in_force);
+	const bool may_change_mode = o->spec_id && (!o->spec || o->spec->mode_assumed) &&
+				     !o->is_pending && omitted != o->omitted;
+	if (o->spec_id == node->stat.mzxid && !may_change_mode) return;
 	char label[300];
 	struct config_issues issues = { 0 };
 	snprintf(label, sizeof(label), "pools/%.200s/spec", mp->name);
 	spec_free(&o->spec);
 	o->spec_id = node->stat.mzxid;
 	pool_state_spec_sum(node->data, o->spec_sum);
-	enum err e = spec_parse(node->data.p, node->data.n, mp->name, label, &o->spec, &issues);
+	o->omitted = omitted;
+	enum err e = spec_parse_as(node->data, omitted, mp->name, label, &o->spec, &issues);
 	for (uint32_t i = 0; e != ERR_NONE && i < issues.count; i++) {
 		if (issues.items[i].warning) continue;
 		options_refuse(mp, &issues.items[i].at);
@@ -228,7 +236,7 @@ static struct spec *parse_policy(struct managed_pool *mp, struct slice text, con
 {
 	struct spec *found = NULL;
 	struct config_issues issues = { 0 };
-	spec_parse(text.p, text.n, mp->name, label, &found, &issues);
+	spec_parse_as(text, OMITTED_FOLLOWS_OPTIONS, mp->name, label, &found, &issues);
 	config_issues_fini(&issues);
 	return found;
 }
@@ -259,14 +267,13 @@ static struct spec *read_named_policy(struct managed_pool *mp, bool *pending_out
 /* May the spec in the tree take the place of a missing policy? When it is the one that was applied
  * last. Also while keys are moving, as a new spec has to wait then, if it agrees with the
  * transition about what may be lost. */
-static bool spec_can_stand_in(const struct managed_pool *mp)
+static bool spec_can_stand_in(const struct managed_pool *mp, const struct spec *spec, int64_t id)
 {
-	const struct pool_options *o = mp->options;
-	if (!o->spec || dns_source_name(&o->spec->dns)) return false;
+	if (!spec || dns_source_name(&spec->dns)) return false;
 	if (mp->state.transition && !mp->state.policy[0])
 		return mp->state.transition->rules.storage ==
-		       (o->spec->mode == MODE_STORAGE && !o->spec->mode_assumed);
-	return mp->state.spec_version == (uint64_t)o->spec_id && !mp->state.undone[0];
+		       (spec->mode == MODE_STORAGE && !spec->mode_assumed);
+	return mp->state.spec_version == (uint64_t)id && !mp->state.undone[0];
 }
 
 /* The first release wrote no policy, and ran a Redis pool without `mode` as a cache. A transition
@@ -275,6 +282,7 @@ static bool spec_can_stand_in(const struct managed_pool *mp)
 static struct spec *read_stand_in(struct managed_pool *mp, const struct mirror_node *node)
 {
 	struct spec *spec = parse_policy(mp, node->data, "spec");
+	if (!spec_can_stand_in(mp, spec, node->stat.mzxid)) spec_free(&spec);
 	if (spec && spec->mode_assumed && !mp->state.policy[0]) spec->mode = MODE_CACHE;
 	return spec;
 }
@@ -282,16 +290,16 @@ static struct spec *read_stand_in(struct managed_pool *mp, const struct mirror_n
 bool options_read_in_force(struct managed_pool *mp, const struct mirror_node *spec)
 {
 	struct pool_options *o = mp->options;
-	bool pending = false;
+	o->is_pending = false;
 	if (!mp->has_state) return true;
 	if (o->in_force && o->in_force_id == (int64_t)mp->state.spec_version &&
 	    strcmp(o->in_force_hex, mp->state.policy) == 0)
 		return true;
 	spec_free(&o->in_force);
 	o->unwritten = false;
-	if (mp->state.policy[0]) o->in_force = read_named_policy(mp, &pending);
-	if (pending) return false;
-	if (!o->in_force && spec_can_stand_in(mp)) {
+	if (mp->state.policy[0]) o->in_force = read_named_policy(mp, &o->is_pending);
+	if (o->is_pending) return false;
+	if (!o->in_force && spec->state == MIRROR_OK) {
 		o->in_force = read_stand_in(mp, spec);
 		o->unwritten = o->in_force != NULL;
 	}

@@ -23,7 +23,8 @@ void options_forget(struct managed_pool *mp);
 
 /* --- the spec in the tree ------------------------------------------------------------------ */
 
-/* Parse it, unless it is the one that was parsed last. */
+/* Parse it, unless it is the one that was parsed last. Call options_read_in_force() first, because
+ * a spec without `mode` keeps the mode in force. */
 void options_read_spec(struct managed_pool *mp, const struct mirror_node *node);
 /* For a spec with `dns`: it has these servers now. Other servers make it count as a new spec. */
 void options_set_servers(struct managed_pool *mp, struct server_set servers);

@@ -49,7 +49,8 @@ static enum ctl_exit applied_text(void *ctx, const struct pool_view *now, struct
 	struct config_issues issues;
 	enum ctl_exit e = CTL_OK;
 	scratch_puts(text_out, scratch_slice(&file->text));
-	spec_parse(file->text.p, file->text.n, now->name, file->path, &wanted, &issues);
+	spec_parse_as(scratch_slice(&file->text), now->omitted, now->name, file->path, &wanted,
+		      &issues);
 	if (wanted != NULL) e = added_options_write(file->ctl, now, wanted->pool, text_out);
 	if (wanted != NULL && e == CTL_OK) e = keep_pins(now, wanted, text_out);
 	config_issues_fini(&issues);

@@ -26,14 +26,15 @@ static void diff_tell(const struct pool_view *v, const json_t *diff, const struc
 
 /* The spec that `import` would write for this pool. */
 static enum ctl_exit diff_spec_of_config(const struct args *a, const struct config *config,
-					 struct scratch *text_out)
+					 const struct pool_view *now, struct scratch *text_out)
 {
 	const char *name = a->operands[0], *prefix = prefix_of(a);
 	const struct pool_spec *p =
 	    slice_begins(slice_of(name), slice_of(prefix))
 		? topology_pool(config->topology, slice_of(name + strlen(prefix)))
 		: NULL;
-	struct import in = { 0 };
+	const bool is_cache = now->spec != NULL && now->spec->mode == MODE_CACHE;
+	struct import in = { .mode = is_cache ? MODE_CACHE : MODE_STORAGE };
 	if (p == NULL) {
 		ctl_say("%s has no pool or route '%s'", a->operands[1], name);
 		return CTL_REFUSED;
@@ -113,8 +114,9 @@ static enum ctl_exit diff_run(struct ctl *c, const struct args *a)
 	if (e == CTL_OK && json_object_get(routes, name) != NULL) {
 		e = diff_route(c, name, json_object_get(routes, name));
 	} else if (e == CTL_OK) {
-		if (config != NULL) e = diff_spec_of_config(a, config, &file);
-		if (e == CTL_OK) e = views_read(c, name, VIEW_SPEC | VIEW_STATE, &views);
+		e = views_read(c, name, VIEW_SPEC | VIEW_STATE, &views);
+		if (e == CTL_OK && config != NULL)
+			e = diff_spec_of_config(a, config, views.items, &file);
 		if (e == CTL_OK && a->count == 2) e = gutter_default_keep(c, views.items, &file);
 		if (e == CTL_OK && a->count == 2)
 			e = gutter_default_keep_timeout(views.items, &file);

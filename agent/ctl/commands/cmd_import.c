@@ -170,6 +170,57 @@ static bool wants_gutter(const json_t *file, enum config_syntax syntax, const st
 	return p->auto_eject_hosts && !gutter_default_is_declined(json_object_get(pools, p->name));
 }
 
+/* Read the mode of a Redis pool that the tree has already. */
+static enum ctl_exit read_mode(struct ctl *c, const char *pool, bool *exists_out,
+			       enum pool_mode *mode_out)
+{
+	struct pool_view now = { 0 };
+	const enum ctl_exit e = ctl_open(c);
+	if (e != CTL_OK) return e;
+	const enum store_rc rc = view_read(c->client, pool, VIEW_SPEC, &now);
+	*exists_out = now.spec != NULL && now.spec->pool->protocol == PROTOCOL_REDIS;
+	if (*exists_out) *mode_out = now.spec->mode;
+	view_fini(&now);
+	return rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, pool);
+}
+
+/* If the file has pools with a cache's options, --mode is the answer for those alone. The others
+ * may have the only copy of their data. */
+static bool takes_stated_mode(const struct topology *file, const struct pool_spec *p)
+{
+	for (uint32_t i = 0; i < file->pool_count; i++)
+		if (import_cache_option(&file->pools[i]) != NULL)
+			return import_cache_option(p) != NULL;
+	return true;
+}
+
+/* A file never says whether a Redis may be flushed. The operator does, or has done so before. */
+static enum ctl_exit choose_mode(struct ctl *c, const struct args *a, const struct topology *file,
+				 const struct pool_spec *p, enum pool_mode *mode_out)
+{
+	const char *stated = args_option(a, "mode"), *option = import_cache_option(p);
+	*mode_out = MODE_STORAGE;
+	if (p->protocol != PROTOCOL_REDIS) return CTL_OK;
+	if (stated != NULL && takes_stated_mode(file, p)) {
+		if (strcmp(stated, pool_mode_name(MODE_CACHE)) == 0) *mode_out = MODE_CACHE;
+		return CTL_OK;
+	}
+	bool exists = false;
+	char *name = xasprintf("%s%s", prefix_of(a), p->name);
+	enum ctl_exit e = view_name_ok(name) ? CTL_OK : CTL_REFUSED;
+	if (e == CTL_OK && (c->source != NULL || !c->dry_run))
+		e = read_mode(c, name, &exists, mode_out);
+	if (e == CTL_OK && !exists && option != NULL) {
+		ctl_say("the Redis pool '%s' has '%s', as a cache does. " SPEC_MODE_QUESTION
+			" If so, add --mode cache, which lets its servers be flushed. If not, add "
+			"--mode storage. Nothing was changed",
+			name, option);
+		e = CTL_REFUSED;
+	}
+	free(name);
+	return e;
+}
+
 static enum ctl_exit import_config(struct ctl *c, const struct args *a, const struct config *config,
 				   struct slice text)
 {
@@ -184,7 +235,9 @@ static enum ctl_exit import_config(struct ctl *c, const struct args *a, const st
 	all.items = xcalloc(all.count + 1, sizeof(*all.items));
 	all.pools.pools = xcalloc(all.count + 1, sizeof(*all.pools.pools));
 	for (uint32_t i = 0; i < all.count && e == CTL_OK; i++) {
-		e = import_make(&all.items[i], &t->pools[i], config->syntax, prefix_of(a));
+		e = choose_mode(c, a, t, &t->pools[i], &all.items[i].mode);
+		if (e == CTL_OK)
+			e = import_make(&all.items[i], &t->pools[i], config->syntax, prefix_of(a));
 		all.items[i].wants_gutter = wants_gutter(file, config->syntax, &t->pools[i]);
 		if (e == CTL_OK && !has_tree && all.items[i].wants_gutter)
 			e = gutter_default_add(c, all.items[i].name, &all.items[i].text);
@@ -226,9 +279,18 @@ static enum ctl_exit import_run(struct ctl *c, const struct args *a)
 {
 	struct config *config = NULL;
 	struct scratch text = { 0 };
+	const char *mode = args_option(a, "mode");
+	const bool is_cache = mode != NULL && strcmp(mode, pool_mode_name(MODE_CACHE)) == 0;
+	if (mode != NULL && !is_cache && strcmp(mode, pool_mode_name(MODE_STORAGE)) != 0) {
+		ctl_say("--mode must be storage or cache");
+		return CTL_USAGE;
+	}
 	enum ctl_exit e = text_read(a->operands[0], &text);
 	if (e == CTL_OK) e = config_take(a, a->operands[0], scratch_slice(&text), &config);
-	if (e == CTL_OK && config->dynomite != NULL) {
+	if (e == CTL_OK && config->dynomite != NULL && is_cache) {
+		ctl_say("a dyn_o_mite.yml becomes a storage pool: remove --mode");
+		e = CTL_USAGE;
+	} else if (e == CTL_OK && config->dynomite != NULL) {
 		e = import_dynomite(c, a, config->dynomite);
 	} else if (e == CTL_OK && (args_option(a, "store-port") || args_option(a, "own-host"))) {
 		ctl_say("--store-port and --own-host are only for a dyn_o_mite.yml");
@@ -243,6 +305,7 @@ static enum ctl_exit import_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option import_options[] = {
 	{ "update", 'u', NULL, "replace routes that differ; pools that exist stay as they are" },
+	{ "mode", 0, "MODE", "of Redis pools: storage, or cache if the data can be reloaded" },
 	LOSE_KEYS_OPTION,
 	DYNOMITE_OPTIONS,
 	FILE_OPTIONS,
@@ -259,9 +322,9 @@ const struct ctl_command cmd_import = {
 	    "libketama's list of servers becomes one pool with distribution ketama_rj, named "
 	    "after\n"
 	    "the file or by --name.\n"
-	    "Redis becomes a storage pool (mode: storage), or a cache where auto_eject_hosts is "
-	    "true.\n"
-	    "auto_eject_hosts is dropped, because it prevents moving keys. Such a pool gets\n"
+	    "Redis becomes a storage pool, unless you pass --mode cache. New Redis pools with a\n"
+	    "cache's options, such as auto_eject_hosts, need --mode, and only they get it.\n"
+	    "auto_eject_hosts is dropped, because it prevents moving keys. Such a cache gets\n"
 	    "gutter_ms: 60000 instead, as in pool add.\n"
 	    "A dyn_o_mite.yml becomes one storage pool: its own rack has the primaries, and racks "
 	    "with\n"

@@ -203,7 +203,7 @@ static enum ctl_exit pool_add_run(struct ctl *c, const struct args *a)
 	if (!view_name_ok(pool)) return CTL_REFUSED;
 	enum ctl_exit e = ctl_open(c);
 	if (e != CTL_OK) return e;
-	enum store_rc rc = view_read(c->client, pool, 0, &now);
+	enum store_rc rc = view_read(c->client, pool, VIEW_SPEC, &now);
 	if (rc == STORE_OK && now.spec_node.rc == STORE_OK) {
 		ctl_say("pool '%s' exists already: see pool set", pool);
 		e = CTL_REFUSED;

@@ -453,7 +453,8 @@ static enum ctl_exit ring_run(struct ctl *c, const struct args *a)
 	struct config_issues issues = { 0 };
 	enum ctl_exit e = text_read(a->operands[1], &text);
 	if (e == CTL_OK &&
-	    spec_parse(text.p, text.n, a->operands[0], a->operands[1], &spec, &issues) != ERR_NONE)
+	    spec_parse_as(scratch_slice(&text), OMITTED_FOLLOWS_OPTIONS, a->operands[0],
+			  a->operands[1], &spec, &issues) != ERR_NONE)
 		e = CTL_REFUSED;
 	out_issues(&issues);
 	if (e == CTL_OK && spec->pool->server_count == 0) {

@@ -36,24 +36,29 @@ static bool import_is_faithful(const struct import *in, const struct pool_spec *
 	return same;
 }
 
-/* May nothing in this pool be lost? Its file does not say so. A pool whose keys change servers as
- * soon as one fails can only be a cache; any other Redis may be a store, and is treated with the
- * care that a store needs. */
-static bool import_is_store(const struct pool_spec *p)
+const char *import_cache_option(const struct pool_spec *p)
 {
-	return p->protocol == PROTOCOL_REDIS && !p->auto_eject_hosts && p->gutter_ms == 0 &&
-	       p->failover != FAILOVER_POOL && p->distribution != RING_RANDOM;
+	if (p->protocol != PROTOCOL_REDIS) return NULL;
+	if (p->auto_eject_hosts) return "auto_eject_hosts";
+	if (p->gutter_ms > 0) return "gutter_ms";
+	if (p->failover == FAILOVER_POOL) return "failover";
+	return p->distribution == RING_RANDOM ? "distribution: random" : NULL;
+}
+
+static bool import_is_store(const struct import *in, const struct pool_spec *p)
+{
+	return p->protocol == PROTOCOL_REDIS && in->mode == MODE_STORAGE;
 }
 
 void import_explain(const struct import *in, const struct pool_spec *p)
 {
-	if (import_is_store(p))
+	if (import_is_store(in, p))
 		out_note("%s: imported as a storage pool (mode: storage): its servers are never "
 			 "flushed, and no key may be lost. %s",
 			 in->name, ADVISE(MAKE_CACHE, .pool = in->name));
 	else if (p->protocol == PROTOCOL_REDIS)
-		out_note("%s: imported as a cache (mode: cache), since its keys change servers "
-			 "when one fails: a server that fails is flushed before it serves again",
+		out_note("%s: imported as a cache (mode: cache): a server that fails is flushed "
+			 "before it serves again",
 			 in->name);
 	if (p->auto_eject_hosts)
 		out_note("%s: auto_eject_hosts is left out, as no keys can be moved with it. The "
@@ -94,10 +99,11 @@ enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 			  enum config_syntax syntax, const char *prefix)
 {
 	struct pool_spec pool = *from; /* its texts are borrowed */
-	bool store = import_is_store(from);
+	bool store = import_is_store(in, from);
 	pool.auto_eject_hosts = false;
 	/* mcrouter gives no keys of a dead server to its neighbours: its routes decide. */
-	if (store || syntax == CONFIG_MCROUTER) pool.failover = FAILOVER_ERROR;
+	if (store ? pool.failover != FAILOVER_POOL : syntax == CONFIG_MCROUTER)
+		pool.failover = FAILOVER_ERROR;
 	else if (pool.protocol == PROTOCOL_REDIS) pool.transactions = TRANSACTIONS_PER_SERVER;
 	json_t *doc = import_document(&pool, store);
 	in->name = xasprintf("%s%s", prefix, pool.name);

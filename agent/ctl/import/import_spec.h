@@ -13,6 +13,7 @@
 /* One pool on its way into the tree. */
 struct import {
 	char *name;
+	enum pool_mode mode;
 	struct scratch text;
 	bool same;  /* the tree has it already, just so */
 	bool stays; /* the tree has it with another spec, which --update leaves alone */
@@ -21,6 +22,9 @@ struct import {
 	struct tombstone tombstone;
 };
 
+/* The name of an option of this Redis pool that only a cache can have, or NULL. */
+const char *import_cache_option(const struct pool_spec *p);
+/* Write the name and the text. The caller sets `in->mode`, which only a Redis pool uses. */
 enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 			  enum config_syntax syntax, const char *prefix);
 /* Tell the operator how the spec differs from the pool `p` of the file. */

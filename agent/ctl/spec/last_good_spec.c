@@ -41,25 +41,10 @@ static bool came_from_dns(const struct pool_view *v, const struct spec *options)
 		       LABEL_RING_CHARS - DNS_SUM_TEXT_CHARS) == 0;
 }
 
-/* Read the pool's options that are in force, from the "policy" node to which the pool's state
- * refers. Returns NULL if there is no such node, or if it cannot be read. */
-static struct spec *read_options(struct store_client *c, const struct pool_view *v)
-{
-	char path[STORE_PATH_MAX];
-	struct spec *options = NULL;
-	struct config_issues issues = { 0 };
-	if (v->state.policy[0] == '\0') return NULL;
-	snprintf(path, sizeof(path), "pools/%.200s/policies/%s", v->name, v->state.policy);
-	struct client_node n = client_get(c, path, CLIENT_ONCE);
-	if (n.rc == STORE_OK) spec_parse(n.data, n.n, v->name, path, &options, &issues);
-	config_issues_fini(&issues);
-	client_node_fini(&n);
-	return options;
-}
-
 static json_t *make_again(struct store_client *c, const struct pool_view *v)
 {
-	struct spec *options = view_goal(v) != NULL ? read_options(c, v) : NULL;
+	struct spec *options =
+	    view_goal(v) != NULL ? view_read_policy(c, v->name, &v->state) : NULL;
 	if (options == NULL) return NULL;
 	json_t *doc = spec_to_policy(options), *pool = pool_text_native(view_goal(v));
 	json_object_set(doc, "servers", json_object_get(pool, "servers"));

@@ -120,7 +120,7 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 	struct config_issues issues;
 	enum ctl_exit e = CTL_OK;
 	struct err_at at;
-	spec_parse(text.p, text.n, now->name, label, &spec, &issues);
+	spec_parse_as(text, now->omitted, now->name, label, &spec, &issues);
 	if (spec != NULL) view_complete_spec(now, spec);
 	/* The other checks would give advice that such a pool cannot follow. */
 	if (spec != NULL && !single_change_keeps_server(view_goal(now), spec->pool, &at)) {
@@ -132,7 +132,6 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 					 spec->pool, &at))
 			issues_add(&issues, &at);
 		check_shrink(now, spec, &issues);
-		if (spec_check_mode(spec, now->spec, &at) != ERR_NONE) issues_add(&issues, &at);
 	}
 	if (spec != NULL && c->client != NULL) {
 		if (!replica_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
@@ -161,7 +160,7 @@ void spec_show_text(const struct ctl *c, struct slice text, struct scratch *out)
 		scratch_put(out, text.p, text.n);
 		return;
 	}
-	spec_parse(text.p, text.n, "pool", "", &spec, &issues);
+	spec_parse_as(text, OMITTED_FOLLOWS_OPTIONS, "pool", "", &spec, &issues);
 	secret_mask_text(text, spec != NULL ? spec->pool : NULL, out);
 	config_issues_fini(&issues);
 	spec_free(&spec);
@@ -375,7 +374,7 @@ enum ctl_exit history_text(const char *pool, const char *text, bool confirm,
 	struct edit edits[WORDS + 1];
 	struct spec *spec = NULL;
 	struct config_issues issues;
-	spec_parse(text, strlen(text), pool, "history", &spec, &issues);
+	spec_parse_as(slice_of(text), OMITTED_FOLLOWS_OPTIONS, pool, "history", &spec, &issues);
 	uint32_t n = forget_words(spec, true, edits);
 	confirm = confirm && spec != NULL && !pool_is_cluster(spec->pool);
 	if (confirm)

@@ -209,10 +209,9 @@ static int server_address_cmp(const void *a, const void *b)
 	return order != 0 ? order : (int)x->endpoint.port - (int)y->endpoint.port;
 }
 
-static bool rule_storage_two_names(const struct spec *s)
+static bool has_address_twice(const struct spec *s)
 {
 	uint32_t count = 0;
-	if (s->mode != MODE_STORAGE) return false;
 	const struct server_spec **sorted = xcalloc(s->pool->server_count + 1, sizeof(*sorted));
 	for (uint32_t i = 0; i < s->pool->server_count; i++)
 		if (s->pool->servers[i].endpoint.host != NULL)
@@ -223,6 +222,11 @@ static bool rule_storage_two_names(const struct spec *s)
 		twice |= server_address_cmp(&sorted[i - 1], &sorted[i]) == 0;
 	free(sorted);
 	return twice;
+}
+
+static bool rule_storage_two_names(const struct spec *s)
+{
+	return s->mode == MODE_STORAGE && has_address_twice(s);
 }
 
 static bool rule_failover_self(const struct spec *s)
@@ -311,36 +315,59 @@ static const struct node *spec_place_of(const struct node *doc, const char *grou
 	return option != NULL ? option : at;
 }
 
-/* The first release wrote Redis pools without `mode`. Only an operator knows whether the data can
- * be had again, and a cache's servers may be emptied. So such a pool is a storage pool, unless it
- * has options that only a cache can have. */
-static void spec_assume_mode(struct spec *s, const struct node *doc, struct report *r)
+/* The name of an option whose value only a cache can have, or NULL. */
+static const char *find_cache_option(const struct spec *s, const struct node *doc)
 {
 	const struct pool_spec *p = s->pool;
-	if (p->protocol != PROTOCOL_REDIS || node_get(doc, "mode") != NULL) return;
-	if (pool_is_single(p)) {
+	if (p->auto_eject_hosts) return "auto_eject_hosts";
+	if (p->gutter_ms > 0) return "gutter_ms";
+	if (p->distribution == RING_RANDOM) return "distribution";
+	if (node_get(doc, "failover") != NULL && p->failover != FAILOVER_ERROR) return "failover";
+	if (node_get(doc, "on_rejoin") != NULL && s->on_rejoin == REJOIN_FLUSH) return "on_rejoin";
+	return has_address_twice(s) ? "servers" : NULL;
+}
+
+/* A cache's servers may be flushed, and only an operator knows whether the data can be reloaded. So
+ * no option makes a Redis pool a cache. */
+static void spec_assume_mode(struct spec *s, enum omitted_mode omitted, const struct node *doc,
+			     struct report *r)
+{
+	if (s->pool->protocol != PROTOCOL_REDIS || node_get(doc, "mode") != NULL) return;
+	if (pool_is_single(s->pool) && omitted != OMITTED_IS_CACHE) {
 		s->mode = MODE_STORAGE; /* it can have no other */
 		return;
 	}
-	const bool is_cache =
-	    p->auto_eject_hosts || p->distribution == RING_RANDOM ||
-	    (node_get(doc, "failover") != NULL && p->failover != FAILOVER_ERROR) ||
-	    (node_get(doc, "on_rejoin") != NULL && s->on_rejoin == REJOIN_FLUSH);
-	const char *outcome = "as a storage pool";
+	const char *option = find_cache_option(s, doc);
 	s->mode_assumed = true;
-	s->mode = is_cache ? MODE_CACHE : MODE_STORAGE;
-	if (is_cache) outcome = "as a cache, because its options do not fit a storage pool";
-	if (rule_storage_two_names(s)) {
-		/* A storage pool cannot have that. Its data is still kept through an ejection. */
-		outcome = "as a cache, because two of its servers have one address";
-		s->mode = MODE_CACHE;
+	s->mode = option != NULL || omitted == OMITTED_IS_CACHE ? MODE_CACHE : MODE_STORAGE;
+	if (option != NULL && omitted == OMITTED_IS_STORAGE) {
+		report_error(r, spec_place_of(doc, NULL, option), AT_KEY,
+			     "only a cache can have this '%s', and this Redis pool has no "
+			     "'mode'. " SPEC_MODE_QUESTION " If so, add 'mode: cache', which lets "
+			     "its servers be flushed. If not, change '%s'",
+			     option, option);
+		return;
+	}
+	/* Such a pool is a cache only because a storage pool cannot have its servers. */
+	if (has_address_twice(s)) {
 		s->on_rejoin = REJOIN_KEEP;
 		s->topology->pools[0].failover = FAILOVER_ERROR;
 	}
 	report_warning(r, spec_place_of(doc, NULL, "protocol"), AT_KEY,
-		       "this Redis pool has no 'mode' and counts %s: add 'mode: storage' if "
-		       "nothing in it may be lost, or 'mode: cache' if its servers may be flushed",
-		       outcome);
+		       "this Redis pool has no 'mode' and %s: add 'mode: storage' if nothing in it "
+		       "may be lost, or 'mode: cache' if its servers may be flushed",
+		       s->mode == MODE_CACHE ? "stays a cache" : "counts as a storage pool");
+}
+
+enum omitted_mode spec_omitted_mode(const struct spec *in_force)
+{
+	if (in_force == NULL || in_force->pool->protocol != PROTOCOL_REDIS ||
+	    in_force->mode == MODE_STORAGE)
+		return OMITTED_IS_STORAGE;
+	/* A cache that has kept its data so far must not get the defaults that flush it. */
+	const bool keeps_data =
+	    in_force->on_rejoin == REJOIN_KEEP && in_force->pool->failover == FAILOVER_ERROR;
+	return keeps_data ? OMITTED_FOLLOWS_OPTIONS : OMITTED_IS_CACHE;
 }
 
 static void spec_check_rules(const struct spec *s, const struct node *doc, struct report *r)
@@ -508,8 +535,8 @@ static void spec_keep_places(struct spec *s, const struct node *doc)
 	}
 }
 
-static void spec_read(struct spec *s, const char *pool_name, const struct node *doc,
-		      struct report *r)
+static void spec_read(struct spec *s, enum omitted_mode omitted, const char *pool_name,
+		      const struct node *doc, struct report *r)
 {
 	if (!settings_expect(doc, NODE_MAP, "the spec", r)) return;
 	report_duplicate_keys_deep(r, doc);
@@ -518,7 +545,7 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 		if (item != NULL) setting_read(item, s, child, r);
 	}
 	pool_read_native(&s->topology->pools[0], pool_name, doc, &spec_settings, r);
-	spec_assume_mode(s, doc, r);
+	spec_assume_mode(s, omitted, doc, r);
 	spec_finish(s, doc);
 	if (pool_is_cluster(s->pool)) spec_finish_cluster(s, doc, r);
 	const bool is_cache = s->mode == MODE_CACHE && !s->mode_assumed;
@@ -545,13 +572,20 @@ static struct node *spec_parse_text(const char *text, size_t n, struct report *r
 enum err spec_parse(const char *text, size_t n, const char *pool_name, const char *label,
 		    struct spec **out, struct config_issues *issues_out)
 {
+	return spec_parse_as((struct slice){ text, n }, OMITTED_IS_STORAGE, pool_name, label, out,
+			     issues_out);
+}
+
+enum err spec_parse_as(struct slice text, enum omitted_mode omitted, const char *pool_name,
+		       const char *label, struct spec **out, struct config_issues *issues_out)
+{
 	struct report r = { .label = label };
 	struct spec *s = spec_new(label);
-	struct node *doc = spec_parse_text(text, n, &r);
+	struct node *doc = spec_parse_text(text.p, text.n, &r);
 	*out = NULL;
 	*issues_out = (struct config_issues){ 0 };
-	helm_mark_read((struct slice){ text, n }, s->helm_release);
-	if (doc != NULL) spec_read(s, pool_name, doc, &r);
+	helm_mark_read(text, s->helm_release);
+	if (doc != NULL) spec_read(s, omitted, pool_name, doc, &r);
 	node_free(&doc);
 
 	enum err e = report_outcome(&r, NULL);
@@ -577,18 +611,6 @@ static enum err spec_outcome(struct report *r, struct err_at *where_out)
 	enum err e = report_outcome(r, where_out);
 	report_fini(r);
 	return e;
-}
-
-enum err spec_check_mode(const struct spec *wanted, const struct spec *before,
-			 struct err_at *where_out)
-{
-	struct report r = { .label = wanted->label };
-	if (wanted->mode_assumed && wanted->mode == MODE_CACHE && before != NULL &&
-	    before->mode == MODE_STORAGE)
-		SPEC_REPORT(&r, wanted, SPEC_AT_PROTOCOL,
-			    "this is a storage pool, and only a cache can have these options: add "
-			    "'mode: cache' if its servers may be flushed");
-	return spec_outcome(&r, where_out);
 }
 
 static void spec_check_loss(const struct spec *wanted, const char *what, uint64_t lost,
@@ -913,8 +935,8 @@ static const struct setting spec_items[] = {
 	{ .key = "mode", .type = SETTING_ENUM, FIELD(mode), .words = pool_mode_name,
 	  .def = "(cache for memcached, storage for Redis)",
 	  .help = "`storage`: a Redis pool that must not lose keys or return stale values. "
-		"`cache`: the coordinator may flush the pool's servers. A Redis pool without this "
-		"option gets [a warning](pools.md#a-redis-pool-without-a-mode)" },
+		"`cache`: the coordinator may flush the pool's servers. Without this option, a "
+		"Redis pool [keeps its mode](pools.md#a-redis-pool-without-a-mode)" },
 	{ .key = "dns", .type = SETTING_READER, .unit = "mapping",
 	  .help = "look up a cache's servers in DNS. See [pool dns](#pool-dns)" },
 	{ .key = "transition", .type = SETTING_ENUM, FIELD(transition), .words = transition_name,

@@ -26,6 +26,15 @@ enum pool_mode {
 	MODE_STORAGE, /* Redis as a store: nothing may be lost  */
 };
 
+/* The mode of a Redis pool whose spec has no `mode`. Only an operator can make a pool a cache. */
+enum omitted_mode {
+	OMITTED_IS_STORAGE, /* a new pool, or a storage pool: a cache's options are refused */
+	OMITTED_IS_CACHE,   /* a cache is in force, and stays one */
+	/* The pool is in force, and no record says that its servers may be flushed. It is a cache
+	 * only if it has a cache's options, as in the release that applied its spec. */
+	OMITTED_FOLLOWS_OPTIONS,
+};
+
 enum transition_kind {
 	TRANSITION_INSTANT,  /* the new ring at once                    */
 	TRANSITION_TWO_RING, /* step by step, keys are moved meanwhile  */
@@ -131,16 +140,21 @@ struct spec {
 	} places[SPEC_PLACE_MAX];
 };
 
-/* Parse and check the spec of the pool `pool_name`, YAML or JSON; `label` stands for the text in
- * messages. *out is set only when no issue is an error; free *issues_out either way. ERR_INVALID
+/* Parse and check the spec of the new pool `pool_name`, YAML or JSON; `label` stands for the text
+ * in messages. *out is set only when no issue is an error; free *issues_out either way. ERR_INVALID
  * otherwise. What needs the other pools is left to spec_check_failover. */
 enum err spec_parse(const char *text, size_t n, const char *pool_name, const char *label,
 		    struct spec **out, struct config_issues *issues_out);
 
-/* Refuses a spec that would turn a storage pool into a cache without saying `mode: cache`. `before`
- * is the spec in force, or NULL. */
-enum err spec_check_mode(const struct spec *wanted, const struct spec *before,
-			 struct err_at *where_out);
+/* As spec_parse(), for a pool that may be in force already. */
+enum err spec_parse_as(struct slice text, enum omitted_mode omitted, const char *pool_name,
+		       const char *label, struct spec **out, struct config_issues *issues_out);
+
+/* `in_force`: the pool's options in force; NULL for a new pool. */
+enum omitted_mode spec_omitted_mode(const struct spec *in_force);
+
+/* What a message asks before a Redis pool may become a cache. */
+#define SPEC_MODE_QUESTION "Can all its data be reloaded from elsewhere?"
 
 /* ERR_INVALID with *where_out when `wanted` loses more than max_shrink_percent of the servers, or
  * of the weight, that `current` has, and confirm_shrink_to is not the number of servers left. A

@@ -294,13 +294,15 @@ def test_warnings_are_shown_and_do_not_count(world, files):
 
 # --- import ------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("eject,mode", [("true", "cache"), ("false", "storage"), (None, "storage")])
-def test_an_imported_redis_says_what_it_is(files, eject, mode):
+@pytest.mark.parametrize("eject,stated", [("true", "cache"), ("true", "storage"), ("false", None),
+                                          (None, None), (None, "cache")])
+def test_an_imported_redis_says_what_it_is(files, eject, stated):
+    mode = stated or "storage"
     files("init")
     text = ("a:\n  listen: 127.0.0.1:1\n  hash: fnv1a_64\n  distribution: ketama\n  redis: true\n"
             + (f"  auto_eject_hosts: {eject}\n" if eject else "")
             + "  servers:\n   - 127.0.0.1:6379:1 s1\n   - 127.0.0.2:6379:1 s2\n")
-    done = files("import", files.file("n.yml", text))
+    done = files("import", files.file("n.yml", text), *(["--mode", stated] if stated else []))
     shown = files.json("pool", "show", "a")
     assert shown["spec"]["mode"] == mode and shown["text"].startswith(f"mode: {mode}\n")
     assert shown["spec"]["auto_eject_hosts"] is False and "auto_eject" not in shown["text"]

@@ -22,7 +22,6 @@ NUTCRACKER = """\
 """
 OBSTACLES = {
     "mode 'storage'": {"protocol": "redis", "mode": "storage"},
-    "'mode: cache'": {"protocol": "redis"},
     "redis_cluster": {**REDIS, "distribution": "redis_cluster", "servers": ["127.0.0.1:1"]},
     "replicas": {**REDIS, "promoted_by": "other"},
     "'rack'": {"rack": "a"},
@@ -75,7 +74,8 @@ def test_its_limits_hold_in_each_kind_of_file(tree, value, is_good):
 
 @pytest.mark.parametrize("options, expected", [
     ({}, 60000), (REDIS, 60000), ({"on_error": "miss"}, 60000), ({"gutter_ms": 20000}, 20000),
-    ({"gutter_ms": 0}, 0), ({"on_error": "error"}, 0), ({"failover": "error"}, 0)])
+    ({"gutter_ms": 0}, 0), ({"protocol": "redis"}, 0),
+    ({"on_error": "error"}, 0), ({"failover": "error"}, 0)])
 def test_pool_add_writes_it_unless_the_spec_says_otherwise(tree, options, expected):
     tree("pool", "add", "p", "--from", spec_file(tree, **options))
     assert gutter_of(tree) == expected
@@ -87,7 +87,7 @@ def test_import_writes_it_in_place_of_auto_eject_hosts(tree):
              "own": "redis: true\n  gutter_ms: 20000"}
     path = tree.file("n.yml", "".join(NUTCRACKER % (name, i, i, i, options)
                                       for i, (name, options) in enumerate(pools.items(), 1)))
-    tree("import", path)
+    tree("import", path, "--mode=cache")
     assert [gutter_of(tree, name) for name in pools] == [60000, 0, 0, 20000]
     assert tree.out("import", path).count("with the same spec") == len(pools)
     tree("pool", "set", "ejects", "gutter_ms=")  # as an older release has imported it

@@ -237,11 +237,45 @@ START_TEST(the_time_for_a_busy_primary_lengthens_no_other_wait)
 }
 END_TEST
 
-START_TEST(a_redis_pool_without_a_mode_keeps_its_data_if_it_can)
+static void good_in_force(const char *text, enum omitted_mode omitted)
+{
+	teardown();
+	ck_assert_int_eq(spec_parse_as(slice_of(text), omitted, "p", "f", &spec, &issues),
+			 ERR_NONE);
+}
+
+START_TEST(no_option_makes_a_new_redis_pool_a_cache)
 {
 	char text[300];
 	snprintf(text, sizeof(text), "protocol: redis\n%s", without_mode[_i].text);
-	good(text);
+	if (without_mode[_i].mode == MODE_STORAGE) {
+		good(text);
+		ck_assert_int_eq(spec->mode, MODE_STORAGE);
+		return;
+	}
+	ck_assert_int_eq(parse_n(text, strlen(text)), ERR_INVALID);
+	ck_assert_uint_eq(issues.error_count, 1);
+	ck_assert_ptr_nonnull(strstr(issues.items[0].at.why, SPEC_MODE_QUESTION));
+}
+END_TEST
+
+START_TEST(a_cache_in_force_stays_one_without_its_options)
+{
+	good("protocol: redis\nmode: cache\n" SERVERS);
+	good_in_force("protocol: redis\n" SERVERS, spec_omitted_mode(spec));
+	ck_assert_int_eq(spec->mode, MODE_CACHE);
+	good_in_force("protocol: redis\nmode: storage\n" SERVERS, spec_omitted_mode(spec));
+	ck_assert_int_eq(spec_omitted_mode(spec), OMITTED_IS_STORAGE);
+	good("mode: cache\n" SERVERS); /* memcached, whose flushes say nothing about a Redis */
+	ck_assert_int_eq(spec_omitted_mode(spec), OMITTED_IS_STORAGE);
+}
+END_TEST
+
+START_TEST(a_stored_redis_pool_without_a_mode_keeps_its_data_if_it_can)
+{
+	char text[300];
+	snprintf(text, sizeof(text), "protocol: redis\n%s", without_mode[_i].text);
+	good_in_force(text, OMITTED_FOLLOWS_OPTIONS);
 	ck_assert_int_eq(spec->mode, without_mode[_i].mode);
 	ck_assert_int_eq(spec->on_rejoin == REJOIN_KEEP, without_mode[_i].keeps_data);
 	ck_assert_int_eq(spec->pool->failover == FAILOVER_ERROR, without_mode[_i].keeps_data);
@@ -633,8 +667,9 @@ int main(void)
 	tcase_add_test(tc, storage_has_defaults_of_its_own);
 	tcase_add_test(tc, a_write_waits_in_hold_as_long_as_the_timeout_allows);
 	tcase_add_test(tc, the_time_for_a_busy_primary_lengthens_no_other_wait);
-	tcase_add_loop_test(tc, a_redis_pool_without_a_mode_keeps_its_data_if_it_can, 0,
-			    sizeof(without_mode) / sizeof(without_mode[0]));
+	ADD_LOOP(tc, no_option_makes_a_new_redis_pool_a_cache, without_mode);
+	tcase_add_test(tc, a_cache_in_force_stays_one_without_its_options);
+	ADD_LOOP(tc, a_stored_redis_pool_without_a_mode_keeps_its_data_if_it_can, without_mode);
 	ADD_LOOP(tc, refused, refusals);
 	tcase_add_test(tc, json_is_refused_with_its_place_too);
 	tcase_add_test(tc, binary_is_refused);

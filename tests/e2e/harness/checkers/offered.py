@@ -76,7 +76,8 @@ def command_lines(site, more_commands=()):
 
 
 def json_of(site, command):
-    done = site.try_ctl(*command.replace("NEW", address("m2")).split(), "--json")
+    answer = ["--mode=cache"] if command.startswith("import") else []  # for the pool `limits`
+    done = site.try_ctl(*command.replace("NEW", address("m2")).split(), *answer, "--json")
     if done.returncode != 0:
         return set()
     rest, found = done.stdout.strip(), set()

@@ -141,7 +141,7 @@ class Site:
                       for i, pool in enumerate(["pages", "sessions", "limits"])}
         (self.dir / "nutcracker.yml").write_text(yaml.safe_dump(nutcracker))
         self.ctl("init")
-        self.ctl("import", "nutcracker.yml")
+        self.ctl("import", "nutcracker.yml", "--mode=cache")  # for `limits` alone
         servers = json.dumps([f"{address(s)}:1 {s}" for s in POOLS["orders"]])
         self.ctl("pool", "add", "orders", "protocol=redis", "mode=storage", "hash=md5",
                  "timeout_ms=5000", f"servers={servers}")
