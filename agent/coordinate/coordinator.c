@@ -6,6 +6,7 @@
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/fault_log.h"
 #include "agent/coordinate/gutter_gauges.h"
+#include "agent/coordinate/host_releases.h"
 #include "agent/coordinate/nanny_choice.h"
 #include "agent/coordinate/origins_node.h"
 #include "agent/coordinate/pool/barrier.h"
@@ -33,6 +34,7 @@ struct coordinator {
 	struct coordination shared; /* all that the parts see */
 	struct routes_log routes;
 	struct fault_log faults;
+	struct host_releases releases;
 	struct restart_log restarts;
 	struct nanny_choice nannies;
 	struct origins_node origins;
@@ -228,6 +230,7 @@ static void coordinator_pass(void *ctx)
 		for (uint32_t i = 0; i < pools->count; i++)
 			if (!managed_pool_find(c, pools->names[i])) pool_add(c, pools->names[i]);
 		c->outdated = false;
+		host_releases_read(&coordinator->releases, c);
 		for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_pass(mp);
 		coordinator_free_removed(coordinator, pools);
 		barrier_deregister_silent(c);
@@ -269,6 +272,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	coordinator->unread_us = 0;
 	routes_log_forget(&coordinator->routes);
 	fault_log_forget(&coordinator->faults);
+	host_releases_forget(&coordinator->releases, c);
 	restart_log_forget(&coordinator->restarts);
 	nanny_choice_forget(&coordinator->nannies);
 	origins_node_forget(&coordinator->origins);
@@ -307,6 +311,7 @@ void coordinator_free(struct coordinator **c)
 	barrier_forget_silent(shared);
 	routes_log_forget(&(*c)->routes);
 	fault_log_forget(&(*c)->faults);
+	host_releases_forget(&(*c)->releases, shared);
 	restart_log_forget(&(*c)->restarts);
 	nanny_choice_forget(&(*c)->nannies);
 	origins_node_forget(&(*c)->origins);

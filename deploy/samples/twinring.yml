@@ -106,7 +106,7 @@ pools:
     # keyless_scripts: false          # run scripts and functions that name no keys
     # broadcast_scripts: false        # run scripts and functions that name no keys on every server
     # allow_config: false             # allow CONFIG SET and similar commands
-    # transactions: atomic            # or per_server, the default of a cache: for keys on several servers
+    # transactions: atomic            # or split_unwatched, per_server: for keys on several servers
     # keys_together: server           # when a command that needs its keys on one server may run
     # promoted_by: agent              # who makes a replica the primary; with `sentinels` the default is sentinel
     # write_copies: 2                 # instances that have a write before it is acknowledged; see the manual for the default

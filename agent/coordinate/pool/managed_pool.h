@@ -15,6 +15,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_POOL_MANAGED_POOL_H
 #define TWINRING_AGENT_COORDINATE_POOL_MANAGED_POOL_H
 
+#include "agent/change/older_host.h"
 #include "agent/coordinate/pool/address_set.h"
 #include "agent/health/members.h"
 #include "agent/promote/replica_link.h"
@@ -80,6 +81,8 @@ struct coordination {
 	char lineage[64];
 	uint64_t epoch_floor; /* an operator says that there have been epochs up to this one */
 	bool outdated;	      /* some state may only be written by a newer program           */
+	struct older_host older_host; /* among the registered hosts; valid with knows_releases */
+	bool knows_releases;
 	uint64_t pass_count;
 	struct managed_pool *passing; /* whose turn it is in this pass; or NULL */
 	/* managed_pool.c alone. */

@@ -115,6 +115,17 @@ void options_set_servers(struct managed_pool *mp, struct server_set servers)
 	o->refusal = (struct err_at){ 0 };
 }
 
+bool options_fit_to_hosts(struct managed_pool *mp, const struct pool_spec *current)
+{
+	struct spec *spec = mp->options->spec;
+	if (!spec->has_default_transactions && !older_host_new_value(spec, current)) return true;
+	if (!mp->c->knows_releases) return false;
+	if (spec->has_default_transactions)
+		spec->topology->pools[0].transactions =
+		    older_host_default_transactions(&mp->c->older_host, current);
+	return true;
+}
+
 void options_drop_shrink_confirmation(struct managed_pool *mp)
 {
 	mp->options->spec->confirm_shrink_to = 0;
@@ -284,6 +295,9 @@ static struct spec *read_stand_in(struct managed_pool *mp, const struct mirror_n
 	struct spec *spec = parse_policy(mp, node->data, "spec");
 	if (!spec_can_stand_in(mp, spec, node->stat.mzxid)) spec_free(&spec);
 	if (spec && spec->mode_assumed && !mp->state.policy[0]) spec->mode = MODE_CACHE;
+	/* Older coordinators must be able to read the policy. */
+	if (spec && spec->has_default_transactions)
+		spec->topology->pools[0].transactions = TRANSACTIONS_PER_SERVER;
 	return spec;
 }
 

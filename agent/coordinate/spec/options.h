@@ -28,6 +28,9 @@ void options_forget(struct managed_pool *mp);
 void options_read_spec(struct managed_pool *mp, const struct mirror_node *node);
 /* For a spec with `dns`: it has these servers now. Other servers make it count as a new spec. */
 void options_set_servers(struct managed_pool *mp, struct server_set servers);
+/* Give it the defaults that all registered hosts can parse. `current` is the pool in force, or
+ * NULL. False: the spec must wait, because the hosts' releases have not been read yet. */
+bool options_fit_to_hosts(struct managed_pool *mp, const struct pool_spec *current);
 /* Its confirm_shrink_to counts no more, until the spec is written again. */
 void options_drop_shrink_confirmation(struct managed_pool *mp);
 /* NULL: it cannot be parsed. */

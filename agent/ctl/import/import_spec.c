@@ -22,6 +22,7 @@ static bool import_is_faithful(const struct import *in, const struct pool_spec *
 		/* Tokens of cas are tagged where rings change by steps: a pool here can grow. */
 		json_object_del(a, "cas_tags");
 		json_object_del(b, "cas_tags");
+		if (spec->has_default_transactions) json_object_del(b, "transactions");
 		/* The name of a failover pool may have got a prefix. */
 		if (pool->failover == FAILOVER_POOL) {
 			json_object_del(a, "failover");
@@ -89,7 +90,7 @@ static json_t *import_document(const struct pool_spec *pool, bool store)
 	if (pool->protocol == PROTOCOL_REDIS)
 		json_object_set_new(doc, "mode", json_string(store ? "storage" : "cache"));
 	/* What the mode says already. */
-	json_object_del(rest, store ? "failover" : "transactions");
+	if (store) json_object_del(rest, "failover");
 	json_object_update(doc, rest);
 	json_decref(rest);
 	return doc;
@@ -104,7 +105,6 @@ enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 	/* mcrouter gives no keys of a dead server to its neighbours: its routes decide. */
 	if (store ? pool.failover != FAILOVER_POOL : syntax == CONFIG_MCROUTER)
 		pool.failover = FAILOVER_ERROR;
-	else if (pool.protocol == PROTOCOL_REDIS) pool.transactions = TRANSACTIONS_PER_SERVER;
 	json_t *doc = import_document(&pool, store);
 	in->name = xasprintf("%s%s", prefix, pool.name);
 	if (pool.failover == FAILOVER_POOL)

@@ -509,9 +509,9 @@ static void spec_finish(struct spec *s, const struct node *doc)
 		if (node_get(doc, "failover") == NULL) p->failover = FAILOVER_ERROR;
 		if (node_get(doc, "on_rejoin") == NULL) s->on_rejoin = REJOIN_KEEP;
 	}
-	if (s->mode == MODE_CACHE && p->protocol == PROTOCOL_REDIS &&
-	    p->transactions == TRANSACTIONS_UNSAID)
-		p->transactions = TRANSACTIONS_PER_SERVER;
+	s->has_default_transactions = s->mode == MODE_CACHE && p->protocol == PROTOCOL_REDIS &&
+				      p->transactions == TRANSACTIONS_UNSAID;
+	if (s->has_default_transactions) p->transactions = TRANSACTIONS_SPLIT_UNWATCHED;
 	/* Without them a token given by one owner of a key could match at the other. */
 	if (s->transition == TRANSITION_TWO_RING && p->protocol == PROTOCOL_MEMCACHED &&
 	    node_get(doc, "cas_tags") == NULL)

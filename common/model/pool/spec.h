@@ -119,7 +119,8 @@ struct spec {
 	struct dns_source dns; /* if it is set, the text names no servers: see spec_set_servers() */
 	char helm_release[HELM_RELEASE_SIZE]; /* whose values the text is from; "": none */
 	enum pool_mode mode;
-	bool mode_assumed; /* a Redis pool whose text has no `mode`              */
+	bool mode_assumed;	       /* a Redis pool whose text has no `mode`              */
+	bool has_default_transactions; /* a Redis cache whose text has no `transactions` */
 	enum transition_kind transition;
 	uint32_t max_shrink_percent; /* 0..100                                                */
 	uint32_t confirm_shrink_to;  /* servers that shall be left; 0: not confirmed          */

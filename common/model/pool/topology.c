@@ -472,17 +472,23 @@ static json_t *token_to_json(const void *field)
 
 static const struct setting_ops token_ops = { .set = token_set, .to_json = token_to_json };
 
-/* --- transactions: atomic or per_server ---------------------------------------------------- */
+/* --- transactions -------------------------------------------------------------------------- */
+
+static const char *const transactions_words[] = {
+	[TRANSACTIONS_ATOMIC] = "atomic",
+	[TRANSACTIONS_PER_SERVER] = "per_server",
+	[TRANSACTIONS_SPLIT_UNWATCHED] = "split_unwatched",
+};
 
 static bool transactions_set(void *field, const struct node *value, char *why, size_t cap)
 {
-	bool text = value->kind == NODE_STRING,
-	     parts = text && strcmp(value->text, "per_server") == 0;
-	if (parts || (text && strcmp(value->text, "atomic") == 0)) {
-		*(enum transactions *)field = parts ? TRANSACTIONS_PER_SERVER : TRANSACTIONS_ATOMIC;
+	for (unsigned t = TRANSACTIONS_ATOMIC; t <= TRANSACTIONS_SPLIT_UNWATCHED; t++) {
+		if (value->kind != NODE_STRING || strcmp(value->text, transactions_words[t]) != 0)
+			continue;
+		*(enum transactions *)field = (enum transactions)t;
 		return true;
 	}
-	snprintf(why, cap, "must be atomic or per_server");
+	snprintf(why, cap, "must be atomic, split_unwatched or per_server");
 	return false;
 }
 
@@ -491,7 +497,7 @@ static json_t *transactions_to_json(const void *field)
 {
 	enum transactions t = *(const enum transactions *)field;
 	if (t == TRANSACTIONS_UNSAID) return NULL;
-	return json_string(t == TRANSACTIONS_PER_SERVER ? "per_server" : "atomic");
+	return json_string(transactions_words[t]);
 }
 
 static const struct setting_ops transactions_ops = { .set = transactions_set,

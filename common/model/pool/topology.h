@@ -81,9 +81,10 @@ struct server_spec {
 };
 
 enum transactions {
-	TRANSACTIONS_UNSAID,	 /* not set: as ATOMIC; `mode: cache` makes it PER_SERVER */
-	TRANSACTIONS_ATOMIC,	 /* refused               */
-	TRANSACTIONS_PER_SERVER, /* each runs its own part */
+	TRANSACTIONS_UNSAID,	      /* not set: as ATOMIC; a spec gives a cache another default */
+	TRANSACTIONS_ATOMIC,	      /* refused               */
+	TRANSACTIONS_PER_SERVER,      /* each runs its own part */
+	TRANSACTIONS_SPLIT_UNWATCHED, /* as ATOMIC after WATCH, else as PER_SERVER */
 };
 
 enum keys_together { KEYS_TOGETHER_SERVER, KEYS_TOGETHER_TAG };

@@ -78,7 +78,7 @@ bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 	/* If the whole transaction will run on one server, do not check its commands one by one.
 	 * EXEC checks all their keys together, and adds to `keys_by_chance` only once. */
 	if (c->session.in_transaction && !needs_one_tag(entry) &&
-	    !transaction_runs_per_server(entry))
+	    !transaction_runs_per_server(c, entry))
 		return false;
 	for (uint32_t i = 0; i < cmd->key_count; i++) compared_keys_add(&set, command_key(cmd, i));
 	if (!compared_keys_refuses(&set, c, cmd->info)) return false;
@@ -90,7 +90,7 @@ bool client_refuses_exec_apart(struct client_conn *c, const struct route *entry,
 			       const struct command *exec)
 {
 	const struct transaction *t = c->transaction;
-	if (!t || (t->keys < 2 && !c->guard) || transaction_runs_per_server(entry)) return false;
+	if (!t || (t->keys < 2 && !c->guard) || transaction_runs_per_server(c, entry)) return false;
 	struct compared_keys set = { .core = &c->worker->core, .entry = entry };
 	struct parser p = { .learnt = set.core->parser.learnt };
 	struct command cmd;

@@ -67,10 +67,21 @@ bool transaction_may_part(struct core *core, const struct route *entry, struct s
 	return good;
 }
 
-bool transaction_runs_per_server(const struct route *entry)
+static bool pool_splits_unwatched(const struct server_pool *pool)
 {
-	return entry->pool->spec->transactions == TRANSACTIONS_PER_SERVER &&
-	       entry == entry->pool->root;
+	return pool->spec->transactions == TRANSACTIONS_PER_SERVER ||
+	       pool->spec->transactions == TRANSACTIONS_SPLIT_UNWATCHED;
+}
+
+bool transaction_splits_unwatched(const struct route *entry)
+{
+	return pool_splits_unwatched(entry->pool) && entry == entry->pool->root;
+}
+
+bool transaction_runs_per_server(const struct client_conn *c, const struct route *entry)
+{
+	return transaction_splits_unwatched(entry) &&
+	       (!c->guard || entry->pool->spec->transactions == TRANSACTIONS_PER_SERVER);
 }
 
 /* Servers get some commands in another form, and those of the proxy not at all. */
@@ -99,7 +110,7 @@ struct slice transaction_text_to_run(struct client_conn *c, const struct route *
 	struct transaction *t = c->transaction;
 	if (t->has_forms) transaction_edit(c, entry);
 	const struct slice text = t->has_forms ? scratch_slice(&t->edited) : buf_slice(t->text);
-	if (t->splits && transaction_runs_per_server(entry) &&
+	if (t->splits && transaction_runs_per_server(c, entry) &&
 	    (entry->pool->in_transition || entry->pool->gutter ||
 	     !transaction_may_part(core, entry, text)))
 		client_spread_transaction(core, &entry->pool->limits, text, &t->spread);
@@ -117,7 +128,7 @@ void transaction_expect_results(struct request *req, const struct route *entry,
 struct slice transaction_cross_slot(const struct server_pool *pool)
 {
 	if (pool->slots) return SLICE("-CROSSSLOT Keys in request don't hash to the same slot\r\n");
-	if (pool->spec->transactions == TRANSACTIONS_PER_SERVER)
+	if (pool_splits_unwatched(pool))
 		return SLICE("-CROSSSLOT a command of this transaction has keys on different "
 			     "servers\r\n");
 	if (pool->limits.hides_options)
@@ -125,4 +136,12 @@ struct slice transaction_cross_slot(const struct server_pool *pool)
 		    "-CROSSSLOT the keys of this transaction are on different servers\r\n");
 	return SLICE("-CROSSSLOT the keys of this transaction are on different servers; with the "
 		     "pool's option 'transactions: per_server' each server runs its part\r\n");
+}
+
+struct slice transaction_watched_cross_slot(const struct server_pool *pool)
+{
+	if (pool->slots || pool->spec->transactions != TRANSACTIONS_SPLIT_UNWATCHED)
+		return transaction_cross_slot(pool);
+	return SLICE("-CROSSSLOT the keys of this transaction are on different servers; with WATCH "
+		     "they must share one, so give them the same hash tag\r\n");
 }

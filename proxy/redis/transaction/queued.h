@@ -42,8 +42,10 @@ void client_spoil_transaction(struct client_conn *c);
 /* Forget all that was queued. */
 void client_end_transaction(struct client_conn *c);
 
-/* True with `transactions: per_server`, where each server runs its own part of a transaction. */
-bool transaction_runs_per_server(const struct route *entry);
+/* True if each server runs its own part of a transaction without WATCH. */
+bool transaction_splits_unwatched(const struct route *entry);
+/* The same for this client's transaction, which may have watched keys. */
+bool transaction_runs_per_server(const struct client_conn *c, const struct route *entry);
 /* True if the transaction `text` can be split between servers. For that, the keys of each command
  * must all be on one server. During a transition (a ring change), a command also qualifies if all
  * its keys are moving to the same server. */
@@ -57,5 +59,7 @@ void transaction_expect_results(struct request *req, const struct route *entry,
 				const struct transaction *t);
 /* Returns the error reply for a transaction whose keys are on different servers. */
 struct slice transaction_cross_slot(const struct server_pool *pool);
+/* The same after WATCH. */
+struct slice transaction_watched_cross_slot(const struct server_pool *pool);
 
 #endif

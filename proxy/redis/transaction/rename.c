@@ -299,7 +299,7 @@ bool rename_crosses_servers(const struct client_conn *c, const struct route *ent
 {
 	return entry->pool->codec->protocol == PROTOCOL_REDIS &&
 	       (info->id == RESP_RENAME || info->id == RESP_RENAMENX || info->id == RESP_COPY) &&
-	       !c->session.in_transaction && transaction_runs_per_server(entry) &&
+	       !c->session.in_transaction && transaction_splits_unwatched(entry) &&
 	       entry->pool->spec->allow_scripts &&
 	       /* Not in a Redis Cluster: the scripts' lock key may be in another slot. */
 	       !entry->pool->slots;

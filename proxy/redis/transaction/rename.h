@@ -1,5 +1,5 @@
 /* rename.h - runs RENAME, RENAMENX and COPY when their two keys are on different servers. It
- * applies to pools with `transactions: per_server`. Each step is a Lua script.
+ * applies to pools that split transactions. Each step is a Lua script.
  *
  * - Step 1: read the source key, and lock it against other renames. Other writes are not blocked.
  * - Step 2: write the target key, and remember its previous value.

@@ -135,7 +135,8 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 	struct command cmd;
 	transaction_add_text(t, resp_exec);
 	const struct slice text = transaction_text_to_run(c, entry);
-	bool parts = transaction_runs_per_server(entry) && (t->commands > 1 || t->spread.n > 0) &&
+	bool parts = transaction_runs_per_server(c, entry) &&
+		     (t->commands > 1 || t->spread.n > 0) &&
 		     transaction_may_part(core, entry, text) && must_part(core, entry, text);
 	if (!resp_read_transaction(&core->parser, &entry->pool->limits, text,
 				   parts ? RESP_TRANSACTION_PARTS : RESP_TRANSACTION, &cmd)) {

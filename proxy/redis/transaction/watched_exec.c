@@ -385,7 +385,7 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 		for (uint32_t i = 0; i < cmd.key_count && !wrong; i++) {
 			const struct route *at =
 			    dual_locate_owner(entry, command_key(&cmd, i), &core->rng);
-			if (i > 0 && at != leaf) wrong = transaction_cross_slot(x->pool).p;
+			if (i > 0 && at != leaf) wrong = transaction_watched_cross_slot(x->pool).p;
 			leaf = at;
 		}
 		uint32_t part = exec_find_part(x, leaf);
@@ -402,7 +402,7 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 	/* Nor may a key change on one server while another runs the commands. */
 	if (!wrong && x->command_count > 0 && x->part_count > 1 &&
 	    x->pool->spec->transactions != TRANSACTIONS_PER_SERVER)
-		wrong = transaction_cross_slot(x->pool).p;
+		wrong = transaction_watched_cross_slot(x->pool).p;
 	return wrong;
 }
 
@@ -410,7 +410,7 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
  * a transaction after nil. */
 static bool may_be_apart_for_now(const struct server_pool *pool, const char *wrong)
 {
-	return wrong == transaction_cross_slot(pool).p && pool->in_transition &&
+	return wrong == transaction_watched_cross_slot(pool).p && pool->in_transition &&
 	       !transition_is_whole(&pool->spec->transition->rules);
 }
 

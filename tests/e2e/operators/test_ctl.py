@@ -732,9 +732,9 @@ beta:
 def test_import_keeps_names_and_meaning(tree):
     tree("init")
     path = tree.file("nutcracker.yml", NUTCRACKER)
-    assert [p["pool"] for p in tree.json("import", path, "--dry-run")] == ["alpha", "beta"]
+    assert [p["pool"] for p in tree.json("import", path, "--mode=cache", "--dry-run")] == ["alpha", "beta"]
     assert not tree.exists("pools/alpha")
-    done = tree("import", path, "--prefix", "x-")
+    done = tree("import", path, "--prefix", "x-", "--mode=cache")
     assert "listening at 127.0.0.1:22121" in done.stderr
     alpha = tree.json("pool", "show", "x-alpha", "--secrets")["spec"]
     assert alpha["protocol"] == "redis" and alpha["timeout_ms"] == 0
@@ -743,7 +743,7 @@ def test_import_keeps_names_and_meaning(tree):
     tree("import", path, "--prefix", "x-")  # once more: there already
     changed = tree.file("n2.yml", NUTCRACKER.replace("400", "500") + NUTCRACKER.split("beta")[0]
                         .replace("alpha", "aaa").replace("22121", "22129"))
-    tree("import", changed, "--prefix", "x-", expect=REFUSED)
+    assert "another spec" in tree.err("import", changed, "--prefix", "x-", "--mode=cache", expect=REFUSED)
     assert not tree.exists("pools/x-aaa")
     tree.apply("x-alpha")
     tree.apply("x-beta")
@@ -753,12 +753,12 @@ def test_import_keeps_names_and_meaning(tree):
     for name in ("alpha", "beta"):
         one = tree.json("pool", "show", f"x-{name}")["spec"]
         two = tree.json("pool", "show", f"y-x-{name}")["spec"]
-        if name == "alpha":  # without auto_eject_hosts in the file it may be a store
+        if name == "alpha":  # without --mode it is a storage pool
             assert two.pop("mode") == "storage" and one.pop("mode") == "cache"
             assert two.pop("failover") == "error" and one.pop("failover") == "ring"
             assert two.pop("on_rejoin") == "keep" and one.pop("on_rejoin") == "flush"
             assert one.pop("gutter_ms") == 60000
-            assert one.pop("transactions") == "per_server" and "transactions" not in two
+            assert one.pop("transactions") == "split_unwatched" and "transactions" not in two
             for group, key, cache, store in (("health", "fall", 11, 3), ("health", "rise", 5, 1),
                                              ("ejection", "cap_percent", 34, 20),
                                              ("ejection", "min_interval_ms", 0, 10000)):

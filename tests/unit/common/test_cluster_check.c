@@ -97,7 +97,7 @@ START_TEST(the_mode_decides_the_default_of_transactions)
 {
 	struct spec *cache = good("p", CACHE SEED);
 	struct spec *store = good("p", CLUSTER "mode: storage\n" SEED);
-	ck_assert_int_eq(cache->pool->transactions, TRANSACTIONS_PER_SERVER);
+	ck_assert_int_eq(cache->pool->transactions, TRANSACTIONS_SPLIT_UNWATCHED);
 	ck_assert_int_eq(store->pool->transactions, TRANSACTIONS_UNSAID);
 	ck_assert_int_eq(cache->health.probe, PROBE_NONE);
 	ck_assert_int_eq(cache->on_rejoin, REJOIN_KEEP);

@@ -1,0 +1,68 @@
+#include "agent/change/older_host.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static bool is_older(const char *release)
+{
+	return release == NULL || strverscmp(release, OLDER_HOST_NEEDS) < 0;
+}
+
+static void check_proxy(struct older_host *found, const char *agent, const json_t *proxy)
+{
+	const char *name = json_string_value(json_object_get(proxy, "name"));
+	const char *release = json_string_value(json_object_get(proxy, "release"));
+	const enum older_host_kind kind = release != NULL ? OLDER_HOST_FOUND : OLDER_HOST_MAYBE;
+	if (name == NULL || !is_older(release) || kind <= found->kind) return;
+	found->kind = kind;
+	snprintf(found->text, sizeof(found->text), "proxy %.30s of agent %.40s runs %.20s", name,
+		 agent, release != NULL ? release : "an unknown release");
+}
+
+void older_host_check(struct older_host *found, const char *agent, struct slice registration)
+{
+	if (found->kind == OLDER_HOST_FOUND) return;
+	json_t *doc = json_loadb(registration.p, registration.n, 0, NULL);
+	const char *release = json_string_value(json_object_get(doc, "version"));
+	const json_t *proxies = json_object_get(doc, "proxies");
+	/* An empty registration is about to be deleted. */
+	if (json_object_size(doc) > 0 && is_older(release)) {
+		found->kind = OLDER_HOST_FOUND;
+		snprintf(found->text, sizeof(found->text), "agent %.40s runs %.20s", agent,
+			 release != NULL ? release : "an unknown release");
+	}
+	for (size_t i = 0; i < json_array_size(proxies); i++)
+		check_proxy(found, agent, json_array_get(proxies, i));
+	json_decref(doc);
+}
+
+static bool splits_unwatched(const struct pool_spec *p)
+{
+	return p != NULL && p->transactions == TRANSACTIONS_SPLIT_UNWATCHED;
+}
+
+const char *older_host_new_value(const struct spec *wanted, const struct pool_spec *in_force)
+{
+	if (wanted->has_default_transactions || splits_unwatched(in_force)) return NULL;
+	return splits_unwatched(wanted->pool) ? "transactions: split_unwatched" : NULL;
+}
+
+bool older_host_allows(const struct older_host *found, const char *value, struct err_at *why_out)
+{
+	if (value == NULL || found->kind == OLDER_HOST_NONE) return true;
+	snprintf(why_out->where, sizeof(why_out->where), "%s", value);
+	snprintf(why_out->why, sizeof(why_out->why),
+		 "this needs " OLDER_HOST_NEEDS " on all hosts, but %s. Upgrade that host, or "
+		 "deregister it if it is gone",
+		 found->text);
+	return false;
+}
+
+enum transactions older_host_default_transactions(const struct older_host *found,
+						  const struct pool_spec *in_force)
+{
+	/* After each start of an agent, its proxies' releases are unknown for a moment. */
+	const bool is_known = found->kind == OLDER_HOST_NONE ||
+			      (found->kind == OLDER_HOST_MAYBE && splits_unwatched(in_force));
+	return is_known ? TRANSACTIONS_SPLIT_UNWATCHED : TRANSACTIONS_PER_SERVER;
+}
