@@ -290,6 +290,20 @@ static enum admission admit_others(const struct server_case *c, const struct cop
 	return ADMISSION_GOOD;
 }
 
+/* True if taking over the server's replication would cut off a replica. */
+static bool has_unlisted_replica(const struct server_case *c, char why[REPORT_WHY_SIZE])
+{
+	struct listed_instance listed[CASE_COPIES_MAX];
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		listed[i] = (struct listed_instance){ .host = copy->host, .port = copy->port };
+		if (!copy->is_answering) continue;
+		listed[i].role = &copy->view.role;
+		listed[i].links = &copy->view.links;
+	}
+	return unlisted_replica_find(listed, c->copy_count, why, REPORT_WHY_SIZE);
+}
+
 enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
 				      char why[REPORT_WHY_SIZE])
 {
@@ -309,6 +323,9 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	}
 	if (verdict != ADMISSION_GOOD) return verdict;
 	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
+	/* A server that has had a primary must get one again, whatever else replicates from it. */
+	if ((c->settings.mode == CASE_CANDIDATE || n.term == 0) && has_unlisted_replica(c, why))
+		return ADMISSION_REFUSED;
 	out->primary = copy_process_of(first);
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
 	/* Proxies never go back to a lower term. So choose a term that is higher than any they may
@@ -349,6 +366,8 @@ static enum admission admit_new_copies(const struct server_case *c, char why[REP
 enum admission admission_of_spec(const struct server_case *c, char why[REPORT_WHY_SIZE])
 {
 	struct primary_record first;
+	if (c->has_record && c->settings.mode == CASE_CANDIDATE && has_unlisted_replica(c, why))
+		return ADMISSION_REFUSED;
 	if (c->has_record) return admit_new_copies(c, why);
 	if (c->settings.mode != CASE_CANDIDATE) return ADMISSION_GOOD;
 	const enum admission verdict = admission_first_record(c, &first, why);

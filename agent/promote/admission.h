@@ -17,7 +17,7 @@
  *   replication id.
  * - Its data is not newer than the primary's.
  *
- * A spec that adds an unfit replica is refused.
+ * A spec that adds an unfit replica is refused. So is one that would cut off an unlisted replica.
  *
  * Threads, ownership: as server_case.h.
  * Errors:    a refusal comes with its reason.

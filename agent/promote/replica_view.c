@@ -163,6 +163,7 @@ void replica_view_read_info(struct replica_view *v, struct slice reply)
 	struct slice rest = resp_text(reply);
 	if (!rest.p) return;
 	redis_role_read(&v->role, rest);
+	replica_links_read(&v->links, rest);
 	for (struct info_line line; redis_info_next(&rest, &line);) read_info_line(v, &line);
 	text_make_printable(v->master_host);
 	text_make_printable(v->role.process);

@@ -21,6 +21,7 @@
 #define TWINRING_AGENT_PROMOTE_REPLICA_VIEW_H
 
 #include "common/client/redis_role.h"
+#include "common/client/unlisted_replica.h"
 #include "common/model/pool/own_names.h"
 #include "common/model/pool/primaries.h"
 
@@ -76,6 +77,7 @@ struct replica_view {
 	uint32_t acking_count;	  /* replicas that are online and have acknowledged recently */
 	struct replica_ack acks[VIEW_LIST_MAX];
 	uint32_t ack_count;
+	struct replica_links links;
 	char modules[VIEW_MODULE_MAX][VIEW_MODULE_SIZE]; /* the names of the loaded modules */
 	uint32_t module_count;
 	struct copy_traits traits;

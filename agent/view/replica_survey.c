@@ -49,16 +49,6 @@ static void linked_read(const char *info, struct linked_replicas *out)
 	}
 }
 
-json_t *replica_survey_linked(const char *info)
-{
-	struct linked_replicas linked = { 0 };
-	json_t *out = json_object();
-	linked_read(info, &linked);
-	for (uint32_t i = 0; i < linked.count; i++)
-		json_object_set_new(out, linked.items[i].address, json_true());
-	return out;
-}
-
 /* Returns the primary's replica at this address, or NULL. */
 static struct linked_replica *linked_find(struct linked_replicas *all, const struct net_addr *addr)
 {

@@ -19,7 +19,4 @@
  * is in sync. `cluster` is the fleet's id (lineage). */
 json_t *replica_survey(const struct pool_spec *pool, const char *cluster);
 
-/* Returns {ADDRESS: true} for the replicas in a primary's INFO, as a new reference. */
-json_t *replica_survey_linked(const char *info);
-
 #endif

@@ -12,6 +12,7 @@
 #include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/routes_write.h"
 #include "agent/ctl/spec/spec_change.h"
+#include "agent/ctl/spec/unlisted_replicas.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
@@ -42,12 +43,26 @@ static void imports_fini(struct import_list *all)
 	json_decref(all->before.all);
 }
 
+static enum ctl_exit import_check_replicas(const struct import *in)
+{
+	struct spec *spec = NULL;
+	struct config_issues issues;
+	struct err_at at;
+	spec_parse(in->text.p, in->text.n, in->name, in->name, &spec, &issues);
+	const bool is_good = spec == NULL || unlisted_replicas_check(NULL, spec->pool, &at);
+	if (!is_good) ctl_say("%s: %s: %s", in->name, at.where, at.why);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+	return is_good ? CTL_OK : CTL_REFUSED;
+}
+
 /* Is there room for it in the tree? */
 static enum ctl_exit import_check(struct ctl *c, struct import *in, bool updates)
 {
 	struct pool_view now;
 	enum store_rc rc = view_read(c->client, in->name, VIEW_SPEC | VIEW_STATE, &now);
 	enum ctl_exit e = rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, in->name);
+	if (e == CTL_OK && now.spec_node.rc != STORE_OK) e = import_check_replicas(in);
 	if (e == CTL_OK && now.spec_node.rc != STORE_OK && in->wants_gutter)
 		e = gutter_default_add(c, in->name, &in->text);
 	if (e == CTL_OK && now.spec_node.rc == STORE_OK) {

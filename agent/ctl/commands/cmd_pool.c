@@ -15,7 +15,6 @@
 #include "agent/ctl/spec/last_good_spec.h"
 #include "agent/ctl/spec/list_mistakes.h"
 #include "agent/ctl/spec/spec_change.h"
-#include "agent/ctl/spec/unlisted_replicas.h"
 #include "agent/ctl/spec/wrong_protocol.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
@@ -180,7 +179,6 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 	if (e == CTL_OK)
 		e = spec_check(c, none, scratch_slice(&text), from != NULL ? from : none->name,
 			       &spec, NULL);
-	if (spec != NULL) unlisted_replicas_warn(NULL, spec->pool);
 	/* A pool with a state is not new: only its spec was deleted. */
 	if (spec != NULL && none->state_node.rc != STORE_OK)
 		e = added_options_write(c, none, spec->pool, &text);

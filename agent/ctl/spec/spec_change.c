@@ -159,6 +159,8 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 	if (spec != NULL && c->client != NULL) {
 		if (!replica_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
 		if (!single_guard_databases(now, spec->pool, &at)) issues_add(&issues, &at);
+		if (!unlisted_replicas_check(view_goal(now), spec->pool, &at))
+			issues_add(&issues, &at);
 		e = check_other_pools(c, now, spec, &issues);
 		if (e == CTL_OK) e = check_routes(c, spec, &issues);
 		if (e == CTL_OK) e = check_hosts(c, now, spec, &issues);
@@ -744,7 +746,6 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 		if (e == CTL_OK) draft_try_new(&d, wanted);
 		if (e == CTL_OK) new_settings_warn(view_goal(now), wanted);
 		if (e == CTL_OK) gutter_rights_warn(view_goal(now), wanted->pool);
-		if (e == CTL_OK) unlisted_replicas_warn(view_goal(now), wanted->pool);
 		if (e == CTL_OK) cluster_guard_seeds(view_goal(now), wanted->pool);
 		draft_warn(&d, wanted);
 	}

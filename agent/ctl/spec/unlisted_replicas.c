@@ -1,12 +1,11 @@
 #include "agent/ctl/spec/unlisted_replicas.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/view/out.h"
 #include "agent/view/redis_query.h"
-#include "agent/view/replica_status.h"
-#include "agent/view/replica_survey.h"
 #include "common/base/memory.h"
+#include "common/client/unlisted_replica.h"
 #include "common/model/pool/replication.h"
 
 enum { LOOKS_MAX = 200 }; /* the most instances to query at the same time */
@@ -16,66 +15,52 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 	return server != NULL && pool_is_coordinated(pool) && server_is_replicated(pool, server);
 }
 
-/* Warn if `primary` has unlisted replicas. `copies` are the Redis instances that the spec lists for
- * the server. Comparing addresses is not enough, because the spec may list a replica by a host name
- * or a NAT address. So count the listed instances that replicate from the primary, and warn only if
- * the primary reports more replicas than that. */
-static void warn_of_primary(const struct redis_query *primary, const struct redis_query *copies)
+/* `looks` are the instances of one server. */
+static bool check_server(const struct redis_query *looks, struct err_at *why_out)
 {
-	const uint32_t count = server_copy_count(primary->server);
-	json_t *unmatched = replica_survey_linked(primary->info), *unused;
-	const size_t linked_count = json_object_size(unmatched);
-	size_t following = 0;
+	const uint32_t count = server_copy_count(looks->server);
+	struct listed_instance *listed = xcalloc(count, sizeof(*listed));
+	struct replica_links *links = xcalloc(count, sizeof(*links));
 	for (uint32_t i = 0; i < count; i++) {
-		json_t *address = replica_address_json(&copies[i].endpoint);
-		const struct redis_role *role = &copies[i].role;
-		/* A listed instance counts as replicating from the primary in two cases. In the
-		 * first, the primary reports the instance's address. In the second, the instance
-		 * has a working replication link, and the same replication id as the primary. */
-		following += json_object_del(unmatched, json_string_value(address)) == 0 ||
-			     (role->is_linked && strcmp(role->history, primary->role.history) == 0);
-		json_decref(address);
+		listed[i].host = looks[i].endpoint.host;
+		listed[i].port = looks[i].endpoint.port;
+		if (looks[i].info == NULL) continue;
+		replica_links_read(&links[i], slice_of(looks[i].info));
+		listed[i].role = &looks[i].role;
+		listed[i].links = &links[i];
 	}
-	struct scratch text = { 0 };
-	const char *address;
-	json_object_foreach (unmatched, address, unused)
-		scratch_printf(&text, "%s%s", text.n > 0 ? ", " : "", address);
-	if (linked_count > following) {
-		const size_t n = linked_count - following;
-		out_note("warning: %s has %zu replica%s that the spec does not list%s %.*s. The "
-			 "coordinator cuts such a replica off, and it gets no more writes. To keep "
-			 "it, list it in `replicas`",
-			 primary->server->ring_name, n, n == 1 ? "" : "s",
-			 json_object_size(unmatched) > n ? ", among" : ":", (int)text.n, text.p);
-	}
-	scratch_fini(&text);
-	json_decref(unmatched);
+	snprintf(why_out->where, sizeof(why_out->where), "server %.100s", looks->server->ring_name);
+	const bool found = unlisted_replica_find(listed, count, why_out->why, sizeof(why_out->why));
+	free(links);
+	free(listed);
+	return !found;
 }
 
-/* Query the instances in `looks`, and warn about each primary among them. The instances of one
- * server must be adjacent. */
-static void look_and_warn(const struct pool_spec *pool, struct redis_query *looks, uint32_t count)
+/* Query the instances in `looks`. The instances of one server must be adjacent. */
+static bool check_servers(const struct pool_spec *pool, struct redis_query *looks, uint32_t count,
+			  struct err_at *why_out)
 {
+	bool is_good = true;
 	if (count > 0) redis_query_all(pool, looks, count);
-	for (uint32_t i = 0, first = 0; i < count; i++) {
-		if (looks[i].server != looks[first].server) first = i;
-		if (looks[i].info != NULL && looks[i].role.is_master)
-			warn_of_primary(&looks[i], &looks[first]);
-	}
+	for (uint32_t i = 0; i < count && is_good; i += server_copy_count(looks[i].server))
+		is_good = check_server(&looks[i], why_out);
 	for (uint32_t i = 0; i < count; i++) redis_query_fini(&looks[i]);
+	return is_good;
 }
 
-void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec *to)
+bool unlisted_replicas_check(const struct pool_spec *from, const struct pool_spec *to,
+			     struct err_at *why_out)
 {
 	struct redis_query *looks = xcalloc(LOOKS_MAX, sizeof(*looks));
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < to->server_count; i++) {
+	bool is_good = true;
+	for (uint32_t i = 0; i < to->server_count && is_good; i++) {
 		const struct server_spec *s = &to->servers[i];
 		if (!is_coordinated(to, s) ||
 		    (from != NULL && is_coordinated(from, pool_spec_server(from, s->ring_name))))
 			continue;
 		if (count + server_copy_count(s) > LOOKS_MAX) {
-			look_and_warn(to, looks, count);
+			is_good = check_servers(to, looks, count, why_out);
 			count = 0;
 		}
 		for (uint32_t k = 0; k < server_copy_count(s); k++)
@@ -83,6 +68,7 @@ void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec
 			    (struct redis_query){ .server = s,
 						  .endpoint = server_copy_at(s, k).endpoint };
 	}
-	look_and_warn(to, looks, count);
+	is_good = is_good && check_servers(to, looks, count, why_out);
 	free(looks);
+	return is_good;
 }

@@ -56,25 +56,27 @@ def test_a_replica_that_is_not_listed_is_named_before_it_is_cut_off(world):
         wait_for(lambda: b"link_status:up" in replica.call("INFO"), 30, "replication")
     pool = OperatedPool(world, "redis", [primary], mode="storage")
 
-    def said(*replicas, **options):
+    def try_add(*replicas, expect, **options):
         server = {"name": "a", "host": primary.host, "port": primary.port, "replicas": replicas}
         spec = world.dir / "q.json"
         spec.write_text(json.dumps({"protocol": "redis", "mode": "storage", "servers": [server],
                                     **options}))
         source = f"file:{world.dir}/other"
         ctl("-s", source, "init")
-        return ctl("-s", source, "pool", "add", "q", "--from", spec, "--dry-run").stderr
+        return ctl("-s", source, "pool", "add", "q", "--from", spec, "--dry-run",
+                   expect=expect).stderr
+
+    def try_replica_add():
+        done = pool.try_ctl("replica", "add", "p", "s0", listed.text, "--dry-run")
+        return done.returncode == REFUSED and reason in done.stderr
 
     # twinringctl waits only briefly for a server, so a busy machine may need another try.
-    warning = f"has 1 replica that the spec does not list: {unlisted.text}."
-    add = ("replica", "add", "p", "s0", listed.text)
-    wait_for(lambda: warning in said(listed.text), 30, "the warning of pool add")
-    wait_for(lambda: warning in pool.warnings(*add, "--dry-run"), 30, "that of replica add")
-    wait_for(lambda: "does not list" not in said(listed.text, f"localhost:{unlisted.port}"), 30,
-             "no warning")
-    assert "does not list" not in said(listed.text, promoted_by="other")
-    pool.ctl(*add)
-    wait_for(lambda: b"link_status:down" in unlisted.call("INFO"), 30, "the coordinator to cut it")
+    reason = f"the spec does not list the replica {unlisted.text}."
+    wait_for(lambda: reason in try_add(listed.text, expect=REFUSED), 30, "pool add to refuse")
+    wait_for(try_replica_add, 30, "replica add to refuse")
+    try_add(listed.text, f"localhost:{unlisted.port}", expect=0)
+    try_add(listed.text, promoted_by="other", expect=0)
+    try_add(expect=0)  # without replicas in the spec, the coordinator leaves replication alone
 
 
 def test_expand_takes_a_rack(world):
