@@ -191,6 +191,8 @@ static bool nutcracker_can(const struct pool_spec *p, char *why, size_t cap)
 	if (pool_has_extended_auth(p))
 		return output_fault(why, cap,
 				    "nutcracker knows only one password, written in its file");
+	if (p->auth_password && p->redis_db != 0)
+		return output_fault(why, cap, "with a password, nutcracker ignores redis_db");
 	if (p->cut.stop[0]) return output_fault(why, cap, "nutcracker knows no hash_stop");
 	if (p->cut.skips_prefix)
 		return output_fault(why, cap, "nutcracker knows no hash_skips_prefix");

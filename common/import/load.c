@@ -126,6 +126,16 @@ enum err config_load(const char *path, const struct mcrouter_options *o, struct 
 	return config_load_with(path, NULL, o, config_out, issues_out);
 }
 
+enum err config_check_servable(struct config **config, struct config_issues *issues)
+{
+	if (*config == NULL || (*config)->unservable.count == 0) return ERR_NONE;
+	config_issues_fini(issues);
+	*issues = (*config)->unservable;
+	(*config)->unservable = (struct config_issues){ 0 };
+	config_free(config);
+	return ERR_INVALID;
+}
+
 enum err config_load_dynomite(const char *path, struct config **config_out,
 			      struct config_issues *issues_out)
 {

@@ -37,6 +37,10 @@ enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 			       const struct mcrouter_options *o, struct config **config_out,
 			       struct config_issues *issues_out);
 
+/* Call it before you serve or import *config, which may be NULL. If the file can be read but not
+ * served, this frees *config, replaces *issues with the reasons, and returns ERR_INVALID. */
+enum err config_check_servable(struct config **config, struct config_issues *issues);
+
 /* As config_load(), for a file that must be a dyn_o_mite.yml. */
 enum err config_load_dynomite(const char *path, struct config **config_out,
 			      struct config_issues *issues_out);

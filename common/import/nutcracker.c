@@ -5,6 +5,7 @@
  * sockets that no socket can have, weights whose sum exceeds 32 bits, one address spelt in two ways
  * (port 022121: nutcracker -t takes it, and fails at start). What nutcracker does silently (numbers
  * that wrap around at 32 bits, a mode that is no number, an empty host) draws a warning.
+ * A file with a password and `redis_db` is read, but not served: nutcracker_check_databases().
  * Also taken, though nutcracker refuses it: flow style, "---", IPv6 in brackets, `reuseport`, our
  * other distributions, a single server that is no list, True and FALSE. And for replicas: our
  * settings under their own names, a server as a mapping with `replicas` or `rack`, and beside the
@@ -17,6 +18,7 @@
 #include "common/base/memory.h"
 #include "common/import/importer.h"
 #include "common/import/load.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/replication_check.h"
 #include "common/model/pool/single_check.h"
 #include "common/model/pool/topology_check.h"
@@ -396,6 +398,32 @@ static void nutcracker_pool_read(struct pool_spec *p, struct listener_spec *l, c
 	free(np.servers);
 }
 
+/* twemproxy sends SELECT before AUTH, so a Redis with a password leaves it in database 0. Twinring
+ * up to 0.6.0 selects the database. The file does not show which program has written the keys. */
+static void nutcracker_check_databases(struct config *c, const struct node *doc, const char *file)
+{
+	struct report r = { .label = file };
+	const struct node *last = NULL;
+	NODE_FOREACH (child, doc) {
+		const struct pool_spec *p = &c->topology->pools[child->index];
+		if (p->redis_db == 0 ||
+		    !(p->auth_password || p->auth_password_file || p->auth_password_env))
+			continue;
+		last = node_get(child, "redis_db");
+		report_error(&r, last, AT_KEY,
+			     "pool '%.60s' has a password and redis_db. If Redis has a password, "
+			     "twemproxy keeps the keys in database 0: coming from there, remove "
+			     "redis_db. Twinring up to 0.6.0 keeps them in database %u",
+			     child->key, p->redis_db);
+	}
+	if (last != NULL) {
+		const char *path = file[0] == '-' ? "FILE" : file; /* "-" is standard input */
+		report_error(&r, last, AT_KEY, "%s", ADVISE(CONVERT_FILE, .file = path));
+		config_issues_take(&c->unservable, &r);
+	}
+	report_fini(&r);
+}
+
 static void nutcracker_pools_read(struct config *c, const struct node *doc, struct report *r)
 {
 	if (!topology_reserve(c->topology, doc->count, doc, r)) return;
@@ -406,6 +434,7 @@ static void nutcracker_pools_read(struct config *c, const struct node *doc, stru
 				     child, r);
 	topology_check_single(c->topology, doc, r);
 	config_check_addresses(c, doc, doc, r);
+	nutcracker_check_databases(c, doc, r->label);
 }
 
 static void config_read_nutcracker(struct config *c, const struct node *doc,

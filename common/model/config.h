@@ -54,6 +54,8 @@ struct config {
 	struct sources sources; /* the files that it is made of */
 	struct proxy_spec proxy;
 	bool has_memory_max; /* the file sets it; else it is the default */
+	/* Errors that do not hinder reading the file, but forbid serving or importing it. */
+	struct config_issues unservable;
 	struct dialect dialect;
 	struct listener_spec *listeners;
 	uint32_t listener_count;

@@ -451,6 +451,7 @@ enum err options_load_config(const struct options *o, struct sources *kept,
 		e = config_parse_mcrouter(o->config_text, strlen(o->config_text), "--config", m,
 					  config_out, issues_out);
 	json_decref(mcrouter.by_name);
+	if (e == ERR_NONE && !o->dump_config) e = config_check_servable(config_out, issues_out);
 	return e == ERR_NONE ? options_check_form(o, config_out, issues_out) : e;
 }
 

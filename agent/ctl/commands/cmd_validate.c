@@ -43,6 +43,7 @@ static enum ctl_exit validate_file(struct ctl *c, const struct args *a,
 		    form == FORM_KETAMA
 			? ketama_list_parse(scratch_slice(&text), path, "pool", &config, issues)
 			: config_parse(text.p, text.n, path, &config, issues);
+		if (parsed == ERR_NONE) parsed = config_check_servable(&config, issues);
 		e = parsed == ERR_NONE ? CTL_OK : CTL_REFUSED;
 		config_free(&config);
 	} else if (e == CTL_OK) e = validate_spec(c, a, scratch_slice(&text), issues);

@@ -31,7 +31,7 @@ json_t *differences_of(const struct config *config, const struct pool_spec *pool
 		const char *setting, *text;
 	} rows[] = {
 		{ is_redis && pool->redis_db != 0 && pool->auth_password != NULL, "redis_db",
-		  "Twinring uses this database. If Redis has a password, twemproxy uses database "
+		  "Twinring refuses this file: if Redis has a password, twemproxy uses database "
 		  "0" },
 		{ pool->auto_eject_hosts, "auto_eject_hosts",
 		  "a closed idle connection is no failure, and probes test an ejected server" },

@@ -152,6 +152,8 @@ static json_t *next_step(const struct config *config, const struct findings_requ
 		advice = ADVICE_COMPARE_SETTINGS;
 	} else if (worst >= POOL_NOT_SAMPLED) {
 		advice = ADVICE_CHECK_AGAIN;
+	} else if (config->unservable.count > 0) {
+		advice = ADVICE_CONVERT_FILE;
 	} else if (config->syntax == CONFIG_MCROUTER || config->listener_count == 0) {
 		advice = ADVICE_TRY_IMPORT;
 		names.options = r->import_options;

@@ -116,7 +116,8 @@ enum ctl_exit config_take(const struct args *a, const char *path, struct slice t
 			  struct config **config_out)
 {
 	struct config_issues issues;
-	const enum ctl_exit e = config_take_quietly(a, path, text, config_out, &issues);
+	enum ctl_exit e = config_take_quietly(a, path, text, config_out, &issues);
+	if (e == CTL_OK && config_check_servable(config_out, &issues) != ERR_NONE) e = CTL_REFUSED;
 	out_issues(&issues);
 	config_issues_fini(&issues);
 	return e;

@@ -73,7 +73,8 @@ char *name_of_file(const char *path);
 /* Prints every problem. */
 enum ctl_exit config_take(const struct args *a, const char *path, struct slice text,
 			  struct config **config_out);
-/* Prints only wrong options. The caller frees the file's problems in *issues_out. */
+/* Prints only wrong options, and also accepts a file that config_check_servable() refuses. The
+ * caller frees the file's problems in *issues_out. */
 enum ctl_exit config_take_quietly(const struct args *a, const char *path, struct slice text,
 				  struct config **config_out, struct config_issues *issues_out);
 const char *prefix_of(const struct args *a);

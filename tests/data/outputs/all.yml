@@ -21,7 +21,6 @@ sessions:
   distribution: modula
   redis: true
   redis_auth: "a \"b\" \\c: #"
-  redis_db: 3
   preconnect: true
   auto_eject_hosts: false
   server_connections: 1
@@ -35,6 +34,8 @@ strict:
   hash: fnv1a_64
   distribution: random
   timeout: 1000
+  redis: true
+  redis_db: 3
   preconnect: false
   auto_eject_hosts: false
   server_connections: 2

@@ -422,23 +422,24 @@ def test_unix_sockets(as_nutcracker, world, mode):
     assert not path.exists(), "the socket was left behind"
 
 
-def test_redis_auth_and_db(as_nutcracker, world):
-    """AUTH goes before SELECT (twemproxy #491: the data lands in database 0)."""
-    servers = world.redis(2, password="pw")
-    addr, pools = simple(servers, True, redis_auth="pw", redis_db=5)
-    file = write(world, pools)
-    start_as(world, as_nutcracker, file, addr)
+@pytest.mark.parametrize("options, database", [({"redis_auth": "pw"}, 0), ({"redis_db": 5}, 5)])
+def test_redis_auth_or_db(as_nutcracker, world, options, database):
+    """test_password_and_database.py has the file with both."""
+    servers = world.redis(2, password=options.get("redis_auth"))
+    addr, pools = simple(servers, True, **options)
+    start_as(world, as_nutcracker, write(world, pools), addr)
     with Raw(addr) as c:
-        assert c.resp("GET", "k").startswith(b"-NOAUTH Authentication required")
-        assert c.resp("AUTH", "nope").startswith((b"-ERR invalid password", b"-WRONGPASS "))
-        assert c.resp("AUTH", "pw") == b"+OK\r\n"
+        if "redis_auth" in options:
+            assert c.resp("GET", "k").startswith(b"-NOAUTH Authentication required")
+            assert c.resp("AUTH", "nope").startswith((b"-ERR invalid password", b"-WRONGPASS "))
+            assert c.resp("AUTH", "pw") == b"+OK\r\n"
         for i in range(20):
             assert c.resp("SET", f"k{i}", "v") == b"+OK\r\n"
     for s in servers:
         with s.client() as d:
-            assert d.resp("DBSIZE") == b":0\r\n"
-            assert d.resp("SELECT", 5) == b"+OK\r\n"
-            assert d.resp("DBSIZE") != b":0\r\n"
+            for number in (0, 5):
+                assert d.resp("SELECT", number) == b"+OK\r\n"
+                assert (d.resp("DBSIZE") != b":0\r\n") == (number == database)
 
 
 def test_client_connections_is_enforced(as_nutcracker, world):

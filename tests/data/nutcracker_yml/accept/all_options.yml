@@ -8,7 +8,7 @@ alpha:
   client_connections: 16384
   redis: true
   redis_auth: secret
-  redis_db: 3
+  redis_db: 0
   tcpkeepalive: true
   preconnect: true
   auto_eject_hosts: true
