@@ -359,6 +359,7 @@ DOC_FILES = $(addprefix $(DOC)/,$(shell deploy/tools/install-doc.sh --list))
 # Where Debian's package has nutcracker, and its service starts it. That program is moved aside, and
 # comes back with `make uninstall`. A package (DESTDIR) has to divert it in its own scripts.
 NUTCRACKER_PATH ?= $(if $(UNPRIVILEGED),$(PREFIX),/usr)/sbin/nutcracker
+NUTCRACKER_DROP_IN = $(PREFIX)/lib/systemd/system/nutcracker.service.d/nutcracker.conf
 DIVERT := dpkg-divert --local --rename --divert $(NUTCRACKER_PATH).twemproxy
 # Where Dynomite's own `make install` puts it. That program is moved aside, too.
 DYNOMITE_PATH ?= $(PREFIX)/sbin/dynomite
@@ -392,9 +393,10 @@ install install-proxy:
 		mv $(NUTCRACKER_PATH) $(NUTCRACKER_PATH).twemproxy; fi))
 	$(if $(NUTCRACKER),@mkdir -p $(DESTDIR)$(dir $(NUTCRACKER_PATH)))
 	$(if $(NUTCRACKER),ln -sf $(PREFIX)/bin/twinring-proxy $(DESTDIR)$(NUTCRACKER_PATH))
+	$(if $(NUTCRACKER),install -D -m 644 deploy/systemd/nutcracker.conf $(DESTDIR)$(NUTCRACKER_DROP_IN))
 uninstall: ## remove what install put there, configuration and data excepted
 	@for entry in $(INSTALL); do rm -f $(DESTDIR)$${entry##*:}; done
-	@rm -f $(addprefix $(DESTDIR),$(DOC_FILES))
+	@rm -f $(addprefix $(DESTDIR),$(DOC_FILES) $(NUTCRACKER_DROP_IN))
 	@case "$$(readlink $(dynomite))" in *twinring-proxy) rm -f $(dynomite); \
 		[ ! -f $(dynomite).original ] || mv $(dynomite).original $(dynomite);; esac
 	@for path in $(addprefix $(DESTDIR)$(PREFIX)/bin/,nutcracker mcrouter dynomite); do \

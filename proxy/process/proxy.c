@@ -401,9 +401,10 @@ static void proxy_on_signal(int fd, short what, void *owner)
 	if (read(fd, &info, sizeof(info)) != sizeof(info)) return;
 	log_notice("SIG%s from process %u", sigabbrev_np((int)info.ssi_signo), info.ssi_pid);
 	switch (info.ssi_signo) {
-	case SIGHUP: /* nutcracker reopens its log; so do we, and read the configuration again */
+	case SIGHUP:
 		log_reopen();
-		proxy_reload_or_pass_on(p, &at);
+		/* twemproxy only reopens its log, so its logrotate rules send HUP every night. */
+		if (!p->options->nutcracker) proxy_reload_or_pass_on(p, &at);
 		break;
 	case SIGUSR1: log_reopen(); break;
 	case SIGUSR2:

@@ -212,6 +212,31 @@ def test_daemon_pid_file_log_and_signals(as_nutcracker, world):
     assert not pid_file.exists(), "the pid file was left behind"
 
 
+def test_hup_leaves_an_edited_file_to_usr2(as_nutcracker, world):
+    """Debian's logrotate rule sends HUP every night."""
+    old, new = world.memcached(2)
+    addr, pools = simple([old])
+    file, log, pid_file = write(world, pools), world.dir / "n.log", world.dir / "n.pid"
+    daemon = world.add(Daemon(pid_file))
+    assert run([as_nutcracker, "-d", "-c", file, "-p", pid_file, "-o", log, "-s", free_port(),
+                "-a", "127.0.0.1"]).returncode == 0
+    pid = daemon.wait_pid()
+    with Raw(addr) as c:
+        assert c.mc_set(b"k", b"old") == b"STORED\r\n"
+        with new.raw() as direct:
+            assert direct.mc_set(b"k", b"new") == b"STORED\r\n"
+        write(world, {"alpha": {**pools["alpha"], "servers": [f"{new.text}:1 s0"]}})
+        for _ in range(2):  # the proxy takes the second HUP only when it has finished the first
+            log.unlink()
+            os.kill(pid, signal.SIGHUP)
+            wait_for(log.exists, 10, "the log file to be opened again")
+        assert {c.mc_get(b"k") for _ in range(100)} == {b"old"}
+        os.kill(pid, signal.SIGUSR2)
+        wait_for(lambda: pid_file.read_text().strip() not in ("", str(pid)), 20, "a new process")
+        daemon.wait_pid()
+        assert c.mc_get(b"k") == b"new"
+
+
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_term_and_int_exit_0(as_nutcracker, world, number):
     """twemproxy's INT exits 1 at once and TERM kills it; ours drain and exit 0."""

@@ -72,9 +72,10 @@ def test_server_connections_with_three_threads(world, name, written, wanted):
         return int(re.search(rb"curr_connections (\d+)", direct.mc(b"stats\r\n"))[1]) - 1
 
     assert connections_after_many_clients() == wanted
-    proxy.signal(signal.SIGHUP)
-    wait_for(lambda: "configuration reloaded" in proxy.log(), 5, "the reload")
-    assert connections_after_many_clients() == wanted
+    if name != "nutcracker":  # under that name, HUP does not reload
+        proxy.signal(signal.SIGHUP)
+        wait_for(lambda: "configuration reloaded" in proxy.log(), 5, "the reload")
+        assert connections_after_many_clients() == wanted
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
