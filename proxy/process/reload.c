@@ -113,6 +113,40 @@ static void proxy_keep_fixed(const struct proxy *p, struct config *c)
 	c->proxy.threads = p->worker_count;
 }
 
+static bool text_differs(const char *a, const char *b)
+{
+	return a && b ? strcmp(a, b) != 0 : a != b;
+}
+
+/* Names a change that only a new process can make, or returns NULL. */
+static const char *change_for_new_process(const struct proxy *p, const struct config *c)
+{
+	const struct proxy_spec *now = &p->config->proxy, *next = &c->proxy;
+	if (text_differs(now->control, next->control)) return "change `control`";
+	if (text_differs(now->control_group, next->control_group)) return "change `control_group`";
+	if (text_differs(now->saved_topology, next->saved_topology))
+		return "change `saved_topology`";
+	if (text_differs(now->heal_journal, next->heal_journal)) return "change `heal_journal`";
+	if (text_differs(now->spool, next->spool)) return "change `spool`";
+	if (now->spool_format != next->spool_format) return "change `spool_format`";
+	/* A new process waits for its agent, while this one keeps serving. */
+	if (!p->pushed && p->topology->pool_count > 0 && c->topology->pool_count == 0)
+		return "remove all pools before an agent has sent others";
+	return NULL;
+}
+
+static enum err proxy_check_reload(const struct proxy *p, const struct config *c,
+				   struct err_at *where_out)
+{
+	const char *change = change_for_new_process(p, c);
+	if (!change) return ERR_NONE;
+	snprintf(where_out->where, sizeof(where_out->where), "%s", p->options->config_file);
+	snprintf(where_out->why, sizeof(where_out->why),
+		 "a reload cannot %s. Send USR2 instead: a new process then takes over the clients",
+		 change);
+	return ERR_INVALID;
+}
+
 static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err_at *where_out)
 {
 	struct topology *t = p->pushed ? topology_copy(p->topology) : topology_copy(c->topology);
@@ -157,6 +191,7 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 	config_files_tried(p->files, c ? &c->sources : &issues.tried);
 	config_issues_fini(&issues);
 	if (e == ERR_NONE && !proxy_override(p->options, c, where_out)) e = ERR_INVALID;
+	if (e == ERR_NONE) e = proxy_check_reload(p, c, where_out);
 	if (e == ERR_NONE) {
 		proxy_keep_fixed(p, c);
 		node_state_configure(c, p->node_state);
