@@ -20,6 +20,7 @@ const struct ctl_option global_options[] = {
 	{ "json", 'j', NULL, "print JSON" },
 	{ "dry-run", 'n', NULL, "check everything, print what would be written, write nothing" },
 	{ "secrets", 0, NULL, "print passwords instead of masking them" },
+	{ "open", 0, NULL, "allow a tree without a digest, and new passwords in it" },
 	{ "help", 'h', NULL, "print this help, or the help of the given command" },
 	{ "version", 'V', NULL, "print the version" },
 	{ NULL, 0, NULL, NULL },
@@ -34,6 +35,7 @@ enum global {
 	G_JSON,
 	G_DRY_RUN,
 	G_SECRETS,
+	G_OPEN,
 	G_HELP,
 	G_VERSION
 };
@@ -121,6 +123,7 @@ static enum ctl_exit global_set(struct parse *p, enum global g, const char *valu
 	case G_JSON: p->c->json = true; break;
 	case G_DRY_RUN: p->c->dry_run = true; break;
 	case G_SECRETS: p->c->secrets = true; break;
+	case G_OPEN: p->c->allows_open_tree = true; break;
 	case G_HELP: *p->want = WANT_HELP; break;
 	case G_VERSION: *p->want = WANT_VERSION; break;
 	}

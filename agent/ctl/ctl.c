@@ -115,12 +115,16 @@ static bool tree_is_there(struct store_client *client)
 	return found;
 }
 
-/* This host has a digest, or may have one, and a new tree would not get it. */
-static bool would_leave_tree_open(const struct ctl *c)
+/* Agents make some nodes by themselves, so only `cluster` shows that the tree is initialized. */
+static bool would_make_open_tree(const struct ctl *c)
 {
-	return c->makes_tree && !c->has_digest && client_is_zookeeper(c->client) &&
-	       (c->defaults.digest_file != NULL || c->defaults.problem != NULL) &&
-	       !tree_is_there(c->client);
+	if (!c->makes_tree || c->has_digest || c->allows_open_tree ||
+	    !client_is_zookeeper(c->client))
+		return false;
+	struct client_node cluster = client_get(c->client, "cluster", CLIENT_ONCE);
+	const bool is_new = cluster.rc == STORE_NO_NODE;
+	client_node_fini(&cluster);
+	return is_new;
 }
 
 static enum ctl_exit refuse_open_tree(const struct ctl *c)
@@ -129,10 +133,13 @@ static enum ctl_exit refuse_open_tree(const struct ctl *c)
 	if (d->problem != NULL) ctl_say("the agent's file may name a digest: %s", d->problem);
 	else if (agent_digest_file(c) != NULL)
 		ctl_say("you cannot read the digest in %s", d->digest_file);
-	else ctl_say("the digest in %s is only used for the agent's own source", d->digest_file);
-	ctl_say("refused: a new tree at %s would be open to everybody. Give --digest-file FILE, or "
-		"--agent-config '' if you want that",
-		c->source);
+	else if (d->digest_file != NULL)
+		ctl_say("the digest in %s is only used for the agent's own source", d->digest_file);
+	ctl_say(
+	    "refused: a new tree at %s would be open to everybody who can connect to ZooKeeper. "
+	    "Put USER:PASSWORD into a file of mode 0400, and name it with --digest-file and in "
+	    "each agent's digest_file. Or accept an open tree with --open",
+	    c->source);
 	return CTL_REFUSED;
 }
 
@@ -163,7 +170,7 @@ enum ctl_exit ctl_open(struct ctl *c)
 	if (e == CTL_OK && !c->makes_tree && client_is_zookeeper(c->client) &&
 	    !tree_is_there(c->client))
 		return say_no_tree(c);
-	return e == CTL_OK && would_leave_tree_open(c) ? refuse_open_tree(c) : e;
+	return e == CTL_OK && would_make_open_tree(c) ? refuse_open_tree(c) : e;
 }
 
 void ctl_explain_refusal(const struct ctl *c)

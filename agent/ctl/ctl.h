@@ -35,6 +35,7 @@ struct ctl {
 	bool json;
 	bool dry_run;
 	bool secrets;		     /* print passwords as they are                 */
+	bool allows_open_tree;	     /* --open, or TWINRING_OPEN_TREE=1 */
 	bool makes_tree;	     /* the command's                               */
 	struct store_client *client; /* NULL until ctl_open()                       */
 };

@@ -84,7 +84,10 @@ int main(int argc, char **argv)
 {
 	log_last_words();
 	memory_abort_when_out();
-	struct ctl c = { .source = getenv("TWINRING_SOURCE"), .timeout_ms = TIMEOUT_DEFAULT_MS };
+	const char *open_tree = getenv("TWINRING_OPEN_TREE");
+	struct ctl c = { .source = getenv("TWINRING_SOURCE"),
+			 .timeout_ms = TIMEOUT_DEFAULT_MS,
+			 .allows_open_tree = open_tree != NULL && strcmp(open_tree, "1") == 0 };
 	struct args a;
 	enum args_want want;
 	log_level_set(LOG_LEVEL_ERROR);

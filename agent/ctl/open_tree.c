@@ -4,6 +4,7 @@
 
 #include "agent/view/out.h"
 #include "common/base/memory.h"
+#include "common/model/document/yaml.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/secret_mask.h"
 
@@ -30,7 +31,7 @@ bool open_tree_has_own_root(const struct ctl *c)
 }
 
 /* Returns the path of an open node, or NULL if none is found. Checks the top-level nodes and the
- * specs of `pools`. */
+ * specs of `pools`, and then the root. */
 static char *find_open_node(struct ctl *c, const struct client_names *pools)
 {
 	static const char *const top[] = { "cluster", "pools", "removed", "agents", "routes" };
@@ -102,18 +103,23 @@ static char *find_password_among(struct ctl *c, struct client_names *paths)
 	return found;
 }
 
-/* Returns the path of a node that has a password from an earlier spec of the pool, or NULL. Such
- * nodes remain for a while after the spec has changed. */
-static char *find_former_password(struct ctl *c, const char *pool_path)
+/* Adds the nodes that keep parts of a pool's earlier specs for a while. */
+static void paths_add_former(struct ctl *c, struct client_names *paths, const char *pool_path)
 {
 	static const char *const folders[] = { "history", "rings", "policies" };
-	struct client_names paths = { 0 };
-	paths_add(&paths, xasprintf("%s/before", pool_path));
+	paths_add(paths, xasprintf("%s/before", pool_path));
 	for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
 		char *folder = xasprintf("%s/%s", pool_path, folders[i]);
-		paths_add_children(c, &paths, folder);
+		paths_add_children(c, paths, folder);
 		free(folder);
 	}
+}
+
+/* Returns the path of a node that has a password from an earlier spec of the pool, or NULL. */
+static char *find_former_password(struct ctl *c, const char *pool_path)
+{
+	struct client_names paths = { 0 };
+	paths_add_former(c, &paths, pool_path);
 	return find_password_among(c, &paths);
 }
 
@@ -164,4 +170,83 @@ void open_tree_note_password(struct ctl *c, const char *pool)
 	json_t *found = open_tree_find_password(c, pool);
 	if (found != NULL) open_tree_warn(c, found, out_note);
 	json_decref(found);
+}
+
+/* --- new passwords ------------------------------------------------------------------------- */
+
+/* In these functions, `secrets` is a set: an object whose keys are passwords and their hashes. */
+static void secrets_add_text(json_t *secrets, struct slice text);
+
+/* A user's rules have each hash as a word that begins with '#'. */
+static void secrets_add_hashes(json_t *secrets, const struct node *rules)
+{
+	NODE_FOREACH (child, rules) secrets_add_hashes(secrets, child);
+	for (const char *at = rules->text; at != NULL && (at = strchr(at, '#')) != NULL; at++)
+		json_object_setn_new_nocheck(secrets, at, strcspn(at, " \t\r\n"), json_true());
+}
+
+static void secrets_add_node(json_t *secrets, const struct node *n)
+{
+	const bool has_text = n->key != NULL && n->text != NULL && n->kind != NODE_NULL;
+	if (n->key != NULL && node_key_is_among(n, " redis_users sasl_users "))
+		secrets_add_hashes(secrets, n);
+	else if (has_text && node_key_is_among(n, " password "))
+		json_object_set_new_nocheck(secrets, n->text, json_true());
+	else if (has_text && node_key_is_among(n, " spec body "))
+		secrets_add_text(secrets, slice_of(n->text));
+	NODE_FOREACH (child, n) secrets_add_node(secrets, child);
+}
+
+static void secrets_add_text(json_t *secrets, struct slice text)
+{
+	struct report r = { .label = "" };
+	struct node *root = text.n > 0 ? yaml_parse(text.p, text.n, &r) : NULL;
+	if (root != NULL) secrets_add_node(secrets, root);
+	node_free(&root);
+	report_fini(&r);
+}
+
+/* A password of an earlier spec is not new, so a rollback is always possible. */
+static bool adds_secret(struct ctl *c, const char *pool_path, struct slice spec)
+{
+	json_t *wanted = json_object(), *stored = json_object();
+	struct client_names paths = { 0 };
+	secrets_add_text(wanted, spec);
+	if (json_object_size(wanted) > 0) {
+		paths_add(&paths, xasprintf("%s/spec", pool_path));
+		paths_add_former(c, &paths, pool_path);
+	}
+	for (uint32_t i = 0; i < paths.count; i++) {
+		struct client_node node = client_get(c->client, paths.names[i], CLIENT_ONCE);
+		secrets_add_text(stored, (struct slice){ node.data, node.n });
+		client_node_fini(&node);
+	}
+	const size_t before = json_object_size(stored);
+	json_object_update(stored, wanted);
+	const bool adds = json_object_size(stored) > before;
+	client_names_fini(&paths);
+	json_decref(wanted);
+	json_decref(stored);
+	return adds;
+}
+
+bool open_tree_allows_spec(struct ctl *c, const char *pool, struct slice spec)
+{
+	if (c->allows_open_tree || !client_is_zookeeper(c->client)) return true;
+	struct client_names pools = { 0 };
+	paths_add(&pools, xasprintf("pools/%s", pool));
+	char *open_node = find_open_node(c, &pools);
+	/* ACLs are not inherited. So an open root, as ZooKeeper's administrator may have made it,
+	 * exposes nothing. And without a digest, each node that this command makes is open. */
+	const bool is_open = (open_node != NULL && strcmp(open_node, "/") != 0) || !c->has_digest;
+	const bool leaks = is_open && adds_secret(c, pools.names[0], spec);
+	free(open_node);
+	client_names_fini(&pools);
+	if (leaks)
+		ctl_say(
+		    "%s: refused: everybody who can connect to ZooKeeper could read the new "
+		    "password. To accept that, add --open. Otherwise use auth.password_file, or "
+		    "give each agent a digest_file and close the tree: %s",
+		    pool, ADVISE(SECURE, 0));
+	return !leaks;
 }

@@ -34,4 +34,8 @@ void open_tree_warn(const struct ctl *c, const json_t *found,
  * have written a spec. */
 void open_tree_note_password(struct ctl *c, const char *pool);
 
+/* Call it before you write `spec`, also in a dry run. Returns false, and prints why, if the spec
+ * adds a password or a password's hash to an open tree without the operator's consent. */
+bool open_tree_allows_spec(struct ctl *c, const char *pool, struct slice spec);
+
 #endif

@@ -55,7 +55,7 @@ declare -A _twinringctl_commands=(
 	[agent deregister]='none --dry-run'
 	[recover]='none --lineage --dry-run'
 )
-_twinringctl_global='--source --digest-file --agent-config --run-dir --timeout --json --secrets --help --version'
+_twinringctl_global='--source --digest-file --agent-config --run-dir --timeout --json --secrets --open --help --version'
 _twinringctl_valued=' --source -s  --digest-file -d  --agent-config  --run-dir  --timeout -t '
 
 _twinringctl() {

@@ -68,6 +68,7 @@ typeset -ga _twinringctl_global=(
 	'--json[print JSON]'
 	'-j[print JSON]'
 	'--secrets[print passwords instead of masking them]'
+	'--open[allow a tree without a digest, and new passwords in it]'
 	'--help[print this help, or the help of the given command]'
 	'-h[print this help, or the help of the given command]'
 	'--version[print the version]'

@@ -46,7 +46,7 @@ services:
       - sh
       - -ec
       - |
-        twinringctl --timeout 120 init
+        twinringctl --timeout 120 init --open    # only these containers reach ZooKeeper
         twinringctl pool apply --from - cache <<END
         hash: murmur
         servers: ["memcached1:11211:1 cache1", "memcached2:11211:1 cache2", "memcached3:11211:1 cache3"]

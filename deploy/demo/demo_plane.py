@@ -355,7 +355,7 @@ def act_begin(processes, build):
     for server in caches:
         say(f"{server.name}: memcached on port {server.port}, pid {server.proc.pid}")
     plane = Plane(processes, tree, build)
-    plane.ctl("init")
+    plane.ctl("init", "--open")  # the demo has no password, and zkCli.sh edits its tree
     plane.ctl("pool", "add", POOL, "--from=" + plane.file("spec.yml", spec_of(caches)))
     plane.start_agent()
     say(f"agent: pid {plane.agent.pid}, also nanny and coordinator")

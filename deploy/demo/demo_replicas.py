@@ -75,7 +75,7 @@ def act_begin(processes: Processes, build: str) -> tuple[Plane, Server, Server]:
           - {{name: store1, host: {HOST}, port: {first.port}, rack: a,
              replicas: ["{HOST}:{second.port} b"]}}
         """)
-    plane.ctl("init", show=False)
+    plane.ctl("init", "--open", show=False)
     plane.ctl("pool", "add", POOL, "--from=" + plane.file("spec.yml", spec))
     plane.start_agent()
     plane.start_proxy()

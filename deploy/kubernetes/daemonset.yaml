@@ -1,6 +1,6 @@
 # A proxy and an agent on each node. Applications connect to twinring:11211, which leads to the
-# proxy of their own node. Set the image and TWINRING_SOURCE; the manual's page on Kubernetes has
-# the other steps.
+# proxy of their own node. Set the image and TWINRING_SOURCE, and create the Secret twinring-digest;
+# the manual's page on Kubernetes has the steps.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -16,6 +16,7 @@ data:
     listeners:
       - {listen: "[::]:11211", pool: cache}
   agent.yml: |
+    digest_file: /etc/twinring-digest/digest    # USER:PASSWORD for ZooKeeper
     metrics: "[::]:9151"
     leave_at_stop_ms: 35000         # longer than the proxy's two times, shorter than the grace period
     deregister_after_ms: 300000     # for pods that are killed, and nodes that are gone
@@ -105,11 +106,14 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/twinring, readOnly: true}
             - {name: run, mountPath: /run/twinring}
+            - {name: digest, mountPath: /etc/twinring-digest, readOnly: true}
             - {name: state, mountPath: /var/lib/twinring}
             - {name: temporary, mountPath: /var/tmp}
       volumes:
         - name: config
           configMap: {name: twinring}
+        - name: digest
+          secret: {secretName: twinring-digest, defaultMode: 0400}
         - {name: run, emptyDir: {}}
         - {name: state, emptyDir: {}}
         - {name: temporary, emptyDir: {}}

@@ -2,6 +2,7 @@
 Both have three watchers, one of them on the primary's machine, and their usual settings."""
 
 import json
+import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -66,7 +67,8 @@ class Twinring:
 
     def ctl(self, *words: str) -> str:
         return subprocess.run([self.build / "twinringctl", "-s", self.source, *words], text=True,
-                              capture_output=True, timeout=90).stdout
+                              capture_output=True, timeout=90,
+                              env={**os.environ, "TWINRING_OPEN_TREE": "1"}).stdout
 
     def start_host(self, i: int) -> None:
         folder = self.site.folder / f"host{i}"

@@ -1,6 +1,7 @@
 """A small fleet for fleet.py: a tree, servers, and hosts that have an agent and a proxy each."""
 
 import json
+import os
 import signal
 import socket
 import subprocess
@@ -93,7 +94,8 @@ class Tree:
         else:
             self.root.mkdir()
         subprocess.run([build / "twinringctl", "-s", self.source, "--timeout", "60", "init"],
-                       check=True, capture_output=True)
+                       check=True, capture_output=True,
+                       env={**os.environ, "TWINRING_OPEN_TREE": "1"})
         if kind == "zk":
             self.zk = KazooClient(self.source.removeprefix("zk:"))
             self.zk.start(60)

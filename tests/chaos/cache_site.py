@@ -193,8 +193,8 @@ class TwinringSite(Site):
         self.zookeeper = ZooKeeper(self.folder / "zookeeper", self.logs / "zookeeper").program
         wait_until(lambda: accepts(("127.0.0.1", ZOOKEEPER_PORT)), 120, "ZooKeeper")
         source = f"zk:127.0.0.1:{ZOOKEEPER_PORT}/site"
-        self.ctl_argv = [f"{build}/twinringctl", "-s", source, "--timeout", "60",
-                         "--run-dir", str(self.folder / "no-proxies")]
+        self.ctl_argv = ["env", "TWINRING_OPEN_TREE=1", f"{build}/twinringctl", "-s", source,
+                         "--timeout", "60", "--run-dir", str(self.folder / "no-proxies")]
         self.ctl("init")
         servers = [{"name": s.name, "host": s.ip, "port": SERVER_PORT} for s in self.ring.values()]
         self.ctl("pool", "add", POOL, f"servers={json.dumps(servers)}", *pool_options,

@@ -201,7 +201,7 @@ class System:
                     if address in [copy.address for copy in self.copies_of(b)])
 
     def ctl_arguments(self, *words):
-        return [f"{self.build}/twinringctl", "-s",
+        return ["env", "TWINRING_OPEN_TREE=1", f"{self.build}/twinringctl", "-s",
                 f"zk:{ZOOKEEPER_IP}:{ZOOKEEPER_PORT}/twinring", *map(str, words)]
 
     def ctl(self, *words, timeout=60):

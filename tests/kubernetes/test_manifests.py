@@ -9,6 +9,7 @@ MANIFESTS = ROOT / "deploy/kubernetes"
 def test_a_value_goes_through_the_proxy_of_each_node(lab):
     lab.kubectl("apply", "-f", ROOT / "tests/kubernetes/zookeeper.yaml")
     lab.kubectl("rollout", "status", "statefulset/zookeeper", "--timeout=120s")
+    lab.kubectl("create", "secret", "generic", "twinring-digest", "--from-literal=digest=team:word")
     lab.kubectl("apply", "-f", MANIFESTS / "memcached.yaml", "-f", MANIFESTS / "daemonset.yaml")
     lab.kubectl("rollout", "status", "statefulset/memcached", "--timeout=120s")
     lab.kubectl("wait", "pods", "-l", "app=twinring", "--for=jsonpath={.status.phase}=Running")

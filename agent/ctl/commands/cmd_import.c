@@ -8,6 +8,7 @@
 #include "agent/ctl/import/config_file.h"
 #include "agent/ctl/import/import_dynomite.h"
 #include "agent/ctl/import/import_spec.h"
+#include "agent/ctl/open_tree.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/routes_write.h"
@@ -77,6 +78,9 @@ static enum ctl_exit import_check(struct ctl *c, struct import *in, bool updates
 			e = CTL_REFUSED;
 		}
 	}
+	if (e == CTL_OK && now.spec_node.rc != STORE_OK &&
+	    !open_tree_allows_spec(c, in->name, scratch_slice(&in->text)))
+		e = CTL_REFUSED;
 	view_fini(&now);
 	return e;
 }

@@ -114,6 +114,7 @@ static enum ctl_exit pool_write_new(struct ctl *c, const char *pool, struct slic
 	char path[STORE_PATH_MAX];
 	struct tombstone tombstone;
 	view_path(pool, "spec", path);
+	if (!open_tree_allows_spec(c, pool, text)) return CTL_REFUSED;
 	if (c->dry_run) {
 		spec_show_dry(c, path, text);
 		return CTL_OK;

@@ -13,6 +13,7 @@
 #include "agent/change/single_change.h"
 #include "agent/ctl/args.h"
 #include "agent/ctl/cluster_guard.h"
+#include "agent/ctl/open_tree.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec/change_wait.h"
 #include "agent/ctl/spec/edit.h"
@@ -510,6 +511,7 @@ static enum ctl_exit draft_write(struct ctl *c, struct draft *d, const struct sp
 	char path[STORE_PATH_MAX];
 	struct store_stat stat;
 	view_path(now->name, "spec", path);
+	if (!open_tree_allows_spec(c, now->name, text)) return CTL_REFUSED;
 	if (c->dry_run) {
 		draft_show(c, d, path, wanted);
 		return CTL_OK;

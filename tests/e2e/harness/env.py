@@ -13,6 +13,9 @@ from pathlib import Path
 # Our programs give other advice in a pod, and the tests themselves may run in one.
 os.environ.pop("KUBERNETES_SERVICE_HOST", None)
 
+# Most tests read and write their trees in ZooKeeper without a digest.
+os.environ["TWINRING_OPEN_TREE"] = "1"
+
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = os.environ.get("TWINRING_BUILD", "release")
 # For work on the tests themselves: "nutcracker" puts that in the proxy's place, "direct" puts

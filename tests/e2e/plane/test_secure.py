@@ -188,6 +188,7 @@ def test_source_and_digest_come_from_the_agents_file(world, tree):
 
 
 def test_a_host_with_a_digest_makes_no_open_tree(world, zookeeper, monkeypatch):
+    monkeypatch.delenv("TWINRING_OPEN_TREE")
     plane = Plane(world, zookeeper, init=False)
     plane.zk.add_auth("digest", "ops:secret")
     digest, path = secret_file(world), world.dir / "agent.yml"

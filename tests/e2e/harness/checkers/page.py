@@ -72,6 +72,7 @@ class Shell(Process):
 
     def __init__(self, workdir, name, run=(), env=None):
         super().__init__(workdir, name, [*run, "sh", "-c", "exec bash 2>&1"], env)
+        del self.env["TWINRING_OPEN_TREE"]  # the manual's commands must work at the defaults
         self.stdin = True
         self.lines = queue.Queue()
         self.on_line = self.lines.put

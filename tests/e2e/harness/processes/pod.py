@@ -141,6 +141,10 @@ class Pod:
                 for name, text in docs["ConfigMap"]["data"].items():
                     (folder / name).write_text(edit(text))
                     (folder / name).chmod(0o644)
+            if "secret" in volume:  # the kubelet lets the pod's fsGroup read it
+                (folder / "digest").write_text("team:word")
+                os.chown(folder / "digest", 0, self.spec["securityContext"]["fsGroup"])
+                (folder / "digest").chmod(volume["secret"]["defaultMode"] | 0o440)
         self.containers = {c["name"]: world.add(Container(self, c)) for c in self.spec["containers"]
                            if c["image"].startswith("twinring:")}
         self.proxy, self.agent = self.containers["proxy"], self.containers.get("agent")
