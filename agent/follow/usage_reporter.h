@@ -8,8 +8,8 @@
  * While nobody asks, this module only keeps one watch on the tree: it has no thread, and does no
  * reads or writes.
  *
- * If a proxy has `page_keys: false`, the answer contains no key names. The same holds if the agent
- * uses ZooKeeper without a login (digest), because everybody may then read the answer's node.
+ * The answer contains key names only if each proxy has `page_keys: true`. It contains none if the
+ * agent uses ZooKeeper without a login (digest), because everybody may then read the answer's node.
  *
  * Threads:   the loop's. A helper thread asks the proxies.
  * Ownership: borrows `host` until usage_reporter_free(), which comes after store_free().

@@ -15,7 +15,7 @@
 /* Whether the report may show key names. */
 enum usage_keys {
 	USAGE_KEYS_ALL, /* always show them; for an operator on this host */
-	/* Show them unless a proxy of this host has `page_keys: false`. */
+	/* Show them if each proxy of this host has `page_keys: true`. */
 	USAGE_KEYS_ALLOWED,
 	USAGE_KEYS_NONE,
 };

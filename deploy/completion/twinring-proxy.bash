@@ -35,7 +35,7 @@ _twinring_proxy() {
 	esac
 	mapfile -t COMPREPLY < <(compgen -W '--help --version --test-conf --daemonize --describe-stats
 		--verbose --output --conf-file --stats-port --stats-addr --stats-interval --pid-file
-		--mbuf-size --threads --control --metrics --where --dump-config --secrets
+		--mbuf-size --threads --control --metrics --page-keys --where --dump-config --secrets
 		--servers --listen --protocol' -- "$current")
 }
 complete -F _twinring_proxy twinring-proxy

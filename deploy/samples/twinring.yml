@@ -10,7 +10,7 @@ proxy:
   # saved_max_age_ms: 3600000         # the proxy does not start with an older one; 0: any age
   stats: 127.0.0.1:22222              # twemproxy's JSON statistics
   metrics: 127.0.0.1:9150             # HTTP: the web page at /, /metrics, /healthz, /readyz
-  # page_keys: true                   # the web page shows the hottest keys and the keys of slow requests
+  # page_keys: false                  # true: the web page shows the names of hot keys and of slow requests' keys
   # rack: ...                         # the rack or zone of this proxy
   # site: ...                         # the site (data centre) of this proxy
   # heal: true                        # Redis racks get the writes that they have missed

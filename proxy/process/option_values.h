@@ -45,6 +45,7 @@ struct options {
 	const char *pid_file;	    /* NULL: none                               */
 	const char *control;	    /* NULL: not given                          */
 	const char *metrics;	    /* NULL: not given; "host:port" or a path   */
+	bool page_keys;		    /* the HTTP port shows keys                 */
 	uint32_t threads;	    /* OPTION_UNSET: not given; 0: automatic    */
 	uint32_t mbuf_size;	    /* accepted for nutcracker's sake, unused   */
 
@@ -55,7 +56,6 @@ struct options {
 	uint32_t max_msgs;	  /* unused                                    */
 	uint32_t admin_operation; /* refused unless 0                          */
 	bool no_heal;		  /* racks do not heal */
-	bool page_keys;		  /* the HTTP port shows keys                  */
 	bool gossip;		  /* refused                                   */
 
 	uint32_t pipeline_max; /* 0: not given                             */

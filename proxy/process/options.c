@@ -67,6 +67,8 @@ static const struct proxy_option own_rows[] = {
 	{ "control", 0, FILE_NAME, FIELD(control), 0, 0, "set control socket", NULL, "off" },
 	{ "metrics", 0, STRING, FIELD(metrics), 0, 0, "set address of /metrics (HTTP)", NULL,
 	  "off" },
+	{ "page-keys", 0, FLAG, FIELD(page_keys), 0, 0, "show key names on the web page", NULL,
+	  NULL },
 	{ "where", 0, STRING, FIELD(where_pool), 0, 0, "print which server owns each KEY and exit",
 	  NULL, NULL },
 	{ "dump-config", 0, FLAG, FIELD(dump_config), 0, 0,

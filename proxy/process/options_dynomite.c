@@ -109,7 +109,6 @@ static void outlast_outages(struct config *c)
 bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
 	struct proxy_spec *spec = &c->proxy;
-	spec->page_keys |= o->page_keys;
 	spec->heal &= !o->no_heal;
 	if (o->is_dynomite && o->write_extra_ms != OPTION_UNSET)
 		set_write_extra(c->topology, o->write_extra_ms);

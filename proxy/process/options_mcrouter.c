@@ -135,6 +135,8 @@ static const struct row rows[] = {
 	  "mcrouter" },
 	{ "control", 0, TEXT, OWN(control), "control socket, for twinringctl (Twinring only)" },
 	{ "metrics", 0, TEXT, OWN(metrics), "address of /metrics (Twinring only)" },
+	{ "page-keys", 0, TOGGLE, OWN(page_keys),
+	  "show key names on the web page (Twinring only)" },
 
 	{ "debug-fifo-root", 0, TUNING, 0, NULL },
 	{ "destination-rate-limiting", 0, TUNING_TOGGLE, 0, NULL }, /* `rates` always count */

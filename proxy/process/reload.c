@@ -53,6 +53,7 @@ bool proxy_override(const struct options *o, struct config *c, struct err_at *wh
 	if (o->threads != OPTION_UNSET) spec->threads = o->threads;
 	if (o->log_level != OPTION_UNSET) spec->log_level = o->log_level;
 	if (o->pipeline_max > 0) spec->pipeline_max = o->pipeline_max;
+	spec->page_keys |= o->page_keys;
 	if (o->log_file) {
 		free(spec->log_file);
 		spec->log_file = strdup(o->log_file);

@@ -130,8 +130,8 @@ const struct ctl_command cmd_slow = {
 	    "  key      gets 10 % of the pool's requests, or 1 % if other keys get far fewer\n"
 	    "  value    a request or reply of 100 kB or more\n"
 	    "  client   sends half of the pool's requests or more\n"
-	    "A key of another host is hidden if a proxy there has `page_keys: false`, or if the\n"
-	    "tree has no digest. `twinringctl top` shows the full tables.\n",
+	    "A key of another host is hidden, unless its proxies have `page_keys: true` and the\n"
+	    "tree has a digest. `twinringctl top` shows the full tables.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.options = slow_options,

@@ -591,9 +591,20 @@ static void draw_table(struct picture *p, const struct top_table *table, const j
 		table->draw_row(p, json_array_get(list, i));
 }
 
+static bool shows_hidden_key(const json_t *doc, size_t most)
+{
+	for (size_t i = 0; i < TABLES; i++) {
+		const json_t *list = json_object_get(doc, tables[i].list);
+		for (size_t row = 0; row < json_array_size(list) && row < most; row++)
+			if (json_is_true(json_object_get(json_array_get(list, row), "is_hidden")))
+				return true;
+	}
+	return false;
+}
+
 static unsigned rows_below(const json_t *doc, size_t most)
 {
-	unsigned rows = 0;
+	unsigned rows = shows_hidden_key(doc, most);
 	for (size_t i = 0; i < TABLES; i++) {
 		const size_t n = json_array_size(json_object_get(doc, tables[i].list));
 		if (n > 0) rows += 1 + has_gaps(most) + (unsigned)(n < most ? n : most);
@@ -637,6 +648,9 @@ static void top_draw(const json_t *doc, bool live)
 	if (p.rows > 0 && p.drawn >= p.rows) p.drawn = p.rows - 1;
 	p.rows = rows;
 	for (i = 0; i < TABLES; i++) draw_table(&p, &tables[i], doc, most);
+	if (shows_hidden_key(doc, most))
+		draw(&p, COLOR_NONE,
+		     "to see a hidden key's name, run `twinringctl top` on its host");
 	picture_end(&p);
 }
 

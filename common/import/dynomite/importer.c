@@ -101,8 +101,8 @@ static json_t *listener_json(const struct dynomite_file *f, const struct listen_
 static json_t *native_json(const struct dynomite_file *f, const struct dynomite_racks *racks)
 {
 	json_t *pools = json_object();
-	json_t *proxy = json_pack("{s:s, s:s, s:b}", "metrics", f->stats_listen.text, "unheard_max",
-				  UNHEARD_MAX, "page_keys", false);
+	json_t *proxy =
+	    json_pack("{s:s, s:s}", "metrics", f->stats_listen.text, "unheard_max", UNHEARD_MAX);
 	/* Use one thread, as Dynomite does, so that all replicas get this node's writes in the same
 	 * order. Several threads would each have their own connections, so their writes could reach
 	 * each replica in a different order. */

@@ -391,6 +391,7 @@ function fillUsage({ usage = {}, findings = [] }) {
 		setWords(li.firstChild, `${f.pool} · ${f.kind}`);
 		setWords(li.lastChild, f.text);
 	});
+	find("#hidden-keys").hidden = ![usage.hot, usage.large, usage.slow].flat().some((e) => e?.is_hidden);
 	fillUsageTable(find("#commands"), usage.commands,
 		(e) => [e.command, [], showRate(e.per_s), showMs(e.mean_us), show(e.time_us_per_s / 1000, 1)]);
 	fillUsageTable(find("#hot"), usage.hot, (e) => [e.key ?? "", [e.server], showRate(e.per_s), show(e.percent, 1)]);

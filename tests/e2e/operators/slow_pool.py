@@ -59,13 +59,14 @@ def hot(_number):
 
 
 class ClosedHosts(Hosts):
-    """The agents and twinringctl have a digest. The tree began open."""
+    """The agents and twinringctl have a digest. The tree began open. The proxies show keys."""
 
     def __init__(self, world, plane, pools, count):
         self.digest = world.dir / "digest"
         self.digest.write_text("ops:secret\n")
         self.digest.chmod(0o600)
-        super().__init__(world, plane, pools, count, digest_file=str(self.digest))
+        super().__init__(world, plane, pools, count, {"page_keys": True},
+                         digest_file=str(self.digest))
 
     def ctl(self, *words, expect=None):
         return super().ctl("--digest-file", self.digest, *words, expect=expect)

@@ -220,7 +220,7 @@ def wait_told(plane, *hosts):
 
 
 def test_no_key_goes_into_an_open_tree_and_nobody_writes_unasked(world, plane):
-    hosts = Hosts(world, plane, one_pool(world))
+    hosts = Hosts(world, plane, one_pool(world), proxy_options={"page_keys": True})
     write_secret(world, hosts.proxies[0], "secret")
     assert plane.zk.exists("usage") is None
     text = wait_lines(
@@ -247,12 +247,12 @@ def test_no_key_goes_into_an_open_tree_and_nobody_writes_unasked(world, plane):
     assert plane.names("usage/asked") == []
 
 
-def test_page_keys_keeps_the_keys_on_their_host(world, plane):
+def test_without_page_keys_the_keys_stay_on_their_host(world, plane):
     plane.zk.ensure_path("usage/told")  # open, as after a look without the digest
     hosts = ClosedHosts(world, plane, one_pool(world), 2)
     shy = hosts.proxies[1]
     shy.stop()
-    shy.proxy_options["page_keys"] = False
+    del shy.proxy_options["page_keys"]
     shy.launch()
     write_secret(world, hosts.proxies[0], "public")
     write_secret(world, shy, "secret")
@@ -263,6 +263,11 @@ def test_page_keys_keeps_the_keys_on_their_host(world, plane):
             r"  value    set sent 900 kB, key \(hidden\), .*, on web2",
         ],
     )
+    text = hosts.ctl("top", "--fleet", "--once", expect=0).stdout
+    assert "set (hidden)" in text and "secret" not in text
+    assert text.endswith("to see a hidden key's name, run `twinringctl top` on its host\n")
+    text = lone(shy, "top", "--once")
+    assert "set secret" in text and "hidden" not in text
 
     def page(agent, path):
         text = agent.http(path)

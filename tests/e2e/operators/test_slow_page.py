@@ -8,7 +8,8 @@ from pathlib import Path
 
 from harness.clients.web_page import PICTURES, keep_pictures, servers, show, wait_summary
 from harness.env import wait_for
-from slow_pool import HOT_KEY, LARGE_KEY, Culprits
+from harness.pools.incidents import Hosts
+from slow_pool import HOT_KEY, LARGE_KEY, Culprits, Repeater, hot
 
 # The words and numbers that begin on one line and end on another.
 BROKEN = """
@@ -57,6 +58,7 @@ def test_four_culprits_are_named_on_a_host_that_is_not_involved(world, plane, pa
     assert page.rows("#hot")[0][0].startswith(HOT_KEY + "\ncache · s")
     assert [LARGE_KEY in page.rows("#large")[0][0], page.rows("#large")[0][1]] == [True, "900 kB"]
     assert "127.0.0.1 (frontend)\ncache · on web1" in [row[0] for row in page.rows("#clients")]
+    assert "Key names are hidden" not in page.text("main")
     assert "eval\nstore · on web1" in [row[0] for row in page.rows("#commands")]
 
     if PICTURES:
@@ -85,3 +87,16 @@ def test_four_culprits_are_named_on_a_host_that_is_not_involved(world, plane, pa
             "the answers to go",
             every=0.5,
         )
+
+
+def test_a_hot_key_has_no_name_by_default(world, plane, page):
+    hosts = Hosts(world, plane, {"cache": ("redis", world.redis(1), {})}, 1)
+    Repeater(world, hosts.proxies[0], "cache", hot, 0.1)
+    for program in (hosts.proxies[0], hosts.agents[0]):
+        show(page, program)
+        wait_for(lambda: "(hidden) is hot" in page.text("#findings"), 60, "the hot key")
+        assert page.rows("#hot")[0][0].startswith("(hidden)\ncache · s0")
+        assert "To see them, run twinringctl top on their host" in page.text("main")
+        for path in ("/status.json", "/metrics"):
+            assert HOT_KEY not in str(program.http(path))
+    assert HOT_KEY in hosts.ctl("top", "--once", "--run-dir", hosts.agents[0].run_dir).stdout

@@ -9,6 +9,7 @@ import struct
 import subprocess
 import threading
 import time
+import urllib.request
 from fcntl import ioctl
 from termios import TIOCSWINSZ
 
@@ -17,6 +18,7 @@ import pytest
 import redis
 
 from harness import env
+from harness.clients.wire import Raw
 from harness.env import scaled, wait_for
 from harness.faults.fake import memcached_like, redis_like
 from harness.processes.proxy import pool
@@ -166,9 +168,9 @@ def test_top_of_a_lone_proxy(world):
 
 
 def test_the_page_hides_keys(world):
-    """With `page_keys: false` the rest of a slow request is still there, also after a reload."""
+    """The rest of a slow request is still there. A reload with `page_keys` shows the names."""
     proxy = world.proxy({"p": pool("memcached", [world.fake(drowsy("memcached"))])},
-                        proxy_options={"slow_ms": 100, "page_keys": False})
+                        proxy_options={"slow_ms": 100})
     world.add(Traffic(proxy))
     world.add(proxy.raw()).send(b"get slow\r\n").until(b"END\r\n")
 
@@ -181,6 +183,20 @@ def test_the_page_hides_keys(world):
     proxy.write_config()
     proxy.signal(signal.SIGHUP)
     wait_for(lambda: "slow" in keys()[0] and "hot" in keys()[1], 20, "the keys")
+
+
+def test_an_option_shows_keys_if_the_file_cannot(world):
+    server, port, page = world.fake(drowsy("memcached")), env.free_port(), env.free_port()
+    path = world.dir / "nutcracker.yml"
+    path.write_text(f"p:\n  listen: 127.0.0.1:{port}\n  servers:\n   - {server.text}:1\n")
+    world.proxy(config_path=path,
+                argv=[env.PROXY, "-c", path, f"--metrics=127.0.0.1:{page}", "--page-keys"])
+    world.add(Raw(("127.0.0.1", port))).send(b"get slow\r\n").until(b"END\r\n")
+
+    def keys():
+        with urllib.request.urlopen(f"http://127.0.0.1:{page}/status.json") as answer:
+            return [entry["key"] for entry in json.load(answer)["slow"]]
+    wait_for(lambda: keys() == ["slow"], 20, "the slow request")
 
 
 def test_top_draws_again_and_leaves_the_terminal_as_it_was(world):

@@ -310,7 +310,7 @@ START_TEST(native_defaults)
 	ck_assert_uint_eq(x->threads, 0);
 	ck_assert_ptr_null(x->control);
 	ck_assert_ptr_null(x->stats.text);
-	ck_assert(x->page_keys);
+	ck_assert(!x->page_keys);
 	ck_assert_uint_eq(x->log_level, 5);
 	ck_assert_uint_eq(x->shutdown_timeout_ms, 10000);
 	ck_assert_uint_eq(x->pipeline_max, 1024);

@@ -102,14 +102,15 @@ class Hosts:
     """Hosts web1, web2 and so on, each with an agent and a proxy. pools: {name: (protocol, servers,
     options)}. Only web1 coordinates, so that a test may end the others."""
 
-    def __init__(self, world, plane, pools, count=2, **agent_options):
+    def __init__(self, world, plane, pools, count=2, proxy_options=None, **agent_options):
         self.plane, self.elsewhere = plane, world.dir / "no-proxies"
         for name, (protocol, servers, options) in pools.items():
             plane.set_spec(spec(protocol, servers, **{**PATIENT, "hash": "md5", **options}), name)
         self.agents = [plane.agent(id=f"web{i + 1}", coordinator=i == 0,
                                    **{"session_timeout_ms": 10000, **agent_options})
                        for i in range(count)]
-        self.proxies = [plane.proxy(a, list(pools), threads=1) for a in self.agents]
+        self.proxies = [plane.proxy(a, list(pools), threads=1,
+                                    proxy_options=dict(proxy_options or {})) for a in self.agents]
         if count > 0:
             self.wait_well()
 
