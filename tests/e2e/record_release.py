@@ -17,8 +17,9 @@ from harness.checkers import offered
 from harness.faults import netns
 from harness.pools.release import KEYS, RELEASES, Site, address
 from harness.pools.release_features import FeaturedSite
-from harness.pools.release_gutter import AWAY, GutteredSite
+from harness.pools.release_gutter import AWAY, GutteredSite, RestartingSite
 from harness.pools.release_replicas import ReplicatedSite
+from harness.pools.release_single import SingleSite
 
 
 @contextlib.contextmanager
@@ -115,6 +116,28 @@ def pending_deletes(site: GutteredSite, names_path: Path) -> object:
     return site.save()
 
 
+def saved_deletes(site: RestartingSite) -> object:
+    """The servers of AWAY have missed changes. They return after the proxy has stopped."""
+    data = {name: site.servers[name].dump() for name in AWAY.values()}
+    site.miss_changes()
+    site.agent.kill()
+    site.proxy.stop()
+    assert site.saved_deletes.exists()
+    for name, keys in data.items():
+        site.servers[name].restart().load(keys)
+    return site.save()
+
+
+def record_format_7(folder: Path, programs: Path) -> None:
+    with netns.own_network(), running(programs, kind=SingleSite) as site:
+        assert isinstance(site, SingleSite)
+        (folder / "single-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
+        write(folder / "single.json", site.save())
+    with running(programs, kind=RestartingSite) as site:
+        assert isinstance(site, RestartingSite)
+        write(folder / "saved-deletes.json", saved_deletes(site))
+
+
 def write(path: Path, document: object) -> None:
     path.write_text(json.dumps(document, indent=0, sort_keys=True) + "\n")
 
@@ -160,6 +183,8 @@ def main(name: str, source: Path, programs: Path) -> None:
     with running(programs, kind=GutteredSite) as site:
         assert isinstance(site, GutteredSite)
         write(folder / "gutter.json", pending_deletes(site, folder / "gutter-names.txt"))
+    if "gutter_on_hangup" in keys(source):  # from 0.6.0 on
+        record_format_7(folder, programs)
 
 
 if __name__ == "__main__":

@@ -4,9 +4,11 @@ The real programs of each release wrote tests/data/releases: see the README ther
 """
 
 import json
+import os
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -18,9 +20,10 @@ from harness.env import wait_for
 from harness.pools.release import JOINING, KEYS, POOLS, RELEASES, Site, address, value_of
 from harness.pools.release_features import ARM_HASH, HOT, MISSED, FeaturedSite
 from harness.pools.release_gutter import (ALL_KEYS, AWAY, DELETED, GUTTER_MS, OVERWRITTEN,
-                                          UNTOUCHED, GutteredSite)
+                                          UNTOUCHED, GutteredSite, RestartingSite)
 from harness.pools.release_replicas import ReplicatedSite
 from harness.pools.release_replicas import address as copy_address
+from harness.pools.release_single import SingleSite
 from harness.processes.agent import AGENT
 from harness.processes.ctl_tree import FileTree
 
@@ -295,6 +298,49 @@ def test_servers_are_flushed_for_lost_deletes_in_the_tree(guttered, release, hos
         assert site.client(pool).values(OVERWRITTEN) == {b"new"}, "from the gutter"
     missing = set(lines(release, "gutter-names.txt")) - site.names()
     assert not missing, "\n".join(sorted(missing))
+
+
+@each_release_with("saved-deletes.json")
+def test_deletes_that_a_stopping_proxy_has_saved_are_sent(world, release):
+    site = RestartingSite(world)
+    site.restore(document(release, "saved-deletes.json"))
+    warm_keys = {name: keys_at(site, name) & set(UNTOUCHED) for name in AWAY.values()}
+    assert all(set() < keys < keys_at(site, name) for name, keys in warm_keys.items())
+    later = time.time() + 3600  # the proxy would ignore a file that is 15 s old
+    os.utime(site.saved_deletes, (later, later))
+    site.proxy.launch()
+    wait_for(lambda: all(keys_at(site, name) == keys for name, keys in warm_keys.items()), 30,
+             "the deletes")
+    assert not site.saved_deletes.exists() and "is damaged" not in site.proxy.log()
+    site.agent.launch()
+    site.wait_content()
+    for pool in AWAY:
+        assert site.client(pool).values(UNTOUCHED) == {b"old"}, "no server was flushed"
+        assert b"old" not in site.client(pool).values(DELETED + OVERWRITTEN)
+    assert site.proxy.shown()["pools"]["sessions"]["gutter_on_hangup"] is True
+
+
+@each_release_with("single.json")
+def test_a_single_pool_opens_with_all_databases_and_fails_over(world, own_network, release):
+    site = SingleSite(world)
+    site.restore(document(release, "single.json"))
+    record, positions = site.records()["s0"], site.positions()
+    assert (record["primary"], record["term"]) == (copy_address("s0b"), 2) and positions
+    site.proxy.launch()
+    wait_for(site.has_all_values, 20, "reads by the proxy's saved topology alone")
+    (site.dir / "tree/pools/store/copies").unlink()  # so that the report is this agent's
+    site.agent.launch()
+    site.wait_whole()
+    assert site.records()["s0"]["term"] == record["term"]
+    assert site.proxy.shown()["pools"]["store"]["distribution"] == "single"
+    missing = set(lines(release, "single-names.txt")) - site.names()
+    assert not missing, "\n".join(sorted(missing))
+
+    site.servers["s0b"].kill()
+    wait_for(lambda: site.records()["s0"]["primary"] != copy_address("s0b"), 40, "the promotion")
+    wait_for(site.has_all_values, 20, "all keys")
+    site.write()
+    assert positions.items() < site.positions().items(), "an older proxy may need its markers"
 
 
 @pytest.mark.slow

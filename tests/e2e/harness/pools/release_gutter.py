@@ -24,6 +24,7 @@ class GutteredSite(Site):
     """The proxy has a `spool` folder. Probes are off: an ejection would hide the gutter."""
 
     listeners = list(PROTOCOLS)
+    redis_options = {"broadcast_scripts": True}
 
     def __init__(self, world: Any, programs: Path = env.PROXY.parent) -> None:
         super().__init__(world, programs)
@@ -40,7 +41,7 @@ class GutteredSite(Site):
             (self.dir / "spec.yml").write_text(yaml.safe_dump({
                 "protocol": protocol, "mode": "cache", "hash": "md5", "timeout_ms": 5000,
                 "gutter_ms": GUTTER_MS, "health": {"probe": "none"},
-                **({"broadcast_scripts": True} if protocol == "redis" else {}),
+                **(self.redis_options if protocol == "redis" else {}),
                 "servers": [f"{address(name)}:1 {name}" for name in POOLS[pool]]}))
             self.ctl("pool", "apply", pool, "--from", "spec.yml")
         self.agent.launch()
@@ -84,3 +85,14 @@ class GutteredSite(Site):
     def names(self) -> set[str]:
         """What the programs offer only while keys are at the gutter: see offered.py."""
         return set(offered.pages(self)).union(*(offered.json_of(self, c) for c in COMMANDS))
+
+
+class RestartingSite(GutteredSite):
+    """As of 0.6.0. The proxy has no `spool` folder, and saves its pending deletes when it stops."""
+
+    redis_options = {"gutter_on_hangup": True}
+
+    def __init__(self, world: Any, programs: Path = env.PROXY.parent) -> None:
+        super().__init__(world, programs)
+        self.proxy.proxy_options = {}
+        self.saved_deletes = self.agent.run_dir / "proxy1.sock.topology.deletes"
