@@ -25,6 +25,8 @@ list_packages() {
 licences=$top/share/doc/twinring/licences
 mkdir -p "$licences"
 cp "$folder/curl/copyright" "$licences/curl"
+# The Apache License requires it. Debian ships it only with ZooKeeper's server.
+cp "$(dirname "$0")/zookeeper.NOTICE" "$licences"
 {
 	echo "The programs contain these source packages of Debian; snapshot.debian.org has each version."
 	echo "To link them with another version, run 'make archive' in Twinring's source."

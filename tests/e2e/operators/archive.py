@@ -88,6 +88,29 @@ def test_it_has_all_names_the_units_the_samples_and_the_licences(root):
     assert listed >= set("curl glibc jansson libbsd libevent libyaml openssl uthash xxhash zlib "
                          "zookeeper".split())
     assert all((licences / name).stat().st_size > 500 for name in listed | {"LGPL-2.1"})
+    assert (licences / "zookeeper.NOTICE").read_text().startswith("Apache ZooKeeper\nCopyright")
+
+
+def test_the_manuals_command_installs_it_over_a_running_proxy(root, world):
+    manual = (root.top / "doc/reference/install.md").read_text()
+    command = manual.partition("```sh\n")[2].splitlines()[0]
+    mounts = Mounts(disks=[("/usr/local", "200m"), ("/etc/logrotate.d", "1m")])
+    try:
+        def install():
+            subprocess.run([*mounts.run, "env", "-C", root.top, "sh", "-ec", command], check=True)
+        os.mkdir(mounts.path("/usr/local/bin"))
+        install()
+        port = free_port()
+        proxy = world.add(Process(world.dir, "proxy", [
+            *mounts.run, "/usr/local/bin/twinring-proxy", "--protocol=memcached",
+            f"--servers={world.memcached(1)[0].text}", f"--listen=127.0.0.1:{port}"]))
+        proxy.start()
+        client = wait_for(lambda: world.add(Raw(("127.0.0.1", port))), 30, "the proxy")
+        install()
+        assert os.readlink(f"/proc/{proxy.popen.pid}/exe").endswith(" (deleted)")
+        assert client.mc_set(b"k", b"v") == b"STORED\r\n"
+    finally:
+        mounts.close()
 
 
 def test_the_five_minutes_of_the_readme(root, world):
