@@ -22,6 +22,7 @@ from harness.checkers import page
 from harness.clients.tls import Certificates, tls_redis
 from harness.clients.wire import Raw
 from harness.env import free_port, wait_for
+from harness.faults.mounts import Mounts
 from harness.processes.process import Process
 from harness.processes.zookeeper import Ensemble
 
