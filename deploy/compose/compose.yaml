@@ -5,12 +5,12 @@
 name: twinring
 
 x-memcached: &memcached
-  image: memcached:1.6
+  image: docker.io/library/memcached:1.6
   command: [memcached, -m, "64"]
 
 # Each starts as a replica of nobody; the coordinator gives it its role.
 x-redis: &redis
-  image: redis:7.4
+  image: docker.io/library/redis:7.4
   command: [redis-server, --appendonly, "yes", --protected-mode, "no", --replicaof, 127.0.0.1, "0"]
 
 x-twinring: &twinring
@@ -33,7 +33,7 @@ services:
   redis2: *redis
   redis3: *redis
   zookeeper:
-    image: zookeeper:3.9
+    image: docker.io/library/zookeeper:3.9
 
   # Writes the pools, and ends.
   pools:

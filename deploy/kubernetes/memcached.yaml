@@ -34,7 +34,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: memcached
-          image: memcached:1.6
+          image: docker.io/library/memcached:1.6
           command: [memcached, -m, "1024"]
           ports:
             - {name: memcache, containerPort: 11211}

@@ -36,7 +36,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: twinring:0.7.0
+          image: docker.io/library/twinring:0.7.0
           command: [twinring-proxy, -c, /etc/twinring/proxy.yml]
           ports:
             - {name: proxy-metrics, containerPort: 9150}
@@ -58,7 +58,7 @@ spec:
           volumeMounts:
             - {name: twinring, mountPath: /etc/twinring, readOnly: true}
         - name: application
-          image: your-application
+          image: example.com/your-application
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

@@ -16,7 +16,7 @@ OWN_FOLDERS = {"twinring": ["/run/twinring"], "redis": ["/data"]}
 
 
 def container(name, service):
-    image = service["image"].partition(":")[0]
+    image = service["image"].rpartition("/")[2].partition(":")[0]
     return {"name": name, "image": service["image"], "command": service.get("entrypoint"),
             "args": service.get("command"),
             "env": [{"name": key, "value": value}

@@ -36,7 +36,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: zookeeper
-          image: zookeeper:3.8
+          image: docker.io/library/zookeeper:3.8
           command: [zkServer.sh, start-foreground, /config/zoo.cfg]
           env:
             - {name: ZK_SERVER_HEAP, value: "128"}

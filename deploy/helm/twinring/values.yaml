@@ -1,7 +1,7 @@
 # The manual's page on Kubernetes explains the chart. values.schema.json checks these values.
 
 image:
-  repository: twinring
+  repository: docker.io/library/twinring    # what `docker build -t twinring` makes
   tag: ""                           # default: the chart's version
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -37,7 +37,7 @@ allowUnsafeRoll: false
 fixedUserIds: true
 
 memcached:
-  image: memcached:1.6
+  image: docker.io/library/memcached:1.6
   replicas: 3
   memoryMb: 512                     # for the items of each server
   args: []
@@ -54,7 +54,7 @@ memcached:
   podAnnotations: {}
 
 redis:
-  image: redis:7.4
+  image: docker.io/library/redis:7.4
   shards: 1                         # keys move when this changes
   copies: 2                         # instances per shard: one primary, and its replicas
   memoryMb: 512                     # maxmemory of each instance
@@ -77,7 +77,7 @@ zookeeper:
   # A Secret whose key `digest` has USER:PASSWORD. It protects Twinring's data in ZooKeeper.
   # Default: the chart makes one. Name your own if `helm template` or Argo CD renders the chart.
   existingSecret: ""
-  image: zookeeper:3.9
+  image: docker.io/library/zookeeper:3.9
   replicas: 3                       # never change it after the install
   heapMb: 256
   storage: 2Gi

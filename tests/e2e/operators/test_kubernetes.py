@@ -43,7 +43,7 @@ def test_manifests_are_consistent_and_want_no_privileges(name):
         assert c["securityContext"]["readOnlyRootFilesystem"]
         assert c["securityContext"]["allowPrivilegeEscalation"] is False
         assert c["securityContext"]["capabilities"] == {"drop": ["ALL"]}
-        assert c["image"] == f"twinring:{version}" or not c["image"].startswith("twinring")
+        assert c["image"] == f"docker.io/library/twinring:{version}" or "twinring" not in c["image"]
     ports = {p["name"]: p["containerPort"] for c in pod["containers"] for p in c.get("ports", [])}
     if "Service" in docs:
         assert docs["Service"]["spec"]["selector"] == labels

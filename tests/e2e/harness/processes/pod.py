@@ -146,7 +146,7 @@ class Pod:
                 os.chown(folder / "digest", 0, self.spec["securityContext"]["fsGroup"])
                 (folder / "digest").chmod(volume["secret"]["defaultMode"] | 0o440)
         self.containers = {c["name"]: world.add(Container(self, c)) for c in self.spec["containers"]
-                           if c["image"].startswith("twinring:")}
+                           if "/twinring:" in c["image"]}
         self.proxy, self.agent = self.containers["proxy"], self.containers.get("agent")
 
     def reach(self, *addresses):
