@@ -100,9 +100,9 @@ proxy:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
-  # From Kubernetes 1.34 on, a node without a ready proxy uses those of other nodes, unless this is
-  # set. Before 1.34 such a node has no service.
-  ownNodeOnly: false
+  # false: a node without a ready proxy uses those of other nodes. That needs Kubernetes 1.34, and a
+  # network that obeys PreferSameNode. Cilium by default does not, and then picks any node.
+  ownNodeOnly: true
   # A node's new pod is ready before its old one terminates, so a full node blocks the rollout.
   # With {maxSurge: 0, maxUnavailable: 1} the old pod terminates first.
   rollingUpdate: {maxSurge: 1, maxUnavailable: 0}

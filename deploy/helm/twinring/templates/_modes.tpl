@@ -9,7 +9,7 @@
 {{- end }}
 
 {{- define "twinring.usesOtherNodes" -}}
-{{ if and (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) (not .Values.proxy.ownNodeOnly) }}yes{{ end }}
+{{ if and (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) (not (dig "ownNodeOnly" true .Values.proxy)) }}yes{{ end }}
 {{- end }}
 
 {{/* A plain `helm template`: nobody will run hooks, or delete a Job. Helm in a cluster and Argo CD
