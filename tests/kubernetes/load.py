@@ -16,9 +16,11 @@ Address = tuple[str, int]
 class Connection:
     """An error reply raises ValueError, and a closed connection ConnectionError."""
 
-    def __init__(self, address: Address, is_redis: bool) -> None:
+    def __init__(self, address: Address, is_redis: bool, password: str = "") -> None:
         self.socket, self.is_redis = socket.create_connection(address, 60), is_redis
         self.file = self.socket.makefile("rb")
+        if password:
+            self.ask(f"AUTH {password}", "+OK")
 
     def close(self) -> None:
         self.file.close()
@@ -54,8 +56,10 @@ class Connection:
 class Client(threading.Thread):
     """It alone uses its keys. It writes only the first half, so the others must be moved."""
 
-    def __init__(self, address: Address, is_redis: bool, keys: list[str], padding: int) -> None:
+    def __init__(self, address: Address, is_redis: bool, keys: list[str], padding: int,
+                 password: str) -> None:
         super().__init__(daemon=True)
+        self.password = password
         self.address, self.is_redis, self.keys, self.padding = address, is_redis, keys, padding
         # Of each key: its value, and those of later writes that failed.
         self.allowed: dict[str, set[str | None]] = {}
@@ -82,8 +86,9 @@ class Client(threading.Thread):
 
     def attempt(self, action: Callable[[Connection, str], None], key: str) -> bool:
         try:
-            self.connection = self.connection or Connection(self.address, self.is_redis)
-        except OSError as error:
+            self.connection = self.connection or Connection(self.address, self.is_redis,
+                                                            self.password)
+        except (ValueError, OSError) as error:
             self.errors.append(f"{time.strftime('%T')} connect: {error!r}")
             return False
         try:
@@ -115,10 +120,10 @@ class Load:
     """Use it in a `with`. It ends with a read of each key."""
 
     def __init__(self, lab: Lab, service: str, port: int, is_redis: bool = False,
-                 keys: int = 3000, padding: int = 0) -> None:
+                 keys: int = 3000, padding: int = 0, password: str = "") -> None:
         self.lab, address = lab, (lab.address_of(service), port)
         self.keys = [f"key:{i}" for i in range(keys)]
-        self.clients = [Client(address, is_redis, self.keys[i::len(NODES)], padding)
+        self.clients = [Client(address, is_redis, self.keys[i::len(NODES)], padding, password)
                         for i in range(len(NODES))]
 
     def __enter__(self) -> "Load":

@@ -1,5 +1,6 @@
 """A release of the chart in a lab."""
 
+import base64
 import json
 import subprocess
 from pathlib import Path
@@ -30,6 +31,11 @@ class Fleet:
 
     def load(self, port: int = 11211, **options: Any) -> Load:
         return Load(self.lab, NAME, port, **options)
+
+    def password(self, pool: str) -> str:
+        """The one that the chart has generated."""
+        secret = self.lab.get("secret", f"{NAME}-{pool}-password")
+        return base64.b64decode(secret["data"]["password"]).decode()
 
     def servers(self, service: str) -> list[PodInfo]:
         """The pods of a Service."""

@@ -18,7 +18,15 @@ def release(module_lab):
 
 
 def load_of(release):
-    return release.load(6379, is_redis=True)
+    return release.load(6379, is_redis=True, password=release.password("shop"))
+
+
+def test_it_has_a_generated_password(release):
+    lab, password = release.lab, release.password("shop")
+    for host in (NAME, *(pod.address for pod in release.servers(SHOP))):
+        assert lab.attempt("redis-cli", "-h", host, "GET", "k").stdout.startswith("NOAUTH")
+        assert lab.run("redis-cli", "-h", host, "-a", password, "PING") == "PONG\n"
+    assert "redis:6379: works" in lab.helm("test", NAME, "--logs")
 
 
 def test_a_roll(release):
@@ -50,13 +58,13 @@ def test_a_roll_of_zookeeper(release):
 
 
 def test_a_new_release_goes_on_with_the_data_and_without_the_old_agents(release):
-    lab = release.lab
-    lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
+    lab, login = release.lab, ("-a", release.password("shop"))
+    lab.run("redis-cli", "-h", NAME, *login, "SET", "order", "paid")
     lab.helm("uninstall", NAME, "--wait")
     release.apply(values())
     release.wait_ended()
     release.assert_no_pod_was_killed()
-    assert lab.run("redis-cli", "-h", NAME, "GET", "order") == "paid\n"
+    assert lab.run("redis-cli", "-h", NAME, *login, "GET", "order") == "paid\n"
     assert "3 proxies on 3 hosts" in release.ctl("status")
 
 

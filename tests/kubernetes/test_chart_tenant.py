@@ -14,8 +14,9 @@ pytestmark = pytest.mark.lab(dns_ttl=2)
 SHOP, PASSWORD = f"{NAME}-shop", "-- a $(secret) 'word' \u00e4"
 LIMIT = {"resources": {"limits": {"cpu": "1"}}}
 PLACED = {**LIMIT, "tolerations": [{"key": "dedicated", "operator": "Exists"}]}
-VALUES = {**dict.fromkeys(["memcached", "redis", "zookeeper", "proxy", "jobs"], PLACED),
+VALUES = {**dict.fromkeys(["memcached", "zookeeper", "jobs"], PLACED),
           "agent": LIMIT, "sidecars": LIMIT,
+          "redis": {**PLACED, "generatePassword": False}, "proxy": {**PLACED, "ownNodeOnly": False},
           "pools": {"cache": {"replicas": 1}, "shop": {"type": "redis", "port": 6379}}}
 CLOSED = "--set=pools.shop.passwordSecret=shop"
 

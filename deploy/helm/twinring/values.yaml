@@ -59,6 +59,9 @@ redis:
   copies: 2                         # instances per shard: one primary, and its replicas
   memoryMb: 512                     # maxmemory of each instance
   passwordSecret: ""                # a Secret with the key `password`, which clients must then give
+  # Without passwordSecret, the first `helm install` makes the Secret NAME-POOL-password, and later
+  # upgrades keep it. With false, such a pool has no password.
+  generatePassword: true
   args: []
   storage: 4Gi                      # Kubernetes refuses a later change of these two
   storageClassName: ""              # default: that of the cluster

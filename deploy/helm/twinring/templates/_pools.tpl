@@ -16,6 +16,12 @@
     {{- fail (printf "pools.%s: a pool with distribution: single has one shard, not %d; set shards to 1" $name (int $pool.shards)) }}
   {{- end }}
   {{- $base := include (print "twinring.spec." $pool.type) (list (print (include "twinring.name" $) "-" $name) $pool) | fromYaml }}
+  {{- if and (eq $pool.type "redis") (dig "generatePassword" true $pool) (not (or $pool.passwordSecret (hasKey $spec "auth") $spec.redis_users)) }}
+    {{- if or (include "twinring.generated.password" (list $ $name)) (include "twinring.generated.isDue" (list $ $name)) }}
+      {{- $_ := set $pool "passwordSecret" (include "twinring.generated.secret" (list $ $name)) }}
+      {{- $_ := set $pool "isGenerated" true }}
+    {{- end }}
+  {{- end }}
   {{- if $pool.passwordSecret }}
     {{- if hasKey $spec "auth" }}{{ fail (printf "pools.%s: set passwordSecret or spec.auth, not both" $name) }}{{ end }}
     {{- if dig "redis_users" "default" "" $spec }}{{ fail (printf "pools.%s: set passwordSecret or spec.redis_users.default, not both" $name) }}{{ end }}
