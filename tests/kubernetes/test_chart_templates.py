@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from harness.env import ROOT
-from harness.processes.last_release import COMMITS
+from harness.processes.last_release import COMMITS, LAST_VERSION
 from kubelab.settings import DEFAULT_BUILD, DEFAULT_PROGRAMS
 from release import CHART
 
@@ -32,7 +32,7 @@ def render(values, *options, chart=CHART):
 
 def pods(docs):
     return [doc["spec"].get("template", doc) for doc in docs
-            if doc["kind"] in ("Pod", "Job", "StatefulSet", "DaemonSet")]
+            if doc["kind"] in ("Pod", "Job", "StatefulSet", "DaemonSet", "Deployment")]
 
 
 def containers(pod):
@@ -97,13 +97,28 @@ def test_numbers_keep_their_digits():
         assert server["command"][-4:] == list(map(str, args))
 
 
-@pytest.mark.parametrize("version, is_own_only, falls_back", [
-    ("1.33.5", False, False), ("v1.34.1-eks-1", False, True), ("1.35.0", True, False)])
-def test_other_nodes_serve_where_kubernetes_can_do_that(version, is_own_only, falls_back):
-    docs = render({"proxy": {"ownNodeOnly": is_own_only}}, f"--kube-version={version}")
+@pytest.mark.parametrize("version, proxy, falls_back", [
+    ("1.35.0", {}, False), ("1.35.0", {"ownNodeOnly": None}, False),
+    ("1.33.5", {"ownNodeOnly": False}, False), ("v1.34.1-eks-1", {"ownNodeOnly": False}, True)])
+def test_other_nodes_serve_only_by_choice(version, proxy, falls_back):
+    docs = render({"proxy": proxy}, f"--kube-version={version}")
     spec = find(docs, "Service")["spec"]
     assert (spec["internalTrafficPolicy"], spec.get("trafficDistribution")) == (
         ("Cluster", "PreferSameNode") if falls_back else ("Local", None))
+
+
+def test_each_image_names_its_registry():
+    docs = render(SHOP, IN_A_CLUSTER)
+    for path in (ROOT / "deploy/kubernetes").glob("*.yaml"):
+        docs += yaml.safe_load_all(path.read_text())
+    images = {container["image"] for pod in pods(docs) for container in containers(pod)}
+    assert len(images) >= 5
+    assert {image.partition("/")[0] for image in images} == {"docker.io", "example.com"}
+
+
+@pytest.mark.parametrize("options", [[], [IN_A_CLUSTER]], ids=["plain", "Argo CD"])
+def test_no_password_is_generated_without_a_cluster(options):
+    assert "shop-password" not in str(render(SHOP, *options))
 
 
 def test_argo_cd_gets_hooks_and_no_job_that_goes_by_itself():
@@ -121,12 +136,16 @@ def test_the_chart_has_no_symbolic_link():
     assert [path for path in CHART.rglob("*") if path.is_symlink()] == []
 
 
-def test_reused_values_of_the_last_release_give_the_same_objects(tmp_path):
-    """With --reuse-values, Helm takes the defaults of the old chart, too."""
+@pytest.mark.parametrize("version", ["0.5.0", LAST_VERSION])
+def test_reused_values_of_a_release_give_the_same_objects(tmp_path, version):
+    """With --reuse-values, Helm takes the defaults of the old chart, too. So defaults that have
+    changed since then are stated here."""
     old = shutil.copytree(CHART, tmp_path / "chart")
     (old / "values.yaml").write_bytes(subprocess.check_output(
-        ["git", "-C", ROOT, "show", f"{COMMITS['0.5.0']}:deploy/helm/twinring/values.yaml"]))
-    values = {**SHOP, "zookeeper": {"existingSecret": "mine"}}
+        ["git", "-C", ROOT, "show", f"{COMMITS[version]}:deploy/helm/twinring/values.yaml"]))
+    values = {**SHOP, "zookeeper": {"existingSecret": "mine", "image": "z"},
+              "image": {"repository": "t"}, "memcached": {"image": "m"}, "redis": {"image": "r"},
+              "proxy": {"ownNodeOnly": True}}
     assert render(values, IN_A_CLUSTER, chart=old) == render(values, IN_A_CLUSTER)
 
 

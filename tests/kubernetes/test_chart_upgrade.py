@@ -1,4 +1,4 @@
-"""An upgrade from the last release's chart and programs, under load. It replaces every pod."""
+"""An upgrade from the last release's chart and programs, under load. It adds no password."""
 
 import pytest
 
@@ -12,7 +12,7 @@ VALUES = {"pools": {"shop": {"type": "redis", "port": 6379}}, "memcached": {"min
 @pytest.mark.parametrize("reuses", [False, True], ids=["values", "reuse-values"])
 def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
     old_chart = programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring"
-    old = Release(lab, chart=old_chart).apply(VALUES)
+    old = Release(lab, chart=old_chart).apply(VALUES, "--set=priorityClass.create=true")
     old.wait_ring(3)
     assert LAST_VERSION in old.ctl("--version")
     before, release = {pod.uid for pod in lab.pods() if pod.is_ready}, Release(lab)
@@ -23,7 +23,9 @@ def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
     cache.check(closed=len(cache.clients))
     store.check(closed=len(store.clients))
     assert LAST_VERSION not in release.ctl("--version")
-    assert not before & {pod.uid for pod in lab.pods()}
+    kept = {pod.name.rpartition("-")[0] for pod in lab.pods() if pod.uid in before}
+    # Reused values keep the short names of the servers' images.
+    assert kept == ({f"{NAME}-cache", f"{NAME}-zookeeper"} if reuses else set())
     release.assert_no_pod_was_killed()
     release.apply(VALUES)
     assert lab.get("priorityclass", f"default.{NAME}")["value"] == 1000000
@@ -31,9 +33,10 @@ def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
 
 
 @pytest.mark.lab(dns_ttl=2)
-def test_a_rollback_to_it_takes_a_password_away(lab):
+@pytest.mark.parametrize("version", ["0.5.0", LAST_VERSION])
+def test_a_rollback_takes_a_password_away(lab, version):
     values = {"zookeeper": {"replicas": 1}, "pools": {"cache": None, **VALUES["pools"]}}
-    Release(lab, chart=programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring").apply(values)
+    Release(lab, chart=programs_of(version).parents[1] / "deploy/helm/twinring").apply(values)
     lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
     lab.kubectl("create", "secret", "generic", "shop", "--from-literal=password=word")
     release = Release(lab).apply(values, "--set=redis.passwordSecret=shop")
