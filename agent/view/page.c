@@ -18,6 +18,7 @@
 #include "common/base/crash.h"
 #include "common/base/memory.h"
 #include "common/model/usage/findings.h"
+#include "common/model/usage/key_mention.h"
 
 enum {
 	ROUND_US = 1000000,
@@ -182,6 +183,8 @@ static json_t *read_round(struct reader *r)
 	} else {
 		doc = without_store(r, traffic);
 	}
+	/* Messages about a transition name keys. The page has no password. */
+	key_mentions_hide(doc);
 	json_t *usage = local_usage_of_host(r->source->run_dir, USAGE_KEYS_ALLOWED, TIMEOUT_MS);
 	json_object_set_new(doc, "findings", findings_of(usage));
 	json_object_set_new(doc, "usage", usage);

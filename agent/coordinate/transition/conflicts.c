@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
+#include "common/model/usage/key_mention.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 #include "common/proto/redis/redis_replies.h"
@@ -55,7 +56,7 @@ static char *sentence_of(const struct asked_box *b, struct slice reply)
 	while (texts.bytes.n > 0) {
 		const struct slice copy = resp_text(resp_next_value(&texts.bytes));
 		scratch_puts(&out, SLICE(" "));
-		scratch_put_printable(&out, resp_text(resp_next_value(&texts.bytes)), KEY_SHOWN);
+		key_mention_put(&out, resp_text(resp_next_value(&texts.bytes)), KEY_SHOWN);
 		scratch_puts(&out, SLICE(" as "));
 		scratch_put_printable(&out, copy, KEY_SHOWN);
 		scratch_puts(&out, texts.bytes.n > 0 ? SLICE(",") : SLICE("."));

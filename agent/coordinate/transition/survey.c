@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/usage/key_mention.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
@@ -261,8 +262,8 @@ static void ask_restores(struct asked_server *a)
 static void note_stuck(struct surveyed *f, struct slice key, enum redis_need need)
 {
 	struct scratch name = { 0 };
-	scratch_put_printable(&name, key, 80);
-	snprintf(f->stuck_key, sizeof(f->stuck_key), "\"%.*s\"", (int)name.n, name.n ? name.p : "");
+	key_mention_put(&name, key, 80);
+	snprintf(f->stuck_key, sizeof(f->stuck_key), "%.*s", (int)name.n, name.p);
 	f->stuck_for = need;
 	scratch_fini(&name);
 }

@@ -51,7 +51,7 @@ struct surveyed {
 	bool modules_known;
 	char modules[200];	   /* their names, with a blank before and behind each */
 	const char *cannot_read;   /* name of a server whose dumps it cannot read, or NULL */
-	char stuck_key[100];	   /* printable: a key that cannot be moved; "": none ... */
+	char stuck_key[100];	   /* mentions a key that cannot be moved; "": none ... */
 	enum redis_need stuck_for; /* ... and what is lacking for it */
 	char uncopied[200]; /* a server with replicas: why the wait for a copy has failed, or "" */
 	bool alone;	    /* a server with replicas: none of them is in step */

@@ -167,7 +167,7 @@ static void check_keys(const struct target_question *q, const struct surveyed *f
 	if (!f->stuck_key[0]) return;
 	if (f->stuck_for == NEED_ANY_KEY) {
 		refuse(out,
-		       "%.60s: the pool's user may not use the key %s there, so the key cannot be "
+		       "%.60s: the pool's user may not use the %s there, so the key cannot be "
 		       "moved. Allow the user all keys of this database",
 		       f->name, f->stuck_key);
 		return;

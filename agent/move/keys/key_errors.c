@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/model/usage/key_mention.h"
+
 /* Two servers have the same name while one replaces the other, so errors have the address too. */
 static void put_address(struct scratch *out, const struct mover_node *n)
 {
@@ -16,8 +18,7 @@ void mover_key_error(const struct mover_key *k, struct key_server *at, const cha
 		     struct slice answer)
 {
 	struct scratch place = { 0 };
-	scratch_puts(&place, SLICE("key "));
-	scratch_put_printable(&place, mover_key_slice(k), 80);
+	key_mention_put(&place, mover_key_slice(k), 80);
 	scratch_puts(&place, SLICE(" at "));
 	put_address(&place, at->node);
 	scratch_printf(&place, ": %s", what);

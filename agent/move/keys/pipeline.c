@@ -11,6 +11,7 @@
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/usage/key_mention.h"
 
 enum { SPOOL_BYTES = 32 << 20 };
 
@@ -123,8 +124,9 @@ static void mover_fail_by_big(struct key_pipeline *p, uint64_t bigs)
 {
 	const struct mover_big *b = &p->bigs[0];
 	struct scratch key = { 0 };
-	scratch_put_printable(&key, (struct slice){ b->key, b->n }, 80);
-	mover_fail(p->m, NULL, "%llu %s because the new server cannot hold %s, like %.*s at %s: %s",
+	key_mention_put(&key, (struct slice){ b->key, b->n }, 80);
+	mover_fail(p->m, NULL,
+		   "%llu %s because the new server cannot hold %s, like the %.*s at %s: %s",
 		   (unsigned long long)bigs, bigs == 1 ? "key stays" : "keys stay",
 		   bigs == 1 ? "it" : "them", (int)key.n, key.p, b->server, b->why);
 	scratch_fini(&key);
@@ -135,9 +137,9 @@ static void mover_fail_by_leftovers(const struct key_server *n)
 	unsigned long long count = n->round.leftover;
 	mover_fail(n->m, NULL,
 		   count == 1 ? "%s holds %llu key that belongs on another server but is missing "
-				"there, %.80s: the only copy may be here"
+				"there, the %s: the only copy may be here"
 			      : "%s holds %llu keys that belong on other servers but are missing "
-				"there, like %.80s: the only copies may be here",
+				"there, like the %s: the only copies may be here",
 		   n->node->name, count, n->leftover);
 }
 

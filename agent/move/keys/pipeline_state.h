@@ -130,7 +130,7 @@ struct key_server {
 	uint64_t total; /* keys that it says it has */
 	struct pass_counts pass;
 	struct round_counts round;
-	char *leftover;	      /* one of round.leftover, printable */
+	char *leftover;	      /* mentions one of round.leftover */
 	uint32_t rounds;      /* that are over */
 	uint32_t idle_rounds; /* rounds in a row in which the job moved and deleted nothing */
 	uint64_t worked_at;   /* keys that the job had moved and deleted when this round began */

@@ -10,6 +10,7 @@
 #include "agent/move/keys/redis_list.h"
 #include "agent/move/servers/import.h"
 #include "common/base/mutation.h"
+#include "common/model/usage/key_mention.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_pieces.h"
 #include "common/proto/redis/redis_replies.h"
@@ -153,7 +154,7 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 		n->round.others++;
 	} else if (n->round.leftover++ == 0) {
 		struct scratch name = { 0 };
-		scratch_put_printable(&name, mover_key_slice(k), 80);
+		key_mention_put(&name, mover_key_slice(k), 80);
 		scratch_put(&name, "", 1);
 		free(n->leftover);
 		n->leftover = name.p;

@@ -69,7 +69,7 @@ def check_streams_move(pool, old, new, keys):
 
 def check_named(pool, new, key, feature):
     pool.begin("replace", "p", "s0", new.text)
-    named = f"like {key} at s0: s0 at {new.text} said .*{feature}"
+    named = f'like the key "{key}" at s0: s0 at {new.text} said .*{feature}'
     pool.wait(lambda: re.search(named, pool.ctl("status")), "status to name the key", 30)
     assert "transition lose" not in pool.ctl("transition", "status", "p")
     with pool.proxies[0].raw() as c:

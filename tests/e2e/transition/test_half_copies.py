@@ -35,7 +35,7 @@ def stuck(world, *more):
 def test_the_error_names_server_and_key_and_del_takes_the_half_copy(world):
     pool, client, _, new = stuck(world)
     said = pool.ctl("transition", "status", "p")
-    assert f"s0: key big at {new.text}: copy: -OOM" in said and "transition lose" not in said
+    assert f's0: key "big" at {new.text}: copy: -OOM' in said and "transition lose" not in said
     refusal = client.resp("RPUSH", "big", "x")
     assert b"server s0 said -OOM" in refusal and refusal.endswith(b"(key big)\r\n")
     pool.agent.pause()  # the proxy does it alone

@@ -139,13 +139,28 @@ def test_a_copy_that_the_target_loses_is_begun_again(world):
     assert decode(new.call("LRANGE", "list", 0, -1)) == elements
 
 
+def test_the_page_does_not_name_a_key_that_cannot_move(world, search_module):
+    [old], [new] = world.redis(options=search_module), world.redis()
+    pool, _ = store(world, old, accept_worse=True)
+    assert old.call("FT.SUGADD", 's3cret". s3cret; s3cret', "hello", 1) == b":1\r\n"
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: "s3cret" in pool.ctl("status") and "s3cret" in pool.ctl("log"), "the name")
+
+    def hides_it():
+        page = pool.agent.http("/status.json") + pool.agent.http("/metrics")
+        if "s3cret" in page:
+            pytest.fail(page)
+        return "like the key (hidden) at s0" in page and "cannot hold it: key (hidden)" in page
+    pool.wait(hides_it, "the page's status and log")
+
+
 def test_a_key_that_the_target_cannot_hold_stays_readable_and_is_named(world, search_module):
     [old], [new] = world.redis(options=search_module), world.redis()
     pool, client = store(world, old, accept_worse=True)  # this version cannot list its indexes
     assert old.call("FT.SUGADD", "words", "hello", 1) == b":1\r\n"
     assert client.resp("SET", "plain", "v") == b"+OK\r\n"
     pool.begin("replace", "p", "s0", new.text)
-    pool.wait(lambda: re.search("cannot hold it, like words at s0", pool.ctl("status")),
+    pool.wait(lambda: 'cannot hold it, like the key "words" at s0' in pool.ctl("status"),
               "status to name the key")
     assert client.resp("TYPE", "words") == b"+trietype0\r\n"
     assert client.resp("PEXPIRE", "words", 10**7).startswith(b"-TRYAGAIN the key cannot be moved")
@@ -221,7 +236,7 @@ def test_a_key_at_both_servers_keeps_both_values_and_is_named(world):
 
     def named():
         warnings = json.loads(pool.ctl("status", "--json"))["pools"][0]["warnings"]
-        return dict(re.findall(r"(k\d+) as (twinring:conflict-\w+)", " ".join(warnings)))
+        return dict(re.findall(r'"(k\d+)" as (twinring:conflict-\w+)', " ".join(warnings)))
     kept = pool.wait(lambda: len(named()) == 2 and named(), "status to name both keys")
     for key in both:
         assert decode(client.resp("GET", key)) == b"stub"

@@ -1010,10 +1010,11 @@ START_TEST(store_scrub_asks_the_owner)
 	redis_sync();
 	ck_assert_int_eq(run_plan(&plan), moving_count(KEYS) - 1);
 	char why[200];
-	snprintf(why, sizeof(why),
-		 "c%d holds 1 key that belongs on another server but is missing there, %s: "
-		 "the only copy may be here",
-		 (int)(target_of(only) - clients), only);
+	snprintf(
+	    why, sizeof(why),
+	    "c%d holds 1 key that belongs on another server but is missing there, the key \"%s\": "
+	    "the only copy may be here",
+	    (int)(target_of(only) - clients), only);
 	ck_assert(!job.ok);
 	ck_assert_str_eq(job.why, why);
 	ck_assert_str_eq(redis_get(target_of(only), "GET", only, ""), "copy");

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/usage/figure.h"
 #include "common/model/usage/findings.h"
+#include "common/model/usage/key_mention.h"
 #include "common/model/usage/usage.h"
 #include "common/net/ctlmsg.h"
 #include "common/net/traffic_sum.h"
@@ -127,6 +128,26 @@ START_TEST(each_error_is_also_a_request)
 }
 END_TEST
 
+START_TEST(a_mentioned_key_is_hidden_whatever_its_name)
+{
+	struct scratch text = { 0 };
+	key_mention_put(&text, SLICE("a\" key \"\\\nb"), 80);
+	scratch_puts(&text, SLICE(" and "));
+	key_mention_put(&text, SLICE("longer than four"), 4);
+	json_t *doc = json_pack("{s:[s%, s%], s:{s:s}}", "lines", text.p, text.n, text.p,
+				text.n - 2, "big", "key", "k");
+	ck_assert_str_eq(json_string_value(json_array_get(json_object_get(doc, "lines"), 0)),
+			 "key \"a\\x22 key \\x22\\x5c\\x0ab\" and key \"long\"");
+	key_mentions_hide(doc);
+	json_t *wanted = json_pack("{s:[s, s], s:{s:s}}", "lines", "key (hidden) and key (hidden)",
+				   "key (hidden) and key (hidden)", "big", "key", "(hidden)");
+	ck_assert(json_equal(doc, wanted));
+	json_decref(doc);
+	json_decref(wanted);
+	scratch_fini(&text);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *s = suite_create("usage");
@@ -134,6 +155,7 @@ int main(void)
 	tcase_add_loop_test(t, two_hosts_in_words, 0, sizeof(rows) / sizeof(rows[0]));
 	tcase_add_test(t, the_traffic_of_two_hosts);
 	tcase_add_test(t, each_error_is_also_a_request);
+	tcase_add_test(t, a_mentioned_key_is_hidden_whatever_its_name);
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);
