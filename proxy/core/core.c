@@ -58,16 +58,30 @@ void core_limit_buffers(struct core *core, uint64_t max_bytes)
 }
 
 /* Each worker says what it holds when it asks, and at the end of its turns. */
-static uint64_t core_room_now(const struct core *core, uint32_t quarters)
+static uint64_t core_all_bytes(const struct core *core)
 {
-	uint64_t most = core->limit.max / 4 * quarters, share = most / core->limit.peer_count;
-	uint64_t own = core->bufs.bytes, all = own;
-	metric_set(&core->stats->m[WORKER_buffer_bytes], own);
+	uint64_t all = core->bufs.bytes;
+	metric_set(&core->stats->m[WORKER_buffer_bytes], all);
 	for (uint32_t i = 0; i < core->limit.peer_count; i++)
 		if (i != core->index)
 			all += metric_get(&core->limit.peers[i].m[WORKER_buffer_bytes]);
+	return all;
+}
+
+static uint64_t core_room_now(const struct core *core, uint32_t quarters)
+{
+	uint64_t most = core->limit.max / 4 * quarters, share = most / core->limit.peer_count;
+	uint64_t own = core->bufs.bytes, all = core_all_bytes(core);
 	uint64_t of_all = all < most ? most - all : 0, of_share = own < share ? share - own : 0;
 	return of_all > of_share ? of_all : of_share;
+}
+
+bool core_is_nearly_full(struct core *core)
+{
+	const uint64_t most = core->limit.max / 8 * 7;
+	if (!core->limit.max || core_all_bytes(core) < most) return false;
+	buf_pool_squeeze(&core->bufs);
+	return core_all_bytes(core) >= most;
 }
 
 uint64_t core_buffer_room(struct core *core, uint32_t quarters, uint64_t wanted)

@@ -138,6 +138,10 @@ static inline bool core_is_short(struct core *core, uint64_t more, uint32_t quar
 	       core_buffer_room(core, quarters, more + 1) <= more;
 }
 
+/* True if the buffers of all workers take 7/8 of buffer_max. The proxy then stops buffering the
+ * requests that clients send ahead, so that the last eighth serves the other clients. */
+bool core_is_nearly_full(struct core *core);
+
 /* False: there is memory for certain, without asking what the other workers use. */
 static inline bool core_is_low(const struct core *core)
 {

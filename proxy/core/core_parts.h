@@ -58,6 +58,9 @@ struct core_conns {
 	struct io_timer sweep;	  /* checks timeouts while `active` is not empty */
 	uint32_t in_flight;	  /* how many requests are waiting for a server */
 	uint64_t sweep_due_us;
+	/* Called at `inflight_max`. The client that has sent the request starts no other until all
+	 * its requests are answered. */
+	void (*hold_sender)(struct core *core);
 };
 
 enum { LARGE_BYTES_LEAST = 1000 };

@@ -19,12 +19,16 @@ static const struct marking markings[] = {
 			   .fatal_error = ERR_CONNECT_TIMEOUT,
 			   .probes_for_deletes = true,
 			   .reconnects = true,
+			   .fails_when_full = true,
 			   .growth_percent = 50,
 			   .jitter_min_percent = 5,
 			   .jitter_max_percent = 50 },
 	/* No server is marked down. The probe settings are still needed, because probes also go to
 	 * a server for which our topology is outdated (DEST_FENCED). */
-	[TKO_NEVER] = { .probes_early = true, .growth_percent = 100, .jitter_max_percent = 20 },
+	[TKO_NEVER] = { .probes_early = true,
+			.fails_when_full = true,
+			.growth_percent = 100,
+			.jitter_max_percent = 20 },
 };
 
 #define ROW(name, tko, ...) [name] = { .row = name, .marking = &markings[tko], __VA_ARGS__ }

@@ -63,6 +63,7 @@ struct marking {
 	/* Reconnect at once after a broken connection, so that no client request has to detect the
 	 * fault. */
 	bool reconnects;
+	bool fails_when_full; /* as in mcrouter, requests beyond `inflight_max` fail at once */
 	/* How much the pause between probes grows after each failed probe. */
 	uint32_t growth_percent;
 	/* The range of the random extra that is added to each pause. */

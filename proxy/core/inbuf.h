@@ -62,7 +62,7 @@ void inbuf_keep(struct core *core, struct buf *b, size_t parsed, size_t need, st
 /* Many clients write a whole pipeline first and only then read. A proxy that stopped reading until
  * they have read their replies would wait for them as they wait for it. So what such a client sends
  * is read and kept here, unparsed, until there is room for more replies: client_output_max limits
- * those, client_input_max limits this.
+ * those, and memory_max or client_input_max limits this.
  *
  * Ownership: the client's, as a pointer that is NULL while nothing is kept. */
 

@@ -47,8 +47,7 @@ static void binary_on_answer(struct frame *f, struct request *req, const struct 
 	struct slice asked = { kept->buf->data + kept->off, kept->len }, text = a->bytes;
 	struct answer told = *a;
 	struct buf *joined = NULL;
-	if (!a->err && client_is_over_limit(c, a->chain ? a->chain->bytes : a->bytes.n))
-		told.err = ERR_NOMEM;
+	if (client_must_drop_reply(c, req, a)) told.err = ERR_NOMEM;
 	if (told.err) {
 		scratch_clear(&core->text);
 		req->pool->codec->encode_failure(req->info, told.err, a->server,

@@ -43,7 +43,7 @@ static void batch_on_answer(struct frame *f, struct request *req, const struct a
 {
 	struct client_conn *c = f->owner;
 	struct answer told = *a;
-	if (client_is_over_limit(c, a->chain ? a->chain->bytes : a->bytes.n))
+	if (client_must_drop_reply(c, req, a))
 		told = (struct answer){ .kind = REPLY_ERROR, .err = ERR_NOMEM };
 	struct buf *joined = answer_join(&c->worker->core, &told);
 	const bool failed = told.err ? !mc_failure_is_miss(told.err, req->pool->spec->on_error)

@@ -419,10 +419,10 @@ static bool err_is_outage(enum err e)
 static bool entry_may_wait(const struct retry_entry *e, enum err why)
 {
 	const struct retry_queue *q = e->queue;
-	if (!err_is_not_run(why) || q->core->retry.entry_count > q->dest->pool->spec->inflight_max)
-		return false;
+	if (!err_is_not_run(why)) return false;
 	return !err_is_outage(why) ||
-	       (e->req->retry_mode == RETRY_MODE_WAIT && e->req->unheard_bytes == 0);
+	       (e->req->retry_mode == RETRY_MODE_WAIT && e->req->unheard_bytes == 0 &&
+		q->core->retry.entry_count <= q->dest->pool->spec->inflight_max);
 }
 
 static void entry_count_wait(struct retry_entry *e)
@@ -810,10 +810,13 @@ void retry_queue_join(const struct retry_policy *policy, struct retry_key key, s
 	struct retry_queue *q = queue_get(policy, key, d);
 	/* `inflight_max` limits the entries of all queues of this worker together. Once the limit
 	 * is reached, refuse new requests only in queues whose server is failing, because requests
-	 * for healthy servers still need entries. */
-	if (q->troubled_count > 0 && core->retry.entry_count >= d->pool->spec->inflight_max) {
-		request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
-		return;
+	 * for healthy servers still need entries. Their clients pause instead. */
+	if (core->retry.entry_count >= d->pool->spec->inflight_max) {
+		if (q->troubled_count > 0 && err_is_outage(q->delay)) {
+			request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
+			return;
+		}
+		core->conns.hold_sender(core);
 	}
 	struct retry_entry *e = queue_append(q, d, req);
 	struct dest *to = entry_locate(e);

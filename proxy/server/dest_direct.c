@@ -15,6 +15,9 @@
 #include "proxy/server/dest_lanes.h"
 #include "proxy/stats/faults.h"
 
+/* A full connection that has received nothing for this long takes no more requests. */
+enum { FULL_SILENCE_US = 1000000 };
+
 /* Most servers never need an own lane, so they get room for these at the first use. */
 static void dest_add_lanes(struct dest *d, uint32_t lane)
 {
@@ -95,6 +98,19 @@ static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request
 	dest_fail(d, req, health_last_error(&d->health));
 }
 
+/* At `inflight_max`, a server that answers still takes the request, and the client then pauses. An
+ * error would leave a gap in the client's pipeline, because its later requests would run. */
+static bool conn_takes_awaited(const struct conn *c)
+{
+	if (c->count < c->dest->pool->spec->inflight_max) return true;
+	const uint64_t heard_us = MAX(c->read_us, c->head->start_us);
+	if (dest_policy(c->dest)->marking->fails_when_full ||
+	    core_now(c->core) >= heard_us + FULL_SILENCE_US)
+		return false;
+	c->core->conns.hold_sender(c->core);
+	return true;
+}
+
 void dest_send_direct(struct dest *d, struct request *req)
 {
 	if ((dest_state(d) != DEST_READY || d->detour == DETOUR_DEPOSED) &&
@@ -114,8 +130,7 @@ void dest_send_direct(struct dest *d, struct request *req)
 	}
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return;
-	if (req->unheard_bytes ? conn_takes_unheard(c, req)
-			       : c->count < d->pool->spec->inflight_max)
+	if (req->unheard_bytes ? conn_takes_unheard(c, req) : conn_takes_awaited(c))
 		conn_queue(c, req);
 	else dest_fail(d, req, ERR_QUEUE_FULL);
 }

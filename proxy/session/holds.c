@@ -12,6 +12,12 @@ void client_hold(struct request *req)
 	c->holds |= HOLD_STEPS;
 }
 
+void client_hold_sender(struct core *core)
+{
+	struct client_conn *c = worker_of(core)->sender;
+	if (c) c->holds |= HOLD_STEPS;
+}
+
 bool client_is_held(struct client_conn *c)
 {
 	if (c->in_flight > 0) return true;

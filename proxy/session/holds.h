@@ -12,6 +12,9 @@
 /* Make the client of `req` wait until all its requests are answered (HOLD_STEPS). Does nothing if
  * `req` does not come from a client. Routes call this through core.routes.hold_client. */
 void client_hold(struct request *req);
+/* The same for the client whose requests are being started, if there is one. That also finds the
+ * client of a part of a split request. Servers call this through core.conns.hold_sender. */
+void client_hold_sender(struct core *core);
 /* Call it for a client that has a hold. Returns true if its next request must still wait. Ends
  * HOLD_STEPS if all the client's requests are answered. */
 bool client_is_held(struct client_conn *c);

@@ -23,6 +23,7 @@ enum {
 	CLIENT_BIG_CHUNK = 16384 - 64,
 	SMALL_REPLY = 8192,	     /* bytes; smaller ones are let pass when memory is short */
 	AHEAD_AT_ONCE = 1024 * 1024, /* bytes that are read in search of the end of a stream */
+	AHEAD_SEARCHED = 64 << 20,   /* the same, once the client may have given up */
 	SINGLE_MESSAGES_FACTOR = 4,
 };
 
@@ -54,7 +55,13 @@ static bool client_may_hide_end(const struct client_conn *c)
 	if (!client_end_matters(c) || c->worker->leaving || core_is_low(&c->worker->core))
 		return false;
 	return !c->ahead || c->ahead->bytes < AHEAD_AT_ONCE ||
-	       client_waited_us(c) >= GAVE_UP_AFTER_US;
+	       (c->ahead->bytes < AHEAD_SEARCHED && client_waited_us(c) >= GAVE_UP_AFTER_US);
+}
+
+bool client_is_at_input_max(const struct client_conn *c)
+{
+	const size_t most = worker_limits(c->worker)->client_input_max_bytes;
+	return most > 0 && c->ahead && c->ahead->bytes >= most;
 }
 
 /* The client does not read its replies. It may want to send all its requests first. */
@@ -62,10 +69,11 @@ bool client_sends_ahead(const struct client_conn *c)
 {
 	if ((c->flags & (CLIENT_PAUSED | CLIENT_CLOSING | CLIENT_DEAD)) != CLIENT_PAUSED)
 		return false;
-	/* The end of its stream lies behind all that it has sent. */
-	if (c->waiter) return true;
-	if (!(c->flags & CLIENT_BLOCKED) && !client_may_hide_end(c)) return false;
-	return !c->ahead || c->ahead->bytes < worker_limits(c->worker)->client_input_max_bytes;
+	/* The end of a waiter's stream lies behind all that it has sent. */
+	if (!c->waiter && !(c->flags & CLIENT_BLOCKED) && !client_may_hide_end(c)) return false;
+	if (!c->ahead) return true;
+	if (!c->waiter && client_is_at_input_max(c)) return false;
+	return c->ahead->bytes < INBUF_LARGE || !core_is_nearly_full(&c->worker->core);
 }
 
 /* Watch the socket for what the flags allow. */
@@ -95,13 +103,20 @@ size_t client_chunk(const struct outq *q)
 					 : CLIENT_BIG_CHUNK;
 }
 
-/* Memory is short although clients are paused: send an error instead of a large reply. A client
- * with no other replies waiting may use a quarter more. */
+/* Memory is short although clients are paused. A client that reads its replies may use a quarter
+ * more. */
 inline bool client_is_over_limit(const struct client_conn *c, size_t n)
 {
-	bool more = c->out.bytes + c->held > SMALL_REPLY;
+	bool more = (c->flags & CLIENT_BLOCKED) && c->out.bytes + c->held > SMALL_REPLY;
 	return n >= SMALL_REPLY &&
 	       core_is_short(&c->worker->core, 0, more ? SHORTAGE_ALL : SHORTAGE_ALL + 1);
+}
+
+inline bool client_must_drop_reply(const struct client_conn *c, const struct request *req,
+				   const struct answer *a)
+{
+	return client_is_over_limit(c, a->chain ? a->chain->bytes : a->bytes.n) && !a->err &&
+	       req->info->access == OP_READ;
 }
 
 /* Nobody else would learn that old values are still there. */
@@ -205,7 +220,7 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 	if ((req->flags & (REQ_NOREPLY | REQ_QUIET)) && client_is_quiet(req, a)) return;
 	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
 	/* A long read checks the limit itself, because an error has to end it. */
-	enum err e = client_is_over_limit(c, n) && !c->long_read ? ERR_NOMEM : a->err;
+	enum err e = client_must_drop_reply(c, req, a) && !c->long_read ? ERR_NOMEM : a->err;
 	/* It is sent in this turn. Otherwise it waits for earlier replies, or for the client to
 	 * read. */
 	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);

@@ -28,6 +28,10 @@ void client_refuse(struct client_conn *c, const struct route *entry, enum parse_
 		   const struct command *cmd, size_t skip);
 /* Memory is too short for a reply of `n` bytes. */
 bool client_is_over_limit(const struct client_conn *c, size_t n);
+/* True if the client gets ERR_NOMEM in place of this reply. That happens only to a read, which can
+ * be repeated. The reply to a write may hold the only copy of a popped element. */
+bool client_must_drop_reply(const struct client_conn *c, const struct request *req,
+			    const struct answer *a);
 /* How many bytes of replies are gathered in one piece of this queue. */
 size_t client_chunk(const struct outq *q);
 
@@ -50,6 +54,8 @@ void client_watch(struct client_conn *c);
 /* True if the client reads no replies and may want to send all its requests first; or if it waits
  * for an element or a primary, and may close its connection behind further requests. */
 bool client_sends_ahead(const struct client_conn *c);
+/* True if `client_input_max` is set, and the client has sent that much ahead. */
+bool client_is_at_input_max(const struct client_conn *c);
 /* For client_request(): samples or traces the request, or notes its size. */
 void client_inspect(struct client_conn *c, const struct route *entry, struct request *req)
     __attribute__((cold));

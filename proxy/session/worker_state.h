@@ -130,6 +130,8 @@ struct worker_pauses {
 /* worker/memory.c: while memory_max is reached. */
 struct worker_shortage {
 	struct io_timer timer; /* runs while clients wait for memory */
+	size_t largest_bytes;  /* atomic: of the client that this worker would close; 0: none */
+	uint32_t close_from_s; /* when the shortage has lasted too long; 0: there is none */
 	uint32_t told_s;       /* when the log last said that memory is short */
 };
 
@@ -146,6 +148,7 @@ struct worker {
 	struct mailbox mail;
 	LIST_HEAD(, client_conn) clients;
 	LIST_HEAD(, store_pipe) pipes; /* worker/store_pipe.h */
+	struct client_conn *sender;    /* the client whose requests are being started; or NULL */
 	struct freelist client_pool;
 	struct worker_output output;
 	struct worker_waits waits;

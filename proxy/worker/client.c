@@ -320,6 +320,7 @@ static void client_parse(struct client_conn *c, struct buf *b, struct parse_resu
 		way = (struct client_way){ way.entry, &codec_resp_prefixed, &own };
 	}
 	size_t at = start;
+	c->worker->sender = c;
 	while (at < b->len && !(c->flags & (CLIENT_CLOSING | CLIENT_DEAD | CLIENT_PAUSED))) {
 		if (c->skip > 0) {
 			size_t n = b->len - at < c->skip ? b->len - at : c->skip;
@@ -341,6 +342,7 @@ static void client_parse(struct client_conn *c, struct buf *b, struct parse_resu
 		if (n == 0 && c->skip == 0 && !client_read_rest(c, b, at, &resume)) break;
 		at += n;
 	}
+	c->worker->sender = NULL;
 	if (at > start) c->flags &= (uint8_t)~CLIENT_GRANTED;
 	if (at == b->len || (c->flags & (CLIENT_CLOSING | CLIENT_DEAD))) {
 		if (b != core->rbuf) buf_unref(b);
@@ -442,8 +444,7 @@ static bool client_read(struct client_conn *c, bool *full_out)
 
 static bool client_waiter_sends_too_much(struct client_conn *c)
 {
-	const size_t most = worker_limits(c->worker)->client_input_max_bytes;
-	if (!c->waiter || c->ahead->bytes <= most || c->ahead->bytes <= BEHIND_WAIT) return false;
+	if (!c->waiter || !client_is_at_input_max(c) || c->ahead->bytes <= BEHIND_WAIT) return false;
 	log_warn("client %u closed: it has sent %zu bytes behind a blocking command; "
 		 "client_input_max allows no more",
 		 c->id, c->ahead->bytes);
@@ -469,6 +470,7 @@ static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
 		client_count(c, POOL_client_request_bytes, (uint64_t)got);
 	}
 	client_watch(c);
+	shortage_watch(c->worker);
 }
 
 /* What a client sends after its last answer is read and thrown away. */
@@ -704,4 +706,5 @@ void client_check(struct client_conn *c, uint32_t now_s)
 	else if ((c->flags & CLIENT_PAUSED) && !client_is_full(c, worker_limits(c->worker)))
 		client_mark_dirty(c); /* memory may have become free */
 	if (c->ahead && client_sends_ahead(c)) client_read_ahead(c); /* it may have waited long */
+	if (client_holds_pipeline(c)) shortage_watch(c->worker);
 }

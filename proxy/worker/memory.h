@@ -3,7 +3,7 @@
  * The worker pauses a client when the buffers reach a limit, which depends on the client. For a
  * client in the middle of a large request, the limit is 75 % of `memory_max`. For most other
  * clients it is 100 %. It is 125 % for a client that has no request in flight and few unread
- * replies. While any client is paused for memory, a timer runs every 10 ms. The timer
+ * replies. While memory is short, a timer runs every 10 ms. The timer
  *
  * - resumes a client if the total of all buffers is below the limit for that client again, or if
  *   the client's partly read request fits into the free memory;
@@ -11,8 +11,9 @@
  *   the client whose request lacks the fewest bytes, so that every client is served eventually;
  * - pauses a resumed client again if the total is still over the limit, and the client has sent
  *   nothing for 2 s (this clears CLIENT_GRANTED);
- * - if no memory is free at all, looks for clients that have many unread replies and have been
- *   inactive for 2 s, and closes the one with the most unread replies.
+ * - closes one client if the buffers have been nearly full for 4 s (core_is_nearly_full()). It is
+ *   the client of any worker that holds the most bytes, among those that have sent requests ahead
+ *   and have read nothing for 3 s. A client that only reads its replies late is not closed.
  *
  * A single request that is larger than `memory_max` is refused by the codec:
  * codec_limits.request_max_bytes.
@@ -29,6 +30,8 @@ void shortage_fini(struct worker *w);
 
 /* True if the client must wait for memory before its next request is read. */
 bool client_lacks_memory(const struct client_conn *c);
+/* True if the client holds much memory, has sent requests ahead, and cannot start them. */
+bool client_holds_pipeline(const struct client_conn *c);
 /* Call it when a client was paused, in case the reason was memory. Starts the timer. */
 void shortage_watch(struct worker *w);
 

@@ -2,6 +2,7 @@
 
 #include "common/base/log.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/session/replies.h"
 
 enum {
 	LINGER_S = 2,
@@ -21,8 +22,7 @@ static bool client_request_timed_out(const struct client_conn *c, uint32_t now_s
 /* Both sides wait for the other to read, and neither can go on. */
 static bool client_is_stuck(const struct client_conn *c, uint64_t quiet_ms)
 {
-	uint64_t most = worker_limits(c->worker)->client_input_max_bytes;
-	if (!c->ahead || c->ahead->bytes < most || !(c->flags & CLIENT_BLOCKED)) return false;
+	if (!client_is_at_input_max(c) || !(c->flags & CLIENT_BLOCKED)) return false;
 	if (quiet_ms < STUCK_MS) return false;
 	log_warn("client %u closed: it has sent %zu bytes of requests without reading replies; "
 		 "client_input_max allows no more",
@@ -38,7 +38,8 @@ bool client_is_overdue(struct client_conn *c, uint32_t now_s)
 	bool quiet = !c->last && c->out.bytes == 0;
 	/* It waits for memory, and holds much of it itself. */
 	bool holds_large_buffer = c->in && quiet && c->in->len > INBUF_LARGE;
-	bool stuck = holds_large_buffer || c->skip > 0 || (c->flags & CLIENT_BLOCKED);
+	bool stuck = holds_large_buffer || c->skip > 0 ||
+		     ((c->flags & CLIENT_BLOCKED) && core_is_nearly_full(&c->worker->core));
 	if (client_is_stuck(c, quiet_ms)) {
 		client_count(c, POOL_client_err, 1);
 		return true;

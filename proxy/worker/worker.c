@@ -411,6 +411,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 					   .threads = shared->threads,
 					   .is_watching = client_is_watching };
 	w->core.routes.hold_client = client_hold;
+	w->core.conns.hold_sender = client_hold_sender;
 	w->core.routes.gutter = &gutter_hooks;
 	io_timer_init(&w->second, &w->core.loop, worker_on_second, w);
 	w->output.dirty_tail = &w->output.dirty;

@@ -692,9 +692,36 @@ START_TEST(a_write_that_fails)
 }
 END_TEST
 
-START_TEST(a_full_queue)
+START_TEST(a_full_queue_pauses_the_client)
 {
 	sim_start("memcached", 1, "    inflight_max: 2\n", "");
+	struct sock *c = sim_client();
+	sim_send(c, "get a\r\nget b\r\nget c\r\nget d\r\n");
+	sim_expect(sim_server(0), "get a\r\nget b\r\nget c\r\n");
+	sim_send(sim_server(0), "END\r\nEND\r\nEND\r\n");
+	sim_expect(sim_server(0), "get d\r\n");
+	sim_send(sim_server(0), "END\r\n");
+	sim_expect(c, "END\r\nEND\r\nEND\r\nEND\r\n");
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_full_queue_of_a_silent_server_refuses)
+{
+	sim_start("memcached", 1, "    inflight_max: 2\n    timeout_ms: 5000\n", "");
+	struct sock *first = sim_client(), *c = sim_client();
+	sim_send(first, "get a\r\nget b\r\n");
+	sim_pass_ms(1001);
+	sim_send(c, "get c\r\n");
+	sim_expect(c, "SERVER_ERROR too many requests in flight (server s0)\r\n");
+	sim_expect(sim_server(0), "get a\r\nget b\r\n");
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_full_queue_refuses_as_in_mcrouter)
+{
+	sim_start("memcached", 1, "    inflight_max: 2\n    tko: mcrouter\n", "");
 	struct sock *c = sim_client();
 	sim_send(c, "get a\r\nget b\r\nget c\r\nget d\r\n");
 	sim_expect(sim_server(0), "get a\r\nget b\r\n");
@@ -809,7 +836,9 @@ int main(void)
 	tcase_add_test(t, a_reply_over_the_limit);
 	tcase_add_test(t, a_full_server_socket);
 	tcase_add_test(t, a_write_that_fails);
-	tcase_add_test(t, a_full_queue);
+	tcase_add_test(t, a_full_queue_pauses_the_client);
+	tcase_add_test(t, a_full_queue_of_a_silent_server_refuses);
+	tcase_add_test(t, a_full_queue_refuses_as_in_mcrouter);
 	tcase_add_test(t, an_idle_connection_may_close);
 	tcase_add_test(t, a_connection_that_closes_as_it_is_needed);
 	tcase_add_test(t, a_server_that_only_accepts_and_closes);

@@ -279,8 +279,10 @@ END_TEST
 
 START_TEST(a_delete_that_our_limit_refuses_is_sent_later)
 {
-	start("memcached", 2, GUTTER "    inflight_max: 1\n");
-	sim_send(client, "get %s\r\ndelete %s\r\n", key, key);
+	start("memcached", 2, "    gutter_ms: 30000\n    timeout_ms: 5000\n    inflight_max: 1\n");
+	sim_send(client, "get %s\r\n", key);
+	sim_pass_ms(1001);
+	sim_send(client, "delete %s\r\n", key);
 	sim_expect(home, "get %s\r\n", key);
 	sim_send(home, "END\r\n");
 	sim_expect(client, "END\r\nSERVER_ERROR %s (server s0)\r\n", err_text(ERR_QUEUE_FULL));

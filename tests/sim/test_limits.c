@@ -112,16 +112,22 @@ START_TEST(a_client_that_does_not_read_is_not_read)
 }
 END_TEST
 
-START_TEST(a_client_that_never_reads_is_closed)
+START_TEST(a_client_that_never_reads_is_closed_only_if_memory_is_short)
 {
-	sim_start("memcached", 1, "", "  client_partial_timeout_ms: 5000\n");
+	sim_start("memcached", 1, "", "  client_partial_timeout_ms: 5000\n  memory_max: 1m\n");
 	struct sock *c = sim_client();
+	char *value = sim_value(1000000, 1);
 	c->window = 0;
 	sim_send(c, "version\r\n");
-	sim_pass_ms(4000);
+	sim_pass_ms(20000);
 	ck_assert(!c->closed);
-	sim_pass_ms(2500);
+	sim_send(c, "get a\r\n");
+	sim_feed(sim_server(0), "VALUE a 0 1000000\r\n");
+	sock_send(sim_server(0), value, 1000000);
+	sim_send(sim_server(0), "\r\nEND\r\n");
+	sim_pass_ms(6500);
 	ck_assert(c->closed);
+	free(value);
 	sim_stop();
 }
 END_TEST
@@ -528,7 +534,7 @@ int main(void)
 	tcase_add_test(t, a_pipeline_of_one);
 	tcase_add_test(t, servers_owe_a_client_about_a_thousand_keys);
 	tcase_add_test(t, a_client_that_does_not_read_is_not_read);
-	tcase_add_test(t, a_client_that_never_reads_is_closed);
+	tcase_add_test(t, a_client_that_never_reads_is_closed_only_if_memory_is_short);
 	tcase_add_test(t, half_a_request_times_out);
 	tcase_add_test(t, idle_clients_time_out_when_asked_to);
 	tcase_add_test(t, replies_are_corked_for_a_millisecond_at_most);

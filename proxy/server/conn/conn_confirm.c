@@ -651,15 +651,15 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 		c->confirm->has_uncounted_held = progress_is_kept(d);
 }
 
-/* Keep the bytes of a reply that has to wait. When memory is short, a large reply is dropped, just
- * as the proxy drops the large replies of a slow client. The reply to a pop is always kept, because
- * its element must not be lost. */
+/* Keep the bytes of a reply that has to wait. When memory is short, the large reply to a read is
+ * dropped, as for a slow client. The reply to a write is always kept, because it may hold the only
+ * copy of a popped element. */
 static void keep_bytes(struct conn *c, const struct request *req, struct held_reply *h)
 {
 	const bool is_large = h->bytes.n >= LARGE_REPLY_BYTES;
-	if (is_large && is_awaited(req) && !req->via.is_poll && !outcome_is_pop(req->info) &&
-	    core_is_short(c->core, h->bytes.n, ALL_QUARTERS) && !h->err)
-		h->err = outcome_effect(req) == EFFECT_NONE ? ERR_NOMEM : ERR_UNCONFIRMED_NOMEM;
+	if (is_large && is_awaited(req) && !h->err &&
+	    core_is_short(c->core, h->bytes.n, ALL_QUARTERS) && outcome_effect(req) == EFFECT_NONE)
+		h->err = ERR_NOMEM;
 	if (is_large && (h->err || !is_awaited(req))) {
 		h->buf = NULL;
 		h->bytes = (struct slice){ "", 0 };

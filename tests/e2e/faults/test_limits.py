@@ -428,9 +428,9 @@ def test_pipeline_max_is_backpressure(world):
 
 
 def test_inflight_max(world):
-    """A server that does not answer fills its queue: then errors at once, not memory."""
+    """A server that does not answer fills its queue: after a second, errors at once, not memory."""
     server, = world.memcached(1)
-    proxy = world.proxy({"p": pool("memcached", [server], inflight_max=100, timeout_ms=5000)},
+    proxy = world.proxy({"p": pool("memcached", [server], inflight_max=100, timeout_ms=60000)},
                         threads=1)
     with proxy.raw() as c:
         assert c.mc(b"get warm\r\n") == b"END\r\n"
@@ -439,26 +439,12 @@ def test_inflight_max(world):
         conns = [proxy.raw() for _ in range(40)]
         for d in conns:
             d.send(b"get x\r\n" * 100)
-        began = time.monotonic()
-        line = wait_any_line(conns)
+        wait_for(lambda: proxy.stats()["p"]["paused"] > 0, 30, "clients to pause")
+        time.sleep(1.1)
+        line = c.mc(b"get x\r\n")
         assert b"too many requests in flight" in line, line
-        assert time.monotonic() - began < scaled(2)
         server.resume()
         wait_for(lambda: proxy.raw().mc(b"get y\r\n") == b"END\r\n", 10, "service to resume")
-
-
-def wait_any_line(conns):
-    """The first line that any of them gets."""
-    deadline = time.monotonic() + scaled(4)
-    while time.monotonic() < deadline:
-        for c in conns:
-            c.sock.settimeout(0.01)
-            try:
-                c.fill()
-                return c.line()
-            except (BlockingIOError, socket.timeout):
-                pass
-    raise AssertionError("no line from anybody")
 
 
 def test_clients_of_other_networks_are_refused(world):

@@ -317,7 +317,7 @@ START_TEST(native_defaults)
 	ck_assert_uint_eq(x->client_output_max_bytes, 8 << 20);
 	ck_assert_uint_eq(x->request_max_bytes, 512 << 20);
 	ck_assert_uint_eq(x->memory_max_bytes, 1 << 30);
-	ck_assert_uint_eq(x->client_input_max_bytes, 64 << 20);
+	ck_assert_uint_eq(x->client_input_max_bytes, 0);
 	ck_assert_uint_eq(x->client_partial_timeout_ms, 60000);
 	ck_assert_uint_eq(x->moderation_us, 50);
 	ck_assert_uint_eq(config->listeners[0].backlog, 512);
