@@ -13,6 +13,7 @@
 #include "agent/agent.h"
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_options.h"
+#include "common/client/dump_drain.h"
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/base/log.h"
@@ -318,6 +319,7 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 		close(p.signal_fd);
 	}
 	lock_file_release(&p.lock);
+	dump_drains_finish(&p.loop);
 	io_loop_fini(&p.loop);
 	curl_global_cleanup();
 	lock_file_release(&p.pid_file);

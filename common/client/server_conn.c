@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/client/dump_drain.h"
 #include "common/net/open_names.h"
 #include "common/net/tls.h"
 #include "common/net/resolver.h"
@@ -86,6 +87,8 @@ struct server_conn {
 	struct reply_resume resume;
 	struct server_load load;
 	struct server_contact contact;
+	bool is_dumping; /* see server_conn_expect_dump() */
+	uint64_t dump_keys_left;
 	bool wants_login;	/* by its latest bytes */
 	uint64_t busy_since_us; /* while asked_count > 0 */
 };
@@ -133,13 +136,22 @@ static struct question asked_pop(struct server_conn *c)
 
 /* --- down ---------------------------------------------------------------------------------- */
 
+static void conn_release_socket(struct server_conn *c)
+{
+	if (c->fd < 0) return;
+	io_watch_stop(&c->watch);
+	if (c->is_dumping && c->sent == c->out.n && c->dump_keys_left <= DUMP_DRAIN_KEYS_MAX)
+		dump_drain_begin(c->loop, c->fd,
+				 (struct slice){ c->in.p + c->parsed, c->in.n - c->parsed },
+				 c->timeout_ms);
+	else io_close(c->fd);
+	c->is_dumping = false;
+	c->fd = -1;
+}
+
 static void conn_close_socket(struct server_conn *c)
 {
-	if (c->fd >= 0) {
-		io_watch_stop(&c->watch);
-		io_close(c->fd);
-		c->fd = -1;
-	}
+	conn_release_socket(c);
 	open_name_release(&c->open_name);
 	scratch_clear(&c->out);
 	scratch_clear(&c->in);
@@ -362,6 +374,12 @@ void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct
 {
 	assert(c->state == SERVER_UP);
 	conn_put(c, kind, bytes, fn, ctx);
+}
+
+void server_conn_expect_dump(struct server_conn *c, uint64_t key_count)
+{
+	c->is_dumping = c->asked_count == 1;
+	c->dump_keys_left = key_count;
 }
 
 void server_conn_ask_words(struct server_conn *c, server_answer_fn fn, void *ctx,
@@ -641,6 +659,8 @@ static void conn_pass_on(struct server_conn *c)
 		}
 		struct question q = a.more ? *asked_first(c) : asked_pop(c);
 		if (!a.more) open--;
+		if (c->asked_count == 0) c->is_dumping = false;
+		else if (c->dump_keys_left > 0) c->dump_keys_left--;
 		c->parsed += a.bytes.n;
 		reply_resume_reset(&c->resume);
 		if (q.fn) q.fn(q.ctx, &a);
@@ -881,10 +901,7 @@ void server_conn_free(struct server_conn **conn)
 	struct server_conn *c = *conn;
 	if (!c) return;
 	io_timer_stop(&c->timer);
-	if (c->fd >= 0) {
-		io_watch_stop(&c->watch);
-		io_close(c->fd);
-	}
+	conn_release_socket(c);
 	open_name_release(&c->open_name);
 	resolver_free(&c->resolver);
 	tls_context_unref(&c->tls);

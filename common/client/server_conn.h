@@ -118,6 +118,9 @@ bool server_conn_will_ask_again(struct server_conn *c, const struct server_answe
 /* Send a request; `fn` gets its answer. Only while server_conn_up(). */
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx);
+/* The only open request is a `lru_crawler metadump` of about `key_count` keys; 0 if unknown. If the
+ * connection ends before the dump, it leaves the rest to a drain: dump_drain.h. */
+void server_conn_expect_dump(struct server_conn *c, uint64_t key_count);
 /* Send a Redis command, as server_conn_ask() does. RESP_WORDS() gives the last two arguments. */
 void server_conn_ask_words(struct server_conn *c, server_answer_fn fn, void *ctx,
 			   const struct slice *words, size_t count);

@@ -56,6 +56,7 @@ static void on_list(void *ctx, const struct server_answer *a)
 	} else if (!v->memcached.lists_by_lru) {
 		v->memcached.lists_by_lru = true;
 		ask(v, METADUMP_ALL, on_list);
+		server_conn_expect_dump(v->conn, v->sample->total_keys);
 	} else {
 		give_up(v, "lru_crawler metadump", a->bytes);
 	}
@@ -65,6 +66,7 @@ static void list(struct sample_visit *v)
 {
 	v->memcached.lists_by_lru = false;
 	ask(v, METADUMP_HASH, on_list);
+	server_conn_expect_dump(v->conn, v->sample->total_keys);
 }
 
 static void on_conns(void *ctx, const struct server_answer *a)

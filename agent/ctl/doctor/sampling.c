@@ -8,6 +8,7 @@
 #include "agent/ctl/doctor/redis_sample.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/client/dump_drain.h"
 
 enum { VISITS_MAX = 128 }; /* parallel connections; well below the usual 1,024 descriptors */
 enum { TICK_US = 250000, TICKS_PER_LINE = 4, ANSWER_MAX_BYTES = 64 << 20 };
@@ -73,9 +74,8 @@ static void visit_on_tick(const struct sampling *run, struct sample_visit *v)
 	}
 }
 
-/* Reconnect if the server wants a login, or go on to the next server if the sample is done. The
- * connection is closed at once, because that is the only way to stop a memcached that is still
- * listing keys. */
+/* Reconnect if the server wants a login, or go on to the next server if the sample is done. A
+ * memcached may still be listing keys, and its drain then needs a descriptor too. */
 static void visit_advance(struct sampling *run, struct sample_visit *v)
 {
 	if (v->sample != NULL && v->state == VISIT_NEEDS_LOGIN) visit_connect(run, v);
@@ -86,7 +86,8 @@ static void visit_advance(struct sampling *run, struct sample_visit *v)
 		run->done_count++;
 		v->sample = NULL;
 	}
-	while (v->sample == NULL && run->begun_count < run->count) {
+	while (v->sample == NULL && run->begun_count < run->count &&
+	       dump_drains_count(&run->loop) < VISITS_MAX) {
 		struct server_sample *next = &run->samples[run->begun_count++];
 		if (sample_has_failed(next)) {
 			run->done_count++;
@@ -135,6 +136,7 @@ void sampling_run(struct server_sample *samples, uint32_t count, uint32_t timeou
 	}
 	if (run->tick_count > 0 && isatty(STDERR_FILENO)) fprintf(stderr, "%70s\r", "");
 	io_timer_stop(&run->tick);
+	dump_drains_finish(&run->loop);
 	io_loop_fini(&run->loop);
 	free(run);
 }

@@ -6,6 +6,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/client/dump_drain.h"
 #include "common/proto/store_access.h"
 
 enum {
@@ -35,6 +36,7 @@ void links_fini(struct links *set)
 {
 	struct store_link *l, *next;
 	LIST_FOREACH_SAFE (l, &set->all, next, next) link_close(l);
+	dump_drains_finish(&set->loop);
 	io_loop_fini(&set->loop);
 }
 

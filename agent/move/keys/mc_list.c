@@ -144,6 +144,7 @@ static void list_ask(struct key_server *n)
 	server_conn_ask(n->node->list, SERVER_LINES,
 			n->mc.list_all ? SLICE(METADUMP_ALL) : SLICE(METADUMP_HASH), list_on_line,
 			n);
+	server_conn_expect_dump(n->node->list, n->total);
 }
 
 static void stats_on_line(struct key_server *n, struct slice line)

@@ -95,7 +95,8 @@ bool conn_takes_unheard(struct conn *c, const struct request *req)
  * closed, because the next connection then begins with a CLIENT KILL of that id. */
 bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n)
 {
-	if (conn_is_awaited(req)) return false;
+	/* A key dump has a connection of its own, and memcached may crash if that closes. */
+	if (conn_is_awaited(req) || req->info->slow) return false;
 	uint32_t most = req->flags & REQ_EXPIRED ? LATE_MAX : UNWANTED_MAX;
 	if (c->unheard.reply_bytes + n <= most || conn_must_wait(c)) return false;
 	return conn_server_id(c) || !conn_has_writes(c);

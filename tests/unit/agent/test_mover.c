@@ -5,6 +5,7 @@
 #include "agent/move/mover.h"
 #include "agent/move/mover_report.h"
 #include "common/base/log.h"
+#include "common/client/dump_drain.h"
 #include "common/proto/redis/redis_import.h"
 #include "tests/unit/agent/mover_rig.h"
 
@@ -170,6 +171,7 @@ static void teardown(void)
 	rig_pool_fini(&from);
 	rig_pool_fini(&to);
 	for (int i = 0; i < RIG_SERVERS; i++) real_stop(&servers[i]);
+	dump_drains_finish(&loop);
 	io_loop_fini(&loop);
 }
 
