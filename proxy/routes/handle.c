@@ -118,10 +118,22 @@ void tree_say_error(struct request *req, const char *text)
 	scratch_fini(&line);
 }
 
-void tree_say_empty(struct request *req)
+/* A topology does not name a pool's mode, so look for what only a cache can have. In a fleet, that
+ * includes any failover. */
+bool tree_has_storage(const struct route *r)
+{
+	if (tree_of(r)) return tree_of(r)->has_storage;
+	const struct pool_spec *spec = r->pool->spec;
+	const bool fails_over = r->pool->cluster[0] != 0 && spec->failover != FAILOVER_ERROR;
+	return spec->protocol == PROTOCOL_REDIS && spec->gutter_ms == 0 &&
+	       !spec->auto_eject_hosts && !fails_over;
+}
+
+void tree_say_empty(const struct tree_route *t, struct request *req)
 {
 	struct scratch text = { 0 };
-	if (req->pool->codec->put_empty(req->info, req->head, req->key_count, &text))
+	if (!t->has_storage &&
+	    req->pool->codec->put_empty(req->info, req->head, req->key_count, &text))
 		request_say_later(req->view->core, req, REPLY_MISS, scratch_slice(&text));
 	else tree_say_error(req, "not done, as the route leads nowhere or is at its limit");
 	scratch_fini(&text);

@@ -140,10 +140,11 @@ struct tree_route {
 	/* As in the type, for this handle and all below it. */
 	bool (*keeps)(const struct ask *ask);
 	bool has_several, has_steps;
-	bool skips_children;	  /* set by init(): a request may leave out children that are up */
-	bool is_finished;	  /* it has its pool and its state */
-	uint32_t more_parents;	  /* a handle with a name can be the child of several */
-	uint32_t count;		  /* of the children in use; init() may lower it */
+	bool has_storage;      /* it may answer for a storage pool, so it must not invent a miss */
+	bool skips_children;   /* set by init(): a request may leave out children that are up */
+	bool is_finished;      /* it has its pool and its state */
+	uint32_t more_parents; /* a handle with a name can be the child of several */
+	uint32_t count;	       /* of the children in use; init() may lower it */
 	const struct route *to[]; /* [spec->count]: handles, or where requests of a pool enter */
 };
 
@@ -196,7 +197,9 @@ static inline uint32_t tree_group_of(uint64_t owners)
 bool tree_first_is_up(const struct tree_route *t, const struct ask *ask);
 
 /* Answer as if there were nothing. */
-void tree_say_empty(struct request *req);
+void tree_say_empty(const struct tree_route *t, struct request *req);
+/* True if `r` is a pool that may be a storage pool, or a handle that may answer for one. */
+bool tree_has_storage(const struct route *r);
 /* Answer with an error, in the words of the request's protocol. */
 void tree_say_error(struct request *req, const char *text);
 

@@ -14,7 +14,7 @@ static void async_begin(struct fan *f)
 	struct request *parent = f->parent;
 	for (uint32_t i = 0; i < f->by->count; i++) fan_ask(f, i, FAN_IGNORED);
 	f->parent = NULL;
-	tree_say_empty(parent);
+	tree_say_empty(f->by, parent);
 }
 
 const struct handle_type all_async_handle = {

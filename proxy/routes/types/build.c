@@ -82,8 +82,9 @@ static void tree_finish(const struct route *r, const struct server_pool *pool)
 	t->has_steps = t->type->has_steps;
 	for (uint32_t i = 0; i < t->count; i++) {
 		const struct tree_route *child = tree_of(t->to[i]);
-		if (!child) continue;
 		tree_finish(t->to[i], pool);
+		t->has_storage |= tree_has_storage(t->to[i]);
+		if (!child) continue;
 		if (!t->keeps) t->keeps = child->keeps;
 		t->has_several |= child->has_several || child->skips_children;
 		t->has_steps |= child->has_steps;
@@ -91,6 +92,18 @@ static void tree_finish(const struct route *r, const struct server_pool *pool)
 	if (t->type->state_bytes > 0) t->state = xcalloc(1, t->type->state_bytes);
 	if (t->type->init) t->type->init(t);
 	tree_fill_shortcuts(t);
+}
+
+/* A route without pools, such as NullRoute, may answer in place of a storage pool beside it. It
+ * does not if their parent gives each key to only one of them. */
+static void tree_mark_stand_ins(struct tree_route *t, bool is_stand_in)
+{
+	t->has_storage |= is_stand_in;
+	const bool divides_keys = t->spec->type == ROUTE_PREFIX || t->spec->type == ROUTE_HASH;
+	for (uint32_t i = 0; i < t->count; i++) {
+		struct tree_route *child = (struct tree_route *)tree_of(t->to[i]);
+		if (child) tree_mark_stand_ins(child, divides_keys ? is_stand_in : t->has_storage);
+	}
 }
 
 struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx,
@@ -101,5 +114,6 @@ struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *
 	free(b.named);
 	((struct tree_route *)r)->owned = spec;
 	tree_finish(r, r->pool ? r->pool : otherwise);
+	tree_mark_stand_ins((struct tree_route *)r, false);
 	return r;
 }

@@ -33,8 +33,15 @@ static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 		fan_answer(f, a);
 		return;
 	}
+	/* A storage pool that has failed may have the key, so the client gets that failure in place
+	 * of another child's miss or delete. */
+	if (class_of(a) == CLASS_FAILED && tree_has_storage(f->by->to[m->child])) fan_keep(f, a);
 	if (wants_best && class_of(a) == CLASS_MISS) fan_keep(f, a);
-	if (class_of(a) != CLASS_HIT && m->child + 1 < f->by->count) ask_child(f, ++m->child);
+	const bool has_failed = f->kept[CLASS_FAILED].count > 0;
+	if (has_failed && route_kind_of(f->by, f->info) == ROUTE_DELETES)
+		fan_answer_kept(f, CLASS_FAILED);
+	else if (class_of(a) != CLASS_HIT && m->child + 1 < f->by->count) ask_child(f, ++m->child);
+	else if (class_of(a) != CLASS_HIT && has_failed) fan_answer_kept(f, CLASS_FAILED);
 	else if (class_of(a) == CLASS_FAILED && f->kept[CLASS_MISS].count > 0)
 		fan_answer_kept(f, CLASS_MISS);
 	else fan_answer(f, a);

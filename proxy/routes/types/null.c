@@ -7,8 +7,7 @@
 
 static void null_send(const struct tree_route *t, struct request *req)
 {
-	(void)t;
-	tree_say_empty(req);
+	tree_say_empty(t, req);
 }
 
 const struct handle_type null_handle = { .send = null_send };

@@ -34,7 +34,7 @@ static uint32_t rate_choose(const struct tree_route *t, const struct ask *ask)
 static void rate_send(const struct tree_route *t, struct request *req)
 {
 	if (rate_allows(t, req->info, core_now(req->view->core))) tree_pass(t, 0, req);
-	else tree_say_empty(req);
+	else tree_say_empty(t, req);
 }
 
 const struct handle_type rate_limit_handle = {

@@ -19,6 +19,7 @@ struct slow_state {
 struct slow_read {
 	/* The server that was asked; NULL: the answer is not counted. */
 	struct server_warmth *server;
+	bool is_diverted;
 };
 
 /* A cold server gets at least this share of its reads. If the server got no reads, we could not see
@@ -77,12 +78,19 @@ static void slow_begin(struct fan *f)
 	struct server_warmth *w = server < state->count ? &state->servers[server] : NULL;
 	const bool spares = w && is_spared(f, w);
 	request->server = spares ? NULL : w;
+	request->is_diverted = spares;
 	fan_ask(f, spares ? 1 : 0, FAN_AWAITED);
 }
 
 static void slow_on_answer(struct fan *f, const struct answer *a)
 {
-	const struct slow_read *request = fan_state(f);
+	struct slow_read *request = fan_state(f);
+	/* Only a storage pool itself can say that it does not have a key. */
+	if (request->is_diverted && class_of(a) == CLASS_MISS && tree_has_storage(f->by->to[0])) {
+		request->is_diverted = false;
+		fan_ask(f, 0, FAN_AWAITED);
+		return;
+	}
 	if (request->server && class_of(a) != CLASS_FAILED)
 		warmth_add(f, request->server, class_of(a) == CLASS_HIT);
 	fan_answer(f, a);

@@ -236,8 +236,15 @@ static void redis_warm_up_on_answer(struct fan *f, const struct answer *a)
 	char seconds[16];
 	/* An error like WRONGTYPE means that the cold child has the key. */
 	if (is_of_cold && (class_of(a) == CLASS_MISS || fan_error_of(f, a) != ROUTE_ERROR_MAX)) {
+		if (class_of(a) == CLASS_FAILED && tree_has_storage(f->by->to[COLD]))
+			fan_keep(f, a);
 		request_of(f)->step = STEP_WARM;
 		fan_ask(f, WARM, FAN_AWAITED);
+		return;
+	}
+	/* The storage pool that has failed may have the key. */
+	if (class_of(a) == CLASS_MISS && f->kept[CLASS_FAILED].count > 0) {
+		fan_answer_kept(f, CLASS_FAILED);
 		return;
 	}
 	const struct slice value =
