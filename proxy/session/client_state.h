@@ -26,14 +26,14 @@ enum client_flag {
  * the one before. */
 enum client_hold {
 	HOLD_BLOCKED = 1,     /* until an element is there, or its time is over */
-	HOLD_SUBSCRIBING = 2, /* until servers have confirmed                   */
+	HOLD_SUBSCRIBING = 2, /* until servers have confirmed; pubsub.h         */
 	HOLD_GUARDED = 4,     /* until all requests before are answered         */
 	HOLD_WALK = 8,	      /* until a command has asked its last server: KEYS, INFO, WAIT */
 	HOLD_GUESSED = 16,    /* until it is told that its password is wrong      */
 	HOLD_STOPPED = 32,    /* CLIENT PAUSE ALL: until it is over               */
 	HOLD_WRITES = 64,     /* CLIENT PAUSE WRITE: the same, if it writes       */
 	HOLD_STEPS = 128,     /* the same as GUARDED, for a route with several steps */
-	HOLD_WAITING = HOLD_BLOCKED | HOLD_SUBSCRIBING | HOLD_WALK | HOLD_GUESSED | HOLD_STOPPED,
+	HOLD_WAITING = HOLD_BLOCKED | HOLD_WALK | HOLD_GUESSED | HOLD_STOPPED,
 };
 
 /* A client that needs connections of its own: redis/transaction/own_lanes.h. */

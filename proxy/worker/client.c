@@ -121,7 +121,7 @@ static inline bool client_is_full(const struct client_conn *c, const struct prox
 	       c->out.bytes + c->held + coming > limits->client_output_max_bytes;
 }
 
-/* After a change of the ring, or behind a BLPOP or SUBSCRIBE, new requests could overtake older
+/* After a change of the ring, or behind a BLPOP, new requests could overtake older
  * ones of the same client. */
 static inline bool client_may_overtake(struct client_conn *c)
 {
@@ -254,6 +254,10 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 							n, resume, &cmd, &skip);
 	if (r == PARSE_NEED) return 0;
 	*resume = (struct parse_resume){ 0 };
+	if ((c->holds & HOLD_SUBSCRIBING) && !(r == PARSE_OK && client_may_add_change(c, &cmd))) {
+		client_pause(c);
+		return 0;
+	}
 	if (r != PARSE_OK && store_pipe_begin(c, (struct slice){ data, n })) return 0;
 	if (r != PARSE_OK && side_route_take_site(c, (struct slice){ data, n })) return n;
 	if (r >= PARSE_UNSURE) {
@@ -444,7 +448,8 @@ static bool client_read(struct client_conn *c, bool *full_out)
 
 static bool client_waiter_sends_too_much(struct client_conn *c)
 {
-	if (!c->waiter || !client_is_at_input_max(c) || c->ahead->bytes <= BEHIND_WAIT) return false;
+	if (!c->waiter || !client_is_at_input_max(c) || c->ahead->bytes <= BEHIND_WAIT)
+		return false;
 	log_warn("client %u closed: it has sent %zu bytes behind a blocking command; "
 		 "client_input_max allows no more",
 		 c->id, c->ahead->bytes);

@@ -48,8 +48,12 @@ static void feed_close(struct feed *f, const char *why)
 
 static void feed_flush(struct feed *f)
 {
-	while (f->sent < f->batch.n) {
-		struct iovec iov = { f->batch.p + f->sent, f->batch.n - f->sent };
+	const size_t all = f->batch.n + f->next.n;
+	while (f->sent < all) {
+		struct iovec iov =
+		    f->sent < f->batch.n
+			? (struct iovec){ f->batch.p + f->sent, f->batch.n - f->sent }
+			: (struct iovec){ f->next.p + (f->sent - f->batch.n), all - f->sent };
 		ssize_t n = io_writev(io_watch_fd(&f->watch), &iov, 1);
 		if (n < 0 && errno == EINTR) continue;
 		if (n < 0 && errno != EAGAIN) {
@@ -59,12 +63,17 @@ static void feed_flush(struct feed *f)
 		if (n < 0) break;
 		f->sent += (size_t)n;
 	}
-	io_watch_set(&f->watch, f->sent < f->batch.n ? IO_READ | IO_WRITE : IO_READ);
+	io_watch_set(&f->watch, f->sent < all ? IO_READ | IO_WRITE : IO_READ);
 }
 
 void feed_go_on(struct feed *f)
 {
-	if (f->state != FEED_UP || feed_waits(f)) return;
+	if (f->state != FEED_UP) return;
+	/* A slow server must have a subscription before a PUBLISH that is sent later. */
+	if (feed_waits(f)) {
+		if (f->sent < f->batch.n + f->next.n) io_watch_set(&f->watch, IO_READ | IO_WRITE);
+		return;
+	}
 	struct scratch done = f->batch;
 	f->confirmed = f->covers;
 	if (f->confirmed > 0) {
@@ -77,7 +86,8 @@ void feed_go_on(struct feed *f)
 	f->batch = f->next;
 	f->next = done;
 	scratch_clear(&f->next);
-	f->sent = f->answered = 0;
+	f->sent -= done.n;
+	f->answered = 0;
 	if (f->batch.n == 0) f->confirmed = f->covers;
 	io_timer_set(&f->timer, (f->batch.n ? ANSWER_MS : PING_MS) * 1000ull);
 	feed_flush(f);
@@ -265,11 +275,12 @@ void feed_free(struct feed *f)
 /* The answer to the oldest command of the batch. */
 static void feed_on_answer(struct feed *f, struct slice value)
 {
-	struct slice rest = { f->batch.p + f->answered, f->sent - f->answered };
+	struct slice rest = { f->batch.p + f->answered, f->batch.n - f->answered };
 	const struct slice command = resp_next_value(&rest);
 	f->answered += command.n;
 	f->is_quiet = false; /* a server answers only between scripts */
 	if (resp_is_error(value)) f->events->on_refusal(f, command, value);
+	if (!feed_waits(f)) feed_go_on(f); /* the next batch's answers may follow */
 }
 
 static void feed_on_refusal(struct feed *f, struct slice error)

@@ -36,8 +36,8 @@ enum feed_state { FEED_DOWN, FEED_CONNECTING, FEED_GREETING, FEED_UP };
 
 /* A worker's connection to a server, for messages.
  *
- * Commands go out in batches: while one waits for its answers, others gather for the next. So two
- * numbers say which channels a server has confirmed. */
+ * Commands are confirmed in batches: while one batch waits for its answers, later commands form the
+ * next. So two numbers say which channels a server has confirmed. */
 struct feed {
 	LIST_ENTRY(feed) entry;
 	struct core *core;
@@ -66,7 +66,7 @@ struct feed {
 	struct buf *in;
 	struct reply_resume resume;
 	struct scratch batch, next; /* commands */
-	size_t sent, answered;	    /* bytes of `batch` */
+	size_t sent, answered;	    /* bytes of `batch`, and then of `next` */
 	uint64_t covers, confirmed; /* hub.serial: with this batch, and with the one before */
 	struct garbage garbage;
 };
@@ -82,7 +82,7 @@ void feed_free(struct feed *f);
 void feed_put(struct feed *f, enum resp_id id, struct slice channel);
 /* True if this is the oldest command that the server has not answered. */
 bool feed_awaits(const struct feed *f, enum resp_id id, struct slice channel);
-/* Send what has gathered, when all before it is answered. */
+/* Send what has gathered. Begin the next batch if this one is answered. */
 void feed_go_on(struct feed *f);
 
 /* The server as the newest snapshot has it; NULL: it is gone. */

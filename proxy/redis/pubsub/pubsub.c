@@ -1,5 +1,6 @@
 #include "proxy/redis/pubsub/pubsub.h"
 
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "common/base/list.h"
@@ -10,9 +11,11 @@
 #include "proxy/redis/pubsub/channel_home.h"
 #include "proxy/redis/pubsub/feed.h"
 #include "proxy/redis/pubsub/hidden_channel.h"
+#include "proxy/redis/pubsub/kept_messages.h"
 #include "proxy/redis/pubsub/notification.h"
 #include "proxy/redis/pubsub/shard_census.h"
 #include "proxy/redis/pubsub/subscriber_move.h"
+#include "proxy/redis/users.h"
 #include "proxy/routes/cluster.h"
 #include "proxy/server/base/redirection.h"
 #include "proxy/session/replies.h"
@@ -29,12 +32,13 @@ static const struct channel_kind {
 
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 enum { HOME_WAIT_MS = 5000, HOME_LOOK_US = 50000 };
+enum { CHANGES_MAX = 16384 }; /* that one client may have waiting */
 
 struct channel {
 	UT_hash_handle hh; /* hub.channels[kind], by name */
 	LIST_HEAD(, subscription) subscriptions;
 	const struct channel_kind *kind;
-	uint32_t refs;		  /* subscriptions, and clients that wait for theirs */
+	uint32_t refs;		  /* subscriptions, and other holders */
 	struct channel *quiet;	  /* it holds REDIS_QUIET_CHANNEL; NULL: it has no notifications */
 	struct channel *source;	  /* it holds NOTIFICATION_PATTERN, too; or NULL */
 	struct subscriber *mover; /* this is the channel of that subscriber's move; or NULL */
@@ -47,7 +51,7 @@ struct channel {
 	char text[]; /* name.p */
 };
 
-/* A client and a channel. */
+/* A client and a channel. It takes messages from the client's request on. */
 struct subscription {
 	UT_hash_handle hh; /* hub.subscriptions, by `of` */
 	struct {
@@ -55,7 +59,19 @@ struct subscription {
 		struct channel *channel;
 	} of;
 	LIST_ENTRY(subscription) by_channel;
-	TAILQ_ENTRY(subscription) by_client;
+	TAILQ_ENTRY(subscription) by_client; /* if it is confirmed */
+	uint32_t asked_count;		     /* how often waiting changes ask for it */
+	bool is_confirmed;		     /* the client knows of it */
+};
+
+/* A SUBSCRIBE, an UNSUBSCRIBE or their like, which is not answered yet. */
+struct change {
+	TAILQ_ENTRY(change) entry;
+	const struct channel_kind *kind;
+	const struct op_info *info;
+	struct scratch names; /* as bulk strings */
+	uint64_t serial;      /* servers must confirm it: the last of its channels' */
+	uint64_t asked_us;
 };
 
 struct subscriber {
@@ -68,14 +84,12 @@ struct subscriber {
 	uint32_t database;	      /* the client's, when it last subscribed */
 	struct subscriber_move *move; /* during an upgrade; else NULL */
 	bool has_missed;	      /* hub_close_missed() closes it */
-	bool is_waiting;	      /* in hub.waiting */
-	/* HOLD_SUBSCRIBING: it waits for servers to confirm these */
+	/* While there are changes, it is in hub.waiting and has HOLD_SUBSCRIBING. */
+	TAILQ_HEAD(, change) changes;
+	uint32_t change_count;
 	TAILQ_ENTRY(subscriber) waiting;
-	const struct channel_kind *kind;
-	const struct op_info *info;
-	struct scratch asked; /* names, as bulk strings */
-	uint64_t serial;      /* the last of their channels' */
-	uint64_t asked_us;
+	struct scratch early; /* kept_messages.h: these wait for a confirmation */
+	size_t early_at;
 };
 
 /* The subscribers of one pool. With `distribution: single` each has a hub of its own, so that the
@@ -248,38 +262,52 @@ static void channel_release(struct hub *h, struct channel *ch)
 
 /* --- subscriptions ------------------------------------------------------------------------- */
 
-/* Takes the caller's hold of the channel. */
-static void subscription_new(struct subscriber *s, struct channel *ch)
+static struct subscription *subscription_find(struct subscriber *s, const struct channel_kind *kind,
+					      struct slice name)
 {
-	struct hub *h = s->hub;
-	struct subscription *x = xcalloc(1, sizeof(*x));
-	x->of.subscriber = s;
-	x->of.channel = ch;
-	HASH_ADD(hh, h->subscriptions, of, sizeof(x->of), x);
-	LIST_INSERT_HEAD(&ch->subscriptions, x, by_channel);
-	TAILQ_INSERT_TAIL(&s->subscriptions, x, by_client);
-	s->counts[ch->kind - kinds]++;
-	s->notified += ch->quiet != NULL;
-}
-
-static struct subscription *subscription_find(struct subscriber *s, struct channel *ch)
-{
-	struct subscription *x, key = { .of = { s, ch } };
+	struct subscription *x, key = { .of = { s, channel_find(s->hub, kind, name) } };
 	HASH_FIND(hh, s->hub->subscriptions, &key.of, sizeof(key.of), x);
 	return x;
 }
 
-static void subscription_free(struct subscription *x)
+/* The caller lowers `asked_count` later, and then calls subscription_end_if_unused(). */
+static struct subscription *subscription_ask(struct subscriber *s, const struct channel_kind *kind,
+					     struct slice name)
+{
+	struct subscription *x = subscription_find(s, kind, name);
+	if (!x) {
+		x = xcalloc(1, sizeof(*x));
+		x->of.subscriber = s;
+		x->of.channel = channel_hold(s->hub, kind, name);
+		HASH_ADD(hh, s->hub->subscriptions, of, sizeof(x->of), x);
+		LIST_INSERT_HEAD(&x->of.channel->subscriptions, x, by_channel);
+	}
+	x->asked_count++;
+	return x;
+}
+
+static void subscription_set_confirmed(struct subscription *x, bool is_confirmed)
 {
 	struct subscriber *s = x->of.subscriber;
+	const struct channel *ch = x->of.channel;
+	const uint32_t step = is_confirmed ? 1 : UINT32_MAX;
+	if (x->is_confirmed == is_confirmed) return;
+	x->is_confirmed = is_confirmed;
+	if (is_confirmed) TAILQ_INSERT_TAIL(&s->subscriptions, x, by_client);
+	else TAILQ_REMOVE(&s->subscriptions, x, by_client);
+	s->counts[ch->kind - kinds] += step;
+	if (ch->quiet) s->notified += step;
+}
+
+static void subscription_end_if_unused(struct subscription *x)
+{
+	struct hub *h = x->of.subscriber->hub;
 	struct channel *ch = x->of.channel;
-	HASH_DELETE(hh, s->hub->subscriptions, x);
+	if (x->is_confirmed || x->asked_count > 0) return;
+	HASH_DELETE(hh, h->subscriptions, x);
 	LIST_REMOVE(x, by_channel);
-	TAILQ_REMOVE(&s->subscriptions, x, by_client);
-	s->counts[ch->kind - kinds]--;
-	s->notified -= ch->quiet != NULL;
 	free(x);
-	channel_release(s->hub, ch);
+	channel_release(h, ch);
 }
 
 /* --- subscribers --------------------------------------------------------------------------- */
@@ -293,17 +321,32 @@ static struct subscriber *subscriber_of(struct client_conn *c, const struct rout
 	s->hub = hub_of(c->worker, entry->pool);
 	s->client = c;
 	TAILQ_INIT(&s->subscriptions);
+	TAILQ_INIT(&s->changes);
 	LIST_INSERT_HEAD(&s->hub->subscribers, s, entry);
 	return s;
 }
 
-/* It waits no longer. */
-static void subscriber_stop_waiting(struct subscriber *s)
+static bool change_subscribes(const struct change *change)
 {
+	return change->info->id == change->kind->subscribe;
+}
+
+static void subscriber_drop_change(struct subscriber *s)
+{
+	struct change *change = TAILQ_FIRST(&s->changes);
+	struct slice rest = scratch_slice(&change->names);
+	while (change_subscribes(change) && rest.n > 0) {
+		struct subscription *x =
+		    subscription_find(s, change->kind, resp_text(resp_next_value(&rest)));
+		x->asked_count--;
+		subscription_end_if_unused(x);
+	}
+	TAILQ_REMOVE(&s->changes, change, entry);
+	scratch_fini(&change->names);
+	free(change);
+	if (--s->change_count > 0) return;
 	TAILQ_REMOVE(&s->hub->waiting, s, waiting);
-	s->is_waiting = false;
 	s->client->holds &= (uint8_t)~HOLD_SUBSCRIBING;
-	scratch_fini(&s->asked);
 }
 
 static struct channel *move_channel(const struct subscriber *s)
@@ -328,14 +371,13 @@ static struct subscriber_move *subscriber_take_move(struct subscriber *s)
 static void subscriber_free(struct subscriber *s)
 {
 	if (s->move) subscriber_move_free(subscriber_take_move(s));
-	if (s->is_waiting) {
-		struct slice rest = scratch_slice(&s->asked);
-		while (rest.n > 0)
-			channel_release(s->hub, channel_find(s->hub, s->kind,
-							     resp_text(resp_next_value(&rest))));
-		subscriber_stop_waiting(s);
+	while (s->change_count > 0) subscriber_drop_change(s);
+	while (!TAILQ_EMPTY(&s->subscriptions)) {
+		struct subscription *x = TAILQ_FIRST(&s->subscriptions);
+		subscription_set_confirmed(x, false);
+		subscription_end_if_unused(x);
 	}
-	while (!TAILQ_EMPTY(&s->subscriptions)) subscription_free(TAILQ_FIRST(&s->subscriptions));
+	scratch_fini(&s->early);
 	LIST_REMOVE(s, entry);
 	free(s);
 }
@@ -502,96 +544,151 @@ static void put_change(struct scratch *out, const struct client_conn *c, enum re
 	resp_put_head(out, ':', n);
 }
 
-/* The servers have confirmed what it asked for, or `failed`: none can be reached. */
-static void subscriber_answer(struct subscriber *s, bool failed)
+/* The servers have confirmed the change, or `failed`: none can be reached. Returns true if the
+ * client has all its channels. */
+static bool subscribe(struct subscriber *s, const struct change *change, bool failed,
+		      struct scratch *out)
 {
 	const struct server_pool *pool = hub_pool(s->hub);
-	struct client_conn *c = s->client;
-	struct scratch out = { 0 };
-	struct slice rest = scratch_slice(&s->asked);
 	bool good = !failed;
 	if (failed && pool && pool->slots)
-		scratch_puts(&out,
-			     SLICE("-ERR no node of the Cluster serves this channel now\r\n"));
+		scratch_puts(out, SLICE("-ERR no node of the Cluster serves this channel now\r\n"));
 	else if (failed)
-		scratch_printf(&out, "-ERR no server of pool '%s' can be reached\r\n",
-			       s->hub->pool);
-	while (rest.n > 0) {
-		struct slice name = resp_text(resp_next_value(&rest));
-		struct channel *ch = channel_find(s->hub, s->kind, name);
-		if (ch->refused && !failed) scratch_puts(&out, slice_of(ch->refused));
-		if (failed || ch->refused) {
+		scratch_printf(out, "-ERR no server of pool '%s' can be reached\r\n", s->hub->pool);
+	for (struct slice rest = scratch_slice(&change->names); rest.n > 0 && !failed;) {
+		const struct slice name = resp_text(resp_next_value(&rest));
+		struct subscription *x = subscription_find(s, change->kind, name);
+		if (x->of.channel->refused) {
+			scratch_puts(out, slice_of(x->of.channel->refused));
 			good = false;
-			channel_release(s->hub, ch);
 			continue;
 		}
-		if (subscription_find(s, ch)) channel_release(s->hub, ch);
-		else subscription_new(s, ch);
-		put_change(&out, c, (enum resp_id)s->kind->subscribe, s->kind, name);
+		subscription_set_confirmed(x, true);
+		put_change(out, s->client, (enum resp_id)change->info->id, change->kind, name);
 	}
-	subscriber_stop_waiting(s);
+	return good;
+}
+
+static void unsubscribe(const struct client_conn *c, const struct change *change,
+			struct scratch *out)
+{
+	const struct channel_kind *kind = change->kind;
+	const enum resp_id id = (enum resp_id)kind->unsubscribe;
+	struct subscriber *s = c->subscriber;
+	struct subscription *x, *next;
+	for (struct slice rest = scratch_slice(&change->names); rest.n > 0;) {
+		const struct slice name = resp_text(resp_next_value(&rest));
+		x = s ? subscription_find(s, kind, name) : NULL;
+		if (x) subscription_set_confirmed(x, false);
+		put_change(out, c, id, kind, name);
+		if (x) subscription_end_if_unused(x);
+	}
+	if (change->names.n == 0 && s) {
+		TAILQ_FOREACH_SAFE (x, &s->subscriptions, by_client, next) {
+			if (x->of.channel->kind != kind) continue;
+			subscription_set_confirmed(x, false);
+			put_change(out, c, id, kind, x->of.channel->name);
+			subscription_end_if_unused(x);
+		}
+	}
+	if (out->n == 0) put_change(out, c, id, kind, (struct slice){ 0 });
+}
+
+static const struct channel_kind *message_kind(struct slice value, struct slice *name_out);
+
+/* Passes on the early messages, up to the first whose channel is not confirmed yet. That may close
+ * the client. */
+static void client_pass_early(struct client_conn *c)
+{
+	for (struct subscriber *s; (s = c->subscriber) && s->early.n > 0;) {
+		size_t at = s->early_at;
+		struct slice name = { 0 };
+		const struct slice message = kept_messages_next(scratch_slice(&s->early), &at);
+		if (message.n == 0) {
+			scratch_fini(&s->early);
+			s->early_at = 0;
+			return;
+		}
+		const struct channel_kind *kind = message_kind(message, &name);
+		const struct subscription *x = subscription_find(s, kind, name);
+		if (x && !x->is_confirmed) return;
+		s->early_at = at;
+		if (x) client_pass_message(c, message, NULL);
+	}
+}
+
+/* Answers the oldest change. That may free the subscriber. */
+static void subscriber_answer(struct subscriber *s, bool failed)
+{
+	const struct change *change = TAILQ_FIRST(&s->changes);
+	const struct op_info *info = change->info;
+	const bool subscribes = change_subscribes(change);
+	struct client_conn *c = s->client;
+	struct scratch out = { 0 };
+	const bool good = !subscribes || subscribe(s, change, failed, &out);
+	if (!subscribes) unsubscribe(c, change, &out);
+	subscriber_drop_change(s);
 	c->session.subscribed = !TAILQ_EMPTY(&s->subscriptions);
 	client_look_again(c);
-	if (c->session.silent == 0) client_push_text(c, s->info, scratch_slice(&out));
+	if (c->session.silent == 0) client_push_text(c, info, scratch_slice(&out));
 	else if (!good) client_close(c); /* it would wait for messages that do not come */
 	else if (--c->session.silent == 0 && s->move) move_cut(s); /* it was told already */
 	scratch_fini(&out);
+	client_pass_early(c);
+	/* It is an ordinary client again, which may stay when its listener gets another pool. */
+	if (!subscribes && c->subscriber && !c->session.subscribed && s->change_count == 0)
+		client_end_subscriptions(c);
 }
 
-static void unsubscribe(struct client_conn *c, const struct channel_kind *kind,
-			const struct command *cmd)
+static void subscriber_add_change(struct subscriber *s, const struct change *asked)
 {
-	struct subscriber *s = c->subscriber;
-	struct subscription *x, *next;
-	struct scratch out = { 0 };
-	for (uint32_t i = 1; i < cmd->argc; i++) {
-		struct channel *ch = s ? channel_find(s->hub, kind, cmd->argv[i]) : NULL;
-		x = ch ? subscription_find(s, ch) : NULL;
-		if (x) subscription_free(x);
-		put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, cmd->argv[i]);
+	struct change *change = xcalloc(1, sizeof(*change));
+	*change = *asked;
+	change->asked_us = core_now(&s->hub->worker->core);
+	change->serial = s->move ? move_channel(s)->serial : 0;
+	struct slice rest = scratch_slice(&change->names);
+	while (change_subscribes(change) && rest.n > 0) {
+		const struct subscription *x =
+		    subscription_ask(s, change->kind, resp_text(resp_next_value(&rest)));
+		change->serial = MAX(change->serial, x->of.channel->serial);
 	}
-	if (cmd->argc == 1 && s) {
-		TAILQ_FOREACH_SAFE (x, &s->subscriptions, by_client, next) {
-			struct channel *ch = x->of.channel;
-			if (ch->kind != kind) continue;
-			channel_hold(s->hub, kind, ch->name);
-			subscription_free(x);
-			put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, ch->name);
-			channel_release(s->hub, ch);
-		}
-	}
-	if (out.n == 0)
-		put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, (struct slice){ 0 });
-	/* An ordinary client again, which does not have to go when its listener gets another pool.
-	 */
-	if (s && TAILQ_EMPTY(&s->subscriptions)) client_end_subscriptions(c);
-	client_push_text(c, cmd->info, scratch_slice(&out));
-	scratch_fini(&out);
+	if (change_subscribes(change)) s->database = s->client->session.database;
+	TAILQ_INSERT_TAIL(&s->changes, change, entry);
+	if (s->change_count++ == 0) TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
+	s->client->holds |= HOLD_SUBSCRIBING;
 }
 
 void client_subscribe(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
-	const struct channel_kind *kind = kinds;
-	while (kind->subscribe != cmd->info->id && kind->unsubscribe != cmd->info->id) kind++;
-	if (kind->unsubscribe == cmd->info->id) {
-		unsubscribe(c, kind, cmd);
+	struct change change = { .kind = kinds, .info = cmd->info };
+	while (change.kind->subscribe != cmd->info->id && change.kind->unsubscribe != cmd->info->id)
+		change.kind++;
+	for (uint32_t i = 1; i < cmd->argc; i++) resp_put_bulk(&change.names, cmd->argv[i]);
+	if (change_subscribes(&change) || (c->holds & HOLD_SUBSCRIBING)) {
+		struct subscriber *s = subscriber_of(c, entry);
+		subscriber_add_change(s, &change);
+		hub_answer_waiting(s->hub);
 		return;
 	}
-	struct subscriber *s = subscriber_of(c, entry);
-	s->kind = kind;
-	s->info = cmd->info;
-	s->serial = s->move ? move_channel(s)->serial : 0;
-	for (uint32_t i = 1; i < cmd->argc; i++) {
-		const struct channel *ch = channel_hold(s->hub, kind, cmd->argv[i]);
-		if (ch->serial > s->serial) s->serial = ch->serial;
-		resp_put_bulk(&s->asked, cmd->argv[i]);
-	}
-	c->holds |= HOLD_SUBSCRIBING;
-	s->is_waiting = true;
-	s->asked_us = core_now(&c->worker->core);
-	s->database = c->session.database;
-	TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
-	hub_answer_waiting(s->hub);
+	struct scratch out = { 0 };
+	unsubscribe(c, &change, &out);
+	if (c->subscriber && TAILQ_EMPTY(&c->subscriber->subscriptions))
+		client_end_subscriptions(c);
+	client_push_text(c, cmd->info, scratch_slice(&out));
+	scratch_fini(&out);
+	scratch_fini(&change.names);
+}
+
+bool client_may_add_change(struct client_conn *c, const struct command *cmd)
+{
+	const struct subscriber *s = c->subscriber;
+	const struct server_pool *pool = hub_pool(s->hub);
+	if (cmd->info->local != LOCAL_SUBSCRIBE || cmd->key_count > 1 || !pool || s->move ||
+	    c->session.silent > 0 || c->session.muted || s->change_count >= CHANGES_MAX)
+		return false;
+	/* A refusal would overtake the waiting answers. */
+	scratch_clear(&c->worker->core.text);
+	return local_redis_may(&c->session, pool->spec, cmd, &c->worker->core.text);
 }
 
 bool client_answer_subscribed(struct client_conn *c, const struct command *cmd)
@@ -658,12 +755,20 @@ static const struct channel_kind *message_kind(struct slice value, struct slice 
 }
 
 /* May close the subscriber's client. */
-static void subscriber_take(struct subscriber *s, const struct feed *f, struct slice message,
-			    struct buf *in)
+static void subscription_take(const struct subscription *x, const struct feed *f,
+			      struct slice message, struct buf *in)
 {
+	struct subscriber *s = x->of.subscriber;
 	if (s->has_missed) return;
-	if (!s->move || s->move->step == MOVE_PREPARES) client_pass_message(s->client, message, in);
-	else if (!subscriber_move_keep(s->move, feed_key(f), message)) subscriber_note_loss(s);
+	if (s->move && s->move->step != MOVE_PREPARES) {
+		if (!subscriber_move_keep(s->move, feed_key(f), message)) subscriber_note_loss(s);
+	} else if (x->is_confirmed && s->early.n == 0) {
+		client_pass_message(s->client, message, in);
+	} else if (s->early.n <= KEPT_BYTES_MAX) {
+		kept_messages_add(&s->early, message);
+	} else {
+		subscriber_note_loss(s);
+	}
 }
 
 /* A pattern that matches several forms gets one: that of the client's database, else the first. */
@@ -698,7 +803,7 @@ static void channel_notify(const struct channel *ch, const struct feed *f,
 		if (is_pattern) resp_put_bulk(&message, ch->name);
 		resp_put_bulk(&message, scratch_slice(&form->channel));
 		resp_put_bulk(&message, scratch_slice(&form->text));
-		subscriber_take(x->of.subscriber, f, scratch_slice(&message), NULL);
+		subscription_take(x, f, scratch_slice(&message), NULL);
 	}
 	scratch_fini(&message);
 }
@@ -767,7 +872,7 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 	if (is_hidden || f->database != 0) return;
 	if (ch->home != 0 && ch->home != f->server_id && !is_notification(kind, message)) return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
-		subscriber_take(x->of.subscriber, f, message, in);
+		subscription_take(x, f, message, in);
 	}
 }
 
@@ -775,7 +880,8 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 static void channel_note_loss(const struct channel *ch)
 {
 	const struct subscription *x;
-	LIST_FOREACH (x, &ch->subscriptions, by_channel) subscriber_note_loss(x->of.subscriber);
+	LIST_FOREACH (x, &ch->subscriptions, by_channel)
+		if (x->is_confirmed) subscriber_note_loss(x->of.subscriber);
 }
 
 static void feed_lose_channel(const struct feed *f, struct channel *ch)
@@ -856,47 +962,70 @@ static bool subscriber_lacks_home(const struct subscriber *s)
 {
 	const struct server_pool *pool = hub_pool(s->hub);
 	if (!pool || !pool->slots) return false;
-	for (struct slice rest = scratch_slice(&s->asked); rest.n > 0;)
-		if (!hub_has_home(s->hub,
-				  channel_find(s->hub, s->kind, resp_text(resp_next_value(&rest)))))
+	const struct change *change = TAILQ_FIRST(&s->changes);
+	for (struct slice rest = scratch_slice(&change->names); rest.n > 0;)
+		if (!hub_has_home(s->hub, channel_find(s->hub, change->kind,
+						       resp_text(resp_next_value(&rest)))))
 			return true;
 	return false;
 }
 
+enum change_state {
+	CHANGE_DONE,
+	CHANGE_FAILED,
+	CHANGE_AWAITS_PRIMARY,
+	CHANGE_AWAITS_FEED, /* and so do later changes of all subscribers */
+};
+
 /* It waits for a failover as other requests do, and is refused when its time is over. */
-static void subscriber_await_primary(struct subscriber *s)
+static enum change_state change_await_primary(struct hub *h, const struct change *change)
 {
-	struct hub *h = s->hub;
 	const uint32_t timeout_ms = hub_pool(h)->spec->timeout_ms;
 	if (core_now(&h->worker->core) >=
-	    s->asked_us + (timeout_ms > 0 ? timeout_ms : HOME_WAIT_MS) * UINT64_C(1000))
-		subscriber_answer(s, true);
-	else if (!io_timer_armed(&h->home_wait)) io_timer_set(&h->home_wait, HOME_LOOK_US);
+	    change->asked_us + (timeout_ms > 0 ? timeout_ms : HOME_WAIT_MS) * UINT64_C(1000))
+		return CHANGE_FAILED;
+	if (!io_timer_armed(&h->home_wait)) io_timer_set(&h->home_wait, HOME_LOOK_US);
+	return CHANGE_AWAITS_PRIMARY;
 }
 
-/* Answer those for whom every server has confirmed that can be reached. One that accepts
- * connections but hangs holds up nobody twice: it is awaited only if there is no other. */
+/* The oldest change is done when every server that can be reached has confirmed it. A server that
+ * accepts connections but hangs holds up nobody twice: it is awaited only if there is no other. */
+static enum change_state subscriber_check_change(const struct subscriber *s)
+{
+	const struct change *change = TAILQ_FIRST(&s->changes);
+	struct hub *h = s->hub;
+	const struct feed *f;
+	bool any = false, perhaps = false;
+	if (!change_subscribes(change)) return CHANGE_DONE;
+	if (subscriber_lacks_home(s)) return change_await_primary(h, change);
+	LIST_FOREACH (f, &h->feeds, entry) {
+		if (f->state == FEED_DOWN) continue;
+		bool good = f->state == FEED_UP && f->confirmed >= change->serial;
+		if (!good && !f->doubtful) return CHANGE_AWAITS_FEED;
+		any |= good && f->database == 0;
+		perhaps |= !good && f->database == 0;
+	}
+	if (any) return CHANGE_DONE;
+	if (perhaps) return CHANGE_AWAITS_FEED;
+	const bool has_replicas = hub_pool(h) && hub_pool(h)->has_replicas;
+	return has_replicas ? change_await_primary(h, change) : CHANGE_FAILED;
+}
+
 static void hub_answer_waiting(struct hub *h)
 {
-	struct subscriber *s, *next;
 	hub_close_missed(h);
-	TAILQ_FOREACH_SAFE (s, &h->waiting, waiting, next) {
-		const struct feed *f;
-		bool any = false, perhaps = false;
-		if (subscriber_lacks_home(s)) {
-			subscriber_await_primary(s);
-			continue;
-		}
-		LIST_FOREACH (f, &h->feeds, entry) {
-			if (f->state == FEED_DOWN) continue;
-			bool good = f->state == FEED_UP && f->confirmed >= s->serial;
-			if (!good && !f->doubtful) return;
-			any |= good && f->database == 0;
-			perhaps |= !good && f->database == 0;
-		}
-		if (!any && perhaps) return;
-		if (!any && hub_pool(h) && hub_pool(h)->has_replicas) subscriber_await_primary(s);
-		else subscriber_answer(s, !any);
+	for (struct subscriber *s = TAILQ_FIRST(&h->waiting), *next; s; s = next) {
+		const struct client_conn *c = s->client;
+		const enum change_state state = subscriber_check_change(s);
+		next = TAILQ_NEXT(s, waiting);
+		if (state == CHANGE_AWAITS_FEED) return;
+		if (state == CHANGE_AWAITS_PRIMARY) continue;
+		subscriber_answer(s, state == CHANGE_FAILED);
+		if (!c->subscriber || s->change_count == 0) continue;
+		/* Its next change must not hold up the other subscribers. */
+		TAILQ_REMOVE(&h->waiting, s, waiting);
+		TAILQ_INSERT_TAIL(&h->waiting, s, waiting);
+		if (!next) next = s;
 	}
 }
 
@@ -1132,7 +1261,7 @@ void pubsub_adopt(struct worker *w)
 			    s->client && (!entry || strcmp(entry->pool->spec->name, h->pool) != 0);
 			/* Their channels hold other channels than they would now. */
 			const bool is_outdated =
-			    translates != h->translates && (s->notified > 0 || s->is_waiting);
+			    translates != h->translates && (s->notified > 0 || s->change_count > 0);
 			if (!pool || has_left || is_outdated || has_changed_kind)
 				subscriber_close(s);
 		}

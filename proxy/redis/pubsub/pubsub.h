@@ -20,8 +20,12 @@
 #include "proxy/session/client_state.h"
 
 /* SUBSCRIBE, UNSUBSCRIBE and their like. The answer comes when each server that can be reached has
- * confirmed; until then no more requests of this client are read: HOLD_SUBSCRIBING. */
+ * confirmed. Until then the client has HOLD_SUBSCRIBING, and the new channels' messages are kept.
+ */
 void client_subscribe(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* For a client with HOLD_SUBSCRIBING. True if `cmd` is another such command, and may start now.
+ * Clients such as Celery subscribe without waiting for the answer, and then expect a message. */
+bool client_may_add_change(struct client_conn *c, const struct command *cmd);
 
 /* PUBLISH, SPUBLISH and PUBSUB: to one server. */
 void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd);

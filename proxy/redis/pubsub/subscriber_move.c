@@ -5,9 +5,8 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/pubsub/hidden_channel.h"
+#include "proxy/redis/pubsub/kept_messages.h"
 #include "proxy/session/replies.h"
-
-enum { KEPT_BYTES_MAX = 8 * 1024 * 1024 }; /* Redis' soft limit for a subscriber's output */
 
 struct subscriber_move *subscriber_move_new(uint64_t token)
 {
@@ -54,22 +53,16 @@ bool subscriber_move_keep(struct subscriber_move *m, uint64_t feed, struct slice
 {
 	if (subscriber_move_is_cut(m, feed) == (m->step == MOVE_RECORDS)) return true;
 	if (m->kept.n + message.n > KEPT_BYTES_MAX) return false;
-	/* Native byte order: both processes are on one host. */
-	const uint32_t n = (uint32_t)message.n;
-	scratch_put(&m->kept, (const char *)&n, sizeof(n));
-	scratch_puts(&m->kept, message);
+	kept_messages_add(&m->kept, message);
 	return true;
 }
 
 static void deliver(struct slice all, struct client_conn *c)
 {
-	uint32_t n = 0;
-	for (size_t at = 0; all.n - at > sizeof(n) && !(c->flags & CLIENT_DEAD); at += n) {
-		memcpy(&n, all.p + at, sizeof(n));
-		at += sizeof(n);
-		if (n == 0 || n > all.n - at) return;
-		client_pass_message(c, (struct slice){ all.p + at, n }, NULL);
-	}
+	size_t at = 0;
+	struct slice message;
+	while (!(c->flags & CLIENT_DEAD) && (message = kept_messages_next(all, &at)).n > 0)
+		client_pass_message(c, message, NULL);
 }
 
 void subscriber_move_deliver(const struct subscriber_move *m, struct client_conn *c)

@@ -44,7 +44,7 @@ struct subscriber_move {
 	uint64_t *cut; /* the ids of the feeds that have delivered CUT; `cut_count` entries */
 	uint32_t cut_count;
 	/* `rest` has the messages that came in REST. `kept` has the messages that this process has
-	 * recorded or kept itself. Each message is preceded by its length. */
+	 * recorded or kept itself. Both are lists of kept_messages.h. */
 	struct scratch rest, kept;
 	struct io_timer timer; /* for the use of pubsub.c */
 };
