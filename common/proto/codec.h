@@ -82,6 +82,7 @@ enum command_flag {
 	CMD_QUIET = 4,	 /* the client wants only the less likely answer: see client_is_quiet()  */
 	CMD_ECHOES = 8,	 /* with `makes_misses`: a miss has to repeat flags of this `mg`         */
 	CMD_EMPTY = 16,	 /* PARSE_ERROR: Redis' "*0", which is no request and gets no answer     */
+	CMD_VIVIFIES = 32, /* an `mg` with the flag N, which makes a placeholder on a miss */
 };
 
 struct command {
@@ -143,7 +144,8 @@ enum { REPLY_DEPTH_MAX = 32 }; /* levels that are told apart; deeper ones are co
 struct reply_resume {
 	struct parse_resume base;
 	uint32_t depth;
-	size_t seen; /* an unfinished line was searched for its end up to this offset */
+	bool has_empty; /* for reply.has_empty */
+	size_t seen;	/* an unfinished line was searched for its end up to this offset */
 	uint64_t left[REPLY_DEPTH_MAX];
 	struct value_ends *ends; /* NULL: nobody needs them */
 };
@@ -153,6 +155,7 @@ static inline void reply_resume_reset(struct reply_resume *r)
 {
 	r->base = (struct parse_resume){ 0 };
 	r->depth = 0;
+	r->has_empty = false;
 	r->seen = 0;
 	r->ends = NULL;
 	r->left[0] = r->left[1] = 0;
@@ -254,6 +257,7 @@ struct reply {
 	enum reply_kind kind;
 	uint32_t hits;	/* values found; a multi-key read has several  */
 	bool unhealthy; /* an error that says the server is unfit: LOADING, NOAUTH ... */
+	bool has_empty; /* memcached: it has a value of 0 bytes */
 	bool close;	/* a good reply, after which the server closes */
 };
 

@@ -122,3 +122,9 @@ bool core_is_unattended(const struct core *core)
 	const uint64_t until_us = __atomic_load_n(core->attended_until_us, __ATOMIC_RELAXED);
 	return until_us != 0 && clock_boot_us() >= until_us;
 }
+
+bool core_is_out_of_touch(const struct core *core)
+{
+	return core_is_unattended(core) ||
+	       clock_boot_us() >= __atomic_load_n(core->lease_until_us, __ATOMIC_RELAXED);
+}

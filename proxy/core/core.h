@@ -156,5 +156,7 @@ struct buf *core_read_buffer(struct core *core);
 bool core_is_fenced(const struct core *core, const struct transition *t);
 /* The agent is late with its renewal. The lease may still hold, but we may miss an ejection. */
 bool core_is_unattended(const struct core *core);
+/* The same, or the proxy has no lease at all. Keys may move without its knowledge. */
+bool core_is_out_of_touch(const struct core *core);
 
 #endif

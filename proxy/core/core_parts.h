@@ -20,7 +20,9 @@
 #include "common/base/slice.h"
 #include "common/net/io.h"
 
+struct answer;
 struct core;
+struct dest;
 struct request;
 
 /* core.c: the limit on the buffers of all workers. */
@@ -174,6 +176,8 @@ struct core_routes {
 	/* Called when a read of this client has failed in a pool with `on_error: miss`. May be
 	 * NULL. */
 	void (*on_failure_as_miss)(struct core *core, uint32_t client);
+	/* Answers a read whose reply has an empty value: routes/moving/foreign_leases.h. */
+	void (*on_empty_value)(struct dest *d, struct request *req, const struct answer *a);
 	const struct gutter_hooks *gutter; /* server/base/gutter_hooks.h */
 };
 

@@ -190,6 +190,7 @@ struct request {
 	bool skips_gutter : 1;	    /* it is for copies, or does a kept delete */
 	bool stands_for_client : 1; /* a flow has sent it, and it is the client's command */
 	bool waited_elsewhere : 1;  /* for longer than at the server that answers it */
+	bool wants_placeholder : 1; /* CMD_VIVIFIES */
 	bool is_group : 1; /* an MGET that is, or was, a group of moving keys: read_run.h */
 
 	struct slice key, head, body;

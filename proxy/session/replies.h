@@ -106,6 +106,7 @@ client_request(struct client_conn *c, const struct route *entry, const struct co
 		req->outlives_client = (req->flags & REQ_NOREPLY) ||
 				       ((cmd->flags & CMD_QUIET) && cmd->info->access != OP_READ);
 		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
+		req->wants_placeholder = cmd->flags & CMD_VIVIFIES;
 		if (cmd->flags & CMD_ECHOES) c->worker->hooks->keep_miss(c, req);
 	}
 	client_push(c, req);

@@ -31,6 +31,7 @@
 #include "proxy/routes/gutter/gutter_gate.h"
 #include "proxy/routes/heal/healers.h"
 #include "proxy/routes/moving/flow.h"
+#include "proxy/routes/moving/foreign_leases.h"
 #include "proxy/routes/moving/new_scripts.h"
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/multi.h"
@@ -412,6 +413,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 					   .is_watching = client_is_watching };
 	w->core.routes.hold_client = client_hold;
 	w->core.conns.hold_sender = client_hold_sender;
+	w->core.routes.on_empty_value = foreign_leases_answer;
 	w->core.routes.gutter = &gutter_hooks;
 	io_timer_init(&w->second, &w->core.loop, worker_on_second, w);
 	w->output.dirty_tail = &w->output.dirty;

@@ -303,6 +303,8 @@ static enum parse_result mc_meta_forward(struct mc_request *r, const struct mc_m
 	if (r->limits->makes_misses && r->row->info->id == MC_MG &&
 	    (mc_flags_has(&line->flags, 'O') || mc_flags_has(&line->flags, 'k')))
 		r->cmd->flags |= CMD_ECHOES;
+	if (r->row->info->id == MC_MG && mc_flags_has(&line->flags, 'N'))
+		r->cmd->flags |= CMD_VIVIFIES;
 	mc_meta_tagged(r, line);
 	return PARSE_OK;
 }

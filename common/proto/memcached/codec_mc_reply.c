@@ -265,6 +265,7 @@ static inline enum parse_result mc_reply_value(const char *data, size_t n,
 	if (memcmp(data + end, "\r\n", 2) != 0) return PARSE_FATAL;
 	resume->base.at = end + 2;
 	resume->left[1]++;
+	if (line->bytes == 0) resume->has_empty = true;
 	if (sent->ends) sent->ends[sent->passed - 1] = (uint32_t)(end + 2);
 	return PARSE_OK;
 }
@@ -310,6 +311,7 @@ static enum parse_result mc_reply_values(const struct op_info *info, struct slic
 	if (resume->ends) resume->ends->known = true;
 	out->n = resume->base.at + line.n;
 	out->hits = (uint32_t)resume->left[1];
+	out->has_empty = resume->has_empty;
 	if (mc_line_is(&line, SLICE("END"))) {
 		out->kind = out->hits ? REPLY_HIT : REPLY_MISS;
 		return PARSE_OK;
@@ -390,6 +392,7 @@ static enum parse_result mc_reply_meta(const struct op_info *info, const char *d
 	p = p ? mc_digits(p, line.end, INT32_MAX, &bytes) : NULL;
 	if (!p || (p < line.end && *p != ' ')) return PARSE_FATAL;
 	out->n += bytes + 2;
+	out->has_empty = bytes == 0 && info->id == MC_MG;
 	if (n < out->n) {
 		resume->base.need = out->n;
 		return PARSE_NEED;
@@ -430,7 +433,10 @@ static inline bool mc_reply_lone(struct slice sent, const char *data, size_t n, 
 	if ((size_t)(end - body) < line.bytes + last.n ||
 	    memcmp(body + line.bytes, last.p, last.n) != 0)
 		return false;
-	*out = (struct reply){ .n = line.n + line.bytes + last.n, .kind = REPLY_HIT, .hits = 1 };
+	*out = (struct reply){ .n = line.n + line.bytes + last.n,
+			       .kind = REPLY_HIT,
+			       .hits = 1,
+			       .has_empty = line.bytes == 0 };
 	return true;
 }
 

@@ -434,7 +434,8 @@ conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct r
 			    .hits = reply->hits,
 			    .server = c->dest->server->spec->ring_name };
 	if (req->flags & REQ_TAGGED) conn_tag_answer(c, req, &a);
-	request_reply(req, &a);
+	if (reply->has_empty) core->routes.on_empty_value(c->dest, req, &a);
+	else request_reply(req, &a);
 }
 
 void conn_deliver_at(struct conn *c, struct request **link, struct slice bytes, struct buf *buf,
