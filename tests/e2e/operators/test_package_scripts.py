@@ -27,7 +27,7 @@ def test_the_file_is_checked_before_a_restart(world, script, action, database):
         (world.dir / "sbin" / name).chmod(0o755)
     done = subprocess.run(
         ["unshare", "--mount", "sh", "-ec",
-         'mount --bind sbin /usr/sbin; mount --bind default /etc/default; sh "$0" "$1"',
+         'mount --bind default /etc/default; sh "$0" "$1"',
          env.ROOT / f"deploy/debian/twinring-nutcracker.{script}", action],
         cwd=world.dir, env={**os.environ, "PATH": f"{world.dir}/sbin:{os.environ['PATH']}"},
         capture_output=True, text=True, timeout=30, check=True)
