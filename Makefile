@@ -421,6 +421,7 @@ deb: ## build Debian packages into build/deb
 	@cd $(DEB)/source && env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u MODE dpkg-buildpackage -b -us -uc
 	@rm -rf $(DEB)/source && ls $(DEB)/*.deb
 check-deb: deb ## install, start, upgrade and purge the packages in a clean Debian; needs root
+	@deploy/install-deps.sh check-deb
 	@tests/deb/check.sh $(DEB)
 check-readme: ## what the README and the handbook say, in a clean Debian; needs root and the network
 	@/usr/bin/python3 -B tests/deb/readme.py
