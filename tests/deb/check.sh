@@ -64,6 +64,7 @@ unshare --mount --pid --net --fork --kill-child --mount-proc="$root/proc" \
 
 step "the units, with systemd"
 in_root sh -c 'apt-get install -y -qq --no-install-recommends systemd-sysv \
-	/check/new/twinring-proxy_*.deb /check/new/twinring-agent_*.deb' >"$work/apt.log" 2>&1 ||
+	/check/new/twinring-proxy_*.deb /check/new/twinring-agent_*.deb \
+	/check/new/twinring-nutcracker_*.deb' >"$work/apt.log" 2>&1 ||
 	{ tail -n 40 "$work/apt.log"; exit 1; }
 tests/deb/boot.sh "$root"
