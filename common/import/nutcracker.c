@@ -441,6 +441,7 @@ static void config_read_nutcracker(struct config *c, const struct node *doc,
 				   const struct mcrouter_options *o, struct report *r)
 {
 	(void)o;
+	c->dialect.failures_say_err = true;
 	report_duplicate_keys(r, doc, NULL);
 	if (doc->count > LISTENERS_MAX) {
 		report_error(r, doc, AT_VALUE, "there must be up to %d pools, not %u",

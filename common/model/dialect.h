@@ -50,6 +50,8 @@ struct dialect {
 	bool arithmetic_errors_stay;
 	/* Every error of a server or a route becomes "remote error". */
 	bool groups_errors;
+	/* A failure of a Redis request begins with -ERR, not with -UNAVAILABLE. */
+	bool failures_say_err;
 	/* SCRIPT FLUSH does not need `allow_flush`. */
 	bool allows_script_flush;
 	/* Error messages must not suggest Twinring's options, because the other program's file

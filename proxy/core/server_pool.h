@@ -145,6 +145,8 @@ struct server_pool {
 	uint64_t servers_digest, placement_digest;
 	/* Copies from struct dialect, for the path of a request. */
 	bool counts_results, shares_connections, arithmetic_errors_stay, groups_errors;
+	bool failures_say_err;
+	enum on_server_error on_failure; /* spec->on_error, or ON_ERROR_ERR; for the codec */
 	/* Redis, when there may be an agent: read the label of each server that we connect to */
 	bool checks_labels;
 	bool is_labelled;    /* a store whose servers have all been given their label */

@@ -129,12 +129,15 @@ bool tree_has_storage(const struct route *r)
 	       !spec->auto_eject_hosts && !fails_over;
 }
 
+#define NOT_DONE "not done, as the route leads nowhere or is at its limit"
+
 void tree_say_empty(const struct tree_route *t, struct request *req)
 {
 	struct scratch text = { 0 };
 	if (!t->has_storage &&
 	    req->pool->codec->put_empty(req->info, req->head, req->key_count, &text))
 		request_say_later(req->view->core, req, REPLY_MISS, scratch_slice(&text));
-	else tree_say_error(req, "not done, as the route leads nowhere or is at its limit");
+	else if (t->has_storage) request_say_later(req->view->core, req, REPLY_ERROR, SLICE("-UNAVAILABLE " NOT_DONE "\r\n"));
+	else tree_say_error(req, NOT_DONE);
 	scratch_fini(&text);
 }

@@ -267,7 +267,7 @@ static void multi_finish(struct multi *m, uint32_t last, struct buf *last_buf, c
 			    .part_err = m->err,
 			    .was_down = m->was_down };
 	a.kind = pool->codec->merge(parent->info, m->part_of, m->key_count, m->parts, m->part_count,
-				    pool->spec->on_error, &sink.base);
+				    pool->on_failure, &sink.base);
 	multi_settle(&sink);
 	multi_free(m);
 	parent->multi = NULL;

@@ -235,7 +235,7 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 			return;
 		}
 		scratch_clear(&core->text);
-		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->spec->on_error,
+		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->on_failure,
 						 req->key_count, &core->text);
 		client_count_error(c, req->pool, req->info, scratch_slice(&core->text));
 		outq_copy(&core->bufs, q, core->text.p, core->text.n, client_chunk(q));

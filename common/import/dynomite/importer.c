@@ -217,6 +217,7 @@ static void read_dynomite(struct config *c, const struct node *doc,
 	c->dialect = (struct dialect){ .divides_connections = true,
 				       .allows_script_flush = true,
 				       .hides_options = true,
+				       .failures_say_err = true,
 				       .store_pool = DYNOMITE_STORE_POOL };
 	for (unsigned i = 0; i < SIDE_ROUTE_MAX; i++)
 		c->dialect.side_routes[i] = dynomite_side_route_name(i);

@@ -31,6 +31,8 @@ enum on_server_error {
 	ON_ERROR_ERROR, /* clients get the error                          */
 	ON_ERROR_MISS,	/* reads become misses; writes still get the error */
 	ON_ERROR_CLOSE, /* the client's connection ends, as with a Redis that has failed */
+	/* No option: ON_ERROR_ERROR for Redis with dialect.failures_say_err. */
+	ON_ERROR_ERR,
 };
 
 /* When a server is marked down, and for whom: proxy/core/failure_policy.h. */

@@ -643,17 +643,20 @@ static bool may_miss(enum err e)
 	       e != ERR_OLD_RING && !err_is_unconfirmed(e);
 }
 
-static const char *error_code(enum err e)
+/* phpredis returns false for -ERR, as it does for a missing key. It throws for any other code, as
+ * it does if a plain server is down. */
+static const char *error_code(enum err e, enum on_server_error on_error)
 {
 	static const char *const codes[ERR_MAX] = {
 		[ERR_CROSS_SLOT] = "CROSSSLOT", [ERR_NOAUTH] = "NOAUTH",
 		[ERR_WRONGPASS] = "WRONGPASS",	[ERR_MOVING] = "TRYAGAIN",
 		[ERR_FENCED] = "TRYAGAIN",	[ERR_STALE] = "TRYAGAIN",
-		[ERR_OLD_RING] = "TRYAGAIN"
+		[ERR_OLD_RING] = "TRYAGAIN", [ERR_INVALID] = "ERR", [ERR_DB_RANGE] = "ERR", [ERR_DB_DENIED] = "ERR"
 	};
 	if (err_is_not_run(e)) return "TRYAGAIN";
 	if (err_is_unconfirmed(e)) return "UNCONFIRMED";
-	return codes[e] ? codes[e] : "ERR";
+	if (codes[e]) return codes[e];
+	return on_error == ON_ERROR_ERR ? "ERR" : "UNAVAILABLE";
 }
 
 /* A key that is being moved may exist, so its error is not a miss either. */
@@ -664,9 +667,9 @@ static bool part_may_miss(const struct merge_part *part)
 	return part->reply.n < tryagain.n || memcmp(part->reply.p, tryagain.p, tryagain.n) != 0;
 }
 
-static void put_failure(enum err e, const char *server, struct scratch *out)
+static void put_failure(enum err e, const char *server, enum on_server_error on_error, struct scratch *out)
 {
-	const char *code = error_code(e);
+	const char *code = error_code(e, on_error);
 	/* The text of ERR_UNCONFIRMED is fixed, so that applications can compare it. */
 	if (server && e != ERR_UNCONFIRMED)
 		scratch_printf(out, "-%s %s (server %s)\r\n", code, err_text(e), server);
@@ -679,7 +682,7 @@ void resp_encode_failure(const struct op_info *info, enum err e, const char *ser
 	const struct resp_command *row = resp_command_of(info);
 	const char *miss = info->access == OP_READ && may_miss(e) ? miss_texts[row->miss] : NULL;
 	if (on_error != ON_ERROR_MISS || !miss) {
-		put_failure(e, server, out);
+		put_failure(e, server, on_error, out);
 		return;
 	}
 	if (row->miss == MISS_EACH) resp_put_head(out, '*', key_count);
@@ -745,7 +748,7 @@ static void emit_error(struct merger *m, uint32_t i)
 		return;
 	}
 	if (part->err == ERR_NONE) put_one_line(part->reply, &m->tmp);
-	else put_failure(part->err, part->server, &m->tmp);
+	else put_failure(part->err, part->server, m->on_error, &m->tmp);
 	emit_tmp(m);
 }
 

@@ -28,7 +28,7 @@ static struct rack_error_tally tally_of(const struct rack_votes *v)
 /* Append the printable start of a server's error, without its prefix such as "-ERR ". */
 static void put_error_text(struct slice error, struct scratch *out)
 {
-	static const char *const starts[] = { "-ERR ", "-", "SERVER_ERROR " };
+	static const char *const starts[] = { "-ERR ", "-UNAVAILABLE ", "-", "SERVER_ERROR " };
 	size_t from = 0;
 	for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]) && from == 0; i++)
 		if (slice_begins(error, slice_of(starts[i]))) from = strlen(starts[i]);
@@ -114,7 +114,8 @@ void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_out
 	} else if (all_refuse_alike(v, &t)) {
 		a = (struct answer){ .kind = REPLY_ERROR, .bytes = v->answers[0].bytes };
 	} else {
-		const char *word = may_have_run ? "-UNCONFIRMED " : "-ERR ";
+		const char *failed = pool->failures_say_err ? "-ERR " : "-UNAVAILABLE ";
+		const char *word = may_have_run ? "-UNCONFIRMED " : failed;
 		scratch_puts(&text, slice_of(tree_is_redis(f->by) ? word : "SERVER_ERROR "));
 		if (is_write) put_written(f, v, &t, &text);
 		put_reason(f, v, &t, outcome, &text);

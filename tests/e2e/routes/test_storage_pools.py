@@ -43,7 +43,7 @@ def test_a_request_that_is_not_sent_gets_an_error(world, route):
     client, _ = routed(world, route)
     use_up_the_rate(client)
     for request in [*READS, ("DEL", "k")]:
-        assert client.resp(*request).startswith(b"-ERR not done"), request
+        assert client.resp(*request).startswith(b"-UNAVAILABLE not done"), request
 
 
 def test_a_cache_at_its_limit_misses(world):
