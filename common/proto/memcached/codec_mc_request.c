@@ -731,6 +731,9 @@ enum parse_result mc_parse_flush_all(struct mc_request *r)
 	mc_args_noreply(r, &args);
 	if (!r->limits->allow_flush) {
 		r->cmd->info = &mc_ops[MC_FLUSH_REFUSED];
+		/* Without a reply, the client would go on, and read the old values. */
+		if ((r->cmd->flags & CMD_NOREPLY) && r->limits->refusals != WORDING_MCROUTER)
+			r->cmd->flags = (r->cmd->flags & ~CMD_NOREPLY) | CMD_CLOSE;
 		return mc_refuse(r, PARSE_OK, r->row->refusal);
 	}
 	bool delayed = args.n > 0 && !(args.n == 1 && r->cmd->flags & CMD_NOREPLY);

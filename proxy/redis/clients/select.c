@@ -6,6 +6,8 @@
 #include "proxy/redis/transaction/watch.h"
 #include "proxy/session/replies.h"
 
+enum { USUAL_DATABASES = 16 };
+
 static const char out_of_range[] = "-ERR DB index is out of range\r\n";
 
 /* SELECT leads it from one pool to another: is it the same user there, or knows the password? */
@@ -123,6 +125,11 @@ void answer_select(struct client_conn *c, const struct route *entry, const struc
 	}
 	if (is_number) wrong = client_select(c, number);
 	client_say(c, cmd->info, wrong ? slice_of(wrong) : SLICE("+OK\r\n"));
+	/* A plain Redis has this database, so clients ignore the reply. They would mix its keys with
+	 * those of database 0. */
+	if (wrong && is_number && number > 0 && number < USUAL_DATABASES &&
+	    !c->worker->core.view->snapshot->dialect.hides_options)
+		client_stop_reading(c);
 }
 
 void client_each_database(const struct client_conn *c, database_fn *fn, void *ctx)
