@@ -24,7 +24,7 @@ enum {
 	SMALL_REPLY = 8192,	     /* bytes; smaller ones are let pass when memory is short */
 	AHEAD_AT_ONCE = 1024 * 1024, /* bytes that are read in search of the end of a stream */
 	AHEAD_SEARCHED = 64 << 20,   /* the same, once the client may have given up */
-	SINGLE_MESSAGES_FACTOR = 4,
+	MESSAGES_FACTOR = 4,
 };
 
 static struct request *client_oldest(const struct client_conn *c)
@@ -454,9 +454,7 @@ static void client_put_message(struct client_conn *c, struct outq *q, struct sli
 /* One Redis lets 32 MB wait for a subscriber. The default gives that much. */
 static uint64_t client_messages_max_bytes(const struct client_conn *c)
 {
-	const uint64_t bytes = worker_limits(c->worker)->client_output_max_bytes;
-	const struct route *entry = worker_entry(c->worker, c->listener);
-	return entry && pool_is_single(entry->pool->spec) ? SINGLE_MESSAGES_FACTOR * bytes : bytes;
+	return MESSAGES_FACTOR * (uint64_t)worker_limits(c->worker)->client_output_max_bytes;
 }
 
 void client_pass_message(struct client_conn *c, struct slice message, struct buf *in)

@@ -156,6 +156,15 @@ def test_a_subscriber_that_does_not_read(world):
     assert proxy.stats()["p"]["subscribers_closed"] == 1
 
 
+def test_a_busy_subscriber_keeps_as_much_as_at_one_redis(world):
+    proxy = world.proxy({"p": pool("redis", world.redis(2), timeout_ms=20000)})
+    text = b"z" * 100000
+    with proxy.raw() as busy, proxy.raw() as c:
+        subscribe(busy, "a")
+        assert all(c.resp("PUBLISH", "a", text) == b":1\r\n" for _ in range(300))
+        assert all(busy.resp_raw() == message(b"a", text) for _ in range(300))
+
+
 def test_subscriptions_move_to_a_new_process(world):
     proxy = world.proxy({"p": pool("redis", world.redis(2))})
     with proxy.raw() as listener:
