@@ -582,6 +582,7 @@ static void server_probe(struct probed_server *ps, const struct address_list *ad
 		.http_path = h->http_path ? h->http_path : "/",
 		.script = pp->script,
 		.timeout_ms = h->timeout_ms,
+		.bears_misconf = !pp->pool.has_replicas,
 		.incarnation = h->has_default_fall ? ps->incarnation : NULL,
 		.line = &ps->line,
 	};

@@ -32,6 +32,7 @@ struct probe_target {
 	const char *http_path; /* begins with '/'                                        */
 	const char *script;    /* path of the program                                    */
 	uint32_t timeout_ms;   /* for all together                                       */
+	bool bears_misconf;    /* Redis: a server that cannot save still counts as well  */
 	bool asks_position;    /* Redis: set `written` in the result                     */
 	/* Redis: the last incarnation, or "". With this a restart is noticed without INFO, too: the
 	 * incarnation is then the SHA-1 of a script that we have loaded, which a restart forgets.

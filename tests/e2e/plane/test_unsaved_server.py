@@ -1,0 +1,28 @@
+"""A Redis that cannot save refuses PING and writes, but serves reads. So it stays in the ring."""
+
+import pytest
+
+from harness.env import wait_for
+from harness.pools.gutter import key_at
+from harness.processes.agent import spec
+
+
+@pytest.mark.parametrize("mode", ["cache", "storage"])
+def test_its_keys_stay_readable(world, plane, mode):
+    full, dead, _ = servers = world.redis(3)
+    plane.set_spec(spec("redis", servers, mode=mode, hash="md5", timeout_ms=20000,
+                        health={"interval_ms": 100, "fall": 3}))
+    proxy = plane.proxy(plane.agent(nanny=True))
+    plane.wait_status("ok")
+    client, key = world.add(proxy.raw()), key_at(proxy, "s0")
+    assert client.resp("SET", key, "v") == b"+OK\r\n"
+    (full.workdir / f"{full.name}.rdb").mkdir()
+    full.call("CONFIG", "SET", "save", "3600 1")
+    full.call("BGSAVE")
+    wait_for(lambda: full.call("PING").startswith(b"-MISCONF"), 20, "the failed snapshot")
+    dead.kill()
+    wait_for(lambda: plane.decided("ejected"), 60, "an ejection")
+    assert [entry["server"] for entry in plane.decided("ejected")] == ["s1"]
+    assert not plane.names("pools/p/votes/s0")
+    assert client.resp("GET", key) == b"$1\r\nv\r\n"
+    assert client.resp("SET", key, "w").startswith(b"-MISCONF")
