@@ -37,7 +37,8 @@ static void alive_on_answer(void *ctx, const struct server_answer *a)
 	/* The pool's user may not send PING. The server lives, and has accepted the login. */
 	const bool forbidden = slice_begins(a->bytes, SLICE("-NOPERM "));
 	/* That server still serves reads, and its writes get its own error. */
-	const bool cannot_save = p->target.bears_misconf && slice_begins(a->bytes, SLICE("-MISCONF "));
+	const bool cannot_save =
+	    p->target.bears_misconf && slice_begins(a->bytes, SLICE("-MISCONF "));
 	if (!slice_begins(a->bytes, good) && !forbidden && !cannot_save) {
 		probe_refused(p, a->bytes);
 		return;

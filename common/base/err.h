@@ -1,8 +1,8 @@
 /* err.h - every way in which a call can fail, and its text.
  *
  * A function that can fail returns enum err, with ERR_NONE for success, and returns its data
- * through pointers named *_out. Clients see the texts behind "SERVER_ERROR" or a Redis error code, operators
- * see them in the log. Where twemproxy has a text for the same error, we use that text.
+ * through pointers named *_out. Clients see the texts behind "SERVER_ERROR" or a Redis error code,
+ * operators see them in the log. Where twemproxy has a text for the same error, we use that text.
  *
  * Threads:   any.
  * Ownership: texts are static.

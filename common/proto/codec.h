@@ -320,8 +320,8 @@ struct codec {
 				 uint32_t key_count, struct merge_part *parts, uint32_t part_count,
 				 enum on_server_error on_error, struct merge_sink *sink);
 
-	/* The reply that tells a client that its request failed: "-ERR Connection refused". With
-	 * ON_ERROR_MISS a read gets a miss instead. `server` may be NULL. */
+	/* The reply that tells a client that its request failed: "-UNAVAILABLE Connection refused".
+	 * With ON_ERROR_MISS a read gets a miss instead. `server` may be NULL. */
 	void (*encode_failure)(const struct op_info *info, enum err e, const char *server,
 			       enum on_server_error on_error, uint32_t key_count,
 			       struct scratch *out);

@@ -137,7 +137,9 @@ void tree_say_empty(const struct tree_route *t, struct request *req)
 	if (!t->has_storage &&
 	    req->pool->codec->put_empty(req->info, req->head, req->key_count, &text))
 		request_say_later(req->view->core, req, REPLY_MISS, scratch_slice(&text));
-	else if (t->has_storage) request_say_later(req->view->core, req, REPLY_ERROR, SLICE("-UNAVAILABLE " NOT_DONE "\r\n"));
+	else if (t->has_storage)
+		request_say_later(req->view->core, req, REPLY_ERROR,
+				  SLICE("-UNAVAILABLE " NOT_DONE "\r\n"));
 	else tree_say_error(req, NOT_DONE);
 	scratch_fini(&text);
 }

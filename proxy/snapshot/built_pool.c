@@ -202,7 +202,10 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 	p->arithmetic_errors_stay = in->dialect.arithmetic_errors_stay;
 	p->groups_errors = in->dialect.groups_errors;
 	p->failures_say_err = in->dialect.failures_say_err;
-	p->on_failure = p->failures_say_err && spec->protocol == PROTOCOL_REDIS && spec->on_error == ON_ERROR_ERROR ? ON_ERROR_ERR : spec->on_error;
+	p->on_failure = p->failures_say_err && spec->protocol == PROTOCOL_REDIS &&
+				spec->on_error == ON_ERROR_ERROR
+			    ? ON_ERROR_ERR
+			    : spec->on_error;
 	p->unheard_max_bytes = unheard_max_bytes(in->proxy);
 	p->servers = xcalloc(spec->server_count, sizeof(*p->servers));
 	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);

@@ -40,13 +40,13 @@ void client_answer_nowhere(struct client_conn *c, const struct codec *codec,
 {
 	struct core *core = &c->worker->core;
 	const bool redis = codec->protocol == PROTOCOL_REDIS;
-	const char *code = core->view->snapshot->dialect.failures_say_err ? "-ERR " : "-UNAVAILABLE ";
+	const char *code =
+	    core->view->snapshot->dialect.failures_say_err ? "-ERR " : "-UNAVAILABLE ";
 	client_spoil_transaction(c);
 	if (redis && (cmd->info->id == RESP_EXEC || cmd->info->id == RESP_DISCARD))
 		client_end_transaction(c);
 	scratch_clear(&core->text);
-	scratch_printf(&core->text, "%s%s\r\n", redis ? code : "SERVER_ERROR ",
-		       client_no_pool(c));
+	scratch_printf(&core->text, "%s%s\r\n", redis ? code : "SERVER_ERROR ", client_no_pool(c));
 	if (!(cmd->flags & (CMD_NOREPLY | CMD_CLOSE)))
 		client_say(c, cmd->info, scratch_slice(&core->text));
 	if (cmd->flags & CMD_CLOSE) client_stop_reading(c);

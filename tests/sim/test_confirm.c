@@ -454,7 +454,7 @@ START_TEST(held_replies_stay_within_memory_max)
 	sim_send(PRIMARY, COUNTED);
 	sim_expect(writer, "+OK\r\n$-1\r\n+OK\r\n");
 	ck_assert_uint_gt(readers[0]->out_n, VALUE_BYTES);
-	ck_assert(took(readers[READS - 1], "-ERR out of memory"));
+	ck_assert(took(readers[READS - 1], "-UNAVAILABLE out of memory"));
 	free(value);
 	stop();
 }

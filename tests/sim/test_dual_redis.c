@@ -432,7 +432,7 @@ START_TEST(clients_share_a_question_and_get_their_own_answers)
 	sock_take(NEW, NEW->out_n);
 	if (_i) {
 		sim_pass_ms(120);
-		error_is(d, "-ERR Connection timed out");
+		error_is(d, "-UNAVAILABLE Connection timed out");
 		silent(OLD);
 		sim_stop();
 		return;
@@ -592,13 +592,13 @@ static const struct {
 	{ "-BIGKEY 2000 bytes\r\n", "-EPOCH is not 7.3: no mark\r\n", NULL,
 	  "-TRYAGAIN the transition has" },
 	{ "-BIGKEY 2000 bytes\r\n", "$0\r\n\r\n", "*1\r\n:1\r\n", "-TRYAGAIN the key cannot be" },
-	{ DUMP, "-UNREADABLE no\r\n", "", "-ERR Connection timed out (server s1)" },
+	{ DUMP, "-UNREADABLE no\r\n", "", "-UNAVAILABLE Connection timed out (server s1)" },
 	{ "-NOPERM no\r\n", NULL, NULL, "-TRYAGAIN the key cannot be moved: server s0 said" },
 	{ DUMP, "-OOM no\r\n", NULL, "-TRYAGAIN the key cannot be moved: server s1 said" },
 	{ DUMP, ":0\r\n", "-NOPERM no\r\n", "-TRYAGAIN the key cannot be moved: server s0 said" },
-	{ "", NULL, NULL, "-ERR Connection timed out (server s0)" },
-	{ DUMP, "", NULL, "-ERR Connection timed out (server s1)" },
-	{ DUMP, ":1\r\n", "", "-ERR Connection timed out (server s0)" },
+	{ "", NULL, NULL, "-UNAVAILABLE Connection timed out (server s0)" },
+	{ DUMP, "", NULL, "-UNAVAILABLE Connection timed out (server s1)" },
+	{ DUMP, ":1\r\n", "", "-UNAVAILABLE Connection timed out (server s0)" },
 	{ "+OK\r\n", NULL, NULL, "-TRYAGAIN the key cannot be moved: server s0 said +OK" },
 	{ DUMP, "+OK\r\n", NULL, "-TRYAGAIN the key cannot be moved: server s1 said +OK" },
 	{ "*1\r\n:1\r\n", NULL, NULL, "-TRYAGAIN the key cannot be moved" },
@@ -1360,7 +1360,7 @@ START_TEST(the_parts_for_one_server_run_as_one_command)
 	ask(c, "MGET %s %s", k, k2);
 	asked(NEW, "MGET %s %s", k, k2);
 	sim_send(NEW, "*1\r\n$-1\r\n");
-	error_is(c, "-ERR ");
+	error_is(c, "-UNAVAILABLE ");
 	nothing_left();
 }
 END_TEST
@@ -1870,7 +1870,7 @@ START_TEST(a_source_that_stalls_fails_a_group_but_not_its_moved_keys_again)
 	silent(c);
 	sim_pass_ms(2);
 	if (_i) sim_expect(c, "*2\r\n" NIL NIL);
-	else error_is(c, "-ERR ");
+	else error_is(c, "-UNAVAILABLE ");
 
 	ask(c, "GET %s", k);
 	asked(NEW, "GET %s", k);

@@ -174,7 +174,7 @@ START_TEST(a_server_that_loads_may_have_a_label)
 	struct sock *s = asked(0, 7);
 	sim_send(s, "-LOADING Redis is loading the dataset in memory\r\n");
 	ck_assert(s->closed);
-	begins(c, "-ERR Connection failed");
+	begins(c, "-UNAVAILABLE Connection failed");
 	sim_stop();
 }
 END_TEST
@@ -192,7 +192,7 @@ START_TEST(a_write_that_timed_out_is_stopped_before_the_next_request)
 	sim_expect(c, "$-1\r\n");
 	sim_send(c, "SET %s v\r\n", sim_key(0, 0));
 	sim_pass_ms(112);
-	begins(c, "-ERR Connection timed out");
+	begins(c, "-UNAVAILABLE Connection timed out");
 	sim_pass_ms(130);
 	struct sock *s = asked_for_process(0, 9, 'a');
 	ck_assert(s != old && !old->closed);
@@ -249,7 +249,7 @@ START_TEST(the_label_is_read_again_where_connections_cannot_be_closed)
 		expect_label_and_get(s, 0);
 		if (late) {
 			sim_pass_ms(40);
-			begins(c, "-ERR Connection timed out");
+			begins(c, "-UNAVAILABLE Connection timed out");
 			get(c, 0);
 			expect_get(s, 0);
 		}
@@ -272,7 +272,7 @@ START_TEST(a_restarted_server_closes_nobody)
 	struct sock *old = asked(0, 7);
 	sim_send(old, "$-1\r\n");
 	sim_pass_ms(112);
-	begins(c, "-ERR Connection timed out");
+	begins(c, "-UNAVAILABLE Connection timed out");
 	sim_pass_ms(130);
 	sim_expect(_i == 0 ? asked_for_process(0, 3, 'a') : asked_for_process(0, 9, 'b'),
 		   ASK_LABEL);

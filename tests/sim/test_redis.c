@@ -117,7 +117,7 @@ START_TEST(a_failed_scan_ends_the_connection)
 	sim_send(c, "SCAN 0\r\n");
 	sim_expect(sim_server(0), "%s", sent);
 	sim_send(sim_server(0), "+OK\r\n");
-	ck_assert_int_eq(memcmp(c->out, "-ERR ", 5), 0);
+	ck_assert_int_eq(memcmp(c->out, "-UNAVAILABLE ", 13), 0);
 	ck_assert(c->shut);
 	sim_stop();
 }
@@ -145,7 +145,7 @@ START_TEST(a_greeting_that_is_not_answered)
 	sim_pass_ms(112);
 	ck_assert(s->closed);
 	sim_expect(s, "%s", "");
-	ck_assert_int_eq(memcmp(c->out, "-ERR Connection timed out", 25), 0);
+	ck_assert_int_eq(memcmp(c->out, "-UNAVAILABLE Connection timed out", 33), 0);
 	ck_assert_uint_eq(sim_live(), 0);
 	sim_stop();
 }
@@ -307,7 +307,7 @@ START_TEST(a_reply_of_many_parts_is_bounded)
 	for (int i = 0; i < 100000 && !s->closed; i++) sim_send(s, "$1\r\nx\r\n:1\r\n:2\r\n");
 	ck_assert(s->closed);
 	ck_assert_uint_lt(sim.w->core.bufs.bytes, 1000000);
-	ck_assert_int_eq(memcmp(c->out, "-ERR ", 5), 0);
+	ck_assert_int_eq(memcmp(c->out, "-UNAVAILABLE ", 13), 0);
 	sim_stop();
 }
 END_TEST

@@ -651,7 +651,8 @@ static const char *error_code(enum err e, enum on_server_error on_error)
 		[ERR_CROSS_SLOT] = "CROSSSLOT", [ERR_NOAUTH] = "NOAUTH",
 		[ERR_WRONGPASS] = "WRONGPASS",	[ERR_MOVING] = "TRYAGAIN",
 		[ERR_FENCED] = "TRYAGAIN",	[ERR_STALE] = "TRYAGAIN",
-		[ERR_OLD_RING] = "TRYAGAIN", [ERR_INVALID] = "ERR", [ERR_DB_RANGE] = "ERR", [ERR_DB_DENIED] = "ERR"
+		[ERR_OLD_RING] = "TRYAGAIN",	[ERR_INVALID] = "ERR",
+		[ERR_DB_RANGE] = "ERR",		[ERR_DB_DENIED] = "ERR"
 	};
 	if (err_is_not_run(e)) return "TRYAGAIN";
 	if (err_is_unconfirmed(e)) return "UNCONFIRMED";
@@ -667,7 +668,8 @@ static bool part_may_miss(const struct merge_part *part)
 	return part->reply.n < tryagain.n || memcmp(part->reply.p, tryagain.p, tryagain.n) != 0;
 }
 
-static void put_failure(enum err e, const char *server, enum on_server_error on_error, struct scratch *out)
+static void put_failure(enum err e, const char *server, enum on_server_error on_error,
+			struct scratch *out)
 {
 	const char *code = error_code(e, on_error);
 	/* The text of ERR_UNCONFIRMED is fixed, so that applications can compare it. */

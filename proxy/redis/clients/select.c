@@ -125,8 +125,8 @@ void answer_select(struct client_conn *c, const struct route *entry, const struc
 	}
 	if (is_number) wrong = client_select(c, number);
 	client_say(c, cmd->info, wrong ? slice_of(wrong) : SLICE("+OK\r\n"));
-	/* A plain Redis has this database, so clients ignore the reply. They would mix its keys with
-	 * those of database 0. */
+	/* A plain Redis has this database, so clients ignore the reply. They would mix its keys
+	 * with those of database 0. */
 	if (wrong && is_number && number > 0 && number < USUAL_DATABASES &&
 	    !c->worker->core.view->snapshot->dialect.hides_options)
 		client_stop_reading(c);

@@ -14,7 +14,7 @@ from harness.processes.proxy import pool
 PROGRAM = """
 $r = new Redis;
 $r->connect($argv[1], (int)$argv[2]);
-foreach ([fn() => $r->get("k"), fn() => $r->mget(["k", "j"]), fn() => $r->sIsMember("s", "u"),
+foreach ([fn() => $r->get("k"), fn() => $r->hGet("h", "f"), fn() => $r->sIsMember("s", "u"),
           fn() => $r->set("k", "v")] as $call)
     try { echo json_encode($call()), "\n"; } catch (RedisException $e) { echo "throws\n"; }
 """
@@ -29,7 +29,7 @@ def test_phpredis_throws_while_a_server_is_down(world):
         return subprocess.run(["php", "-r", PROGRAM, host, str(port)], capture_output=True,
                               text=True, timeout=env.patience(60), check=True).stdout.split()
 
-    assert results() == ["false", "[false,false]", "false", "true"]
+    assert results() == ["false", "false", "false", "true"]
     server.kill()
     assert results() == ["throws"] * 4
 

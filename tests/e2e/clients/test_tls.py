@@ -195,7 +195,7 @@ def test_servers_that_are_refused(world, ours, foreign, server_pair):
         proxy = world.proxy({"p": redis_pool(addresses, ca=ours.ca),
                              "q": redis_pool(addresses, insecure=True)})
         with proxy.raw("p") as c, proxy.raw("q") as q:
-            assert c.resp("GET", "k").startswith(b"-ERR TLS failed, see the log")
+            assert c.resp("GET", "k").startswith(b"-UNAVAILABLE TLS failed, see the log")
             assert q.resp("GET", "k") == b"$-1\r\n"
         assert why in proxy.log() and proxy.metric("twinring_server_connect_err_total") > 0
     _, addresses = tls_redis(world, wrong_name, ours)
@@ -205,7 +205,7 @@ def test_servers_that_are_refused(world, ours, foreign, server_pair):
     plain, = world.redis(1)
     proxy = world.proxy({"p": redis_pool([f"localhost:{plain.port}:1"], ca=ours.ca)})
     with proxy.raw("p") as c:
-        assert c.resp("GET", "k").startswith(b"-ERR ")
+        assert c.resp("GET", "k").startswith(b"-UNAVAILABLE ")
 
 
 def test_certificates_are_renewed(world, ours, server_pair):

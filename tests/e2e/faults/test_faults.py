@@ -123,7 +123,7 @@ def test_kill_9_direct(world, protocol):
             began = time.monotonic()
             got = ask(0, keys[servers[0]][0])
             took.append(time.monotonic() - began)
-            assert got.startswith((b"SERVER_ERROR", b"-ERR")), got
+            assert got.startswith((b"SERVER_ERROR", b"-UNAVAILABLE")), got
             began = time.monotonic()
             assert ask(1, keys[servers[1]][0]) not in (b"END\r\n", b"$-1\r\n")
             healthy.append(time.monotonic() - began)
@@ -133,7 +133,7 @@ def test_kill_9_direct(world, protocol):
         time.sleep(0.5)
         assert proxy.cpu_seconds() - cpu < scaled(0.15), "the proxy spins on a refused server"
         servers[0].restart()
-        wait_for(lambda: not ask(0, keys[servers[0]][0]).startswith((b"SERVER_ERROR", b"-ERR")), 10,
+        wait_for(lambda: not ask(0, keys[servers[0]][0]).startswith((b"SERVER_ERROR", b"-UNAVAILABLE")), 10,
                  "service to resume")
 
 
@@ -230,7 +230,7 @@ def test_accepts_but_never_replies(world, protocol):
             began = time.monotonic()
             got = c.mc(b"get k\r\n") if protocol == "memcached" else c.resp("GET", "k")
             took.append(time.monotonic() - began)
-            assert got.startswith((b"SERVER_ERROR", b"-ERR")), got
+            assert got.startswith((b"SERVER_ERROR", b"-UNAVAILABLE")), got
         assert sum(t > TIMEOUT * 0.8 for t in took) <= 4, took
         assert statistics.median(took[-3:]) < TIMEOUT / 4, took
 
@@ -274,7 +274,7 @@ def test_row_2_cut_inside_a_reply(world, protocol, how, after):
         relay.down.cut, relay.down.cut_after = how, after
         try:
             got = ask()
-            assert got.startswith((b"SERVER_ERROR", b"-ERR")), got[:200]
+            assert got.startswith((b"SERVER_ERROR", b"-UNAVAILABLE")), got[:200]
         except EOFError:
             # Where the head of the value was already passed on, closing is the only honest end.
             assert after == 3000
@@ -311,7 +311,7 @@ def test_row_3_a_thousand_pipelined_requests(world, protocol):
         errors = 0
         for k in keys:
             got = c.mc() if protocol == "memcached" else c.resp_raw()
-            if got.startswith((b"SERVER_ERROR", b"-ERR")):
+            if got.startswith((b"SERVER_ERROR", b"-UNAVAILABLE")):
                 errors += 1
             else:
                 assert k in got, f"reply of another request: asked {k!r}, got {got!r}"
@@ -431,12 +431,12 @@ def test_multi_key_with_a_dead_server(world, protocol):
                                        if k not in dead) + b"END\r\n"
                 assert e.mc(b"get %s\r\n" % b" ".join(keys[servers[1]])).count(b"VALUE") >= 5
             else:
-                assert e.resp("MGET", *order).startswith(b"-ERR")
+                assert e.resp("MGET", *order).startswith(b"-UNAVAILABLE")
                 got = m.resp("MGET", *order)
                 assert got == b"*15\r\n" + b"".join(b"$-1\r\n" if k in dead else b"$1\r\nx\r\n"
                                                     for k in order)
                 assert e.resp("MGET", *keys[servers[1]]).count(b"x") >= 5
-                assert e.resp("DEL", *keys[servers[0]], "none").startswith(b"-ERR")
+                assert e.resp("DEL", *keys[servers[0]], "none").startswith(b"-UNAVAILABLE")
         if protocol == "memcached":
             assert m.mc(b"set %s 0 0 1\r\nx\r\n" % keys[servers[0]][0]).startswith(b"SERVER_ERROR")
 

@@ -72,7 +72,7 @@ def test_row_46_ephemeral_ports_exhausted(world, protocol):
     def ask(c):
         return c.mc(b"get k\r\n") if protocol == "memcached" else c.resp("GET", "k")
     good = {"memcached": b"END\r\n", "redis": b"$-1\r\n"}[protocol]
-    refused = {"memcached": b"SERVER_ERROR ", "redis": b"-ERR "}[protocol]
+    refused = {"memcached": b"SERVER_ERROR ", "redis": b"-UNAVAILABLE "}[protocol]
     got = [ask(c) for c in clients]
     failed = [g for g in got if g != good]
     assert failed and all(g.startswith(refused) for g in failed), got

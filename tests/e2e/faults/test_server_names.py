@@ -145,7 +145,7 @@ def test_a_name_that_is_gone_is_not_served_until_it_is_back(world, dns):
     one.kill()
     one.restart()  # somebody else's server has the address now
     for _ in range(5):
-        assert ask(proxy, "SET", "k", "v").startswith(b"-ERR ")
+        assert ask(proxy, "SET", "k", "v").startswith(b"-UNAVAILABLE ")
     assert not holds(one, "k") and "no new connection goes to its last address" in proxy.log()
     dns.names = {"a.test": [ONE]}
     wait_for(lambda: ask(proxy, "SET", "k", "v") == OK, 10, "the name to be back")
@@ -197,7 +197,7 @@ def test_a_name_that_dns_denies_takes_new_connections_while_its_process_lives(wo
     one.kill()
     one.restart()  # somebody else's server has the address now
     for client in [c, other] * 3:
-        assert client.resp("SET", "k", 2).startswith(b"-ERR ")
+        assert client.resp("SET", "k", 2).startswith(b"-UNAVAILABLE ")
     assert not holds(one, "k")
 
 
@@ -239,7 +239,7 @@ def test_a_server_that_stays_down_causes_few_lookups(world, dns):
     began, before = time.monotonic(), dns.questions
     with proxy.raw() as c:
         while time.monotonic() < began + 0.6:
-            assert c.resp("GET", "k").startswith(b"-ERR Connection refused")
+            assert c.resp("GET", "k").startswith(b"-UNAVAILABLE Connection refused")
             time.sleep(0.002)
     assert 0 < dns.questions - before <= 5 + 12 * (time.monotonic() - began)
 

@@ -216,7 +216,7 @@ def test_row_24_huge_bulk_in_a_reply(world):
     rig = rig_with_fake(world, "redis", first_only(b"$99999999999\r\nxxxx"))
     before = rig.proxy.rss()
     with rig.proxy.raw("bad") as c:
-        assert c.resp("GET", "k").startswith(b"-ERR")
+        assert c.resp("GET", "k").startswith(b"-UNAVAILABLE")
         wait_for(lambda: c.resp("GET", "k") == b"$-1\r\n", 5, "service to resume")
     assert rig.proxy.rss() - before < 16 << 20
     rig.calm()
@@ -479,7 +479,7 @@ def test_row_35_replies_that_do_not_end(world):
     rig = rig_with_fake(world, "redis", first_only(b"*100000\r\n" * 5))
     before = rig.proxy.rss()
     with rig.proxy.raw("bad") as c:
-        assert c.resp("LRANGE", "k", "0", "-1").startswith(b"-ERR")
+        assert c.resp("LRANGE", "k", "0", "-1").startswith(b"-UNAVAILABLE")
         wait_for(lambda: c.resp("GET", "k") == b"$-1\r\n", 5, "service to resume")
     assert rig.proxy.rss() - before < 32 << 20
     rig.calm()

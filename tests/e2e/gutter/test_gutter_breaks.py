@@ -187,7 +187,7 @@ def test_lists_and_hashes_stay_whole(world):
     site.cut(0)
     for words in [("RPUSH", a_list, "c"), ("LRANGE", a_list, 0, -1), ("HGETALL", a_hash),
                   ("HSET", a_hash, "g", "w"), ("EVAL", "return 1", 1, a_hash)]:
-        assert c.raw.resp(*words).startswith(b"-ERR Connection"), words
+        assert c.raw.resp(*words).startswith(b"-UNAVAILABLE Connection"), words
     assert c.raw.resp("EXPIRE", a_list, 1000) == b":0\r\n"
     c.delete_all([doomed])
     site.mend(0)
@@ -203,7 +203,7 @@ def test_a_transaction_that_the_gutter_does_not_take_loses_no_delete(world):
     site.cut(0)
     c.set_all(keys[:1], b"copy")
     replies = c.raw.resp_all([("MULTI",), ("DEL", keys[0]), ("RPUSH", keys[1], "x"), ("EXEC",)])
-    assert b"-ERR Connection" in replies[-1]
+    assert b"-UNAVAILABLE Connection" in replies[-1]
     assert c.get(keys[0]) is None
     site.mend(0)
     wait_for(lambda: c.get(keys[1]) == b"old", 10, "the server")

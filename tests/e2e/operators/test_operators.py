@@ -41,7 +41,7 @@ def test_a_listener_without_a_pool_costs_nobody_else_anything(world, files):
         c.send(b"get k\r\n")
         assert c.line() == f"SERVER_ERROR {why}\r\n".encode()
     with proxy.raw("cahce") as c:
-        assert c.resp("GET", "k") == f"-ERR {why}\r\n".encode()
+        assert c.resp("GET", "k") == f"-UNAVAILABLE {why}\r\n".encode()
     with Binary(proxy.addr("cahce")) as c:
         for _ in range(2):
             r = c.ask(store("set", b"k", bytes(100000)))

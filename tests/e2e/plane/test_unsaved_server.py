@@ -10,13 +10,13 @@ from harness.processes.agent import spec
 @pytest.mark.parametrize("mode", ["cache", "storage"])
 def test_its_keys_stay_readable(world, plane, mode):
     full, dead, _ = servers = world.redis(3)
-    plane.set_spec(spec("redis", servers, mode=mode, hash="md5", timeout_ms=20000,
-                        health={"interval_ms": 100, "fall": 3}))
-    proxy = plane.proxy(plane.agent(nanny=True))
+    plane.set_spec(spec("redis", servers, mode=mode, timeout_ms=20000, transition="two_ring"))
+    agent = plane.agent(nanny=True)
     plane.wait_status("ok")
+    proxy = plane.proxy(agent)
     client, key = world.add(proxy.raw()), key_at(proxy, "s0")
     assert client.resp("SET", key, "v") == b"+OK\r\n"
-    (full.workdir / f"{full.name}.rdb").mkdir()
+    (world.dir / "dump.rdb").mkdir()  # no snapshot can take its place
     full.call("CONFIG", "SET", "save", "3600 1")
     full.call("BGSAVE")
     wait_for(lambda: full.call("PING").startswith(b"-MISCONF"), 20, "the failed snapshot")

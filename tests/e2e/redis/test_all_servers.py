@@ -31,7 +31,7 @@ def test_a_store_changes_nothing_while_a_server_is_out(world):
     assert led.resp("FUNCTION", "LOAD", LIBRARY % 1) == b"$4\r\nshop\r\n"
     dump = decode(servers[1].call("FUNCTION", "DUMP"))
     led.apply({"p": described("redis", servers, ejected=[0], **options)})
-    down = b"-ERR server is marked down (server s0)\r\n"
+    down = b"-UNAVAILABLE server is marked down (server s0)\r\n"
     for words in (["FLUSHDB"], ["FLUSHALL", "ASYNC"], ["FUNCTION", "FLUSH"], ["SCRIPT", "FLUSH"],
                   ["FUNCTION", "LOAD", "REPLACE", LIBRARY % 2], ["FUNCTION", "DELETE", "shop"],
                   ["FUNCTION", "RESTORE", dump, "FLUSH"], ["CONFIG", "SET", "maxmemory", "1"],
@@ -53,7 +53,7 @@ def test_a_cache_empties_the_other_servers_and_reports_the_failure(world):
     led.fill()
     led.apply({"p": described("redis", servers, ejected=[0], allow_flush=True)})
     assert led.resp("DBSIZE") == b":%d\r\n" % led.found()
-    assert led.resp("FLUSHDB") == b"-ERR server is marked down (server s0)\r\n"
+    assert led.resp("FLUSHDB") == b"-UNAVAILABLE server is marked down (server s0)\r\n"
     assert led.found() == 0 and keys_of(servers[0])
 
 

@@ -203,7 +203,7 @@ def test_a_dead_server_is_an_error_until_it_has_restarted(world):
     servers[1].kill()
     for words in (("EVAL", SWEEP), ("EVALSHA", sha(SWEEP)), ("EVAL_RO", "return 1")):
         said = c.resp(*words, 0)
-        assert said.startswith(b"-ERR ") and b"(server s1)" in said
+        assert said.startswith(b"-UNAVAILABLE ") and b"(server s1)" in said
     servers[1].restart()
     wait_for(lambda: c.resp("EVAL", "return 1", 0) == b":3\r\n", 30, "the server's return")
     fill(c)
@@ -216,7 +216,7 @@ def test_an_ejected_server_is_an_error(world, options, others_run):
     led = Led(world, {"p": described("redis", servers, ejected=[0], **ON, **options)})
     led.resp("SCRIPT", "LOAD", COUNT)
     for words in (("EVAL", COUNT), ("EVALSHA", sha(COUNT))):
-        assert led.resp(*words, 0) == b"-ERR server is marked down (server s0)\r\n"
+        assert led.resp(*words, 0) == b"-UNAVAILABLE server is marked down (server s0)\r\n"
     assert runs(servers) == [0, others_run, others_run]
 
 

@@ -94,7 +94,7 @@ class Queues:
     def others_pop_in_vain(self):
         """Clients of both threads, one after the other."""
         for _ in range(4):
-            assert self.client().resp("BLPOP", self.busy, "0").startswith(b"-ERR Connection timed")
+            assert self.client().resp("BLPOP", self.busy, "0").startswith(b"-UNAVAILABLE Connection timed")
         assert self.left() == JOBS - 1 and self.count("pops_unanswered") == 1
 
     def serves_again(self):
@@ -108,7 +108,7 @@ class Queues:
 @pytest.mark.parametrize("name", POPS)
 def test_the_answer_never_comes(world, name):
     q = Queues(world, *POPS[name])
-    assert q.take_without_answer().resp_raw().startswith(b"-ERR Connection timed out")
+    assert q.take_without_answer().resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
     q.others_pop_in_vain()
     assert q.count("pops_lost") == 0
     q.relay.drop_all()
@@ -123,7 +123,7 @@ def test_the_answer_never_comes(world, name):
 @pytest.mark.parametrize("name", ["brpop-two", "bzmpop-two"])
 def test_the_answer_comes_late(world, name, phase):
     q = Queues(world, *POPS[name], phase=phase)
-    assert q.take_without_answer().resp_raw().startswith(b"-ERR Connection timed out")
+    assert q.take_without_answer().resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
     q.others_pop_in_vain()
     q.relay.down.flow()
     wait_for(lambda: q.count("put_back") == 1, 10, "the job to be put back")
@@ -137,7 +137,7 @@ def test_the_server_dies_with_the_answer(world, phase):
     c = q.take_without_answer()
     q.relay.refuse()
     q.relay.drop_all()
-    assert c.resp_raw().startswith(b"-ERR Connection closed by server")
+    assert c.resp_raw().startswith(b"-UNAVAILABLE Connection closed by server")
     assert (q.count("pops_unanswered"), q.count("pops_lost")) == (1, 1)
     # A pop that no server got is no reason for an error: the other queue is served.
     c.send(q.pop)
@@ -149,7 +149,7 @@ def test_the_server_dies_with_the_answer(world, phase):
 def test_other_queues_are_served_and_the_next_client_gets_the_late_job(world):
     q = Queues(world, *POPS["brpop-two"])
     c = q.take_without_answer()
-    assert c.resp_raw().startswith(b"-ERR Connection timed out")
+    assert c.resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
     c.send(q.pop)
     q.client().resp("RPUSH", q.idle, "x")
     assert decode(c.resp_raw()) == [q.idle, b"x"]
@@ -163,7 +163,7 @@ def test_the_server_is_ejected_before_it_answers(world):
     q = Queues(world, *POPS["brpop-two"], auto_eject_hosts=True, server_failure_limit=1,
                server_retry_timeout_ms=60000)
     c = q.take_without_answer()
-    assert c.resp_raw().startswith(b"-ERR Connection timed out")
+    assert c.resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
     wait_for(lambda: c.resp("LLEN", q.busy) == b":0\r\n", 10, "the other server to get the key")
     q.relay.down.flow()
     wait_for(lambda: q.count("put_back") == 1, 10, "the job to be put back")
@@ -173,7 +173,7 @@ def test_the_server_is_ejected_before_it_answers(world):
 def test_a_server_that_was_replaced_stops_no_pops(world):
     q = Queues(world, *POPS["blpop"])
     c = q.take_without_answer()
-    assert c.resp_raw().startswith(b"-ERR Connection timed out")
+    assert c.resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
     path = q.proxy.config_path
     path.write_text(path.read_text().replace(q.relay.text, q.server.text))
     os.kill(q.proxy.pid, signal.SIGHUP)
@@ -184,7 +184,7 @@ def test_a_server_that_was_replaced_stops_no_pops(world):
 def test_the_push_that_puts_a_job_back_times_out(world):
     """The proxy waits for its answer: the job is neither reported as lost nor pushed twice."""
     q = Queues(world, *POPS["blpop"])
-    assert q.take_without_answer().resp_raw().startswith(b"-ERR Connection timed out")
+    assert q.take_without_answer().resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
     q.relay.up.stall()
     q.relay.down.flow()
     wait_for(lambda: q.proxy.metric("twinring_server_timedout_total", pool="p", server="b") == 2,

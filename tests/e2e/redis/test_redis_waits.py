@@ -47,7 +47,7 @@ def test_a_server_that_stands_still(world):
         time.sleep(scaled(0.3))
         server.pause()
         direct.send(command("RPUSH", "q", "x"))
-        assert c.resp_raw().startswith(b"-ERR Connection timed out")
+        assert c.resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
         server.resume()
         assert direct.resp_raw() == b":1\r\n"
         assert wait_for(lambda: direct.resp("LRANGE", "q", "0", "-1") == b"*1\r\n$1\r\nx\r\n", 10,

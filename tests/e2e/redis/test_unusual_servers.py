@@ -124,7 +124,7 @@ def test_the_database_and_the_user_are_never_left_out(world, command, options):
     with world.proxy({"p": pool("redis", [server], **options)}, threads=1).raw() as c:
         c.resp("AUTH", "app", "pw")
         for _ in range(4):
-            assert c.resp("SET", "k", "v").startswith(b"-ERR ")
+            assert c.resp("SET", "k", "v").startswith(b"-UNAVAILABLE ")
     assert b"SET K V" not in server.seen
 
 

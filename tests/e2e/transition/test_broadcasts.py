@@ -53,7 +53,7 @@ def test_it_fails_from_an_ejection_until_the_return(world, mode):
     pool.wait(lambda: pool.proxies[0].shown()["pools"]["p"]["servers"][1].get("ejected"), "it")
     if mode == "cache":
         wait_for(lambda: fill(c) is None, 30, "the other servers to take over")
-    assert sweep(c) == b"-ERR server is marked down (server s1)\r\n"
+    assert sweep(c) == b"-UNAVAILABLE server is marked down (server s1)\r\n"
     pool.ctl("server", "restore", "p", "s1")
     said = first_success(c)
     assert mode == "cache" or said == ALL_GONE

@@ -97,7 +97,7 @@ def test_a_write_that_timed_out_does_not_run_after_a_later_one(world, first, the
         stuck, relay.up = relay.up, Direction()
         stuck.stall()
         relay.refuse()
-        assert c.resp("SET", "k", "old").startswith(b"-ERR Connection timed out")
+        assert c.resp("SET", "k", "old").startswith(b"-UNAVAILABLE Connection timed out")
         assert server.call("ACL", "SETUSER", "default", then) == b"+OK\r\n"
         relay.listen()
         wait_for(lambda: c.resp("SET", "k", "new") == b"+OK\r\n", 10, "the server to be back")
@@ -116,7 +116,7 @@ def test_a_first_request_that_timed_out_does_not_run_after_a_later_write(world):
         c.send(command("SET", "k", "old"))
         wait_for(lambda: not stuck.flowing.is_set(), 10, "the write")
         relay.up = Direction()
-        assert c.resp_raw().startswith(b"-ERR Connection timed out")
+        assert c.resp_raw().startswith(b"-UNAVAILABLE Connection timed out")
         wait_for(lambda: c.resp("SET", "k", "new") == b"+OK\r\n", 10, "the server to be back")
         stuck.flow()
         time.sleep(0.5)
@@ -139,7 +139,7 @@ def test_after_a_reboot_no_client_is_closed_for_the_number_of_an_old_connection(
         relay.up.stall()
         relay.down.stall()
         relay.up, relay.down = Direction(), Direction()
-        assert c.resp("SET", "k", "old").startswith(b"-ERR Connection timed out")
+        assert c.resp("SET", "k", "old").startswith(b"-UNAVAILABLE Connection timed out")
         server.kill()
         server.restart()
         others = [world.add(server.raw()) for _ in range(highest)]

@@ -990,8 +990,8 @@ struct merge_row {
 #define A1	"$1\r\na\r\n"
 #define B2	"$2\r\nbb\r\n"
 #define NIL	"$-1\r\n"
-#define TIMEOUT "-ERR Connection timed out (server s1)\r\n"
-#define DESYNC	"-ERR protocol error from server (server s1)\r\n"
+#define TIMEOUT "-UNAVAILABLE Connection timed out (server s1)\r\n"
+#define DESYNC	"-UNAVAILABLE protocol error from server (server s1)\r\n"
 
 /* clang-format off */
 static const struct merge_row merges[] = {
@@ -1161,8 +1161,8 @@ struct failure_row {
 
 static const struct failure_row failures[] = {
 	{ RESP_GET, ERR_REFUSED, "s1", ON_ERROR_ERROR, 1,
-	  "-ERR Connection refused (server s1)\r\n" },
-	{ RESP_GET, ERR_TIMEOUT, NULL, ON_ERROR_ERROR, 1, "-ERR Connection timed out\r\n" },
+	  "-UNAVAILABLE Connection refused (server s1)\r\n" },
+	{ RESP_GET, ERR_TIMEOUT, NULL, ON_ERROR_ERROR, 1, "-UNAVAILABLE Connection timed out\r\n" },
 	{ RESP_GET, ERR_TIMEOUT, "s1", ON_ERROR_MISS, 1, "$-1\r\n" },
 	{ RESP_SET, ERR_TIMEOUT, "s1", ON_ERROR_MISS, 1, TIMEOUT },
 	{ RESP_MGET, ERR_TIMEOUT, "s1", ON_ERROR_MISS, 3, "*3\r\n$-1\r\n$-1\r\n$-1\r\n" },
