@@ -580,8 +580,9 @@ void client_pause(struct client_conn *c)
 	c->flags |= CLIENT_PAUSED;
 	client_count(c, POOL_paused, 1);
 	client_watch(c);
-	/* Its end may have been told already. */
-	if (c->waiter || client_end_matters(c)) io_watch_again(&c->watch);
+	/* Its end, or the rest of its pipeline, may have been told already. */
+	if (c->waiter || (c->flags & CLIENT_BLOCKED) || client_end_matters(c))
+		io_watch_again(&c->watch);
 }
 
 void client_enter(struct client_conn *c, uint16_t listener)

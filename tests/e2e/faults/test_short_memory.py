@@ -3,6 +3,7 @@ pipeline."""
 
 import contextlib
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -116,6 +117,20 @@ def test_a_pipeline_of_100_mb_is_sent_before_a_reply_is_read(world, protocol):
     with proxy.raw(timeout=120) as c:
         c.send(request * 10000)
         assert all(c.exactly(len(reply)) == reply for _ in range(10000))
+
+
+@pytest.mark.slow
+def test_no_pipeline_is_left_unread(world):
+    """About one in 60 of these clients is paused just when its socket gives no further event."""
+    proxy = world.proxy({"p": pool("redis", world.redis(1), **PATIENT)})
+    requests = write_and_read("redis", b"k", b"v" * 10000)[0] * 2500
+
+    def send(_):
+        with proxy.raw(timeout=60) as c:
+            return c.send(requests).line()
+
+    with ThreadPoolExecutor(3) as clients:
+        assert set(clients.map(send, range(400))) == {b"+OK\r\n"}
 
 
 def send_until_closed(client, requests):
