@@ -161,7 +161,7 @@ START_TEST(more_than_the_greeting_asked_for)
 	sim_send(s, "+OK\r\n+OK\r\n");
 	ck_assert(s->closed);
 	sim_expect(s, "%s", "");
-	ck_assert_int_eq(memcmp(c->out, "-ERR protocol error", 19), 0);
+	ck_assert_int_eq(memcmp(c->out, "-UNAVAILABLE protocol error", 27), 0);
 	sim_stop();
 }
 END_TEST

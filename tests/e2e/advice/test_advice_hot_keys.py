@@ -20,7 +20,7 @@ def follow(site, name, read, **values):
         return site.ctl("slow")
     site.fill().repeat(read)
     site.follow(name, slow, **values)
-    assert "local_cache" not in site.wait_text("key-1 is hot", "with local cache", read=slow)
+    assert "local_cache" not in site.wait_text("is hot", "with local cache", read=slow)
     wait_for(lambda: site.proxy.stats()[POOL]["local_cache_hits"] > 0, 60, "hits")
     site.check()
 

@@ -74,10 +74,12 @@ def test_the_work_of_redis_does_not_grow_with_its_keys(world):
     assert calls(server)["scan"] <= 9 and sum(calls(server).values()) < 100
 
 
-def test_memcached_lists_only_the_first_keys(world):
-    (server,) = world.memcached(1, options=["-m", "256", "-o", "hashpower=19"])
+@pytest.mark.parametrize("count, is_whole", [
+    (200000, True), pytest.param(1100000, False, marks=pytest.mark.slow)])
+def test_memcached_lists_its_keys_to_the_end_unless_a_million_are_left(world, count, is_whole):
+    (server,) = world.memcached(1, options=["-m", "512", "-o", "hashpower=21"])
     with server.raw() as c:
-        c.send(b"".join(b"set %0200d 0 0 1 noreply\r\nx\r\n" % i for i in range(200000)))
+        c.send(b"".join(b"set %0200d 0 0 1 noreply\r\nx\r\n" % i for i in range(count)))
         assert c.mc(b"version\r\n").startswith(b"VERSION")
     passed = []
 
@@ -91,9 +93,9 @@ def test_memcached_lists_only_the_first_keys(world):
                     conn.send(passed[-1])
                 passed.append(b"")
     (found,) = doctor(world, pool_of("memcached", [world.fake(relay)]))["servers"]
-    assert (found["keys"], found["sampled"]) == (200000, 2000)
+    assert (found["keys"], found["sampled"]) == (count, 2000)
     wait_for(lambda: server.stats()["lru_crawler_running"] == "0", 30, "the list to end")
-    assert len(passed) < 50000  # the buffers of the sockets hold some more
+    assert len(passed) > count if is_whole else len(passed) < 50000  # sockets hold some more
 
 
 @both

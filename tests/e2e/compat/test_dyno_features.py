@@ -90,7 +90,8 @@ def test_load_shedding(world, nodes):
         "type": "RateLimitRoute", "target": route, "rates": {"gets_rate": 1, "gets_burst": 3}})
     with proxy.raw() as c:
         got = c.resp_all(200 * [("GET", LOW)])
-    assert got[:3] == 3 * [bulk(nodes[2].name.encode())] and bulk(None) in got
+    assert got[:3] == 3 * [bulk(nodes[2].name.encode())]
+    assert bulk(None) not in got and any(reply.startswith(b"-UNAVAILABLE ") for reply in got)
 
 
 def test_slow_log(nodes):

@@ -96,7 +96,7 @@ def test_one_key_without_a_majority(clusters):
     put(clusters(SAFE), bad, [b"A", b"B", b"C"])
     before = clusters(SAFE).nodes[0].count("quorum_failures")
     with clusters(SAFE).nodes[0].raw() as c:
-        assert c.resp("MGET", good, bad) == b"-ERR " + DIFFER
+        assert c.resp("MGET", good, bad) == b"-UNAVAILABLE " + DIFFER
     assert clusters(SAFE).nodes[0].count("quorum_failures") == before + 1
     with clusters(QUORUM).rack(2)[0].raw() as c:
         assert decode(c.resp("MGET", good, bad)) == [b"x", b"B"]
@@ -138,7 +138,7 @@ def test_other_contents_do_not_agree(clusters):
     for node, seconds in zip(cluster.owners(timed), [100, 10_000, 10_000]):
         node.store.call("SET", timed, "v", "EX", seconds)
     with cluster.nodes[0].raw() as c:
-        assert c.resp("HGETALL", fields) == b"-ERR " + DIFFER
+        assert c.resp("HGETALL", fields) == b"-UNAVAILABLE " + DIFFER
         cluster.owners(timed)[0].store.call("PERSIST", timed)
         assert decode(c.resp("TTL", timed)) > 9000
 

@@ -172,7 +172,7 @@ def test_row_4_timeout_is_the_timeout(world, protocol):
         assert TIMEOUT * 0.85 < min(took) < TIMEOUT * 1.2 + scaled(0.1), took
         assert max(took) < TIMEOUT * 5, took
         server.resume()
-        wait_for(lambda: b"ERR" not in ask(), 10, "service to resume")
+        wait_for(lambda: not ask().startswith((b"SERVER_ERROR", b"-")), 10, "service to resume")
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
@@ -532,9 +532,9 @@ def test_a_zombie_write_is_not_seen_as_done(world, protocol):
     with proxy.raw() as c:
         put(c, b"before")
         server.pause()
-        assert b"ERR" in put(c, b"zombie")
+        assert put(c, b"zombie").startswith((b"SERVER_ERROR", b"-UNAVAILABLE"))
         server.resume()
-        wait_for(lambda: b"ERR" not in get(c), 10, "service to resume")
+        wait_for(lambda: not get(c).startswith((b"SERVER_ERROR", b"-")), 10, "service to resume")
         assert put(c, b"after-1") in (b"STORED\r\n", b"+OK\r\n")
         assert put(c, b"after-2") in (b"STORED\r\n", b"+OK\r\n")
         for _ in range(20):

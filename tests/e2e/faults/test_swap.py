@@ -307,6 +307,6 @@ def test_pool_removed_and_added(world, protocol):
             return c.mc(b"get k\r\n") if protocol == "memcached" else c.resp("GET", "k")
         assert ask() in (b"END\r\n", b"$-1\r\n")
         apply(control, 1, {"a": pools["a"]})
-        wait_for(lambda: b"ERR" in ask(), 5, "an error")
+        wait_for(lambda: ask().startswith((b"SERVER_ERROR", b"-UNAVAILABLE")), 5, "an error")
         apply(control, 2, pools)
         wait_for(lambda: ask() in (b"END\r\n", b"$-1\r\n"), 5, "service to resume")

@@ -362,7 +362,7 @@ def test_flush_all(world):
             assert c.mc_set(k, b"x") == b"STORED\r\n"
         for line in (b"flush_all\r\n", b"flush_all 0\r\n"):
             assert c.mc(line).startswith((b"SERVER_ERROR", b"CLIENT_ERROR", b"ERROR"))
-        c.send(b"flush_all noreply\r\n")
+        assert proxy.raw("no").send(b"flush_all noreply\r\n").to_eof().startswith(b"CLIENT_ERROR")
         assert sum(c.mc_get(k) == b"x" for k in many(30)) == 30
         assert all(sv.stats()["cmd_flush"] == "0" for sv in servers)
         assert d.mc(b"flush_all\r\n") == b"OK\r\n"

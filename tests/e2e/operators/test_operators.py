@@ -87,9 +87,9 @@ def test_a_client_from_before_its_pool_has_to_know_the_password(world, files):
     proxy = world.add(FollowingProxy(world.dir, "p1", agent.run_dir, ["cache", "store"])).launch()
     store = spec("redis", world.redis(1, password=PASSWORD), auth={"password": PASSWORD})
     with proxy.raw("store") as c:
-        assert c.resp("GET", "k") == b"-ERR there is no pool 'store'\r\n"
+        assert c.resp("GET", "k") == b"-UNAVAILABLE there is no pool 'store'\r\n"
         files("pool", "add", "store", "--from", "-", stdin=json.dumps(store))
-        said = wait_for(lambda: not (a := c.resp("GET", "k")).startswith(b"-ERR there is no") and a,
+        said = wait_for(lambda: b"there is no" not in (a := c.resp("GET", "k")) and a,
                         10, "the pool")
         assert said.startswith(b"-NOAUTH ")
         assert c.resp("AUTH", PASSWORD) == b"+OK\r\n"

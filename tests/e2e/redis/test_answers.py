@@ -246,7 +246,7 @@ def test_a_database_that_a_server_does_not_have_is_named(world):
     server = world.redis(1)[0]
     proxy = world.proxy({"db": pool("redis", [server], redis_db=99)})
     with proxy.raw("db") as c:
-        assert c.resp("GET", "k").startswith(b"-ERR the server does not have the pool's redis_db")
+        assert c.resp("GET", "k").startswith(b"-UNAVAILABLE the server does not have the pool's redis_db")
 
 
 def test_signals_are_named_in_the_log(world):

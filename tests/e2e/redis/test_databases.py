@@ -52,8 +52,12 @@ def test_what_cannot_be_selected(proxy):
                             ("3", b"-ERR this database is another pool, for which the proxy does not listen"),
                             ("4", b"-ERR this database is a pool with another password"),
                             ("5", b"-ERR this database is another pool, for which the proxy does not listen")):
-            assert c.resp("SELECT", number) == why + b"\r\n"
-            assert c.resp("GET", "k") == b"$4\r\nzero\r\n"
+            with proxy.raw("main") as d:
+                assert d.resp("SELECT", number) == why + b"\r\n"
+                if len(number) == 1 and number.isdigit():
+                    assert d.closed()
+                else:
+                    assert d.resp("GET", "k") == b"$4\r\nzero\r\n"
 
 
 def test_channels_are_those_of_all_databases(proxy):

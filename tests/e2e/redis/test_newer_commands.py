@@ -185,7 +185,7 @@ def test_the_gutter_takes_learnt_commands_of_strings_only(world):
     play(c, world.add(renamed(world, 1)[0].raw()), """
         x.append A 12; x.strlen A; GET A; x.getdel A; x.strlen A;
         MULTI; x.append B 1; x.append C 22; x.strlen B; EXEC""", keys)
-    assert c.resp("x.lpush", keys[0], "v").startswith(b"-ERR ")
+    assert c.resp("x.lpush", keys[0], "v").startswith(b"-UNAVAILABLE ")
 
 
 def test_the_gutter_takes_a_learnt_command_behind_a_route(world):

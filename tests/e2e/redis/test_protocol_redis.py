@@ -143,7 +143,7 @@ def test_handshakes(targets):
                     (("TIME",), b"\\*2\r\n.*"),
                     (("DBSIZE",), b":[0-9]+\r\n"),
                     (("SELECT", "0"), b"\\+OK\r\n"),
-                    (("SELECT", "1"), b"-ERR [^\r\n]*\r\n"),
+                    (("SELECT", "16"), b"-ERR [^\r\n]*\r\n"),
                     (("HELLO",), b"\\*1[46]\r\n.*"),
                     (("HELLO", "9"), b"-NOPROTO [^\r\n]*\r\n"),
                     (("HELLO", "3", "SETNAME", "you"), b"%[78]\r\n.*"),

@@ -27,7 +27,7 @@ REDIS = ["--proto-max-bulk-len", "1mb", "--zset-max-listpack-value", "10000000",
 
 # After these a connection is not what it was, so that each gets one of its own.
 SESSION = {"hello", "reset", "multi", "quit", "scan", "watch", "subscribe", "psubscribe", "ssubscribe",
-           "unsubscribe", "punsubscribe", "sunsubscribe"}
+           "unsubscribe", "punsubscribe", "sunsubscribe", "select"}
 
 ENDS_MULTI = {"exec", "discard"}
 NOT_IN_MULTI = b"cannot be part of a transaction"
@@ -252,7 +252,9 @@ def on_its_own(proxy, name, form):
         if name.endswith("subscribe") and reply[:1] != b"-":
             for _ in form[2:]:  # each channel has a reply
                 c.resp_raw()
-        if name == "quit":
+        lacks_database = (name == "select" and len(form) == 2
+                          and form[1] in [b"%d" % n for n in range(1, 16)])
+        if name == "quit" or lacks_database:
             assert c.closed() and not c.buf, show(form)
         else:
             assert c.resp_raw() == b"+RESET\r\n", (show(form), reply)

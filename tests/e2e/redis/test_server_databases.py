@@ -375,7 +375,7 @@ def test_a_pool_that_gives_the_option_up_has_only_database_0(site):
     assert other.closed()
     assert queued.resp("EXEC").startswith(b"-EXECABORT")
     assert c.resp_all(guarded)[-1] == b"*1\r\n" + OK
-    assert b"'distribution: single'" in c.resp("SELECT", 1)
+    assert b"'distribution: single'" in site.client(0).resp("SELECT", 1)
     assert c.resp("MOVE", "k", 2).startswith(b"-ERR 'move' is not supported")
     assert c.resp("FLUSHALL") == OK and c.resp("GET", "k") == NIL
     assert set(contents(site.server)) == {(1, b"k")}

@@ -74,10 +74,10 @@ def test_a_user_is_shown_and_stays_in_other_databases(proxy):
         assert c.resp("HELLO", "2", "AUTH", "app", PASSWORDS["app"]).startswith(b"*14\r\n")
         assert b" user=app " in c.resp("CLIENT", "INFO") and c.resp("ACL", "WHOAMI") == b"$3\r\napp\r\n"
         assert c.resp("SELECT", "1") == b"+OK\r\n" and c.resp("GET", "other").startswith(b"-NOPERM ")
-        assert c.resp("SELECT", "2").startswith(b"-ERR this database is a pool with another password")
         # In a database that is a prefix, his patterns mean the keys as he writes them.
         assert c.resp("SELECT", "3") == c.resp("SET", "user:1", "x") == b"+OK\r\n"
         assert c.resp("GET", "three:user:1").startswith(b"-NOPERM ")
+        assert c.resp("SELECT", "2").startswith(b"-ERR this database is a pool with another password")
 
 
 def test_a_script_must_not_get_around_the_rules(proxy, world):
