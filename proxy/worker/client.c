@@ -709,7 +709,7 @@ void client_check(struct client_conn *c, uint32_t now_s)
 	if (c->holds & HOLD_GUESSED) client_tell_guess(c);
 	if (client_is_overdue(c, now_s)) client_close(c);
 	else if ((c->flags & CLIENT_PAUSED) && !client_is_full(c, worker_limits(c->worker)))
-		client_mark_dirty(c); /* memory may have become free */
+		client_mark_dirty(c);			 /* memory may have become free */
 	if (client_sends_ahead(c)) client_read_ahead(c); /* it may have waited long */
 	if (client_holds_pipeline(c)) shortage_watch(c->worker);
 }

@@ -175,7 +175,9 @@ START_TEST(a_listener_that_never_had_a_pool)
 	sim_expect(c, "SERVER_ERROR there is no pool 'cahce'\r\n"
 		      "SERVER_ERROR there is no pool 'cahce'\r\n");
 	sim_send(redis, "*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n");
-	sim_expect(redis, "-UNAVAILABLE there is no pool 'cahce'\r\n-UNAVAILABLE there is no pool 'cahce'\r\n");
+	sim_expect(
+	    redis,
+	    "-UNAVAILABLE there is no pool 'cahce'\r\n-UNAVAILABLE there is no pool 'cahce'\r\n");
 	sim_swap("memcached", 1, "", "");
 	sim_send(c, "get a\r\n");
 	sim_send(fake_connection(SIM_PORT, 0), "END\r\n");

@@ -1,5 +1,5 @@
-"""Clients ignore the replies to commands that a plain server never refuses. If the proxy refuses such
-a command, the client's next commands must not run."""
+"""Clients ignore the replies to commands that a plain server never refuses. If the proxy refuses
+such a command, the client's next commands must not run."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""phpredis returns false for -ERR, as it does for a missing key. So a failure needs another code."""
+"""phpredis returns false for -ERR, as for a missing key. So a failure needs another code."""
 
 import shutil
 import subprocess

@@ -38,8 +38,8 @@ def pops_at_once(proxy, server, kind):
     server.pause()
     for c in clients:
         c.send(request * 4)
-    wait_for(lambda: proxy.metric("twinring_pool_client_requests_total") >= before + len(clients), 30,
-             "the pops")
+    wait_for(lambda: proxy.metric("twinring_pool_client_requests_total") >= before + len(clients),
+             30, "the pops")
     server.resume()
     got = []
     for c in clients:

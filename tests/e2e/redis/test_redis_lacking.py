@@ -85,7 +85,8 @@ def test_an_old_server_joins_the_ring(world):
         assert hello(proxy).startswith(REFUSED)
         assert c.resp("GET", walk.moving[0]) == b"_\r\n"
         walk.to("hold").to("dual").to("drain").finish()
-        assert c.resp("GET", walk.moving[0]).startswith(b"-UNAVAILABLE the server does not speak RESP3")
+        assert c.resp("GET", walk.moving[0]).startswith(
+            b"-UNAVAILABLE the server does not speak RESP3")
         assert c.closed()
     assert hello(proxy).startswith(REFUSED)
     walk.forward()  # the old server leaves

@@ -94,7 +94,8 @@ class Queues:
     def others_pop_in_vain(self):
         """Clients of both threads, one after the other."""
         for _ in range(4):
-            assert self.client().resp("BLPOP", self.busy, "0").startswith(b"-UNAVAILABLE Connection timed")
+            assert self.client().resp("BLPOP", self.busy, "0").startswith(
+                b"-UNAVAILABLE Connection timed")
         assert self.left() == JOBS - 1 and self.count("pops_unanswered") == 1
 
     def serves_again(self):

@@ -1,5 +1,5 @@
-"""A move puts empty placeholders on a memcached. A proxy that has not heard of that move, because it
-has lost its agent, must not return them as values."""
+"""A move puts empty placeholders on a memcached. A proxy that has not heard of that move, because
+it has lost its agent, must not return them as values."""
 
 import pytest
 
