@@ -8,7 +8,7 @@ CFLAGS ?= -O2 -g
 ifeq ($(MODE),fuzz)
 CC     := clang
 endif
-std := -std=gnu11 -I. -D_GNU_SOURCE -DTWINRING_VERSION='"$(VERSION)"' -MMD -MP -Wall -Wextra \
+std := -std=gnu23 -I. -D_GNU_SOURCE -DTWINRING_VERSION='"$(VERSION)"' -MMD -MP -Wall -Wextra \
        -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wswitch-enum -Wvla -pthread \
        -fno-strict-aliasing -fstack-protector-strong -fPIE $(if $(WERROR),-Werror)
 san.release := -D_FORTIFY_SOURCE=2 -fstack-clash-protection
@@ -215,7 +215,7 @@ $(filter-out %.so,$(BENCH_TOOLS)):
 $(B)/tests/bench/counters.so: tests/bench/counters.c tests/bench/counters.h
 	$(call say,LINK)
 	@mkdir -p $(@D)
-	$(Q)$(CC) -std=gnu11 -I. -D_GNU_SOURCE -Wall -Wextra -O1 -g -fPIC -shared -fno-builtin \
+	$(Q)$(CC) -std=gnu23 -I. -D_GNU_SOURCE -Wall -Wextra -O1 -g -fPIC -shared -fno-builtin \
 		-U_FORTIFY_SOURCE -o $@ $<
 
 # --- the load with a history, for the end-to-end tests of transitions --------------------------------

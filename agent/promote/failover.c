@@ -252,9 +252,9 @@ static void explain(struct server_case *c, const char *fault, const char *why)
 /* Flag that an operator must act, and append `text` to the reason. Call it after explain(). */
 static void call_operator(struct server_case *c, const char *text)
 {
-	const size_t n = strlen(c->why);
 	c->needs_operator = true;
-	snprintf(c->why + n, sizeof(c->why) - n, "; %s", text);
+	strlcat(c->why, "; ", sizeof(c->why));
+	strlcat(c->why, text, sizeof(c->why));
 }
 
 /* Tell the operator how to continue. If some instance is running but refuses the coordinator's
