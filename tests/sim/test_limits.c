@@ -491,9 +491,9 @@ START_TEST(large_replies_are_read_many_a_turn)
 		sim_settle();
 		struct sock *s = sim_server(0);
 		ck_assert_uint_gt(s->out_n, 0);
-		size_t asked = 0, turns = 0;
+		size_t turns = 0;
 		while (c->out_n < N * (SIZE + 24)) {
-			for (; s->out_n > 0; asked++) {
+			while (s->out_n > 0) {
 				sock_take(s, 7);
 				sim_feed(s, "VALUE a 0 %d\r\n", SIZE);
 				sock_send(s, value, SIZE);
