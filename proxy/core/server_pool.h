@@ -91,6 +91,14 @@ enum server_alarm {
 	ALARMS_AWAY = ALARM_NOTES - 1, /* the same, or a missed flush */
 };
 
+/* What all workers know about the current outage of a server in a pool with a gutter. The fields are
+ * atomic, and zero between outages. */
+struct server_outage {
+	uint64_t since_us; /* when it got one of ALARMS_DOWN */
+	bool is_refused;   /* its latest failure was a refused connection */
+	bool is_told;	   /* the log has said that it outlasts `gutter_ms` */
+};
+
 struct pool_server {
 	const struct server_spec *spec;
 	struct net_addr addr;	/* len 0: the name does not resolve (yet)                       */
@@ -101,6 +109,7 @@ struct pool_server {
 	uint32_t
 	    *lag_count; /* the same: connections whose WAIT is slow, server/conn/conn_confirm.h */
 	struct pending_list *notes; /* one reference; NULL: its pool has no gutter */
+	struct server_outage *outage; /* lives as long as `notes`; NULL without `notes` */
 	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
 	 * NULL. */
 	struct server_copy *copy;
@@ -110,6 +119,13 @@ struct pool_server {
 static inline uint32_t pool_server_alarms(const struct pool_server *server)
 {
 	return __atomic_load_n(server->alarms, __ATOMIC_ACQUIRE);
+}
+
+/* For a server with `notes`: how long it has been down, or 0. */
+static inline uint64_t pool_server_down_us(const struct pool_server *server, uint64_t now_us)
+{
+	const uint64_t since_us = __atomic_load_n(&server->outage->since_us, __ATOMIC_RELAXED);
+	return since_us != 0 && since_us < now_us ? now_us - since_us : 0;
 }
 
 /* The name that TLS checks. */

@@ -229,6 +229,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		server->id = identity_of(in->identities, p, server, b->cluster);
 		server->alarms = server->notes ? pending_list_alarms(server->notes)
 					       : identity_late_count(in->identities, server->id);
+		server->outage = server->notes ? pending_list_outage(server->notes) : NULL;
 		server->lag_count = identity_lag_count(in->identities, server->id);
 		server->stats = is_in_force ? stats_server_get(p->stats, server->spec->ring_name)
 					    : next_server_stats(&b->rings[0], p, server);

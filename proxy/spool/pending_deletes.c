@@ -43,6 +43,7 @@ struct pending_delete {
 struct pending_list {
 	uint32_t alarms; /* atomic */
 	uint32_t refs;	 /* includes one reference while the list is in all->busy */
+	struct server_outage outage;
 	struct pending_deletes *all;
 	char *name; /* "POOL\0HOST\0PORT": the key in all->by_name */
 	struct endpoint server;
@@ -608,6 +609,11 @@ void pending_list_unref(struct pending_list *list)
 uint32_t *pending_list_alarms(struct pending_list *list)
 {
 	return &list->alarms;
+}
+
+struct server_outage *pending_list_outage(struct pending_list *list)
+{
+	return &list->outage;
 }
 
 struct pending_deletes *pending_deletes_new(struct mailbox *main, const char *folder)

@@ -43,6 +43,8 @@ struct pending_list *pending_list_get(struct pending_deletes *all, const char *p
 void pending_list_unref(struct pending_list *list);
 /* The list's alarm bits, for pool_server.alarms. The pointer is valid as long as the list. */
 uint32_t *pending_list_alarms(struct pending_list *list);
+/* The same for pool_server.outage. */
+struct server_outage *pending_list_outage(struct pending_list *list);
 
 /* --- one pending delete -------------------------------------------------------------------- */
 

@@ -51,25 +51,6 @@ static bool gutter_covers_pool(struct managed_pool *mp, struct evidence *ev)
 	return ev->has_gutter;
 }
 
-/* Does some host report that requests fail while this server is silent? With Redis they can fail
- * despite the gutter, because the gutter handles only string commands. */
-static bool fails_requests(struct managed_pool *mp, const char *server)
-{
-	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
-	node_name(node, server);
-	pool_path(path, mp->name, "gutter/%.150s", node);
-	const struct mirror_node *agents = mirror_list(mp->c->mirror, path);
-	for (uint32_t i = 0; i < agents->count; i++) {
-		pool_path(path, mp->name, "gutter/%.150s/%s", node, agents->names[i]);
-		const struct mirror_node *n = mirror_data(mp->c->mirror, path);
-		/* Search the text instead of parsing it, because every host has such a node. */
-		if (n->state == MIRROR_OK &&
-		    memmem(n->data.p, n->data.n, "\"requests_fail\":true", 20))
-			return true;
-	}
-	return false;
-}
-
 /* Read a nanny's vote. False if the vote does not count:
  * - The vote is about another machine, which used to have this server's name.
  * - The vote is "presumed", and the server is in the ring. After an ejection or a brief silence, a
@@ -98,7 +79,7 @@ static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, con
 	if (s->serves && json_is_true(json_object_get(doc, "presumed"))) return false;
 	const bool is_brief =
 	    json_is_true(json_object_get(doc, "brief")) ||
-	    (json_is_true(json_object_get(doc, "brief_redis")) && !fails_requests(mp, s->name));
+	    json_is_true(json_object_get(doc, "brief_redis"));
 	if (s->serves && is_brief && gutter_covers_pool(mp, ev)) return false;
 	return !about || strcmp(about, s->address) == 0;
 }

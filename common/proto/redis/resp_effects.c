@@ -62,7 +62,7 @@ static const uint8_t kinds[RESP_COUNT] = {
 };
 /* clang-format on */
 
-enum set_option { SET_NX = 1, SET_XX = 2, SET_GET = 4, SET_COMPARES = 8 };
+enum set_option { SET_NX = 1, SET_XX = 2, SET_GET = 4, SET_COMPARES = 8, SET_IF_OTHER = 16 };
 
 static bool is_comparison(struct slice option)
 {
@@ -83,6 +83,7 @@ static unsigned options_of_set(const struct op_info *info, struct slice sent)
 	for (uint64_t i = 0; i < 2 * pairs && words.left > 0; i++) resp_next(&words);
 	while (words.left > 0) {
 		const struct slice word = resp_text(resp_next(&words));
+		if (resp_is(word, "ifne") || resp_is(word, "ifdne")) options |= SET_IF_OTHER;
 		if (resp_is(word, "nx")) options |= SET_NX;
 		else if (resp_is(word, "xx")) options |= SET_XX;
 		else if (resp_is(word, "get")) options |= SET_GET;
@@ -196,6 +197,14 @@ bool resp_may_keep_value(const struct command *cmd)
 	case RESP_DELIFEQ: return true;
 	default: return false;
 	}
+}
+
+bool resp_takes_lock(const struct command *cmd)
+{
+	const uint16_t id = cmd->info->id;
+	if (id == RESP_SET || id == RESP_MSETEX)
+		return (options_of_set(cmd->info, cmd->head) & (SET_NX | SET_IF_OTHER)) != 0;
+	return id == RESP_SETNX || id == RESP_MSETNX;
 }
 
 bool resp_runs_script(const struct op_info *info)

@@ -57,6 +57,8 @@ bool resp_needs_reply(const struct op_info *info, struct slice sent);
 /* True if the write is conditional, and so may leave an existing value unchanged. Clients take and
  * release locks with such writes. */
 bool resp_may_keep_value(const struct command *cmd);
+/* True for a write of a string that succeeds if the key is absent, but may fail if it exists. */
+bool resp_takes_lock(const struct command *cmd);
 /* True if the command runs a script. Unlike other commands, a script that returns an error may
  * still have changed data. */
 bool resp_runs_script(const struct op_info *info);

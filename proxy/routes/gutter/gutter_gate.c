@@ -91,12 +91,19 @@ static bool has_fallback(const struct request *req)
 	return req->retry_mode == RETRY_MODE_ONE_TRY;
 }
 
+static bool withholds_lock(const struct gate_visit *v, const struct dest *d)
+{
+	for (uint32_t i = 0; i < v->keys.count; i++)
+		if (gutter_withholds_lock(v->pool, d->core, &v->keys.at[i])) return true;
+	return false;
+}
+
 /* True if the gutter takes over the request when the server `d` fails. */
 static bool is_taken(const struct gate_visit *v, const struct dest *d)
 {
 	if (!v->pool || !is_for_client(v->req) || v->req->wants_late || v->req->keeps_dest)
 		return false;
-	return is_flush_for_later(v) || (!has_fallback(v->req) && has_resting_keys(v, d));
+	return is_flush_for_later(v) || (!has_fallback(v->req) && has_resting_keys(v, d) && !withholds_lock(v, d));
 }
 
 /* --- pending deletes ----------------------------------------------------------------------- */
@@ -120,7 +127,8 @@ static void end_gutter_value(const struct gate_visit *v, struct slice key)
  * the server itself replied with `error`.
  *
  * A write that was refused has changed nothing, so it gets no pending delete. This keeps a counter
- * or a lock from being deleted needlessly.
+ * or a lock from being deleted needlessly. A failed attempt to take a lock never gets one, because
+ * another client may hold that lock.
  *
  * There is one exception. The key does get a pending delete if the refusal came from the proxy, not
  * from the server, and the write replaces the whole value, as `set` does. The client meant to
@@ -132,7 +140,7 @@ static void record_changes(const struct gate_visit *v, enum err e, struct slice 
 	if (e == ERR_NONE && !v->pool->codec->is_servers_fault(error)) return;
 	for (const struct gutter_key *k = v->keys.at; k < v->keys.at + v->keys.count; k++) {
 		if (k->invalidates_value) end_gutter_value(v, k->key);
-		if (k->change == CHANGE_NONE) continue;
+		if (k->change == CHANGE_NONE || (k->takes_lock && !has_fallback(v->req))) continue;
 		if (k->change == CHANGE_WRITE && is_refused && !(k->replaces && e != ERR_NONE))
 			continue;
 		gutter_record_failed(v->pool, v->req->view->core, k->key);

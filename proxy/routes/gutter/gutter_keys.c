@@ -42,6 +42,8 @@ static void read_meta(struct gutter_keys *keys, const struct op_info *info, stru
 			k.key = scratch_slice(&keys->decoded);
 		if (flag.p[0] == 'C' || (flag.p[0] == 'M' && !slice_eq(flag, SLICE("MS"))))
 			k.replaces = false;
+		if (info->id == MC_MS && (slice_eq(flag, SLICE("ME")) || slice_eq(flag, SLICE("Me"))))
+			k.takes_lock = true;
 		if (flag.p[0] == 'T' && (info->id == MC_MG || info->id == MC_MA))
 			set_ttl(&k, (struct slice){ flag.p + 1, flag.n - 1 });
 	}
@@ -58,6 +60,7 @@ static void read_mc(struct gutter_keys *keys, const struct op_info *info, struct
 	if (group == OP_UPDATE_LIKE || group == OP_ARITHMETIC_LIKE) k.change = CHANGE_WRITE;
 	if (group == OP_DELETE_LIKE) k.change = CHANGE_DELETE;
 	k.replaces = info->id == MC_SET || info->id == MC_REPLACE || info->id == MC_MS;
+	k.takes_lock = info->id == MC_ADD;
 	keys->is_taken = true;
 	mc_next_word(&rest); /* the verb */
 	if (mc_shape_is_meta(info->shape)) {
@@ -147,6 +150,7 @@ static bool read_change(const struct command *cmd, struct gutter_key *k)
 		if (resp_command_of(cmd->info)->group != GROUP_STRING) return false;
 		if (cmd->info->access == OP_WRITE) k->change = CHANGE_WRITE;
 		k->replaces = replaces(cmd);
+		k->takes_lock = resp_takes_lock(cmd);
 		return true;
 	}
 }

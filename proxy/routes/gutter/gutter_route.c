@@ -61,7 +61,7 @@ static void fail(struct fan *f, enum err e)
 {
 	const struct gutter_try *t = fan_state(f);
 	for (uint32_t i = 0; i < t->keys.count; i++)
-		if (t->keys.at[i].change != CHANGE_NONE)
+		if (t->keys.at[i].change != CHANGE_NONE && !t->keys.at[i].takes_lock)
 			gutter_record_failed(t->pool, f->core, t->keys.at[i].key);
 	fan_answer(f, &(struct answer){ .kind = REPLY_ERROR,
 					.err = e,
@@ -191,15 +191,16 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
  * unavailable servers that will miss the write. If `d` has a stale gutter value of a key, send a
  * delete of that value ahead of the request.
  *
- * Returns false if the request must not go to `d`: a key now has another gutter server, or its
- * stale gutter value cannot be deleted. */
+ * Returns false if the request must not go to `d`: a key now has another gutter server, a
+ * stalled server may hold its lock, or its stale gutter value cannot be deleted. */
 static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
 	const bool has_pending = pool_server_alarms(d->server) & ALARM_NOTES;
 	for (const struct gutter_key *k = t->keys.at; k < t->keys.at + t->keys.count; k++) {
 		const struct gutter_way way = gutter_way_of(t->pool, k->key);
-		if (way.server != t->server) return false;
+		if (way.server != t->server || gutter_withholds_lock(t->pool, f->core, k))
+			return false;
 		if (k->change != CHANGE_NONE) gutter_record_skipped(t->pool, f->core, k, &way);
 		if (has_pending &&
 		    !delete_ahead_send(d, t->pool, f->parent,

@@ -32,6 +32,24 @@ struct gutter_way gutter_way_of(const struct server_pool *pool, struct slice key
 	return way;
 }
 
+static bool is_stalled(const struct server_pool *pool, const struct pool_server *server,
+		       uint64_t now_us)
+{
+	return !server->spec->ejected &&
+	       !__atomic_load_n(&server->outage->is_refused, __ATOMIC_RELAXED) &&
+	       pool_server_down_us(server, now_us) < pool->spec->gutter_ms * UINT64_C(1000);
+}
+
+bool gutter_withholds_lock(const struct server_pool *pool, const struct core *core,
+			   const struct gutter_key *k)
+{
+	if (!k->takes_lock) return false;
+	const struct gutter_way way = gutter_way_of(pool, k->key);
+	for (uint32_t i = 0; i < way.skipped_count; i++)
+		if (is_stalled(pool, &pool->servers[way.skipped[i]], core_now(core))) return true;
+	return false;
+}
+
 static void count(const struct server_pool *pool, const struct core *core,
 		  enum pending_result result)
 {

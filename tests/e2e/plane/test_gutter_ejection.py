@@ -159,16 +159,17 @@ def test_a_redis_stays_while_the_gutter_serves_its_clients(world, plane):
     assert "requests_fail" not in plane.read(node)
 
 
-@pytest.mark.parametrize("request_", [
-    "HSET KEY f v", "HGETALL KEY", "LPUSH KEY v", "BLPOP KEY 0", "EVAL return 1 KEY", "WATCH KEY",
-    "DBSIZE", "KEYS *"])
-def test_a_redis_is_ejected_once_a_request_fails(world, plane, request_):
+@pytest.mark.parametrize("request_", ["HSET KEY f v", "HGETALL KEY", "EVAL return 1 KEY", "DBSIZE"])
+def test_a_redis_stays_although_a_request_fails(world, plane, request_):
     site, proxy, key = silent_redis(world, plane, on_error="miss")
     world.add(proxy.raw()).send(command(*request_.replace(" KEY", f" {key.decode()}").split()))
-    site.wait_ejected("s0")
+    node = f"pools/p/gutter/s0/{site.agent.id}"
+    wait_for(lambda: (plane.read(node) or {}).get("requests_fail"), 20, "the host's report")
+    site.servers[1].kill()
+    site.wait_ejected("s1")
 
 
-def test_a_request_that_failed_in_an_earlier_outage_ejects_no_redis(world, plane):
+def test_a_request_that_failed_in_an_earlier_outage_is_not_reported(world, plane):
     site, proxy, key = silent_redis(world, plane, pins={"s0": "in"})
     client = world.add(proxy.raw())
     assert client.resp("HGETALL", key).startswith(b"-")

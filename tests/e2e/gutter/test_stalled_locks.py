@@ -1,0 +1,106 @@
+"""A silent server may only be stalled, and still hold its locks. So the gutter grants none until the
+server counts as dead."""
+
+import pytest
+
+from harness.clients.wire import command
+from harness.env import wait_for
+from harness.pools.gutter import GutterSite
+
+both = pytest.mark.parametrize("protocol", ["memcached", "redis"])
+GRANTED = (b"STORED\r\n", b"HD\r\n", b"+OK\r\n", b":1\r\n")
+
+
+def lock_requests(protocol, key):
+    if protocol == "redis":
+        return [command("SET", key, "rival", "NX", "EX", 300), command("SETNX", key, "rival"),
+                command("MSETNX", key, "rival")]
+    return [b"add %s 0 300 5\r\nrival\r\n" % key, b"ms %s 5 ME\r\nrival\r\n" % key,
+            b"ms %s 5 T300 Me\r\nrival\r\n" % key]
+
+
+def is_error(reply):
+    return reply.startswith((b"-", b"SERVER_ERROR"))
+
+
+def locked(world, protocol, **options):
+    """Returns the site, a client, a held lock of the server s0, and another key of that server."""
+    site = GutterSite(world, protocol, on_error="miss", **{"gutter_ms": 3600000, **options})
+    site.start()
+    lock, other = site.keys(0, 2)
+    client = site.client()
+    client.set_all([lock], b"holder")
+    return site, client, lock, other
+
+
+def stall(site, server, is_stalled=True):
+    way = site.relays[site.proxy][server].up
+    (way.stall if is_stalled else way.flow)()
+
+
+def ask(client, request):
+    return client.raw.send(request).line()
+
+
+@both
+@pytest.mark.parametrize("is_known", [False, True], ids=["in flight", "marked down"])
+def test_a_held_lock_outlasts_a_stall(world, protocol, is_known):
+    site, client, lock, other = locked(world, protocol)
+    stall(site, 0)
+    if is_known:
+        client.set_all([other], b"v")
+    for rival in client, site.client(), site.client():
+        for request in lock_requests(protocol, lock):
+            assert is_error(ask(rival, request)), request
+    client.set_all([other], b"gutter")
+    assert client.get(other) == b"gutter"
+    stall(site, 0, False)
+    wait_for(lambda: site.direct(0).get(other) is None and client.get(other) is None, 30,
+             "the return")
+    site.wait_calm()
+    assert client.get(lock) == b"holder"
+
+
+@both
+def test_counters_go_on_in_a_stall(world, protocol):
+    site, client, _, counter = locked(world, protocol)
+    stall(site, 0)
+    client.set_all([counter], b"1")
+    request = command("INCR", counter) if protocol == "redis" else b"incr %s 1\r\n" % counter
+    assert ask(client, request).lstrip(b":") == b"2\r\n"
+
+
+@both
+def test_a_server_that_refuses_connections_is_dead(world, protocol):
+    site, client, lock, other = locked(world, protocol)
+    stall(site, 0)
+    client.set_all([other], b"v")
+    request = lock_requests(protocol, lock)[0]
+    assert is_error(ask(client, request))
+    site.cut(0)
+    wait_for(lambda: ask(client, request) in GRANTED, 30, "the lock")
+    assert client.get(lock) == b"rival"
+
+
+@both
+def test_a_stalled_gutter_server_keeps_its_locks_too(world, protocol):
+    site, client, lock, _ = locked(world, protocol)
+    site.cut(0)
+    request = lock_requests(protocol, lock)[0]
+    wait_for(lambda: ask(client, request) in GRANTED, 30, "the lock")
+    stall(site, 1 if site.copies(1) else 2)
+    assert all(is_error(ask(client, request)) for _ in range(3))
+
+
+@pytest.mark.slow
+@both
+def test_each_stall_ends_after_gutter_ms(world, protocol):
+    site, client, lock, other = locked(world, protocol, gutter_ms=10000)
+    request = lock_requests(protocol, lock)[0]
+    for _ in range(2):
+        stall(site, 0)
+        assert is_error(ask(client, request))
+        wait_for(lambda: ask(client, request) in GRANTED, 60, "the lock", every=0.2)
+        stall(site, 0, False)
+        wait_for(lambda: client.get(lock) is None, 30, "the return")
+        site.wait_calm()
