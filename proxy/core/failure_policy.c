@@ -67,7 +67,7 @@ static void combine(struct failure_policy *p, const struct pool_spec *spec,
 		    struct pool_traits traits)
 {
 	if (spec->tko != TKO_PER_WORKER) p->marking = &markings[spec->tko];
-	p->ejects |= spec->auto_eject_hosts;
+	p->ejects |= spec->auto_eject_hosts && !traits.has_gutter;
 	p->has_gutter |= traits.has_gutter;
 	/* With `blocks_late_writes`, a write that has timed out can get its server marked down, and
 	 * further writes then fail instead of waiting. That conflicts with `tko` and `tko_upper`,

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 
 static struct local_ejection *ejections_find(const struct ejections *e, const char *pool,
@@ -43,6 +44,13 @@ bool ejections_report(struct ejections *e, const struct pool_spec *pool, const c
 	log_warn("pool %s: server %s leaves the ring for at least %u ms", pool->name, server,
 		 pool->server_retry_timeout_ms);
 	return true;
+}
+
+void ejection_count(const struct server_pool *pool, const struct pool_server *server)
+{
+	/* Only main writes these two, in the slot of worker 0. */
+	metric_add(&pool->stats->slots[0].m[POOL_server_ejects], 1);
+	metric_set(&server->stats->slots[0].m[SERVER_server_ejected_at], clock_wall_us());
 }
 
 static bool ejection_may_end(const struct local_ejection *x, uint32_t worker_count, uint64_t now_us)

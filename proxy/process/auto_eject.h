@@ -10,6 +10,7 @@
 #include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/model/pool/topology.h"
+#include "proxy/core/server_pool.h"
 
 /* As in twemproxy, but for three faults: an idle connection that a server closes is no failure; a
  * server returns only after it has answered a probe, and not before server_retry_timeout; and the
@@ -30,6 +31,8 @@ struct ejections {
 /* A worker found that the server fails, or that it is well again. true: an ejection began. */
 bool ejections_report(struct ejections *e, const struct pool_spec *pool, const char *server,
 		      uint32_t worker, bool failing, uint64_t now_us);
+/* Put an ejection that has begun into the statistics. */
+void ejection_count(const struct server_pool *pool, const struct pool_server *server);
 /* End those that may end. true: at least one did. */
 bool ejections_expire(struct ejections *e, uint64_t now_us);
 /* Mark the ejected servers in `t`. Where the nannies follow with an ejection of their own, which

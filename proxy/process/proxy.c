@@ -19,6 +19,7 @@
 #include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/cluster_status.h"
 #include "proxy/process/config_watch.h"
+#include "proxy/process/long_outages.h"
 #include "proxy/process/missed_changes.h"
 #include "proxy/process/replica_report.h"
 #include "proxy/process/node_state.h"
@@ -114,14 +115,7 @@ static void proxy_note_no_pool(struct proxy *p)
 
 /* --- ejection ------------------------------------------------------------------------------ */
 
-static void proxy_count_ejection(const struct server_pool *pool, const struct pool_server *server)
-{
-	/* Only main writes these two, in the slot of worker 0. */
-	metric_add(&pool->stats->slots[0].m[POOL_server_ejects], 1);
-	metric_set(&server->stats->slots[0].m[SERVER_server_ejected_at], clock_wall_us());
-}
-
-/* A server may have several names. */
+/* A server may have several names. With a gutter, long_outages.h decides. */
 static void proxy_on_dest(struct proxy *p, uint64_t id, uint32_t worker, bool failing)
 {
 	bool ejected = false;
@@ -129,11 +123,11 @@ static void proxy_on_dest(struct proxy *p, uint64_t id, uint32_t worker, bool fa
 		const struct server_pool *pool = p->snapshot->pools[i];
 		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
 			const struct pool_server *server = &pool->servers[k];
-			if (server->id != id) continue;
+			if (server->id != id || pool->gutter) continue;
 			if (!ejections_report(&p->ejections, pool->spec, server->spec->ring_name,
 					      worker, failing, clock_now_us()))
 				continue;
-			proxy_count_ejection(pool, server);
+			ejection_count(pool, server);
 			ejected = true;
 		}
 	}
@@ -294,7 +288,8 @@ static void proxy_on_second(int fd, short what, void *owner)
 	(void)fd;
 	(void)what;
 	struct proxy *p = owner;
-	if (ejections_expire(&p->ejections, clock_now_us())) proxy_publish_or_log(p);
+	const bool has_ejected = long_outages_check(p);
+	if (ejections_expire(&p->ejections, clock_now_us()) || has_ejected) proxy_publish_or_log(p);
 	proxy_end_caches_wait(p);
 	if (p->process.ready) proxy_note_no_pool(p);
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);

@@ -68,6 +68,12 @@ static void key_send(struct batch_key *k, enum key_target to)
 static bool key_has_moved(const struct batch_key *k);
 static void on_compared(struct batch_key *k, enum spool_verdict verdict);
 
+/* Nobody flushes a server that `auto_eject_hosts` has ejected, so its deletes wait for its return. */
+static bool server_will_return_unflushed(const struct spool_batch *b)
+{
+	return b->dest && b->dest->server->spec->ejected && b->dest->pool->spec->auto_eject_hosts;
+}
+
 /* A server that has left the pool or is ejected gets emptied before it serves again. */
 static bool server_is_gone(const struct spool_batch *b)
 {
@@ -96,6 +102,10 @@ static void note_begin(struct batch_key *k)
 	const struct spool_batch *b = k->batch;
 	if (pending_delete_claim(b->list, name_of(k), CARRIER_BATCH, &k->version) != CLAIM_GRANTED)
 		return;
+	if (server_will_return_unflushed(b)) {
+		key_settle(k, PENDING_FAILED);
+		return;
+	}
 	const bool is_key = b->pool && k->kind == PENDING_KEY;
 	if (is_key) pending_target_add(b->pool, b->list, batch_key_text(k));
 	const bool waits = is_key && pending_target_waits(b->pool, b->list, batch_key_text(k));

@@ -23,7 +23,9 @@ const char *pool_gutter_obstacle(const struct pool_spec *p)
 void pool_check_gutter(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	if (p->gutter_ms == 0) return;
-	const char *obstacle = pool_gutter_obstacle(p);
+	struct pool_spec alone = *p;
+	alone.auto_eject_hosts = false; /* spec.c refuses that pair for a fleet */
+	const char *obstacle = pool_gutter_obstacle(&alone);
 	const struct node *option = node_get(at, "gutter_ms");
 	if (p->gutter_ms < GUTTER_MIN_MS)
 		report_error(r, option, AT_VALUE, "'gutter_ms' must be 0, or at least %d, not %u",

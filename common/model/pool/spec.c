@@ -185,6 +185,11 @@ static bool rule_storage_auto_eject(const struct spec *s)
 	return s->mode == MODE_STORAGE && s->pool->auto_eject_hosts;
 }
 
+static bool rule_gutter_auto_eject(const struct spec *s)
+{
+	return s->pool->gutter_ms > 0 && s->pool->auto_eject_hosts;
+}
+
 static bool rule_storage_gutter(const struct spec *s)
 {
 	return s->mode == MODE_STORAGE && s->pool->gutter_ms > 0;
@@ -285,6 +290,9 @@ static const struct spec_rule {
 	{ NULL, "gutter_ms", rule_storage_gutter,
 	  "with mode 'storage' no other server answers for a key: set 'gutter_ms: 0', or 'mode: "
 	  "cache' if the servers may be flushed" },
+	{ NULL, "gutter_ms", rule_gutter_auto_eject,
+	  "in a fleet a pool cannot have a gutter with 'auto_eject_hosts', because the coordinator "
+	  "ejects its servers: remove 'auto_eject_hosts', or set 'gutter_ms: 0'" },
 	{ NULL, "distribution", rule_storage_random,
 	  "with mode 'storage' every key needs one server: 'distribution' cannot be random" },
 	{ NULL, "mode", rule_cache_single,
