@@ -53,7 +53,7 @@ struct host_gutter {
 	 *   server}
 	 * - "hands_over", "since_us": whether the process is passing its deletes to a successor,
 	 *   and since when
-	 * - "saves_notes": it may save its deletes when it exits
+	 * - "saves_notes": its deletes are in a file for the next proxy
 	 * - "moves": for each transition that it knows of, {POOL: the result of targets_of()}
 	 * - "ended_us": when it exited
 	 * - "adopted": it is known only from the previous agent's nodes */
@@ -154,6 +154,19 @@ static bool is_key_of(const char *key, const struct push_proxy *proxy)
 	return strncmp(key, proxy->name, n) == 0 && key[n] == ' ';
 }
 
+/* With a shared `spool`, a proxy of another name may have taken the process's deletes. */
+static void forget_process(struct host_gutter *h, const char *client_name)
+{
+	const char *key = NULL;
+	json_t *process = NULL;
+	json_object_foreach (h->processes, key, process) {
+		const char *space = strrchr(key, ' ');
+		if (!space || strcmp(space + 1, client_name) != 0) continue;
+		json_object_del(h->processes, key);
+		return;
+	}
+}
+
 /* Update the entries of this proxy's predecessors: exited processes that had the same name. `taken`
  * lists the predecessors whose saved deletes this proxy has taken over. Their entries are removed.
  *
@@ -167,10 +180,7 @@ static void settle_predecessors(struct host_gutter *h, const struct push_proxy *
 	json_t *one = NULL;
 	size_t i = 0;
 	json_array_foreach (taken, i, one) {
-		if (!json_is_string(one)) continue;
-		char *predecessor = xasprintf("%s %s", proxy->name, json_string_value(one));
-		json_object_del(h->processes, predecessor);
-		free(predecessor);
+		if (json_is_string(one)) forget_process(h, json_string_value(one));
 	}
 	json_object_foreach (taken ? h->processes : NULL, key, one) {
 		const uint64_t ended_us = (uint64_t)out_integer(one, "ended_us");

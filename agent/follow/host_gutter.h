@@ -15,7 +15,7 @@
  * deletes are lost, the node says "lost", and the coordinator flushes the server. A node that says
  * "lost" stays until the coordinator deletes it.
  *
- * A proxy that is stopped cleanly saves its pending deletes to a file, for the next proxy. Saved
+ * A proxy keeps its pending deletes in a file too, for the next proxy. After its exit, these
  * deletes count as lost only in these cases:
  * - SAVED_DELETES_WAIT_S have passed since the exit, and no proxy has taken the deletes over.
  * - Before that time is up, the next proxy reports that it has not found the deletes.

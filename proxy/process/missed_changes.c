@@ -93,13 +93,6 @@ bool missed_changes_take(void *proxy, const struct pending_record *record)
 	return true;
 }
 
-void missed_changes_adopt(struct proxy *p)
-{
-	const char *folder = p->shared.spool ? p->config->proxy.spool : NULL;
-	const uint32_t count = folder ? pending_files_adopt(folder, missed_changes_take, p) : 0;
-	if (count > 0) log_notice("took over %u pending deletes from another proxy", count);
-}
-
 int missed_changes_pack(const struct proxy *p)
 {
 	if (pending_deletes_are_empty(p->notes)) return -1;

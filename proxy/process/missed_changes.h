@@ -2,8 +2,7 @@
  *
  * If a cache server misses a write while it is unavailable, it keeps a stale value. A pending
  * delete removes that value when the server is back. This module hands these deletes to a worker
- * for sending, shows them in the statistics, and takes over the deletes that an earlier process has
- * left.
+ * for sending, shows them in the statistics, and passes them to the new process in an upgrade.
  *
  * Threads:   main only.
  * Ownership: struct proxy owns the pending deletes.
@@ -26,9 +25,6 @@ void missed_changes_on_told(struct proxy *p);
 /* Take over one pending delete of another process. Returns false if this proxy does not have the
  * delete's pool. */
 bool missed_changes_take(void *proxy, const struct pending_record *record);
-/* Take over the pending deletes that earlier processes have left in the directory of the option
- * `spool`. */
-void missed_changes_adopt(struct proxy *p);
 
 /* Returns an in-memory file with all pending deletes, for the next process. Returns -1 if there are
  * none, or after an error, which is logged. */

@@ -416,6 +416,8 @@ void options_fini(struct options *o)
 {
 	json_decref(o->warnings);
 	json_decref(o->texts);
+	free(o->pending_folder);
+	o->pending_folder = NULL;
 	o->warnings = o->texts = NULL;
 }
 

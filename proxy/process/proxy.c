@@ -19,6 +19,7 @@
 #include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/cluster_status.h"
 #include "proxy/process/config_watch.h"
+#include "proxy/process/left_deletes.h"
 #include "proxy/process/long_outages.h"
 #include "proxy/process/missed_changes.h"
 #include "proxy/process/replica_report.h"
@@ -29,7 +30,6 @@
 #include "proxy/process/password_watch.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
-#include "proxy/process/saved_deletes.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/stats_files.h"
 #include "proxy/process/stop_mark.h"
@@ -182,12 +182,6 @@ static void proxy_replay(struct proxy *p)
 		mailbox_post(&p->workers[0]->mail, &(struct mail){ .kind = WORKER_REPLAY, .p = b });
 }
 
-static void proxy_adopt_deletes(struct proxy *p)
-{
-	missed_changes_adopt(p);
-	saved_deletes_take(p);
-}
-
 /* After an upgrade, the process before writes its file when this one serves already. */
 static void proxy_adopt_elements(struct proxy *p)
 {
@@ -296,7 +290,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->control) p->hooks->restore_files(p);
 	password_watch_run(p);
 	proxy_renew_certificates(p);
-	if (life_allows(p, ACT_RESEND)) proxy_adopt_deletes(p);
+	if (life_allows(p, ACT_RESEND)) left_deletes_take(p);
 	proxy_replay(p);
 	missed_changes_to_stats(p);
 	pending_deletes_tidy(p->notes);
@@ -469,7 +463,9 @@ static enum err proxy_start_workers(struct proxy *p)
 		p->shared.history = mcrouter_history_new(clock_now_us());
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
-	p->notes = pending_deletes_new(&p->mail, p->shared.spool ? spool : NULL);
+	char *folder = left_deletes_folder(p);
+	p->notes = pending_deletes_new(&p->mail, (struct pending_place){ folder, p->client_name, p->boot_id });
+	free(folder);
 	p->shared.element_folder = proxy_element_folder(&p->config->proxy);
 	p->shared.journal_folder = proxy_journal_folder(&p->config->proxy);
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));
@@ -616,7 +612,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 	while (!p->stopped && proxy_needs_agent(p) && clock_now_us() - since_us < POOLS_WAIT_US)
 		io_loop_turn(&p->loop);
 	if (p->succeeds) takeover_await_agent(p);
-	proxy_adopt_deletes(p);
+	left_deletes_take(p);
 	proxy_start_listeners(p);
 	while (p->stopping && !p->stopped) io_loop_turn(&p->loop);
 	if (p->stopped) return;
@@ -645,9 +641,7 @@ void proxy_fini(struct proxy *p)
 	for (uint32_t i = 0; i < p->worker_count; i++)
 		mailbox_post(&p->workers[i]->mail, &(struct mail){ .kind = WORKER_STOP });
 	workers_join(p->workers, p->worker_count);
-	const bool has_passed_notes =
-	    (successor >= 0 && takeover_send_pending_deletes(p, successor)) ||
-	    saved_deletes_write(p);
+	const bool has_passed_notes = successor >= 0 && takeover_send_pending_deletes(p, successor);
 	json_decref(p->predecessors);
 	if (p->snapshot) snapshot_unref(p->snapshot);
 	mailbox_fini(&p->mail); /* frees the last snapshots */
@@ -663,8 +657,8 @@ void proxy_fini(struct proxy *p)
 	ejections_fini(&p->ejections);
 	labels_clear(&p->labels);
 	labelled_fini(&p->labelled);
-	const uint32_t left = pending_deletes_free(&p->notes);
-	if (left > 0 && !has_passed_notes && !p->shared.spool)
+	const uint32_t left = pending_deletes_free(&p->notes, has_passed_notes ? PENDING_FILE_GOES : PENDING_FILE_STAYS);
+	if (left > 0 && !has_passed_notes)
 		log_error("%u pending deletes are lost: their servers keep stale values", left);
 	spool_free(&p->shared.spool);
 	mcrouter_history_free(&p->shared.history);

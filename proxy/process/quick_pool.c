@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/disk.h"
 #include "common/base/memory.h"
 #include "common/import/load.h"
 #include "proxy/process/detect_protocol.h"
@@ -29,9 +30,10 @@ static json_t *server_list(const char *text)
 /* The options that the handbook recommends for a new pool. A Redis server may hold the only copy of
  * its data. So a Redis pool gets no gutter (a fallback cache), and its failures are not turned into
  * misses. */
-static json_t *pool_options(enum server_kind kind)
+static json_t *pool_options(const struct options *o, enum server_kind kind)
 {
 	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");
+	if (!o->pending_folder) return json_pack("{s:s, s:s}", "hash", "murmur", "on_error", "miss");
 	return json_pack("{s:s, s:i, s:s}", "hash", "murmur", "gutter_ms", 60000, "on_error",
 			 "miss");
 }
@@ -44,11 +46,34 @@ static char *listen_address(const struct options *o)
 	return xasprintf("%s%s", is_port ? "127.0.0.1:" : "", o->listen);
 }
 
+/* Sets o->pending_folder to a folder in the user's state directory, one for each listen address. A
+ * gutter without a folder would acknowledge deletes that a restart forgets. */
+static void make_pending_folder(struct options *o, FILE *messages)
+{
+	const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+	const bool has_state = state != NULL && state[0] == '/';
+	char *listen = listen_address(o), *folder = NULL;
+	for (char *slash; (slash = strchr(listen, '/')) != NULL;) *slash = '_';
+	if (has_state || (home != NULL && home[0] == '/'))
+		folder = xasprintf("%s%s/twinring/%s", has_state ? state : home,
+				   has_state ? "" : "/.local/state", listen);
+	free(listen);
+	if (folder != NULL && disk_make_folders(folder, 0700)) {
+		o->pending_folder = folder;
+		return;
+	}
+	fprintf(messages,
+		PROGRAM ": warning: the pool has no gutter, because its pending deletes cannot be "
+			"saved in %s. Set XDG_STATE_HOME to a writable directory\n",
+		folder != NULL ? folder : "a home directory");
+	free(folder);
+}
+
 /* Generates o->config_text for servers of this kind. Returns false if an argument is not UTF-8. */
 static bool set_text(struct options *o, enum server_kind kind)
 {
 	char *listen = listen_address(o);
-	json_t *pool = pool_options(kind);
+	json_t *pool = pool_options(o, kind);
 	json_object_set_new(pool, "protocol", json_string(kind_names[kind]));
 	json_object_set_new(pool, "servers", server_list(o->servers));
 	json_t *doc = json_pack("{s:[{s:s, s:s}], s:{s:o}}", "listeners", "listen", listen, "pool",
@@ -126,7 +151,7 @@ static enum server_kind named_kind(const char *name, FILE *messages)
 static void tell_choice(const struct options *o, enum server_kind kind, FILE *messages)
 {
 	char *listen = listen_address(o);
-	json_t *options = pool_options(kind), *value = NULL;
+	json_t *options = pool_options(o, kind), *value = NULL;
 	const char *name = NULL;
 	fprintf(messages, "%s pool '" POOL "' on %s, with", kind_names[kind], listen);
 	json_object_foreach (options, name, value) {
@@ -149,6 +174,7 @@ bool quick_pool_prepare(struct options *o, FILE *messages)
 					  ? named_kind(o->protocol, messages)
 					  : ask_servers(&c->topology->pools[0], messages);
 	config_free(&c);
+	if (kind == KIND_MEMCACHED) make_pending_folder(o, messages);
 	if (kind == KIND_UNKNOWN || !set_text(o, kind)) return false;
 	tell_choice(o, kind, messages);
 	return true;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "proxy/memcached/mcrouter_stats.h"
@@ -28,15 +29,8 @@ struct stats_files {
  * this host reads the files. */
 static void make_root(const struct stats_files *f)
 {
-	char *path = xstrdup(f->root);
-	char *slash = f->proxy->options->stats_root ? strchr(path + 1, '/') : NULL;
-	for (; slash; slash = strchr(slash + 1, '/')) {
-		*slash = '\0';
-		mkdir(path, 0755);
-		*slash = '/';
-	}
-	mkdir(path, 0755);
-	free(path);
+	if (f->proxy->options->stats_root) disk_make_folders(f->root, 0755);
+	else mkdir(f->root, 0755);
 }
 
 /* Returns 0, or the errno. There is no fsync: the main thread must not wait for the disk. If a

@@ -10,7 +10,6 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "proxy/spool/pending_file.h"
 #include "proxy/spool/spool_batch.h"
 #include "proxy/spool/spool_line.h"
 
@@ -37,6 +36,7 @@ struct pending_delete {
 	uint32_t key_bytes;
 	uint8_t kind; /* enum pending_kind */
 	bool is_refused;
+	bool is_unsaved; /* the disk has failed */
 	char key[];
 };
 
@@ -68,8 +68,12 @@ struct pending_deletes {
 	pthread_mutex_t lock;
 	struct mailbox *main;
 	char *folder; /* or NULL */
+	char *boot_id;
 	struct pending_file file;
 	struct scratch record;
+	/* The records that begin each file. The first names this process, and has `own_bytes`. */
+	struct scratch processes;
+	size_t own_bytes;
 	struct pending_delete **buckets; /* [BUCKETS]; NULL while there is no pending delete */
 	uint64_t seed, bytes;
 	uint64_t record_bytes; /* an upper bound for the file's size after compaction */
@@ -112,13 +116,19 @@ static void list_put_record(const struct pending_list *list, struct pending_name
 	pending_record_put(&(struct pending_record){ list->name, list->server, name }, out);
 }
 
-static void list_write_down(const struct pending_list *list, struct pending_name name)
+static bool append_record(struct pending_deletes *all)
+{
+	return pending_file_append(&all->file, all->folder, scratch_slice(&all->processes),
+				   scratch_slice(&all->record));
+}
+
+static bool list_write_down(const struct pending_list *list, struct pending_name name)
 {
 	struct pending_deletes *all = list->all;
-	if (!all->folder) return;
+	if (!all->folder) return true;
 	scratch_clear(&all->record);
 	list_put_record(list, name, &all->record);
-	pending_file_append(&all->file, all->folder, scratch_slice(&all->record));
+	return append_record(all);
 }
 
 static void list_overflow(struct pending_list *list)
@@ -196,7 +206,7 @@ static struct pending_delete *insert(struct pending_list *list, struct pending_n
 	} else {
 		TAILQ_INSERT_TAIL(&list->entries, n, in_list);
 	}
-	list_write_down(list, name);
+	n->is_unsaved = !list_write_down(list, name);
 	list->gutter_value_count += name.kind == PENDING_GUTTER_VALUE;
 	if (list->count++ > 0) return n;
 	list_set_alarm(list, ALARM_NOTES, true);
@@ -237,7 +247,15 @@ static void set_gutter_at(struct pending_delete *n, struct pending_list *gutter_
 	end_gutter_value(n);
 	gutter_at->refs++;
 	n->gutter_at = gutter_at;
-	list_write_down(gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
+	n->is_unsaved |=
+	    !list_write_down(gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
+}
+
+static void save_again(struct pending_delete *n)
+{
+	const struct pending_name value = { PENDING_GUTTER_VALUE, name_of(n).key };
+	n->is_unsaved = !list_write_down(n->list, name_of(n)) ||
+			(n->gutter_at && !list_write_down(n->gutter_at, value));
 }
 
 static void drop(struct pending_delete *n)
@@ -295,6 +313,7 @@ enum pending_result pending_delete_add(struct pending_list *list, struct pending
 					   : has_room(list->all, name) ? PENDING_IS_NEW
 								       : PENDING_IS_LOST;
 	if (result == PENDING_IS_NEW) n = insert(list, name);
+	else if (n && n->is_unsaved) save_again(n);
 	if (n) {
 		renew(n);
 		set_gutter_at(n, gutter_at);
@@ -303,6 +322,15 @@ enum pending_result pending_delete_add(struct pending_list *list, struct pending
 	}
 	pthread_mutex_unlock(&list->all->lock);
 	return result;
+}
+
+bool pending_delete_is_saved(struct pending_list *list, struct pending_name name)
+{
+	pthread_mutex_lock(&list->all->lock);
+	const struct pending_delete *n = find(list, name);
+	const bool is_saved = !n || !n->is_unsaved;
+	pthread_mutex_unlock(&list->all->lock);
+	return is_saved;
 }
 
 bool pending_delete_exists(struct pending_list *list, struct pending_name name)
@@ -515,8 +543,9 @@ bool pending_deletes_write(struct pending_deletes *all, int fd)
 }
 
 /* Compact the file by writing all entries to a new one. Entries that are added meanwhile go
- * straight to the new file. The old file is deleted when the new file is complete. */
-static void rewrite_file(struct pending_deletes *all)
+ * straight to the new file. The old file is deleted when the new file is complete. Returns false if
+ * the disk has failed. */
+static bool rewrite_file(struct pending_deletes *all)
 {
 	struct pending_file old = all->file;
 	bool is_good = true;
@@ -524,33 +553,39 @@ static void rewrite_file(struct pending_deletes *all)
 	for (uint32_t first = 0; first < BUCKETS; first += BUCKETS_PER_LOCK) {
 		scratch_clear(&all->record);
 		put_records(all, first, &all->record);
-		if (all->record.n > 0)
-			is_good &= pending_file_append(&all->file, all->folder,
-						       scratch_slice(&all->record));
+		if (all->record.n > 0) is_good &= append_record(all);
 		pthread_mutex_unlock(&all->lock);
 		give_way();
 		pthread_mutex_lock(&all->lock);
 	}
 	pending_file_close(&old, is_good ? PENDING_FILE_GOES : PENDING_FILE_STAYS);
+	return is_good;
 }
 
+/* When a server has got its deletes, they must leave the file. Otherwise the next process would
+ * repeat them, and delete newer values. */
 void pending_deletes_tidy(struct pending_deletes *all)
 {
 	struct pending_list *list = NULL, *next = NULL;
+	bool is_one_done = false;
 	pthread_mutex_lock(&all->lock);
 	LIST_FOREACH_SAFE (list, &all->busy, busy, next) {
 		if (list->count > 0 || list->has_overflowed || list->batch) continue;
 		LIST_REMOVE(list, busy);
 		list->is_busy = false;
+		is_one_done = true;
 		list_unref(list);
 	}
 	if (LIST_EMPTY(&all->busy)) {
 		pending_file_close(&all->file, PENDING_FILE_GOES);
+		all->processes.n = all->own_bytes;
 		free((void *)all->buckets);
 		all->buckets = NULL;
-	} else if (all->file.bytes > 2 * all->record_bytes + FILE_SLACK_BYTES) {
+	} else if (all->file.path &&
+		   (is_one_done || all->file.bytes > 2 * all->record_bytes + FILE_SLACK_BYTES)) {
 		rewrite_file(all);
 	}
+	pending_file_touch(&all->file);
 	scratch_fini(&all->record);
 	pthread_mutex_unlock(&all->lock);
 }
@@ -571,6 +606,24 @@ void pending_deletes_adopt(struct pending_deletes *all, const struct pending_rec
 	if (record->name.kind == PENDING_LOSS) list_overflow(list);
 	list_unref(list);
 	pthread_mutex_unlock(&all->lock);
+}
+
+void pending_deletes_add_process(struct pending_deletes *all, const char *process)
+{
+	const struct pending_record record = { PENDING_PROCESS,
+					       { (char *)(uintptr_t)process, 0 },
+					       { PENDING_WATCH, slice_of(all->boot_id) } };
+	pthread_mutex_lock(&all->lock);
+	scratch_clear(&all->record);
+	pending_record_put(&record, &all->record);
+	if (all->file.path) append_record(all);
+	scratch_puts(&all->processes, scratch_slice(&all->record));
+	pthread_mutex_unlock(&all->lock);
+}
+
+bool pending_deletes_have_folder(const struct pending_deletes *all)
+{
+	return all->folder != NULL;
 }
 
 /* --- setup and teardown -------------------------------------------------------------------- */
@@ -616,25 +669,31 @@ struct server_outage *pending_list_outage(struct pending_list *list)
 	return &list->outage;
 }
 
-struct pending_deletes *pending_deletes_new(struct mailbox *main, const char *folder)
+struct pending_deletes *pending_deletes_new(struct mailbox *main, struct pending_place place)
 {
 	struct pending_deletes *all = xcalloc(1, sizeof(*all));
 	pthread_mutex_init(&all->lock, NULL);
 	all->main = main;
-	all->folder = xstrdup(folder);
+	all->folder = xstrdup(place.folder);
+	all->boot_id = xstrdup(place.boot_id);
+	if (place.folder) pending_deletes_add_process(all, place.process);
+	all->own_bytes = all->processes.n;
 	random_bytes(&all->seed, sizeof(all->seed));
 	LIST_INIT(&all->busy);
 	return all;
 }
 
-uint32_t pending_deletes_free(struct pending_deletes **all)
+uint32_t pending_deletes_free(struct pending_deletes **all, enum pending_file_end end)
 {
 	uint32_t left = 0;
-	bool has_gutter_values = false;
 	if (!*all) return 0;
+	pthread_mutex_lock(&(*all)->lock);
+	const bool is_saved = end == PENDING_FILE_STAYS && (*all)->folder &&
+			      !LIST_EMPTY(&(*all)->busy) && rewrite_file(*all);
+	pthread_mutex_unlock(&(*all)->lock);
+	if (LIST_EMPTY(&(*all)->busy)) end = PENDING_FILE_GOES;
 	for (struct pending_list *list; (list = LIST_FIRST(&(*all)->busy));) {
 		left += list->has_overflowed;
-		has_gutter_values |= list->gutter_value_count > 0;
 		for (struct pending_delete *n = TAILQ_FIRST(&list->entries), *next; n; n = next) {
 			next = TAILQ_NEXT(n, in_list);
 			left += n->kind != PENDING_GUTTER_VALUE;
@@ -645,13 +704,14 @@ uint32_t pending_deletes_free(struct pending_deletes **all)
 		LIST_REMOVE(list, busy);
 		list_unref(list);
 	}
-	pending_file_close(&(*all)->file,
-			   left > 0 || has_gutter_values ? PENDING_FILE_STAYS : PENDING_FILE_GOES);
+	pending_file_close(&(*all)->file, end);
 	pthread_mutex_destroy(&(*all)->lock);
 	scratch_fini(&(*all)->record);
 	free((void *)(*all)->buckets);
+	scratch_fini(&(*all)->processes);
 	free((*all)->folder);
+	free((*all)->boot_id);
 	free(*all);
 	*all = NULL;
-	return left;
+	return is_saved ? 0 : left;
 }

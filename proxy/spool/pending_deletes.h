@@ -22,19 +22,27 @@
 #define TWINRING_PROXY_SPOOL_PENDING_DELETES_H
 
 #include "proxy/core/server_pool.h"
-#include "proxy/spool/pending_record.h"
+#include "proxy/spool/pending_file.h"
 
 enum { PENDING_DELETES_BYTES_MAX = 64 << 20 };
 
 struct pending_deletes;
 struct spool_batch;
 
+struct pending_place {
+	const char *folder;	       /* NULL: the deletes stay in memory */
+	const char *process, *boot_id; /* for the file: pending_record.h */
+};
+
 /* When a list gets its first pending delete, the message MAIN_NOTES is posted to `main`, the main
- * thread's mailbox. The deletes are also saved in `folder`, unless that is NULL. */
-struct pending_deletes *pending_deletes_new(struct mailbox *main, const char *folder);
-/* Call it after all workers have exited. Sets *all to NULL. Returns how many entries were still
- * pending. Entries for gutter values do not count. Each list that has overflowed adds 1. */
-uint32_t pending_deletes_free(struct pending_deletes **all);
+ * thread's mailbox. The strings of `place` are copied. */
+struct pending_deletes *pending_deletes_new(struct mailbox *main, struct pending_place place);
+/* Call it after all workers have exited. Sets *all to NULL. With PENDING_FILE_STAYS, the pending
+ * deletes are left in a file for the next process. Returns how many entries were still pending, and
+ * are in no file. Entries for gutter values do not count. Each list that has overflowed adds 1. */
+uint32_t pending_deletes_free(struct pending_deletes **all, enum pending_file_end end);
+/* True if the deletes are saved in a file. */
+bool pending_deletes_have_folder(const struct pending_deletes *all);
 
 /* Find or create the list of a server. The caller gets a reference. */
 struct pending_list *pending_list_get(struct pending_deletes *all, const char *pool,
@@ -59,6 +67,9 @@ enum pending_result { PENDING_IS_NEW, PENDING_IS_RENEWED, PENDING_IS_LOST };
  * `gutter_at`. */
 enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
 				       struct pending_list *gutter_at);
+/* False if the entry exists, but the disk has failed to save it. The caller must then not
+ * acknowledge the write. The next pending_delete_add() tries the disk again. */
+bool pending_delete_is_saved(struct pending_list *list, struct pending_name name);
 bool pending_delete_exists(struct pending_list *list, struct pending_name name);
 
 /* A carrier is a number that identifies the sender of a delete. CARRIER_BATCH stands for the
@@ -132,5 +143,7 @@ bool pending_deletes_are_empty(struct pending_deletes *all);
 bool pending_deletes_write(struct pending_deletes *all, int fd);
 /* Add a pending delete that another process has recorded. */
 void pending_deletes_adopt(struct pending_deletes *all, const struct pending_record *record);
+/* Note in the file that it now has all deletes of that process. */
+void pending_deletes_add_process(struct pending_deletes *all, const char *process);
 
 #endif

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/path_error.h"
@@ -18,6 +19,8 @@
 #define SUFFIX ".notes"
 
 enum { TOLD_US = 60000000 };
+/* Each record repeats its pool and host, so the file is much larger than the table in memory. */
+#define FILE_BYTES_MAX ((size_t)4 << 30)
 
 /* Log errno, at most once a minute. Always returns false. */
 static bool tell(struct pending_file *f, const char *path)
@@ -25,7 +28,7 @@ static bool tell(struct pending_file *f, const char *path)
 	const int why = errno;
 	if (f->told_us && clock_now_us() - f->told_us < TOLD_US) return false;
 	f->told_us = clock_now_us();
-	log_error("pending deletes are kept only in memory: %s: %s", path,
+	log_error("writes to the gutter fail, because pending deletes cannot be saved: %s: %s", path,
 		  path_error(path, PATH_WRITE, why));
 	return false;
 }
@@ -42,22 +45,29 @@ static bool put(struct pending_file *f, struct slice bytes)
 	return tell(f, f->path);
 }
 
-static bool create(struct pending_file *f, const char *folder)
+static bool create(struct pending_file *f, const char *folder, struct slice first)
 {
 	static uint32_t count; /* keeps names unique within one microsecond */
 	f->path = xasprintf("%s/%llu-%d-%u" SUFFIX, folder, (unsigned long long)clock_wall_us(),
 			    (int)getpid(), count++);
+	mkdir(folder, 0700);
 	f->fd = open(f->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && put(f, SLICE(PENDING_FILE_HEAD)))
+	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && put(f, SLICE(PENDING_FILE_HEAD)) && put(f, first))
 		return true;
 	tell(f, f->path);
 	pending_file_close(f, PENDING_FILE_GOES);
 	return false;
 }
 
-bool pending_file_append(struct pending_file *f, const char *folder, struct slice records)
+bool pending_file_append(struct pending_file *f, const char *folder, struct slice first,
+			 struct slice records)
 {
-	return (f->path || create(f, folder)) && put(f, records);
+	return (f->path || create(f, folder, first)) && put(f, records);
+}
+
+void pending_file_touch(const struct pending_file *f)
+{
+	if (f->path) futimens(f->fd, NULL);
 }
 
 void pending_file_close(struct pending_file *f, enum pending_file_end end)
@@ -93,29 +103,31 @@ uint32_t pending_file_read(int fd, pending_record_fn *take, void *ctx)
 	return count;
 }
 
-static uint32_t adopt(const char *path, pending_record_fn *take, void *ctx)
+void pending_file_adopt(const char *path, enum folder_kind kind, left_file_fn *take, void *ctx)
 {
 	struct stat st;
+	struct scratch text = { 0 };
 	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	if (fd < 0) return 0;
-	const bool is_left =
-	    flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &st) == 0 && st.st_nlink > 0;
-	const uint32_t count = is_left ? pending_file_read(fd, take, ctx) : 0;
-	if (count > 0) unlink(path);
+	if (fd < 0) return;
+	/* An empty file may be one that its process has not locked yet. */
+	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 &&
+	    flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &st) == 0 && st.st_nlink > 0 &&
+	    disk_read_fd(fd, FILE_BYTES_MAX, &text) &&
+	    take(ctx, &(struct left_file){ path, scratch_slice(&text), st.st_mtime,
+					   kind == FOLDER_SHARED }))
+		unlink(path);
+	scratch_fini(&text);
 	close(fd);
-	return count;
 }
 
-uint32_t pending_files_adopt(const char *folder, pending_record_fn *take, void *ctx)
+void pending_files_adopt(const char *folder, enum folder_kind kind, left_file_fn *take, void *ctx)
 {
-	uint32_t count = 0;
 	DIR *d = opendir(folder);
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		if (fnmatch("*" SUFFIX, e->d_name, 0) != 0) continue;
 		char *path = xasprintf("%s/%s", folder, e->d_name);
-		count += adopt(path, take, ctx);
+		pending_file_adopt(path, kind, take, ctx);
 		free(path);
 	}
 	if (d) closedir(d);
-	return count;
 }

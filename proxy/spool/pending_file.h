@@ -10,10 +10,13 @@
  *
  * Threads:   one at a time for each struct pending_file.
  * Ownership: pending_file_close() frees the struct's contents.
- * Errors:    go to the log, once a minute at most. The pending deletes are still in memory.
+ * Errors:    go to the log, once a minute at most. The pending deletes are still in memory, but
+ *            their clients get errors.
  */
 #ifndef TWINRING_PROXY_SPOOL_PENDING_FILE_H
 #define TWINRING_PROXY_SPOOL_PENDING_FILE_H
+
+#include <time.h>
 
 #include "proxy/spool/pending_record.h"
 
@@ -25,8 +28,12 @@ struct pending_file {
 	uint64_t bytes, told_us;
 };
 
-/* Append whole records. The first call makes the file. */
-bool pending_file_append(struct pending_file *f, const char *folder, struct slice records);
+/* Append whole records. The first call makes the folder, and a file that begins with the records in
+ * `first`. */
+bool pending_file_append(struct pending_file *f, const char *folder, struct slice first,
+			 struct slice records);
+/* Call it once a second, so that the file's time tells when its process has exited. */
+void pending_file_touch(const struct pending_file *f);
 
 enum pending_file_end { PENDING_FILE_STAYS, PENDING_FILE_GOES };
 void pending_file_close(struct pending_file *f, enum pending_file_end end);
@@ -40,9 +47,22 @@ typedef bool pending_record_fn(void *ctx, const struct pending_record *record);
 uint32_t pending_file_parse(struct slice *rest, pending_record_fn *take, void *ctx);
 /* Like pending_file_parse(), for an open file. */
 uint32_t pending_file_read(int fd, pending_record_fn *take, void *ctx);
-/* Read the files that exited processes have left in the folder, and return how many records `take`
- * accepted. A file is deleted if at least one of its records is accepted. A file without an
- * accepted record stays, because it may be meant for another proxy that uses the same folder. */
-uint32_t pending_files_adopt(const char *folder, pending_record_fn *take, void *ctx);
+
+struct left_file {
+	const char *path;
+	struct slice text;
+	time_t written;
+	bool is_shared; /* other proxies may use its folder too */
+};
+
+/* Gets a file that an exited process has left. Returns true if the file is to be deleted. */
+typedef bool left_file_fn(void *ctx, const struct left_file *file);
+
+enum folder_kind { FOLDER_OWN, FOLDER_SHARED };
+
+/* Call `take` for the file, unless it is missing or its process still runs. */
+void pending_file_adopt(const char *path, enum folder_kind kind, left_file_fn *take, void *ctx);
+/* The same for all files of pending deletes in the folder. */
+void pending_files_adopt(const char *folder, enum folder_kind kind, left_file_fn *take, void *ctx);
 
 #endif

@@ -9,6 +9,10 @@
  * - the pool's name and the host, each with a final NUL that counts in its length;
  * - the key.
  *
+ * Since format 8, a file also names each process whose deletes it has. Such a record has the pool
+ * PENDING_PROCESS, the process's client name in place of the host, and the kernel's boot id as its
+ * key.
+ *
  * Threads:   any; the functions are pure.
  * Ownership: a record that was read points into the bytes.
  * Errors:    a record that is cut off or damaged is not read.
@@ -20,6 +24,7 @@
 #include "common/model/pool/topology.h"
 
 #define PENDING_FILE_HEAD "twinring notes 6\n"
+#define PENDING_PROCESS "a process" /* no pool can have this name */
 
 enum pending_kind {
 	PENDING_KEY,   /* deletes the key */
@@ -43,6 +48,11 @@ struct pending_record {
 	struct endpoint server;
 	struct pending_name name;
 };
+
+static inline bool pending_record_is_process(const struct pending_record *record)
+{
+	return strcmp(record->pool, PENDING_PROCESS) == 0;
+}
 
 void pending_record_put(const struct pending_record *record, struct scratch *out);
 /* Parse the record at the start of *rest, and advance *rest past it. Returns false if there is no

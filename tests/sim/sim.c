@@ -177,7 +177,7 @@ static void sim_start_worker(void)
 	sim.stats = stats_new(1);
 	sim.identities = identities_new();
 	mailbox_init(&sim.main, &sim.main_loop, sim_on_main_mail, NULL);
-	sim.notes = pending_deletes_new(&sim.main, NULL);
+	sim.notes = pending_deletes_new(&sim.main, (struct pending_place){ 0 });
 	sim.shared = (struct worker_shared){
 		.threads = 1, .workers = &sim.w, .stats = sim.stats, .main = &sim.main
 	};
@@ -278,7 +278,7 @@ void sim_stop(void)
 	mailbox_fini(&sim.main);
 	labels_clear(&sim.labels);
 	identities_free(&sim.identities);
-	pending_deletes_free(&sim.notes);
+	pending_deletes_free(&sim.notes, PENDING_FILE_GOES);
 	free(sim.shared.listener_clients);
 	stats_free(&sim.stats);
 	fake_free();

@@ -215,10 +215,10 @@ static void take(struct gate_visit *v, const struct dest *d, struct request *req
 {
 	struct core *core = d->core;
 	if (is_flush(v)) {
-		gutter_record_flush(v->pool, core, d->server);
-		request_say_later(core, req, REPLY_HIT,
-				  v->pool->spec->protocol == PROTOCOL_REDIS ? SLICE("+OK\r\n")
-									    : SLICE("OK\r\n"));
+		const bool is_redis = v->pool->spec->protocol == PROTOCOL_REDIS;
+		if (gutter_record_flush(v->pool, core, d->server))
+			request_say_later(core, req, REPLY_HIT, is_redis ? SLICE("+OK\r\n") : SLICE("OK\r\n"));
+		else request_fail_later(core, req, e, d->server->spec->ring_name);
 		return;
 	}
 	for (uint32_t i = 0; i < v->keys.count; i++)

@@ -192,7 +192,8 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
  * delete of that value ahead of the request.
  *
  * Returns false if the request must not go to `d`: a key now has another gutter server, a
- * stalled server may hold its lock, or its stale gutter value cannot be deleted. */
+ * stalled server may hold its lock, its pending delete cannot be saved, or its stale gutter value
+ * cannot be deleted. */
 static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
@@ -201,7 +202,8 @@ static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 		const struct gutter_way way = gutter_way_of(t->pool, k->key);
 		if (way.server != t->server || gutter_withholds_lock(t->pool, f->core, k))
 			return false;
-		if (k->change != CHANGE_NONE) gutter_record_skipped(t->pool, f->core, k, &way);
+		if (k->change != CHANGE_NONE && !gutter_record_skipped(t->pool, f->core, k, &way))
+			return false;
 		if (has_pending &&
 		    !delete_ahead_send(d, t->pool, f->parent,
 				       (struct pending_name){ PENDING_GUTTER_VALUE, k->key }))

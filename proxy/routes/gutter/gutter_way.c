@@ -84,7 +84,7 @@ void gutter_record_key(const struct server_pool *pool, const struct core *core, 
  * current gutter server becomes stale. So each pending delete also names the current gutter server
  * (`gutter_at`). When the pending delete has run on the skipped server, the proxy also deletes the
  * gutter value on `gutter_at`. */
-void gutter_record_skipped(const struct server_pool *pool, const struct core *core,
+bool gutter_record_skipped(const struct server_pool *pool, const struct core *core,
 			   const struct gutter_key *k, const struct gutter_way *way)
 {
 	struct pending_list *gutter_at =
@@ -92,6 +92,8 @@ void gutter_record_skipped(const struct server_pool *pool, const struct core *co
 	record_at_home(pool, core, k->key, way->skipped[0], gutter_at);
 	for (uint32_t i = 1; i < way->skipped_count; i++)
 		record_gutter_value(pool, k->key, way->skipped[i], gutter_at);
+	return pending_delete_is_saved(pool->servers[way->skipped[0]].notes,
+				       (struct pending_name){ PENDING_KEY, k->key });
 }
 
 void gutter_record_failed(const struct server_pool *pool, const struct core *core, struct slice key)
@@ -117,8 +119,9 @@ void gutter_record_written(const struct server_pool *pool, struct slice key, uin
 		record_gutter_value(pool, key, server, NULL);
 }
 
-void gutter_record_flush(const struct server_pool *pool, const struct core *core,
+bool gutter_record_flush(const struct server_pool *pool, const struct core *core,
 			 const struct pool_server *server)
 {
 	count(pool, core, missed_flush_record(pool, server));
+	return pending_delete_is_saved(server->notes, (struct pending_name){ PENDING_FLUSH, SLICE("") });
 }

@@ -44,8 +44,9 @@ bool gutter_withholds_lock(const struct server_pool *pool, const struct core *co
 /* Record a pending delete for the key's own server. */
 void gutter_record_key(const struct server_pool *pool, const struct core *core, struct slice key);
 /* Call it before a write goes to the gutter server. Records a pending delete for each server in
- * way->skipped, because those servers miss the write. */
-void gutter_record_skipped(const struct server_pool *pool, const struct core *core,
+ * way->skipped, because those servers miss the write. Returns false if the disk has failed, so
+ * that the write must fail too. */
+bool gutter_record_skipped(const struct server_pool *pool, const struct core *core,
 			   const struct gutter_key *k, const struct gutter_way *way);
 /* Call it after a failed write, which may not have reached any server. Records a pending delete for
  * the key's own server. If the key's own server is unavailable, the key's gutter value is stale
@@ -55,8 +56,9 @@ void gutter_record_failed(const struct server_pool *pool, const struct core *cor
 /* Call it when the gutter server `server` has confirmed a write of the key. Makes sure that the new
  * gutter value is deleted once the key's own server is in use again. */
 void gutter_record_written(const struct server_pool *pool, struct slice key, uint32_t server);
-/* Record that `server` has missed a flush. During a ring change, `server` may be in either ring. */
-void gutter_record_flush(const struct server_pool *pool, const struct core *core,
+/* Record that `server` has missed a flush. During a ring change, `server` may be in either ring.
+ * Returns false if the disk has failed. */
+bool gutter_record_flush(const struct server_pool *pool, const struct core *core,
 			 const struct pool_server *server);
 
 #endif

@@ -2,6 +2,7 @@
 
 import signal
 import time
+from pathlib import Path
 
 import pytest
 
@@ -19,7 +20,7 @@ class Fleet:
 
     def __init__(self, world, plane, protocol="memcached", **options):
         self.plane, servers = plane, world.servers(protocol, 3)
-        self.relay = world.relay(servers[0].addr)
+        self.relay, self.left = world.relay(servers[0].addr), None
         options.setdefault("health", {} if protocol == "memcached" else {"probe": "none"})
         self.spec = spec(protocol, [self.relay, *servers[1:]], gutter_ms=3600000, hash="md5",
                          transition="two_ring", ejection={}, **options)
@@ -45,18 +46,19 @@ class Fleet:
         return self.plane.read(f"pools/p/gutter/s0/{self.agent.id}") or {}
 
     def saved_file(self):
-        return self.proxy.control_path.with_suffix(".sock.topology.deletes")
+        file, = self.proxy.control_path.with_suffix(".sock.topology.pending").iterdir()
+        return file
 
     def stop_proxy(self, how=signal.SIGTERM):
         self.proxy.signal(how)
         self.proxy.wait(30)
-        assert self.saved_file().exists()
+        self.left = self.saved_file()
 
     def wait_taken(self):
         """Until the agent names only the running proxy as the holder of the deletes."""
         holders = [f"{self.proxy.name} {self.proxy.hello()['client_name']}"]
         wait_for(lambda: self.node().get("processes") == holders, 20, "the successor")
-        assert not self.saved_file().exists()
+        assert not self.left or not self.left.exists()
 
     def check_emptied(self):
         wait_for(lambda: self.plane.decided("ejected", "s0"), 40, "the ejection")
@@ -81,7 +83,8 @@ def test_the_proxy_ends(world, plane, protocol, how):
 
 
 @pytest.mark.parametrize("protocol, how", [
-    ("memcached", "SIGTERM"), ("redis", "SIGTERM"), ("redis", "SIGINT"), ("redis", "SIGQUIT")])
+    ("memcached", "SIGTERM"), ("redis", "SIGTERM"), ("redis", "SIGINT"), ("redis", "SIGQUIT"),
+    ("memcached", "SIGKILL"), ("redis", "SIGKILL")])
 def test_the_proxy_restarts(world, plane, protocol, how):
     fleet = Fleet(world, plane, protocol)
     fleet.stop_proxy(signal.Signals[how])
@@ -122,10 +125,28 @@ def test_the_next_proxy_is_killed(world, plane):
 
 
 def test_proxy_and_agent_are_killed_and_start_again(world, plane):
-    """The new agent cannot know that the proxy was killed. It learns that from the next proxy."""
     fleet = Fleet(world, plane)
     fleet.agent.kill()
-    fleet.proxy.kill()
+    fleet.stop_proxy(signal.SIGKILL)
+    fleet.agent.launch()
+    fleet.proxy.launch()
+    fleet.wait_taken()
+    fleet.check_warm()
+
+
+def of_another_boot(file):
+    boot_id = Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()
+    assert boot_id in file.read_bytes()
+    file.write_bytes(file.read_bytes().replace(boot_id, b"0" * len(boot_id)))
+
+
+@pytest.mark.parametrize("harm", [Path.unlink, of_another_boot], ids=["new pod", "power cut"])
+def test_deletes_that_may_be_lost_cause_a_flush(world, plane, harm):
+    """The agent learns of the loss from the next proxy, so it does not wait for 15 s."""
+    fleet = Fleet(world, plane)
+    fleet.agent.kill()
+    fleet.stop_proxy(signal.SIGKILL)
+    harm(fleet.left)
     fleet.agent.launch()
     fleet.proxy.launch()
     started = time.monotonic()
@@ -152,7 +173,7 @@ def test_saved_deletes_that_count_as_lost_delete_no_newer_value(world, plane):
     time.sleep(max(0, stopped + 17 - time.monotonic()))
     fleet.proxy.launch()
     assert world.add(Client(fleet.proxy.raw(), "memcached")).values(fleet.keys) == {b"new"}
-    assert not fleet.saved_file().exists()
+    assert not fleet.left.exists()
 
 
 def test_a_transition_does_not_outrun_saved_deletes_that_nobody_takes(world, plane):

@@ -96,11 +96,55 @@ def test_with_a_folder_notes_outlive_their_process(world, protocol, end):
     wait_for(lambda: not os.listdir(folder), 10, "the file to go")
 
 
+def folder_of(proxy):
+    return proxy.control_path.with_suffix(".sock.topology.pending")
+
+
+def saved_bytes(proxy):
+    return b"".join(file.read_bytes() for file in folder_of(proxy).iterdir())
+
+
 @both
-def test_without_an_agent_saved_deletes_are_taken_at_any_age(world, protocol):
+def test_a_failing_disk_gives_errors_and_the_deletes_stay_in_memory(world, protocol):
+    site = GutterSite(world, protocol)
+    site.start()
+    client = site.client()
+    site.kept, *keys = site.keys(0, 3)
+    client.set_all([site.kept, *keys], b"old")
+    folder_of(site.proxy).write_text("in the way")
+    site.cut(0)
+    for key in keys:
+        reply = client.raw.send(client.setting(key, b"new")).line()
+        assert reply.startswith((b"-", b"SERVER_ERROR")), reply
+    assert client.get(site.kept) is None
+    assert "pending deletes cannot be saved" in site.proxy.log()
+    folder_of(site.proxy).unlink()
+    client.set_all(keys[:1], b"new")
+    assert keys[0] in saved_bytes(site.proxy)
+    check_deleted(site, keys)
+
+
+def test_a_killed_proxy_repeats_no_delete_for_a_server_that_is_back(world):
+    site, keys = missed(world, "memcached")
+    others, client = site.keys(1, 5, b"other"), site.client()
+    site.cut(1)
+    client.delete_all(others)
+    assert others[0] in saved_bytes(site.proxy)
+    site.mend(1)
+    wait_for(lambda: others[0] not in saved_bytes(site.proxy), 30, "a shorter file")
+    client.set_all(others, b"new")
+    site.proxy.kill()
+    site.proxy.launch()
+    check_deleted(site, keys)
+    assert site.client().values(others) == {b"new"}
+
+
+@both
+@pytest.mark.parametrize("end", ["kill", "stop"])
+def test_without_an_agent_saved_deletes_are_taken_at_any_age(world, protocol, end):
     site, keys = missed(world, protocol)
-    site.proxy.stop()
-    saved, = site.proxy.control_path.parent.glob("*.deletes")
+    getattr(site.proxy, end)()
+    saved, = folder_of(site.proxy).iterdir()
     os.utime(saved, (1e9, 1e9))
     site.proxy.launch()
     assert not saved.exists()

@@ -13,6 +13,9 @@ from pathlib import Path
 # Our programs give other advice in a pod, and the tests themselves may run in one.
 os.environ.pop("KUBERNETES_SERVICE_HOST", None)
 
+# `twinring-proxy --servers` keeps files there.
+os.environ["XDG_STATE_HOME"] = str(Path(__file__).resolve().parents[3] / "build/state")
+
 # Most tests read and write their trees in ZooKeeper without a digest.
 os.environ["TWINRING_OPEN_TREE"] = "1"
 

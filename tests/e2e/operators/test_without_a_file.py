@@ -110,3 +110,31 @@ def test_older_abbreviations_keep_their_meaning(world):
                     "pools: {p: {protocol: redis, auth: {password: word}, servers: ['a:1']}}\n")
     done = run("-c", path, "--du", "--se", "--p", world.dir / "pid")
     assert done.returncode == 0 and '"word"' in done.stdout, done.stderr
+
+
+@pytest.mark.parametrize("end", [signal.SIGTERM, signal.SIGKILL], ids=["stopped", "killed"])
+def test_an_acknowledged_delete_survives_the_proxy(world, monkeypatch, end):
+    monkeypatch.setenv("XDG_STATE_HOME", str(world.dir / "state"))
+    servers, port = world.memcached(2), free_port()
+    relay = world.relay(servers[0].addr)
+    words = ["--servers", listed([relay, servers[1]]), "--listen", str(port)]
+    proxy, c = serve(world, port, *words)
+    assert {c.mc_set(key, key) for key in KEYS} == {b"STORED\r\n"}
+    direct = world.add(servers[0].raw())
+    deleted, kept = [key for key in KEYS if direct.mc_get(key)][:2]
+    relay.refuse()
+    relay.drop_all("reset")
+    assert c.mc(b"delete %s\r\n" % deleted) == b"NOT_FOUND\r\n"
+    proxy.signal(end)
+    proxy.wait(30)
+    assert [f.name for f in (world.dir / "state/twinring").iterdir()] == [f"127.0.0.1:{port}"]
+    relay.listen()
+    _, c = serve(world, port, *words, "--protocol", "memcached")
+    assert (c.mc_get(deleted), c.mc_get(kept)) == (None, kept)
+
+
+def test_without_a_state_directory_there_is_no_gutter(world, monkeypatch):
+    (world.dir / "file").touch()
+    monkeypatch.setenv("XDG_STATE_HOME", str(world.dir / "file"))
+    pool, said = pool_of("--servers", listed(world.memcached(2)))
+    assert pool.get("gutter_ms", 0) == 0 and "the pool has no gutter" in said
