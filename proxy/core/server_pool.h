@@ -91,8 +91,8 @@ enum server_alarm {
 	ALARMS_AWAY = ALARM_NOTES - 1, /* the same, or a missed flush */
 };
 
-/* What all workers know about the current outage of a server in a pool with a gutter. The fields are
- * atomic, and zero between outages. */
+/* What all workers know about the current outage of a server in a pool with a gutter. The fields
+ * are atomic, and zero between outages. */
 struct server_outage {
 	uint64_t since_us; /* when it got one of ALARMS_DOWN */
 	bool is_refused;   /* its latest failure was a refused connection */
@@ -108,7 +108,7 @@ struct pool_server {
 	uint32_t *alarms; /* atomic, the same while `id` is: enum server_alarm; or NULL */
 	uint32_t
 	    *lag_count; /* the same: connections whose WAIT is slow, server/conn/conn_confirm.h */
-	struct pending_list *notes; /* one reference; NULL: its pool has no gutter */
+	struct pending_list *notes;   /* one reference; NULL: its pool has no gutter */
 	struct server_outage *outage; /* lives as long as `notes`; NULL without `notes` */
 	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
 	 * NULL. */

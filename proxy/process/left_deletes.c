@@ -93,8 +93,8 @@ static bool take_file(void *ctx, const struct left_file *file)
 	const time_t age_s = (time_t)(clock_wall_us() / 1000000) - file->written;
 	if (file->is_shared) return take_text(p, file) > 0;
 	if (p->pushed && age_s > SAVED_DELETES_WAIT_S)
-		log_warn("%s is ignored: it is %lld s old, so its deletes count as lost", file->path,
-			 (long long)age_s);
+		log_warn("%s is ignored: it is %lld s old, so its deletes count as lost",
+			 file->path, (long long)age_s);
 	else take_text(p, file);
 	return true;
 }
@@ -106,7 +106,8 @@ void left_deletes_take(struct proxy *p)
 	char *folder = own_folder(p), *format_7 = proxy_saved_deletes_path(&p->config->proxy);
 	if (format_7) pending_file_adopt(format_7, FOLDER_OWN, take_file, p);
 	if (folder) pending_files_adopt(folder, FOLDER_OWN, take_file, p);
-	if (p->shared.spool) pending_files_adopt(p->config->proxy.spool, FOLDER_SHARED, take_file, p);
+	if (p->shared.spool)
+		pending_files_adopt(p->config->proxy.spool, FOLDER_SHARED, take_file, p);
 	free(format_7);
 	free(folder);
 }

@@ -11,8 +11,8 @@ static bool check_server(struct proxy *p, const struct server_pool *pool,
 	const bool is_dead = down_us >= spec->gutter_ms * UINT64_C(1000);
 	if (spec->auto_eject_hosts) {
 		const bool fails = server->spec->ejected ? down_us > 0 : is_dead;
-		const bool begins =
-		    ejections_report(&p->ejections, spec, server->spec->ring_name, 0, fails, now_us);
+		const bool begins = ejections_report(&p->ejections, spec, server->spec->ring_name,
+						     0, fails, now_us);
 		if (begins) ejection_count(pool, server);
 		return begins;
 	}

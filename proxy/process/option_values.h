@@ -35,7 +35,7 @@ struct options {
 	/* In place of a file: quick_pool.h. NULL: not given. */
 	const char *servers, *listen, *protocol;
 	char *pending_folder; /* with `servers`: for the gutter's pending deletes; or NULL */
-	bool names_file; /* -c was given */
+	bool names_file;      /* -c was given */
 
 	/* What the command line says here goes before the configuration file. */
 	const char *log_file;	    /* NULL: not given                          */

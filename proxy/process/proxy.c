@@ -464,7 +464,8 @@ static enum err proxy_start_workers(struct proxy *p)
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
 	char *folder = left_deletes_folder(p);
-	p->notes = pending_deletes_new(&p->mail, (struct pending_place){ folder, p->client_name, p->boot_id });
+	p->notes = pending_deletes_new(
+	    &p->mail, (struct pending_place){ folder, p->client_name, p->boot_id });
 	free(folder);
 	p->shared.element_folder = proxy_element_folder(&p->config->proxy);
 	p->shared.journal_folder = proxy_journal_folder(&p->config->proxy);
@@ -657,7 +658,8 @@ void proxy_fini(struct proxy *p)
 	ejections_fini(&p->ejections);
 	labels_clear(&p->labels);
 	labelled_fini(&p->labelled);
-	const uint32_t left = pending_deletes_free(&p->notes, has_passed_notes ? PENDING_FILE_GOES : PENDING_FILE_STAYS);
+	const uint32_t left = pending_deletes_free(
+	    &p->notes, has_passed_notes ? PENDING_FILE_GOES : PENDING_FILE_STAYS);
 	if (left > 0 && !has_passed_notes)
 		log_error("%u pending deletes are lost: their servers keep stale values", left);
 	spool_free(&p->shared.spool);

@@ -33,7 +33,8 @@ static json_t *server_list(const char *text)
 static json_t *pool_options(const struct options *o, enum server_kind kind)
 {
 	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");
-	if (!o->pending_folder) return json_pack("{s:s, s:s}", "hash", "murmur", "on_error", "miss");
+	if (!o->pending_folder)
+		return json_pack("{s:s, s:s}", "hash", "murmur", "on_error", "miss");
 	return json_pack("{s:s, s:i, s:s}", "hash", "murmur", "gutter_ms", 60000, "on_error",
 			 "miss");
 }

@@ -168,7 +168,8 @@ static void dest_note_failure(struct dest *d, struct health_failure *f)
 	if (d->server->name) host_name_on_failure(d->server->name);
 	if (dest_can_fail_over(d)) dest_doubt_address(d);
 	if (d->server->outage)
-		__atomic_store_n(&d->server->outage->is_refused, f->err == ERR_REFUSED, __ATOMIC_RELAXED);
+		__atomic_store_n(&d->server->outage->is_refused, f->err == ERR_REFUSED,
+				 __ATOMIC_RELAXED);
 	if (f->err == ERR_REFUSED) quirks_forget(&d->quirks, d->server);
 	d->sees_replies = true;
 }

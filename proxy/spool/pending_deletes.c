@@ -247,8 +247,8 @@ static void set_gutter_at(struct pending_delete *n, struct pending_list *gutter_
 	end_gutter_value(n);
 	gutter_at->refs++;
 	n->gutter_at = gutter_at;
-	n->is_unsaved |=
-	    !list_write_down(gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
+	n->is_unsaved |= !list_write_down(
+	    gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
 }
 
 static void save_again(struct pending_delete *n)

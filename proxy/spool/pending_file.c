@@ -28,8 +28,8 @@ static bool tell(struct pending_file *f, const char *path)
 	const int why = errno;
 	if (f->told_us && clock_now_us() - f->told_us < TOLD_US) return false;
 	f->told_us = clock_now_us();
-	log_error("writes to the gutter fail, because pending deletes cannot be saved: %s: %s", path,
-		  path_error(path, PATH_WRITE, why));
+	log_error("writes to the gutter fail, because pending deletes cannot be saved: %s: %s",
+		  path, path_error(path, PATH_WRITE, why));
 	return false;
 }
 
@@ -52,7 +52,8 @@ static bool create(struct pending_file *f, const char *folder, struct slice firs
 			    (int)getpid(), count++);
 	mkdir(folder, 0700);
 	f->fd = open(f->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && put(f, SLICE(PENDING_FILE_HEAD)) && put(f, first))
+	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && put(f, SLICE(PENDING_FILE_HEAD)) &&
+	    put(f, first))
 		return true;
 	tell(f, f->path);
 	pending_file_close(f, PENDING_FILE_GOES);

@@ -24,7 +24,7 @@
 #include "common/model/pool/topology.h"
 
 #define PENDING_FILE_HEAD "twinring notes 6\n"
-#define PENDING_PROCESS "a process" /* no pool can have this name */
+#define PENDING_PROCESS	  "a process" /* no pool can have this name */
 
 enum pending_kind {
 	PENDING_KEY,   /* deletes the key */

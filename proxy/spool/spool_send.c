@@ -68,7 +68,8 @@ static void key_send(struct batch_key *k, enum key_target to)
 static bool key_has_moved(const struct batch_key *k);
 static void on_compared(struct batch_key *k, enum spool_verdict verdict);
 
-/* Nobody flushes a server that `auto_eject_hosts` has ejected, so its deletes wait for its return. */
+/* Nobody flushes a server that `auto_eject_hosts` has ejected, so its deletes wait for its return.
+ */
 static bool server_will_return_unflushed(const struct spool_batch *b)
 {
 	return b->dest && b->dest->server->spec->ejected && b->dest->pool->spec->auto_eject_hosts;

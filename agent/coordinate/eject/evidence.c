@@ -77,9 +77,8 @@ static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, con
 	out->answers = json_is_true(json_object_get(doc, "answers"));
 	out->is_certain = json_is_true(json_object_get(doc, "certain"));
 	if (s->serves && json_is_true(json_object_get(doc, "presumed"))) return false;
-	const bool is_brief =
-	    json_is_true(json_object_get(doc, "brief")) ||
-	    json_is_true(json_object_get(doc, "brief_redis"));
+	const bool is_brief = json_is_true(json_object_get(doc, "brief")) ||
+			      json_is_true(json_object_get(doc, "brief_redis"));
 	if (s->serves && is_brief && gutter_covers_pool(mp, ev)) return false;
 	return !about || strcmp(about, s->address) == 0;
 }

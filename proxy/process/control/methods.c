@@ -583,7 +583,8 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	if (json_object_size(clusters) > 0) json_object_set(event, "clusters", clusters);
 	json_decref(clusters);
 	if (p->is_handing_over) json_object_set_new(event, "hands_over", json_true());
-	if (pending_deletes_have_folder(p->notes)) json_object_set_new(event, "saves_notes", json_true());
+	if (pending_deletes_have_folder(p->notes))
+		json_object_set_new(event, "saves_notes", json_true());
 	if (p->predecessors) json_object_set(event, "took_notes_of", p->predecessors);
 	if (!lists_all) json_object_set_new(event, "troubled", json_true());
 	control_broadcast(p->control, topic, event);

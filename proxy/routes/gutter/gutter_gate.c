@@ -103,7 +103,8 @@ static bool is_taken(const struct gate_visit *v, const struct dest *d)
 {
 	if (!v->pool || !is_for_client(v->req) || v->req->wants_late || v->req->keeps_dest)
 		return false;
-	return is_flush_for_later(v) || (!has_fallback(v->req) && has_resting_keys(v, d) && !withholds_lock(v, d));
+	return is_flush_for_later(v) ||
+	       (!has_fallback(v->req) && has_resting_keys(v, d) && !withholds_lock(v, d));
 }
 
 /* --- pending deletes ----------------------------------------------------------------------- */
@@ -217,7 +218,8 @@ static void take(struct gate_visit *v, const struct dest *d, struct request *req
 	if (is_flush(v)) {
 		const bool is_redis = v->pool->spec->protocol == PROTOCOL_REDIS;
 		if (gutter_record_flush(v->pool, core, d->server))
-			request_say_later(core, req, REPLY_HIT, is_redis ? SLICE("+OK\r\n") : SLICE("OK\r\n"));
+			request_say_later(core, req, REPLY_HIT,
+					  is_redis ? SLICE("+OK\r\n") : SLICE("OK\r\n"));
 		else request_fail_later(core, req, e, d->server->spec->ring_name);
 		return;
 	}

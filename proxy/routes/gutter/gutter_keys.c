@@ -42,8 +42,7 @@ static void read_meta(struct gutter_keys *keys, const struct op_info *info, stru
 			k.key = scratch_slice(&keys->decoded);
 		if (flag.p[0] == 'C' || (flag.p[0] == 'M' && !slice_eq(flag, SLICE("MS"))))
 			k.replaces = false;
-		if (info->id == MC_MS && (slice_eq(flag, SLICE("ME")) || slice_eq(flag, SLICE("Me"))))
-			k.takes_lock = true;
+		if (info->id == MC_MS && slice_eq(flag, SLICE("ME"))) k.takes_lock = true;
 		if (flag.p[0] == 'T' && (info->id == MC_MG || info->id == MC_MA))
 			set_ttl(&k, (struct slice){ flag.p + 1, flag.n - 1 });
 	}

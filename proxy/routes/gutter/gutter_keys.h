@@ -29,7 +29,7 @@ enum key_change { CHANGE_NONE, CHANGE_WRITE, CHANGE_DELETE };
 struct gutter_key {
 	struct slice key;
 	enum key_change change;
-	bool replaces; /* the command overwrites the whole value unconditionally, as SET does */
+	bool replaces;	 /* the command overwrites the whole value unconditionally, as SET does */
 	bool takes_lock; /* it succeeds because the key is absent, as `add` and SET NX do */
 	/* True for a write that the gutter does not support, such as a script that releases a lock.
 	 * Such a write makes the key's gutter value stale. */

@@ -40,7 +40,7 @@ static bool is_stalled(const struct server_pool *pool, const struct pool_server 
 	       pool_server_down_us(server, now_us) < pool->spec->gutter_ms * UINT64_C(1000);
 }
 
-bool gutter_withholds_lock(const struct server_pool *pool, const struct core *core,
+bool gutter_withholds_lock(const struct server_pool *pool, struct core *core,
 			   const struct gutter_key *k)
 {
 	if (!k->takes_lock) return false;
@@ -123,5 +123,6 @@ bool gutter_record_flush(const struct server_pool *pool, const struct core *core
 			 const struct pool_server *server)
 {
 	count(pool, core, missed_flush_record(pool, server));
-	return pending_delete_is_saved(server->notes, (struct pending_name){ PENDING_FLUSH, SLICE("") });
+	return pending_delete_is_saved(server->notes,
+				       (struct pending_name){ PENDING_FLUSH, SLICE("") });
 }

@@ -38,7 +38,7 @@ bool gutter_is_unavailable(const struct pool_server *server);
 struct gutter_way gutter_way_of(const struct server_pool *pool, struct slice key);
 /* True if the gutter must not run this write, because it takes a lock that a stalled server may
  * hold. A silent server counts as stalled for `gutter_ms`, or until it refuses connections. */
-bool gutter_withholds_lock(const struct server_pool *pool, const struct core *core,
+bool gutter_withholds_lock(const struct server_pool *pool, struct core *core,
 			   const struct gutter_key *k);
 
 /* Record a pending delete for the key's own server. */

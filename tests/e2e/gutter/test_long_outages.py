@@ -16,6 +16,11 @@ def ejections(site):
     return site.proxy.metric("twinring_pool_server_ejects_total")
 
 
+def server_of(site, key):
+    with site.proxy.control() as control:
+        return control.call("route.trace", pool="p", key=key.decode())["server"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
 def test_the_server_is_ejected_and_still_gets_its_deletes(world, protocol):
@@ -29,8 +34,7 @@ def test_the_server_is_ejected_and_still_gets_its_deletes(world, protocol):
     client.set_all([written], b"gutter")
     client.delete_all([deleted])
     assert site.all_copies()
-    wait_for(lambda: ejections(site) == 1 and site.proxy.where("p", [later])[later] != b"s0", 60,
-             "the ejection")
+    wait_for(lambda: server_of(site, later) != "s0", 60, "the ejection")
     client.set_all([later, written], b"moved")
     assert b"moved" in {site.direct(1).get(later), site.direct(2).get(later)}
     assert site.proxy.metric("twinring_server_waiting_deletes") == 2
@@ -72,4 +76,4 @@ def test_a_fleet_refuses_the_pair(world):
     files("init")
     path = files.file("p.json", json.dumps(
         pool("memcached", world.memcached(2), gutter_ms=30000, auto_eject_hosts=True)))
-    assert "remove 'auto_eject_hosts'" in files.err("pool", "add", "p", "--from", path, expect=1)
+    assert "remove 'auto_eject_hosts'" in files.err("pool", "add", "p", "--from", path, expect=3)

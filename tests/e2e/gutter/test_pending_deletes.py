@@ -129,9 +129,9 @@ def test_a_killed_proxy_repeats_no_delete_for_a_server_that_is_back(world):
     others, client = site.keys(1, 5, b"other"), site.client()
     site.cut(1)
     client.delete_all(others)
-    assert others[0] in saved_bytes(site.proxy)
+    file, = folder_of(site.proxy).iterdir()
     site.mend(1)
-    wait_for(lambda: others[0] not in saved_bytes(site.proxy), 30, "a shorter file")
+    wait_for(lambda: not file.exists(), 30, "a new file")
     client.set_all(others, b"new")
     site.proxy.kill()
     site.proxy.launch()
@@ -171,12 +171,15 @@ def test_a_proxy_that_stops_in_a_short_stall_leaves_no_pending_delete(world):
     site.relays[proxy][0].up.flow()
     assert client.raw.line() == b":1\r\n"
     proxy.wait(30)
-    assert not list(proxy.control_path.parent.glob("*.deletes"))
+    assert not list(proxy.control_path.parent.glob("*.pending/*"))
 
 
 def test_the_log_says_that_notes_are_lost_if_they_cannot_be_saved(world):
-    site, keys = missed(world, "memcached",
-                        proxy_options={"saved_topology": str(world.dir / "absent/topology")})
+    site = GutterSite(world, "memcached")
+    site.start(proxy_options={"saved_topology": str(world.dir / "absent/topology")})
+    keys, client = site.keys(0), site.client()
+    site.cut(0)
+    assert all(client.raw.mc(b"delete %s\r\n" % key).startswith(b"SERVER_ERROR") for key in keys)
     site.proxy.stop()
     assert f"{len(keys)} pending deletes are lost" in site.proxy.log()
 

@@ -16,7 +16,7 @@ def lock_requests(protocol, key):
         return [command("SET", key, "rival", "NX", "EX", 300), command("SETNX", key, "rival"),
                 command("MSETNX", key, "rival")]
     return [b"add %s 0 300 5\r\nrival\r\n" % key, b"ms %s 5 ME\r\nrival\r\n" % key,
-            b"ms %s 5 T300 Me\r\nrival\r\n" % key]
+            b"ms %s 5 T300 ME\r\nrival\r\n" % key]
 
 
 def is_error(reply):
@@ -25,7 +25,8 @@ def is_error(reply):
 
 def locked(world, protocol, **options):
     """Returns the site, a client, a held lock of the server s0, and another key of that server."""
-    site = GutterSite(world, protocol, on_error="miss", **{"gutter_ms": 3600000, **options})
+    site = GutterSite(world, protocol, on_error="miss", timeout_ms=2000,
+                      **{"gutter_ms": 3600000, **options})
     site.start()
     lock, other = site.keys(0, 2)
     client = site.client()

@@ -84,7 +84,8 @@ START_TEST(every_combination_of_options_has_its_rules)
 		ck_assert((p.reset == RESET_ALWAYS) == t.has_gutter);
 		ck_assert((p.reset == RESET_WITH_JOURNAL) ==
 			  (!t.has_gutter && is_rack && s.protocol == PROTOCOL_REDIS));
-		ck_assert(p.has_gutter == t.has_gutter && p.ejects == (s.auto_eject_hosts && !t.has_gutter));
+		ck_assert(p.has_gutter == t.has_gutter &&
+			  p.ejects == (s.auto_eject_hosts && !t.has_gutter));
 		ck_assert(p.retries == (t.has_replicas || t.is_cluster));
 		ck_assert_uint_eq(p.write_extra_us, s.write_extra_ms * 1000);
 		check_probes(&p, &s);
