@@ -74,7 +74,8 @@ class UnixRedis(Redis):
     def dump(self):
         with self.connect() as r:
             read = {"string": r.get, "hash": r.hgetall, "set": lambda k: sorted(r.smembers(k))}
-            data = {key: read[r.type(key)](key) for key in r.keys()}
+            types = {key: r.type(key) for key in r.keys()}  # "none": deleted meanwhile
+            data = {key: read[kind](key) for key, kind in types.items() if kind != "none"}
             return json.loads(json.dumps(data).replace(r.info()["run_id"], "RUN_ID"))
 
     def count(self):
