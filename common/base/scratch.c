@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -56,9 +57,7 @@ bool slice_number(struct slice digits, uint64_t *number_out)
 	uint64_t v = 0;
 	for (size_t i = 0; i < digits.n; i++) {
 		unsigned digit = (unsigned char)digits.p[i] - (unsigned)'0';
-		if (digit > 9 || __builtin_mul_overflow(v, 10, &v) ||
-		    __builtin_add_overflow(v, digit, &v))
-			return false;
+		if (digit > 9 || ckd_mul(&v, v, 10) || ckd_add(&v, v, digit)) return false;
 	}
 	*number_out = v;
 	return digits.n > 0;

@@ -6,6 +6,7 @@
 #include <ifaddrs.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -95,9 +96,9 @@ BUILTIN(calculate)
 	int64_t n = 0;
 	bool fails = false;
 	switch (self->variant) {
-	case '+': fails = __builtin_add_overflow(a, b, &n); break;
-	case '-': fails = __builtin_sub_overflow(a, b, &n); break;
-	case '*': fails = __builtin_mul_overflow(a, b, &n); break;
+	case '+': fails = ckd_add(&n, a, b); break;
+	case '-': fails = ckd_sub(&n, a, b); break;
+	case '*': fails = ckd_mul(&n, a, b); break;
 	case '/':
 	case '%':
 		fails = b == 0 || (a == INT64_MIN && b == -1);

@@ -4,6 +4,7 @@
  * stack is kept in reply_resume, so a reply that comes in many pieces is walked once.
  */
 #include <pthread.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -919,8 +920,7 @@ static enum reply_kind merge_sum(struct merger *m, uint32_t key_count)
 		int64_t v;
 		if (has_failed(&m->parts[i])) {
 			if (!miss || !part_may_miss(&m->parts[i])) return fail(m, i);
-		} else if (!resp_integer(m->parts[i].reply, &v) ||
-			   __builtin_add_overflow(sum, v, &sum)) {
+		} else if (!resp_integer(m->parts[i].reply, &v) || ckd_add(&sum, sum, v)) {
 			return desync(m, i);
 		}
 	}
@@ -1053,7 +1053,7 @@ static struct script_replies compare_script_replies(const struct merger *m)
 		if (all.count++ == 0) all.first = i;
 		all.are_equal &= slice_eq(reply, m->parts[all.first].reply);
 		all.are_integers &= resp_integer(reply, &number);
-		all.overflows |= __builtin_add_overflow(all.sum, number, &all.sum);
+		all.overflows |= ckd_add(&all.sum, all.sum, number);
 		all.are_arrays &= resp_enter(reply, &array);
 		all.elements += array.left;
 	}

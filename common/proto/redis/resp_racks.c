@@ -1,5 +1,6 @@
 #include "common/proto/redis/resp_racks.h"
 
+#include <stdckdint.h>
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
@@ -150,7 +151,7 @@ static uint64_t digest_ttl(struct slice reply, int64_t unit_ms, int64_t *ms_out)
 {
 	int64_t number;
 	if (!resp_integer(reply, &number) || number < 0) return XXH3_64bits(reply.p, reply.n);
-	if (__builtin_mul_overflow(number, unit_ms, ms_out)) *ms_out = INT64_MAX;
+	if (ckd_mul(ms_out, number, unit_ms)) *ms_out = INT64_MAX;
 	return 0;
 }
 

@@ -1,18 +1,17 @@
 #include "common/proto/redis/resp_value.h"
 
+#include <stdckdint.h>
+
 bool resp_integer(struct slice reply, int64_t *value_out)
 {
 	size_t at = resp_attribute_bytes(reply);
 	if (at >= reply.n || reply.p[at] != ':') return false;
 	const char *p = reply.p + at + 1;
 	bool negative = *p == '-';
-	uint64_t v = 0;
-	for (p += negative; *p >= '0' && *p <= '9'; p++) {
-		unsigned digit = (unsigned)(*p - '0');
-		if (v > ((uint64_t)INT64_MAX - digit) / 10) return false;
-		v = v * 10 + digit;
-	}
-	*value_out = negative ? -(int64_t)v : (int64_t)v;
+	int64_t v = 0;
+	for (p += negative; *p >= '0' && *p <= '9'; p++)
+		if (ckd_mul(&v, v, 10) || ckd_add(&v, v, *p - '0')) return false;
+	*value_out = negative ? -v : v;
 	return true;
 }
 
