@@ -15,7 +15,7 @@ fi
 rm -rf "$dir/node_modules" "$dir/package.json"
 mkdir -p "$dir/new"
 cp "$here/package.json" "$dir/new/"
-(cd "$dir/new" && npm install --no-audit --no-fund --no-package-lock --loglevel=error >&2)
+(cd "$dir/new" && npm install --engine-strict --no-audit --no-fund --no-package-lock --loglevel=error >&2)
 mv "$dir/new/node_modules" "$dir/"
 # Last: it says that the install is complete.
 mv "$dir/new/package.json" "$dir/"
