@@ -34,7 +34,7 @@ def tidy_checks(files: list[str], new: set[str]) -> list[Check]:
         read = with_headers(file)
         # The filter hides findings in the old headers that a new file includes.
         only_new = "--line-filter=" + json.dumps([{"name": f} for f in read if f in new])
-        checks.append(Check(("clang-tidy",), ("--quiet", "--header-filter=.*", only_new), file,
+        checks.append(Check(("clang-tidy-22",), ("--quiet", "--header-filter=.*", only_new), file,
                             [".clang-tidy", *read], ("--", "-xc", *shlex.split(flags))))
     return checks
 

@@ -8,6 +8,7 @@ A table of settings names a field of a struct by `FIELD(name)`, or a row of a .d
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -92,10 +93,10 @@ class Headers:
 
 def reads(path, sources):
     """Marks of the fields that a file reads, as the compiler sees it."""
-    flags = ["-fsyntax-only", "-std=gnu11", "-D_GNU_SOURCE", '-DTWINRING_VERSION=""',
+    flags = ["-fsyntax-only", "-std=gnu23", "-D_GNU_SOURCE", '-DTWINRING_VERSION=""',
              "-Wsystem-headers",  # a field may be read in a macro of a library
              "-iquote", str(COPIES), "-I.", *subprocess.getoutput("pkg-config --cflags libbsd-overlay").split()]
-    out = subprocess.run([os.environ.get("CC", "cc"), *flags, path],
+    out = subprocess.run([os.environ.get("CC") or shutil.which("gcc-16") or "cc", *flags, path],
                          capture_output=True, text=True, env={**os.environ, "LC_ALL": "C"})
     if out.returncode:
         sys.exit(f"settings.py: {path} does not compile:\n{out.stderr[-2000:]}")

@@ -1,11 +1,12 @@
 #!/bin/sh
-# versions.sh [LINTER...] - fails unless the linters for C have the versions of Debian 12.
+# versions.sh [LINTER...] - fails unless the linters for C have these versions, which Debian 12 offers.
 # Other versions lay out the code differently, and have other findings.
-[ $# -gt 0 ] || set -- clang-format clang-tidy cppcheck
+[ $# -gt 0 ] || set -- clang-format clang-tidy-22 cppcheck
 status=0
 for linter; do
 	case $linter in
 	cppcheck) wanted=2.10 ;;
+	clang-tidy-22) wanted=22 ;;
 	*) wanted=14 ;;
 	esac
 	found=$("$linter" --version 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)+' | head -n 1)
