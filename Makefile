@@ -5,8 +5,12 @@ PREFIX  ?= /usr/local
 VERSION := 0.7.0
 
 CFLAGS ?= -O2 -g
+# Where the default compiler is older, the new one has its version in its name.
+installed_or = $(if $(shell command -v $(1)),$(1),$(2))
 ifeq ($(MODE),fuzz)
-CC     := clang
+CC     := $(call installed_or,clang-22,clang)
+else ifeq ($(origin CC),default)
+CC     := $(call installed_or,gcc-16,cc)
 endif
 std := -std=gnu23 -I. -D_GNU_SOURCE -DTWINRING_VERSION='"$(VERSION)"' -MMD -MP -Wall -Wextra \
        -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wswitch-enum -Wvla -pthread \
@@ -31,9 +35,8 @@ AGENT_LDLIBS := $(shell pkg-config --libs libcurl 2>/dev/null) $(ZK_LDLIBS)
 
 sources = $(sort $(shell find $(1) -name '*.c'))
 obj = $(patsubst %.c,$(B)/%.o,$(wildcard $(1)))
-PAGE   := $(B)/common/net/page/files.o
 LUA    := common/proto/redis/lua
-COMMON := $(call obj,$(call sources,common)) $(PAGE) $(B)/lua/scripts.o
+COMMON := $(call obj,$(call sources,common)) $(B)/lua/scripts.o
 AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,$(call sources,agent)))
 PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,$(call sources,proxy)))
 
@@ -61,7 +64,11 @@ $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ $(ZK_LDLIBS) $(LDLIBS)
 
-$(B)/%.o: %.c
+.PHONY: compiler
+compiler:
+	@deploy/toolchain.sh check-compiler $(CC)
+
+$(B)/%.o: %.c | compiler
 	$(call say,CC)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) $(test_flags) -pipe -c -o $@ $<
@@ -75,17 +82,15 @@ $(B)/agent/store/store_zk.o: $(if $(wildcard $(B)/zookeeper-$(ZOOKEEPER)),,zooke
 zookeeper-choice:
 	@mkdir -p $(B) && rm -f $(B)/zookeeper-* $(B)/agent/store/store_zk.o && touch $(B)/zookeeper-$(ZOOKEEPER)
 
-$(PAGE): $(wildcard common/net/page/*)
-	$(call say,EMBED)
-	@mkdir -p $(@D)
-	$(Q)$(CC) -c -o $@ common/net/page/files.S
+# Debian 12's ccache does not notice that a file of #embed has changed.
+$(B)/common/net/http_pages.o: export CCACHE_DISABLE := 1
 
 # Each Lua script with its parts. The line numbers in a server's errors are those of these files.
 WHOLE_SCRIPTS := $(patsubst $(LUA)/%,$(B)/lua/%,$(sort $(wildcard $(LUA)/*.lua)))
 $(B)/lua/%.lua: $(LUA)/%.lua $(wildcard $(LUA)/parts/*.lua) $(LUA)/join.awk
 	@mkdir -p $(@D)
 	$(Q)awk -v folder=$(LUA)/ -f $(LUA)/join.awk $< >$@.new && mv $@.new $@
-$(B)/lua/scripts.o: $(WHOLE_SCRIPTS) $(LUA)/embed.awk
+$(B)/lua/scripts.o: $(WHOLE_SCRIPTS) $(LUA)/embed.awk | compiler
 	$(call say,EMBED)
 	$(Q)awk -f $(LUA)/embed.awk $(WHOLE_SCRIPTS) >$(@:.o=.c)
 	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) -c -o $@ $(@:.o=.c)
@@ -212,7 +217,7 @@ $(filter-out %.so,$(BENCH_TOOLS)):
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(LDFLAGS) -o $@ $^ $(bench_libs)
 # Not from the shared rules: it is the library that replaces what fortified code calls.
-$(B)/tests/bench/counters.so: tests/bench/counters.c tests/bench/counters.h
+$(B)/tests/bench/counters.so: tests/bench/counters.c tests/bench/counters.h | compiler
 	$(call say,LINK)
 	@mkdir -p $(@D)
 	$(Q)$(CC) -std=gnu23 -I. -D_GNU_SOURCE -Wall -Wextra -O1 -g -fPIC -shared -fno-builtin \
@@ -296,7 +301,7 @@ $(call fuzzers_of,rack_replies): $(call obj,$(addprefix agent/ctl/repair/,rack_s
 .PHONY: fuzz fuzz-replay fuzz-build replay-build
 fuzz-build: $(if $(filter all,$(T)),$(FUZZ),$(B)/tests/fuzz/fuzz_$(T))
 replay-build: $(REPLAY)
-fuzz: ## look for inputs that break T (or all) for SECS seconds each; needs clang
+fuzz: ## look for inputs that break T (or all) for SECS seconds each; needs clang 22
 	@$(MAKE) --no-print-directory MODE=fuzz T=$(T) fuzz-build
 	@tests/fuzz/run.sh fuzz $(T) $(SECS)
 fuzz-replay: ## try every known input again, with the sanitizers of any compiler
@@ -308,7 +313,7 @@ TIDY := $(patsubst %.c,build/lint/%.tidy,$(call sources,common proxy agent))
 build/lint/%.tidy: %.c .clang-tidy $(B)/%.o | linter-versions
 	$(call say,TIDY)
 	@mkdir -p $(@D)
-	$(Q)clang-tidy --quiet $< -- $(filter-out -MMD -MP,$(std)) $(pkg_cflags) >$@.log 2>&1 || \
+	$(Q)clang-tidy-22 --quiet $< -- $(filter-out -MMD -MP,$(std)) $(pkg_cflags) >$@.log 2>&1 || \
 		{ cat $@.log; exit 1; }
 	@touch $@
 
@@ -423,7 +428,7 @@ deb: ## build Debian packages into build/deb
 check-deb: deb ## install, start, upgrade and purge the packages in a clean Debian; needs root
 	@deploy/install-deps.sh check-deb
 	@tests/deb/check.sh $(DEB)
-check-readme: ## what the README and the handbook say, in a clean Debian; needs root and the network
+check-readme: ## what the README and the handbook say, in a clean Debian; needs root, micromamba and the network
 	@/usr/bin/python3 -B tests/deb/readme.py
 
 # --- one archive for any Linux: the same objects, linked statically -----------------------------------
@@ -438,7 +443,7 @@ check-archive: archive ## try it in a root that has nothing else; needs root
 # Made anew when the system gets new packages, which may have fixes.
 $(ARCHIVE)/curl/libcurl.a: deploy/archive/curl.sh $(wildcard /var/lib/dpkg/status)
 	$(call say,CURL)
-	$(Q)deploy/install-deps.sh archive && deploy/archive/curl.sh $(@D)
+	$(Q)deploy/install-deps.sh archive && CC='$(CC)' deploy/archive/curl.sh $(@D)
 $(ARCHIVE)/twinring-proxy: $(B)/proxy/main.o $(PROXY)
 $(ARCHIVE)/twinring-agent: $(B)/agent/main.o $(AGENT) $(ARCHIVE)/curl/libcurl.a
 $(ARCHIVE)/twinringctl: $(CTL) $(CTL_AGENT)
@@ -472,7 +477,7 @@ docs: all $(DOC_TESTS) ## write all pages that are made from tables of the code
 site: ## build the manual as a web site with search, into build/site; installs mkdocs
 	@deploy/install-deps.sh site && deploy/tools/make_site.py build/site
 
-compile_commands.json: Makefile $(patsubst $(B)/%.o,%.c,$(filter-out $(PAGE) $(B)/lua/%,$(COMMON))) $(PROXY:$(B)/%.o=%.c) $(AGENT:$(B)/%.o=%.c) $(CTL:$(B)/%.o=%.c) ## for editors
+compile_commands.json: Makefile $(patsubst $(B)/%.o,%.c,$(filter-out $(B)/lua/%,$(COMMON))) $(PROXY:$(B)/%.o=%.c) $(AGENT:$(B)/%.o=%.c) $(CTL:$(B)/%.o=%.c) ## for editors
 	@/usr/bin/python3 -c 'import json, os, sys; at = sys.argv.index("--"); print(json.dumps([ \
 		{"directory": os.getcwd(), "file": f, "arguments": sys.argv[1:at] + ["-c", f]} \
 		for f in sys.argv[at + 1:]], indent=1))' \

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # install.sh - build Debian packages of this source, and install them: the proxy, the agent, twinringctl.
-# On Debian 12, as root or with sudo.
+# On Debian 12 with GCC 16 or micromamba, as root or with sudo.
 #
 #   deploy/install.sh [PACKAGE]...     these packages of Debian, too
 set -euo pipefail

@@ -25,6 +25,11 @@ jobs:
     steps:
       - name: Install git for the checkout
         run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      # deploy/install-deps.sh gets GCC 16 with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the tests build earlier releases

@@ -41,17 +41,24 @@ void http_page_unavailable(struct http_page *page, struct slice text)
 
 /* --- the web page -------------------------------------------------------------------------- */
 
-/* From common/net/page/files.S. */
-extern const char page_html[], page_html_end[], page_css[], page_css_end[], page_js[],
-    page_js_end[];
+static const unsigned char page_html[] = {
+#embed "page/index.html"
+};
+static const unsigned char page_css[] = {
+#embed "page/page.css"
+};
+static const unsigned char page_js[] = {
+#embed "page/page.js"
+};
 
 static const struct {
 	const char *path, *type;
-	const char *begin, *end;
+	const void *bytes;
+	size_t size;
 } files[] = {
-	{ "/", "text/html; charset=utf-8", page_html, page_html_end },
-	{ "/page.css", "text/css; charset=utf-8", page_css, page_css_end },
-	{ "/page.js", "text/javascript; charset=utf-8", page_js, page_js_end },
+	{ "/", "text/html; charset=utf-8", page_html, sizeof(page_html) },
+	{ "/page.css", "text/css; charset=utf-8", page_css, sizeof(page_css) },
+	{ "/page.js", "text/javascript; charset=utf-8", page_js, sizeof(page_js) },
 };
 
 /* False: there is no such file. */
@@ -60,7 +67,7 @@ static bool pages_put_file(const char *path, struct http_page *page)
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
 		if (strcmp(path, files[i].path) != 0) continue;
 		page->type = files[i].type;
-		scratch_put(&page->body, files[i].begin, (size_t)(files[i].end - files[i].begin));
+		scratch_put(&page->body, files[i].bytes, files[i].size);
 		return true;
 	}
 	return false;

@@ -39,6 +39,8 @@ cp "$(dirname "$0")/zookeeper.NOTICE" "$licences"
 			echo "$source"
 		done
 	} | sort -u
+	echo
+	echo "They also contain parts of GCC's libgcc, under the GCC Runtime Library Exception."
 } >"$folder/versions"
 grep -ho '/usr/share/common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "$licences"/* | sort -u |
 	while read -r path; do [ ! -e "$path" ] || cp -L "$path" "$licences"; done

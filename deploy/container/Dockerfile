@@ -4,7 +4,9 @@
 # entry.sh says how else it can be configured.
 FROM debian:bookworm-slim AS build
 WORKDIR /src
-COPY deploy/install-deps.sh deploy/install-packages.sh deploy/
+# For GCC 16 and CMake 4.4, which Debian does not have.
+COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/
+COPY deploy/install-deps.sh deploy/install-packages.sh deploy/toolchain.sh deploy/
 RUN deploy/install-deps.sh deb
 COPY . .
 RUN make deb

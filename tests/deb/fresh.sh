@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# fresh.sh - `make demo` and `make check` of the last commit, in a clean Debian. Needs root and the network.
+# fresh.sh - `make demo` and `make check` of the last commit, in a clean Debian. Needs root,
+# micromamba and the network.
 #
 #   tests/deb/fresh.sh bookworm|trixie          Debian 12 or 13
 set -euo pipefail
@@ -14,7 +15,7 @@ git clone -q . "$root/root/twinring"
 
 # Not chroot: some tests make user namespaces, which the kernel refuses there.
 unshare --pid --mount --fork --kill-child env -i HOME=/root USER=root LANG=C.UTF-8 \
-	PATH=/usr/sbin:/usr/bin bash -es "$root" <<'INSIDE'
+	PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -es "$root" <<'INSIDE'
 mount --bind "$1" "$1"
 cd "$1"
 mount -t proc proc proc

@@ -4,7 +4,8 @@ demo and the handbook, each in another clean Debian.
 
     tests/deb/readme.py [install] [demo] [fleet]        default: all
 
-Prints how long each took, and how many packages it installed. Needs root and the network.
+Prints how long each took, and how many packages it installed. Needs root, micromamba and the
+network.
 """
 
 import contextlib

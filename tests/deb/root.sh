@@ -24,6 +24,11 @@ fi
 rm -rf "$root"
 cp -a "$base" "$root"
 cp /etc/resolv.conf "$root/etc/resolv.conf"
+# A build in there gets GCC 16 with micromamba, and trusts the same authorities as this machine.
+if micromamba=$(command -v micromamba); then cp "$micromamba" "$root/usr/local/bin"; fi
+if [ -d /usr/local/share/ca-certificates ]; then
+	cp -rL /usr/local/share/ca-certificates "$root/usr/local/share"
+fi
 # The machine outside would see a service that starts by itself.
 printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
 chmod 755 "$root/usr/sbin/policy-rc.d"
