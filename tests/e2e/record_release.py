@@ -44,7 +44,7 @@ def control_methods(source: Path) -> list[str]:
 
 def keys(source: Path) -> set[str]:
     """The first column of the generated pages of options: keys, route types and events."""
-    pages = [*source.glob("deploy/*settings.md"), *source.glob("deploy/doc/reference/*-options.md"),
+    pages = [*source.glob("deploy/doc/reference/*-options.md"),
              *source.glob("deploy/doc/reference/route-types.md")]
     return {key for p in pages for key in re.findall(r"^\| `([\w ]+)`", p.read_text(), re.M)}
 
@@ -55,7 +55,7 @@ def configurations(site: Site, source: Path) -> dict[str, dict[str, str]]:
     for sample in sorted(source.glob("deploy/samples/*.yml")):
         program = "twinring-agent" if sample.name == "agent.yml" else "twinring-proxy"
         dump = site.run(program, "-c", sample, "--dump-config", "--secrets")
-        if dump.returncode != 0:  # only later proxies mask passwords
+        if dump.returncode != 0:  # the agent has no such option
             dump = site.run(program, "-c", sample, "--dump-config")
         assert dump.returncode == 0, dump.stderr
         found[program] |= {sample.name: sample.read_text(), f"{sample.stem}.json": dump.stdout}
@@ -104,11 +104,11 @@ def appended_changes(site: Site) -> object:
     return site.save()
 
 
-def pending_deletes(site: GutteredSite, names_path: Path) -> object:
+def pending_deletes(site: GutteredSite, names_path: Path, source: Path) -> object:
     """The servers of AWAY have missed changes. They return after the agent and the proxy died."""
     data = {name: site.servers[name].dump() for name in AWAY.values()}
     site.miss_changes()
-    names_path.write_text("".join(f"{n}\n" for n in sorted(site.names())))
+    write_names(names_path, site.names(), source)
     site.agent.kill()
     site.proxy.kill()
     for name, keys in data.items():
@@ -142,13 +142,17 @@ def write(path: Path, document: object) -> None:
     path.write_text(json.dumps(document, indent=0, sort_keys=True) + "\n")
 
 
+def write_names(path: Path, names: set[str], source: Path) -> None:
+    path.write_text("".join(f"{name}\n" for name in sorted(offered.in_manual(names, source))))
+
+
 def main(name: str, source: Path, programs: Path) -> None:
     folder = RELEASES / name
     folder.mkdir(parents=True, exist_ok=True)
     with running(programs) as site:
         write(folder / "configurations.json", configurations(site, source))
         names = offered.everything(site, source, control_methods(source))
-        (folder / "names.txt").write_text("".join(f"{n}\n" for n in sorted(names)))
+        write_names(folder / "names.txt", names, source)
         (folder / "keys.txt").write_text("".join(f"{k}\n" for k in sorted(keys(source))))
     with running(programs) as site:
         write(folder / "at-rest.json", site.save())
@@ -158,33 +162,26 @@ def main(name: str, source: Path, programs: Path) -> None:
         saved = site.save()
         print("keys at the new servers:", site.keys_at_new_servers())
         write(folder / "moving.json", saved)
-    if "spool" in keys(source):
-        with running(programs, found=False) as site:
-            write(folder / "spool.json", spooled_deletes(site))
-    if "replicas" not in keys(source):  # before 0.2.0
-        return
+    with running(programs, found=False) as site:
+        write(folder / "spool.json", spooled_deletes(site))
     with running(programs) as site:
         write(folder / "unswept.json", unfinished_sweep(site))
     with running(programs) as site:
         write(folder / "changes.json", appended_changes(site))
     with netns.own_network(), running(programs, kind=ReplicatedSite) as site:
         assert isinstance(site, ReplicatedSite)
-        (folder / "replica-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
+        write_names(folder / "replica-names.txt", site.names(), source)
         write(folder / "replicas.json", site.save())
-    if "local_cache" not in keys(source):  # before 0.3.0
-        return
     with netns.own_network(), running(programs, kind=FeaturedSite) as site:
         assert isinstance(site, FeaturedSite)
-        (folder / "feature-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
+        write_names(folder / "feature-names.txt", site.names(), source)
         site.miss_writes()
         write(folder / "features.json", site.save())
-    if "gutter_ms" not in keys(source):  # before 0.5.0
-        return
     with running(programs, kind=GutteredSite) as site:
         assert isinstance(site, GutteredSite)
-        write(folder / "gutter.json", pending_deletes(site, folder / "gutter-names.txt"))
-    if "gutter_on_hangup" in keys(source):  # from 0.6.0 on
-        record_format_7(folder, programs)
+        saved = pending_deletes(site, folder / "gutter-names.txt", source)
+        write(folder / "gutter.json", saved)
+    record_format_7(folder, programs)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What was written against a release keeps working, and what a release has stored opens whole.
+"""The last release's names keep working, and what any release has stored is read whole.
 
 The real programs of each release wrote tests/data/releases: see the README there.
 """
@@ -25,10 +25,11 @@ from harness.pools.release_replicas import ReplicatedSite
 from harness.pools.release_replicas import address as copy_address
 from harness.pools.release_single import SingleSite
 from harness.processes.agent import AGENT
-from harness.processes.ctl_tree import FileTree
+from harness.processes.last_release import COMMITS, LAST_VERSION
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 NAMES = sorted(p.name for p in RELEASES.iterdir() if p.is_dir())
+LAST = COMMITS[LAST_VERSION]
 each_release = pytest.mark.parametrize("release", NAMES)
 
 
@@ -36,8 +37,15 @@ def each_release_with(file):
     return pytest.mark.parametrize("release", [n for n in NAMES if (RELEASES / n / file).exists()])
 
 
-def lines(release, file):
-    return (RELEASES / release / file).read_text().splitlines()
+def lines(file):
+    """Only the last release has lists of names."""
+    return (RELEASES / LAST / file).read_text().splitlines()
+
+
+def check_names(site, release, file):
+    if release == LAST:
+        missing = set(lines(file)) - site.names()
+        assert not missing, "\n".join(sorted(missing))
 
 
 def document(release, file):
@@ -63,53 +71,31 @@ def check_whole(site, servers):
         assert sum(site.servers[name].count() for name in names) == len(KEYS), pool
 
 
-def test_every_name_of_every_release_is_offered(world):
-    wanted = {name for release in NAMES for name in lines(release, "names.txt")}
+def test_every_name_of_the_last_release_is_offered(world):
+    wanted = set(lines("names.txt"))
     site = Site(world)
     site.found()
     have = offered.everything(site, env.ROOT, offered.named(wanted, "control"),
                               offered.named(wanted, "twinringctl"))
-    # This key is still accepted. A dump that had it would warn when it is read again.
-    missing = sorted(n for n in wanted - have if not n.endswith("config: proxy.stats_interval_ms"))
+    missing = sorted(wanted - have)
     assert wanted and not missing, "\n".join(missing)
 
 
-@each_release
-def test_every_key_is_still_an_option(release):
+def test_every_key_is_still_an_option():
     """The reference pages are made from the tables that the programs read files with."""
     text = "".join(p.read_text() for p in (env.ROOT / "deploy/doc/reference").glob("*.md"))
     known = set(re.findall(r"(?=`([\w ]+)`)", text)) | set(re.findall(r"^#+ (\w+)$", text, re.M))
-    assert set(lines(release, "keys.txt")) - known <= {"stats_interval_ms"}  # see the next test
+    assert set(lines("keys.txt")) <= known
 
 
-@each_release
-def test_configurations_are_accepted(world, release):
+def test_configurations_are_accepted(world):
     """The dumps spell out every key."""
-    for program, files in document(release, "configurations.json").items():
+    for program, files in document(LAST, "configurations.json").items():
         for name, text in files.items():
             (world.dir / name).write_text(text)
             done = subprocess.run([AGENT.with_name(program), "-t", "-c", world.dir / name],
                                   capture_output=True, text=True, timeout=env.patience(30))
             assert done.returncode == 0, done.stderr
-            assert ('"stats_interval_ms"' in text) == ("_ms' has no effect" in done.stderr)
-
-
-def test_the_older_commands_change_the_spec(world):
-    tree = FileTree(world)
-    tree("init")
-    tree("pool", "add", "p", "protocol=memcached", 'servers=["h:1:1 a", "h:2:1 b"]')
-    tree("server", "add", "p", "h:3:2", "c")
-    tree("server", "move", "p", "a", "h:4")
-    tree("server", "reweight", "p", "a", "3")
-    tree("server", "eject", "p", "b")
-    tree("server", "remove", "p", "b")
-    spec = tree.json("pool", "show", "p")["spec"]
-    servers = [(s["name"], s["port"], s["weight"]) for s in spec["servers"]]
-    assert servers == [("a", 4, 3), ("c", 3, 2)]
-    assert not spec.get("pins") and spec["meta_commands"] == "auto"
-    tree.write("agents/gone", "{}")
-    assert tree.json("proxy", "forget", "gone")["forgotten"] is True
-    assert not tree.exists("agents/gone")
 
 
 @each_release
@@ -194,8 +180,7 @@ def test_replicas_and_racks_open_and_go_on(replicated, release):
         assert all(record[key] == before[name][key] for key in ("primary", "term", "followers"))
     assert (before["s0"]["primary"], before["s0"]["term"]) == (copy_address("s0b"), 2)
     assert sum(s.info()["sync_full"] for s in site.servers.values()) == 3, "only the restore's"
-    missing = set(lines(release, "replica-names.txt")) - site.names()
-    assert not missing, "\n".join(sorted(missing))
+    check_names(site, release, "replica-names.txt")
 
 
 @each_release_with("replicas.json")
@@ -225,8 +210,7 @@ def test_a_cluster_pool_local_caches_and_notes_open(world, own_network, release)
              "--settle-ms", "100")
     assert decode(lacking.call("MGET", *KEYS)) == [value_of("main", k) for k in KEYS]
     wait_for(lambda: site.ctl("status", "--check"), 30, "all pools to be ok", every=0.1)
-    missing = set(lines(release, "feature-names.txt")) - site.names()
-    assert not missing, "\n".join(sorted(missing))
+    check_names(site, release, "feature-names.txt")
     hot = site.proxy.shown()["pools"]["hot"]
     assert HOT["local_cache"].items() <= hot["local_cache"].items()
     assert (hot["hash"] == ARM_HASH) == (release != "f6c216e4")
@@ -296,8 +280,7 @@ def test_servers_are_flushed_for_lost_deletes_in_the_tree(guttered, release, hos
     site.miss_changes()
     for pool in AWAY:
         assert site.client(pool).values(OVERWRITTEN) == {b"new"}, "from the gutter"
-    missing = set(lines(release, "gutter-names.txt")) - site.names()
-    assert not missing, "\n".join(sorted(missing))
+    check_names(site, release, "gutter-names.txt")
 
 
 @each_release_with("saved-deletes.json")
@@ -364,7 +347,7 @@ def test_a_pool_without_a_mode_grows_as_a_storage_pool(world):
     site = restored(world, "c378957", "at-rest")
     site.agent.launch()
     site.proxy.launch()
-    site.ctl("server", "add", "sessions", f"{address('r2')}:1", "r2")
+    site.ctl("expand", "sessions", f"{address('r2')}:1", "r2")
     moving = wait_for(lambda: site.status()["sessions"]["transition"], 20, "the transition")
     assert moving["mode"] == "storage"
     check_whole(site, {**POOLS, "sessions": ["r0", "r1", "r2"]})

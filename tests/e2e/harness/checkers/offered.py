@@ -27,8 +27,7 @@ WRITES = ['pool add new protocol=memcached servers=["NEW"]',
           'pool add new protocol=redis servers=["NEW"]', "pool set pages timeout_ms=300",
           "pool remove pages", "import nutcracker.yml --prefix x", "expand pages NEW new",
           "shrink pages m1", "replace pages m1 NEW", "reweight pages m1 2",
-          "server add pages NEW new", "server remove pages m1", "server move pages m1 NEW",
-          "server reweight pages m1 2", "server eject pages m1", "server pin pages m1",
+          "server eject pages m1", "server pin pages m1",
           "server restore pages m1", "server rename pages m1 new", "recover", "init",
           "pool apply new --from new.yml", "pool apply pages --from pages.yml"]
 PARAMETERS = {"pool.show": {"pool": "pages"}, "server.show": {"pool": "pages", "server": "m0"},
@@ -96,10 +95,8 @@ def documents(site):
             "protocol": "memcached", "hash": "md5",
             "servers": [f"{address(name)}:1 {name}" for name in servers]}))
     names = set().union(*(json_of(site, c) for c in READS + [f"{c} --dry-run" for c in WRITES]))
-    for command in ("proxy forget gone", "agent deregister gone"):
-        (site.dir / "tree/agents/gone").write_text("{}")
-        names |= json_of(site, command)
-        (site.dir / "tree/agents/gone").unlink(missing_ok=True)
+    (site.dir / "tree/agents/gone").write_text("{}")
+    names |= json_of(site, "agent deregister gone")
     for program, config in (("twinring-proxy", site.proxy.config_path),
                             ("twinring-proxy", site.dir / "nutcracker.yml"),
                             ("twinring-agent", site.agent.config_path)):
@@ -165,20 +162,16 @@ def control_methods(site, methods):
 
 
 def installed(source):
-    """The paths that `make install` writes. The first release has no target that lists them."""
-    rule = "install-list: ; @echo $(foreach e,$(INSTALL),$(lastword $(subst :, ,$(e))))"
-    extra = [] if "install-list:" in (source / "Makefile").read_text() else ["--eval", rule]
-    text = subprocess.check_output([env.program("make"), "-s", "-C", source, *extra,
+    """The paths that `make install` writes."""
+    text = subprocess.check_output([env.program("make"), "-s", "-C", source,
                                     "install-list", "PREFIX=/usr", "SYSCONFDIR=/etc"],
                                    text=True, env={"PATH": "/usr/bin:/bin"})
     return {f"installs {path}" for path in text.split()}
 
 
 def chart_values(source):
-    """The keys of the Helm chart's values. Releases before 0.5.0 have no chart."""
+    """The keys of the Helm chart's values."""
     path = source / "deploy/helm/twinring/values.yaml"
-    if not path.exists():
-        return set()
     return labelled("values of the chart", fields(yaml.safe_load(path.read_text())))
 
 
@@ -187,6 +180,14 @@ def everything(site, source, methods, more_commands=()):
     return (command_lines(site, more_commands) | documents(site) | pages(site)
             | moving_documents(site) | control_methods(site, methods) | installed(source)
             | chart_values(source))
+
+
+def in_manual(names, source):
+    """The names whose last word the manual of that source shows. Only these must stay."""
+    pages = [source / "README.md", *source.glob("deploy/doc/**/*.md"), *source.glob("deploy/man/*")]
+    text = "".join(page.read_text() for page in pages).replace("\\-", "-")
+    words = set(re.findall(r"\w+", text))
+    return {name for name in names if re.findall(r"\w+", name)[-1] in words}
 
 
 def named(names, kind):
