@@ -29,20 +29,8 @@ layout() {
 		sed "s,^deploy/\(.*\),& \1,; s, monitoring/, ,; s, samples/, $samples/,"
 }
 
-moved() { grep -v '^#' deploy/tools/moved-pages.txt; }
-
-# Prints the page that stands at an old path. The arguments are that path, and the pages that replace it.
-page_of_links() {
-	up=$(echo "$1" | sed 's,[^/]*$,,; s,[^/]*/,../,g')
-	shift
-	printf '# This page has moved\n\n'
-	for page; do printf -- '- [%s](%s)\n' "$(sed -n '1s/^# //p' "$folder/$page")" "$up$page"; done
-	printf '\nAll pages: [contents](%sdoc/README.md).\n' "$up"
-}
-
 if [ "$mode" = list ]; then
 	layout | cut -d ' ' -f 2
-	moved | cut -d ' ' -f 1
 	exit
 fi
 
@@ -53,13 +41,5 @@ echo "$files" | while read -r source target installer; do
 	case $source in *.md)
 		echo "$files" | awk -v source="$source" -v target="$target" \
 			-f deploy/tools/relink.awk - "$source" >"$folder/$target" ;;
-	esac
-done
-moved | while read -r old new; do
-	mkdir -p "$(dirname "$folder/$old")"
-	# shellcheck disable=SC2086 # several pages may replace one
-	case $old in
-	*.md) page_of_links "$old" $new >"$folder/$old" ;;
-	*) ln -sf "$new" "$folder/$old" ;;
 	esac
 done

@@ -45,9 +45,6 @@ def indent_lists(page: str) -> str:
 
 def stage(pages: Path) -> None:
     subprocess.run([TOOLS / "install-doc.sh", pages], check=True)
-    for line in (TOOLS / "moved-pages.txt").read_text().splitlines():
-        if line and not line.startswith("#"):
-            (pages / line.split()[0]).unlink()
     for page in pages.rglob("*.md"):
         page.write_text(indent_lists(page.read_text()))
 

@@ -4,8 +4,7 @@
 - Every link leads to a file that exists, and every anchor to a heading.
 - Every page of the manual is linked from the contents.
 - The handbook has ten chapters that lead to each other, and at most 12,000 words.
-- An installed folder has every path that earlier releases installed, and every address that
-  their programs print.
+- An installed folder has every address that the programs print.
 - Pages and programs cite no document outside the repository.
 
 `pages.py FOLDER...` checks only the links in these folders, such as those of an unpacked package.
@@ -30,16 +29,8 @@ LINK = re.compile(r'\]\(([^) ]+)\)|(?:src|srcset|href)="([^"]+)"')
 OUTSIDE = re.compile(r"Must show|\b[Ii]ssues? #?\d+|reliability(?: rules|\.md)|fault catalogue"
                      r"|shared/(?:reference|cases)|STYLE\.md|DEVELOPERS\.md")
 
-# What c378957 and 1775a36 have put into share/doc/twinring.
-RELEASED = """README.md LICENSE INSTALL.md control-plane.md agent-metrics.md agent-settings.md
-    data-safety.md many-proxies.md mcrouter.md metrics.md one-proxy.md settings.md twemproxy.md
-    samples/agent.yml samples/nutcracker.yml samples/twinring.yml prometheus/alerts.yml
-    prometheus/alerts.test.yml prometheus/prometheus.yml grafana/fleet.json grafana/pool.json
-    grafana/proxy.json doc/expand.svg doc/page-dead-server-dark.webp doc/page-dead-server-light.webp
-    doc/page-growing-dark.webp doc/page-growing-light.webp doc/page-quiet-dark.webp
-    doc/page-quiet-light.webp""".split()
-# What the manual pages and the tables of options of any release name.
-PRINTED = """doc/operate/upgrade.md doc/operate/data-safety.md#racks doc/concepts/racks-and-sites.md
+# What the manual pages and the tables of options name.
+PRINTED = """doc/operate/upgrade.md doc/operate/data-safety.md#racks
     doc/reference/agent-metrics.md doc/reference/agent-options.md doc/reference/control-socket.md
     doc/reference/proxy-options.md#listener""".split()
 
@@ -117,9 +108,6 @@ def installed_problems() -> Iterator[str]:
             (package / added_by_debhelper).touch()
         yield from broken_links_below(installed)
         yield from broken_links_below(package)
-        for path in RELEASED:
-            if not (installed / path).exists():
-                yield f"{path} is no longer installed: add it to deploy/tools/moved-pages.txt"
         for address in PRINTED:
             path, _, anchor = address.partition("#")
             page = installed / path

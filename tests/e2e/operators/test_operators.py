@@ -249,4 +249,3 @@ def test_install_in_place_of_nutcracker(world):
     assert os.readlink(to / "usr/sbin/nutcracker") == "/usr/bin/twinring-proxy"
     doc = to / "usr/share/doc/twinring"
     assert (doc / "README.md").read_text().startswith("# Twinring\n")
-    assert (doc / "INSTALL.md").exists() and (doc / "control-plane.md").exists()
