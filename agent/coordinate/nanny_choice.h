@@ -4,9 +4,6 @@
  * The coordinator stores its choice in the tree, in the node lock/nannies, where
  * health/nanny_duty.h reads it. The choice stays there when the coordinator changes.
  *
- * Agents older than 0.5.0 ignore lock/nannies. So the coordinator makes its first choice only when
- * all registered agents run 0.5.0 or later.
- *
  * Threads:   the event loop's thread.
  * Ownership: begin with a zeroed struct; nanny_choice_forget() frees what it holds. The struct
  *            must outlive the store.

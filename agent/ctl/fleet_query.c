@@ -28,7 +28,7 @@ enum ctl_exit fleet_query(struct ctl *c, struct fleet_usage *f, json_t **out)
 	const enum ctl_exit e = ctl_open(c);
 	if (e != CTL_OK) return e;
 	json_t *own = local_usage_of_host(c->run_dir, USAGE_KEYS_ALL, c->timeout_ms);
-	/* Limit the wait, because an agent of an older release never answers. */
+	/* Limit the wait, because an agent may not answer. */
 	const uint64_t until_us = f->path[0] == '\0' ? clock_now_us() + c->timeout_ms * 500ULL : 0;
 	enum store_rc rc = fleet_usage_read(f, c->client, own, out);
 	while (host_count(*out, "silent") > 0 && clock_now_us() < until_us &&

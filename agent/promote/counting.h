@@ -16,7 +16,7 @@
  * To "count" a write is to increment the progress counter after it. Proxies count their own writes,
  * and so does the code that moves keys in a ring change.
  *
- * The coordinator creates the counter. Some writers, such as proxies of release 0.2.0, do not count
+ * The coordinator creates the counter. Some writers, such as clients without a proxy, do not count
  * their writes. The coordinator increments the counter on their behalf, and notes in the record
  * that such writers exist. While such writers exist, two instances with equal counters may still
  * have different data. If nobody writes to a server, the coordinator does not write to it either.

@@ -333,7 +333,7 @@ bool replica_view_has_new_acl_save(const struct replica_view *v)
 	return is_new_save(v, &v->acl_saves, 1);
 }
 
-/* The name includes the role only because coordinators of release 0.3.0 expect it. */
+/* Servers store this name, so its form must stay. */
 void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
 			     char out[VIEW_NAME_SIZE])
 {

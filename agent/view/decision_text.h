@@ -2,7 +2,7 @@
  *
  * An entry's members `what` and `why` are meant for scripts and webhooks, and use internal terms
  * such as phases, rings and epochs. The sentence for operators is not stored, but built when the
- * entry is read. So even entries that older agents wrote get such a sentence.
+ * entry is read.
  *
  * Threads:   any; the function touches only its argument.
  * Ownership: the entry is borrowed.

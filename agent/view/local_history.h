@@ -3,7 +3,7 @@
  *
  * Threads:   one; calls block.
  * Ownership: the document is a new reference.
- * Errors:    a proxy that does not answer, or is too old to keep a history, is left out.
+ * Errors:    a proxy that does not answer is left out.
  */
 #ifndef TWINRING_AGENT_VIEW_LOCAL_HISTORY_H
 #define TWINRING_AGENT_VIEW_LOCAL_HISTORY_H

@@ -20,8 +20,7 @@
 /* Ask all proxies for their faults, and merge the answers into {"faults": {POOL: REPORT},
  * "dns_warnings": {POOL: TEXT}, "slow_servers", "clusters"}. The result also has "origins": {SOCKET
  * PATH: {POOL: ORIGIN}}, which is not merged across proxies. An origin says whether a pool's
- * servers come from DNS, and whether Helm manages it (origin.h). An older proxy does not know the
- * method "faults", and is left out. */
+ * servers come from DNS, and whether Helm manages it (origin.h). */
 static json_t *read_faults(const struct local_question *q)
 {
 	struct err_at ignored;

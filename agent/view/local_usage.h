@@ -3,7 +3,7 @@
  *
  * Threads:   one; the call blocks.
  * Ownership: the report is a new reference.
- * Errors:    a proxy that does not answer, or is too old to report its usage, is left out.
+ * Errors:    a proxy that does not answer is left out.
  */
 #ifndef TWINRING_AGENT_VIEW_LOCAL_USAGE_H
 #define TWINRING_AGENT_VIEW_LOCAL_USAGE_H

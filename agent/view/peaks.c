@@ -149,7 +149,7 @@ static struct peak peak_of(const struct peak_question *q, const struct key_traff
 	    q->is_store ? peak : peak - t->record_bytes; /* a cache evicts its records */
 	/* Rely on checkpoints only if the server does not evict. A server that evicts would lose
 	 * keys if a checkpoint came too late. */
-	if (q->is_store && !q->has_old_proxies && !m->evicts && m->limit_bytes > 0) {
+	if (q->is_store && !m->evicts && m->limit_bytes > 0) {
 		const double full = (double)m->limit_bytes * (CHECKPOINT_FULL_PERCENT + 1) / 100;
 		needed = need_with_checkpoints(q, t, peak);
 		peak = fmax(needed, fmin(peak, full));

@@ -60,7 +60,6 @@ struct peak_question {
 	/* in an abort, `from` is the next ring and `to` the old one */
 	const struct pool_spec *from, *to;
 	bool is_store, is_abort;
-	bool has_old_proxies; /* some proxies are too old for checkpoints */
 	/* Returns the memory figures of `server`, which belongs to `from` or `to`. Returns NULL if
 	 * the figures are not known, or if the server is a source whose keys will not be moved. */
 	const struct redis_memory *(*memory_of)(void *ctx, const struct server_spec *server,

@@ -307,7 +307,8 @@ static void take(json_t *to, const json_t *from, const char *key)
 
 static json_t *proxy_of(const json_t *from, int64_t wanted)
 {
-	static const char *const keys[] = { "name", "pid", "version", "state", "error", "listens" };
+	static const char *const keys[] = { "name",  "pid",   "version", "release",
+					    "state", "error", "listens" };
 	json_t *out = json_object();
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) take(out, from, keys[i]);
 	const json_t *version = json_object_get(from, "version");

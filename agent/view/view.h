@@ -79,8 +79,8 @@ void view_path(const char *pool, const char *part, char path_out[STORE_PATH_MAX]
 /* --- agents with their proxies, nannies, the coordinator ----------------------------------- */
 
 /* [{"agent", "host", "rack", "version", "live", "lineage", "epoch", "problem", "proxies": [{"name",
- * "pid", "version", "lag", "state", "error"}]}], a new reference. A live agent may also have
- * "faults", "clusters" and "dead_proxies", as in the tree. `wanted`: the version that proxies
+ * "pid", "version", "release", "lag", "state", "error"}]}], a new reference. A live agent may also
+ * have "faults", "clusters" and "dead_proxies", as in the tree. `wanted`: the version that proxies
  * should have; lag is how far below it they are. */
 enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out);
 /* `proxy` is an entry of "proxies". True if one of its listeners leads directly to the pool, and

@@ -28,7 +28,6 @@ INTROS = {
 }
 COLUMNS = {"Channels": ["Content", "Writer"], "Users": ["Content", "Lifetime"]}
 KEY_COLUMNS = ["Content", "Writer", "Size", "Lifetime"]
-SHORT_LIVES = ("the change", "at most")
 SECTION = re.compile(r"^/\* --- (.*?) -+ \*/$", re.M)
 ROW = re.compile(r"^/\* ((?:Name|Content): .*?) \*/\n#define (\w+)\s+(.*?)$", re.M | re.S)
 MADE_UP = re.compile(r"""RESP_OWN_PREFIX\s+"[a-z]|["']twinring:[a-z]""")
@@ -59,9 +58,6 @@ def page() -> Iterator[str]:
         for name, cells in rows_of(section, macros):
             if missing := set(columns) - set(cells):
                 sys.exit(f"{name} lacks {', '.join(sorted(missing))}")
-            lasts = "Size" in cells and not cells["Lifetime"].startswith(SHORT_LIVES)
-            if lasts and name.count(":") > 1:
-                sys.exit(f"{name} lasts, but agents up to 0.3.0 delete keys with a second colon")
             yield f"| `{name}` | {' | '.join(cells[column] for column in columns)} |"
 
 

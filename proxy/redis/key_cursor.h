@@ -11,8 +11,7 @@
  * The proxy normally keeps no state, so any proxy can continue a scan. Tagged cursors stay below
  * 10^14, because Lua and PHP may hold a cursor as a double, and print it with only 14 significant
  * digits. The server's own cursor is in the low bits of a tagged cursor, and Redis ignores the
- * higher bits. So a tagged cursor also works if it reaches Redis untranslated: from a script, or
- * through a proxy of release 0.2.0.
+ * higher bits. So a tagged cursor also works if it reaches Redis untranslated, as from a script.
  *
  * If the server's cursor is 2^27 or more, there is no room for the tag, and the client gets an
  * untagged cursor. A server's cursor of 2^45 or more could be mistaken for a tagged one, so the

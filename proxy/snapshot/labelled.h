@@ -8,9 +8,7 @@
  * topology.
  *
  * The agent sends the names of the labelled pools in the topology, as the JSON member "labelled".
- * Older proxies refuse a topology with a member that they do not know. So the agent sends this
- * member only to a proxy that asks for it in the control call `hello`. The member is also left out
- * of the saved topology, the file PATH, which an older proxy must still be able to read. The proxy
+ * The saved topology, the file PATH, does not have that member. The proxy
  * saves the names in a separate file, PATH.labelled:
  *
  *   {"format": 1, "lineage": LINEAGE, "pools": ["store"]}

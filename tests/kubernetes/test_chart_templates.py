@@ -136,13 +136,12 @@ def test_the_chart_has_no_symbolic_link():
     assert [path for path in CHART.rglob("*") if path.is_symlink()] == []
 
 
-@pytest.mark.parametrize("version", ["0.5.0", LAST_VERSION])
-def test_reused_values_of_a_release_give_the_same_objects(tmp_path, version):
+def test_reused_values_of_the_last_release_give_the_same_objects(tmp_path):
     """With --reuse-values, Helm takes the defaults of the old chart, too. So defaults that have
     changed since then are stated here."""
     old = shutil.copytree(CHART, tmp_path / "chart")
     (old / "values.yaml").write_bytes(subprocess.check_output(
-        ["git", "-C", ROOT, "show", f"{COMMITS[version]}:deploy/helm/twinring/values.yaml"]))
+        ["git", "-C", ROOT, "show", f"{COMMITS[LAST_VERSION]}:deploy/helm/twinring/values.yaml"]))
     values = {**SHOP, "zookeeper": {"existingSecret": "mine", "image": "z"},
               "image": {"repository": "t"}, "memcached": {"image": "m"}, "redis": {"image": "r"},
               "proxy": {"ownNodeOnly": True}}

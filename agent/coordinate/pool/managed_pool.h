@@ -15,7 +15,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_POOL_MANAGED_POOL_H
 #define TWINRING_AGENT_COORDINATE_POOL_MANAGED_POOL_H
 
-#include "agent/change/older_host.h"
+#include "agent/view/older_host.h"
 #include "agent/coordinate/pool/address_set.h"
 #include "agent/health/members.h"
 #include "agent/promote/replica_link.h"

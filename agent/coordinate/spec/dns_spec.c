@@ -131,10 +131,9 @@ static void judge_answer(struct managed_pool *mp)
 	const struct dns_news *news = dns_watch_news(d->watch);
 	struct server_set found = server_set_copy(news->servers);
 	server_set_fini(&d->followed);
+	if (dns_watch_source(d->watch)->srv != NULL) dns_spelling_apply(mp, d->servers, &found);
 	if (news->problem != NULL) set_warning(mp, news->problem);
-	else if (dns_watch_source(d->watch)->srv == NULL ||
-		 dns_spelling_apply(mp, d->servers, &found))
-		judge_servers(mp, news, found);
+	else judge_servers(mp, news, found);
 	server_set_fini(&found);
 }
 

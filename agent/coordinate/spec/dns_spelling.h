@@ -1,11 +1,8 @@
 /* dns_spelling.h - decides whether a host name from an SRV record gets a final dot in the ring.
  *
- * An SRV target is a fully qualified name. So it normally gets a final dot, which stops the
- * resolver from trying the search list of resolv.conf. There are two exceptions:
- * - If a server is already in the pool without the dot, it keeps that spelling. With the dot, it
- *   would count as another machine.
- * - In old agents and proxies, the TLS handshake fails if the host name ends in a dot. So while
- *   such a program is registered, no new server gets the dot.
+ * An SRV target is a fully qualified name. So it gets a final dot, which stops the
+ * resolver from trying the search list of resolv.conf. But if a server is already in the pool
+ * without the dot, it keeps that spelling. With the dot, it would count as another machine.
  *
  * Threads:   the agent's loop.
  * Ownership: everything is borrowed for the call.
@@ -18,8 +15,7 @@
 #include "common/model/pool/server_set.h"
 
 /* Add the final dots to the host names in `found`. `known` has the servers that the spec had until
- * now. Returns false if the agents' versions have not been read from the tree yet. The caller must
- * then not use `found`. */
-bool dns_spelling_apply(struct managed_pool *mp, struct server_set known, struct server_set *found);
+ * now. */
+void dns_spelling_apply(struct managed_pool *mp, struct server_set known, struct server_set *found);
 
 #endif

@@ -118,7 +118,6 @@ void options_set_servers(struct managed_pool *mp, struct server_set servers)
 bool options_fit_to_hosts(struct managed_pool *mp, const struct pool_spec *current)
 {
 	struct spec *spec = mp->options->spec;
-	if (!spec->has_default_transactions && !older_host_new_value(spec, current)) return true;
 	if (!mp->c->knows_releases) return false;
 	if (spec->has_default_transactions)
 		spec->topology->pools[0].transactions =
@@ -232,10 +231,6 @@ void options_chain_policy(struct managed_pool *mp, struct chain *chain, const st
 {
 	char path[STORE_PATH_MAX];
 	json_t *doc = spec_to_policy(s);
-	/* The ring has them. A coordinator that cannot read the policy would eject no server. */
-	json_object_del(doc, "gutter_ms");
-	json_object_del(doc, "gutter_on_hangup");
-	json_object_del(doc, "broadcast_scripts");
 	char *text = yaml_json_take(doc, JSON_COMPACT | JSON_SORT_KEYS);
 	ring_body_hash(slice_of(text), next->policy);
 	pool_path(path, mp->name, "policies/%s", next->policy);

@@ -346,7 +346,6 @@ static void check_memory(const struct target_question *q, struct target_answer *
 	const struct peak_question question = { .from = q->ring,
 						.to = q->next,
 						.is_store = is_store(q),
-						.has_old_proxies = !q->has_checkpoints,
 						.memory_of = memory_of,
 						.ctx = &facts };
 	peaks_find(&question, &peaks);

@@ -35,7 +35,6 @@ struct target_question {
 	 * not keep keys as well. */
 	const json_t *has_data, *had_data, *discard;
 	bool accept_worse;
-	bool has_checkpoints; /* see struct jobs_plan */
 };
 
 struct target_answer {

@@ -14,6 +14,7 @@
 #include "agent/ctl/spec/routes_write.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/spec/unlisted_replicas.h"
+#include "agent/view/older_host.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
@@ -44,13 +45,17 @@ static void imports_fini(struct import_list *all)
 	json_decref(all->before.all);
 }
 
-static enum ctl_exit import_check_replicas(const struct import *in)
+static enum ctl_exit import_check_new(struct ctl *c, const struct import *in)
 {
 	struct spec *spec = NULL;
 	struct config_issues issues;
+	struct older_host older;
 	struct err_at at;
+	const enum store_rc rc = older_host_read(c->client, &older);
+	if (rc != STORE_OK) return ctl_exit_of(rc, "agents");
 	spec_parse(in->text.p, in->text.n, in->name, in->name, &spec, &issues);
-	const bool is_good = spec == NULL || unlisted_replicas_check(NULL, spec->pool, &at);
+	const bool is_good = spec == NULL || (older_host_allows(&older, spec, NULL, &at) &&
+					      unlisted_replicas_check(NULL, spec->pool, &at));
 	if (!is_good) ctl_say("%s: %s: %s", in->name, at.where, at.why);
 	config_issues_fini(&issues);
 	spec_free(&spec);
@@ -63,7 +68,7 @@ static enum ctl_exit import_check(struct ctl *c, struct import *in, bool updates
 	struct pool_view now;
 	enum store_rc rc = view_read(c->client, in->name, VIEW_SPEC | VIEW_STATE, &now);
 	enum ctl_exit e = rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, in->name);
-	if (e == CTL_OK && now.spec_node.rc != STORE_OK) e = import_check_replicas(in);
+	if (e == CTL_OK && now.spec_node.rc != STORE_OK) e = import_check_new(c, in);
 	if (e == CTL_OK && now.spec_node.rc != STORE_OK && in->wants_gutter)
 		e = gutter_default_add(c, in->name, &in->text);
 	if (e == CTL_OK && now.spec_node.rc == STORE_OK) {

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "agent/change/new_addresses.h"
-#include "agent/change/older_host.h"
+#include "agent/view/older_host.h"
 #include "agent/change/reach.h"
 #include "agent/change/single_change.h"
 #include "agent/ctl/args.h"
@@ -117,23 +117,13 @@ static void check_shrink(const struct pool_view *now, const struct spec *wanted,
 static enum ctl_exit check_hosts(struct ctl *c, const struct pool_view *now,
 				 const struct spec *wanted, struct config_issues *issues)
 {
-	struct older_host found = { 0 };
-	struct client_names agents;
+	struct older_host found = { .kind = OLDER_HOST_FOUND };
 	struct err_at at;
-	const char *value = older_host_new_value(wanted, view_goal(now));
-	if (value == NULL) return CTL_OK;
-	const enum store_rc rc = client_list(c->client, "agents", CLIENT_ONCE, &agents);
-	for (uint32_t i = 0; i < agents.count; i++) {
-		char path[STORE_PATH_MAX];
-		snprintf(path, sizeof(path), "agents/%.255s", agents.names[i]);
-		struct client_node n = client_get(c->client, path, CLIENT_ONCE);
-		if (n.rc == STORE_OK)
-			older_host_check(&found, agents.names[i], (struct slice){ n.data, n.n });
-		client_node_fini(&n);
-	}
-	client_names_fini(&agents);
-	if (!older_host_allows(&found, value, &at)) issues_add(issues, &at);
-	return rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, "agents");
+	/* Most edits go on with any host, and a fleet may have thousands to read. */
+	if (older_host_allows(&found, wanted, view_goal(now), &at)) return CTL_OK;
+	const enum store_rc rc = older_host_read(c->client, &found);
+	if (!older_host_allows(&found, wanted, view_goal(now), &at)) issues_add(issues, &at);
+	return ctl_exit_of(rc, "agents");
 }
 
 enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slice text,

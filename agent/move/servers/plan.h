@@ -42,7 +42,7 @@ struct mover_limits {
 	uint32_t next_keys_per_s; /* MOVER_MOVE: of a cache's sweep; only for the estimate */
 	bool accepts_unprotected; /* keys also move to a primary that has no replica in step */
 	bool accepts_unsaved;	  /* a target that refuses BGSAVE counts as saved */
-	bool may_checkpoint;	  /* a store's move, and no proxy is too old: chores/checkpoint.h */
+	bool may_checkpoint;	  /* a storage pool's move: chores/checkpoint.h */
 };
 
 struct mover_plan {

@@ -14,8 +14,6 @@
 enum { DOUBT_CHARS = 8 };
 #define DOUBT_ALL "*"
 
-enum { FORMAT_MEMORY = 2, FORMAT_UNSWEPT = 3, FORMAT_REPLICAS = 4, FORMAT_SINGLE = 5 };
-
 /* --- tables -------------------------------------------------------------------------------- */
 
 static bool ring_set(void *field, const struct node *value, char *why, size_t cap)
@@ -110,7 +108,6 @@ static const struct setting memory_items[] = {
 	{ .key = "unswept_by_returns", .type = SETTING_BOOL, FIELD(unswept_by_returns), .def = "false",
 	  .late = true },
 	{ .key = "replicas", .type = SETTING_BOOL, FIELD(replicas), .def = "false", .late = true },
-	{ .key = "single", .type = SETTING_BOOL, FIELD(single), .def = "false", .late = true },
 };
 #undef FIELD
 
@@ -261,13 +258,6 @@ static json_t *transition_to_json(const struct state_transition *t)
 	return out;
 }
 
-static uint32_t lowest_format(const struct pool_state *s)
-{
-	if (s->single) return FORMAT_SINGLE;
-	if (s->replicas) return FORMAT_REPLICAS;
-	return s->unswept[0] ? FORMAT_UNSWEPT : FORMAT_MEMORY;
-}
-
 /* NULL: a text is not UTF-8. */
 static json_t *state_to_json(const struct pool_state *s, enum detail detail)
 {
@@ -276,7 +266,7 @@ static json_t *state_to_json(const struct pool_state *s, enum detail detail)
 	int failed = json_object_update(out, memory);
 	json_decref(memory);
 	if (s->format <= POOL_STATE_FORMAT)
-		failed |= json_object_set_new(out, "format", json_integer(lowest_format(s)));
+		failed |= json_object_set_new(out, "format", json_integer(POOL_STATE_FORMAT));
 	if (detail == DETAIL_LEAST && s->unswept[0])
 		failed |= json_object_set_new(out, "unswept", json_string(DOUBT_ALL));
 	for (uint32_t i = 0; i < s->ejected_count; i++)

@@ -20,9 +20,7 @@
 #define POOL_STATE_BYTES_MAX 2048
 
 /* The highest format that this program knows. A coordinator must not write a state that has a
- * higher format: it would drop fields that it does not know. Agents may follow such a state. A
- * state is written in the lowest format that has its fields, so that older coordinators can go on
- * from it. */
+ * higher format: it would drop fields that it does not know. Agents may follow such a state. */
 enum { POOL_STATE_FORMAT = 5 };
 
 enum { STALE_DATA_MAX = 128, UNSWEPT_MAX = 256 };
@@ -67,19 +65,14 @@ struct pool_state {
 	char spec_sum[17];   /* of the text of the spec that was taken up last: in a copied tree
 			      * modification ids mean nothing; "": not known                     */
 	char stale_data[STALE_DATA_MAX + 1]; /* see pool_state_doubt(); "": nothing  */
-	/* A store whose servers have all been given their label. An older coordinator drops this
-	 * field, and a newer one writes it again. */
+	/* A store whose servers have all been given their label. */
 	bool labelled;
 	/* Since format 3. */
 	char unswept[UNSWEPT_MAX + 1]; /* see pool_state_add_unswept(); "": no server */
-	/* All old copies are of keys of the servers in verdict_regained(). An older coordinator
-	 * drops this field; then they may be of any keys. */
+	/* All old copies are of keys of the servers in verdict_regained(). */
 	bool unswept_by_returns;
 	/* Since format 4. */
 	bool replicas; /* one of its rings has settings for replicas */
-	/* Since format 5. An older coordinator cannot read such a ring, and would promote no
-	 * replica. The format makes it resign. */
-	bool single; /* its ring has `distribution: single` */
 };
 
 /* ERR_INVALID with a JSON path in *where_out (may be NULL) for anything that is not a whole state

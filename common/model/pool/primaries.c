@@ -67,7 +67,7 @@ static void parse_traits(const json_t *doc, struct copy_traits *out)
 			out->eviction = (enum eviction)i;
 }
 
-/* Parse the optional members, which release 0.2.0 does not know. */
+/* Parse the optional members. */
 static void parse_proof(const json_t *doc, struct primary_record *out)
 {
 	const json_t *cutoff = json_object_get(doc, "cutoff"), *value;

@@ -17,9 +17,8 @@
  * The invariant: unless `alone` is set, each acknowledged write is on one of the followers. Only
  * the coordinator writes the node, by compare-and-set, and each write raises `serial`.
  *
- * A record may have more members than the example shows: see struct primary_record. A coordinator
- * of release 0.2.0 does not know these further members, and drops them when it writes the node.
- * That is safe, because a newer coordinator treats a missing member as "not known".
+ * A record may have more members than the example shows: see struct primary_record. A missing
+ * member means "not known".
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: struct primaries owns its records until primaries_fini(). A record has no pointers.
@@ -126,7 +125,7 @@ struct primary_record {
 	 * So an instance at or beyond `cutoff` has every write that those replicas have.
 	 * cutoff.term is 0 if the cutoff is not known. */
 	struct data_position cutoff;
-	/* True if some writers, such as proxies of release 0.2.0, do not raise the progress
+	/* True if some writers, such as clients without a proxy, do not raise the progress
 	 * counter. Two instances at the same position may then have different data. */
 	bool has_uncounted_writes;
 	struct data_gap gaps[PRIMARIES_GAPS_MAX]; /* the oldest first */

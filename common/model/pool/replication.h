@@ -16,7 +16,7 @@
 
 /* The progress counter (REDIS_PROGRESS_KEY) grows with writes, and shows which instance has the
  * newest data. The coordinator initializes the counter to at least PROGRESS_MIN. But if a flush has
- * deleted the counter, or if the coordinator runs release 0.2.0, the counter starts from zero. So a
+ * deleted the counter, the counter starts from zero. So a
  * value below PROGRESS_MIN says nothing about how new the data is. */
 #define PROGRESS_MIN 1000000000000000
 

@@ -204,8 +204,7 @@ static inline const struct server_spec *pool_spec_doubled(const struct pool_spec
 
 /* How the lists `lost` and `ejected` name `s`, a server of either ring; `ring` is the old one. A
  * name that gets another address stands for two machines: the plain name is the old one, and "NAME
- * (new address)" is the new one. Older programs find no server of that name, and go on waiting for
- * the machine. The result may be `room`. */
+ * (new address)" is the new one. The result may be `room`. */
 enum { LOST_ENTRY_MAX = 300 };
 const char *lost_entry(const struct pool_spec *ring, const struct server_spec *s,
 		       char room[LOST_ENTRY_MAX]);

@@ -61,7 +61,7 @@ struct transition {
 };
 
 extern const struct settings transition_rules_settings; /* struct transition_rules */
-/* Without `after_restart` while that is false: proxies of 0.3.0 refuse it. */
+/* Without `after_restart` while that is false. */
 json_t *transition_rules_to_json(const struct transition_rules *rules);
 
 /* "hold-r"; NULL for a value that is no phase. */

@@ -31,9 +31,6 @@
  * If a server refuses BGSAVE, we continue as if it had saved. deploy/doc/reference/servers.md
  * documents this limitation.
  *
- * Proxies up to 0.3.0 do not send the id of the records in a storage pool, so the target cannot
- * refuse their outdated dumps. There must be no checkpoint while such a proxy runs.
- *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
  * Errors:    as in redis_import.h.

@@ -106,6 +106,7 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	    "boot_id", p->boot_id, "client_name", p->client_name, "started_us",
 	    (json_int_t)p->process.started_us, "threads", (int)p->worker_count, "listeners",
 	    listeners_to_json(&p->listeners), "topology", topology_state(p));
+	/* An agent of 0.6.0 needs these members. */
 	json_object_set_new(*result_out, "takes_labelled", json_true());
 	json_object_set_new(*result_out, "takes_changes", json_true());
 	json_object_set_new(*result_out, "ring_format", json_integer(RING_BODY_FORMAT));
@@ -247,7 +248,7 @@ static enum err control_put_in_force(struct proxy *p, const json_t *params, cons
 	    e == ERR_NONE && labelled_set(&p->labelled, t->lineage, labelled);
 	if (e != ERR_NONE || again) {
 		topology_free(&t);
-		/* An older agent or an older proxy had this version without the names. */
+		/* The names can change while the version stays. */
 		if (other_labelled) proxy_save(p);
 		if (other_labelled) e = proxy_publish(p, where_out);
 	} else {

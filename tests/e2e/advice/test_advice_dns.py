@@ -8,7 +8,6 @@ from harness.checkers.advice import Operator, Site, enters
 from harness.env import wait_for
 from harness.pools.dns_pool import needs_root
 from harness.pools.headless import Headless, HeadlessSite, keep_reading, page_of
-from harness.processes.last_release import programs_of
 from harness.processes.proxy import Proxy
 from harness.processes.servers import Redis
 
@@ -47,23 +46,6 @@ def test_a_pool_that_gives_up_dns_is_advised_to_replace(world):
     site.ctl("pool", "set", "p", "dns=", "confirm_shrink_to=3",
              f"servers={json.dumps([server.text for server in site.pods.servers])}")
     site.wait_text("twinringctl replace p", read=lambda: site.here("top", "--once"))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("older", ["agent", "proxy"])
-def test_beside_an_older_program(world, older):
-    """Nobody tells the screen whether the pool has `dns`."""
-    program = programs_of("0.5.0") / f"twinring-{older}"
-    site = HeadlessSite(world, Headless(world))
-    site.proxy.kill()
-    site.agent.kill()
-    process = getattr(site, older)
-    process.argv = [program if str(word).endswith(program.name) else word for word in process.argv]
-    site.agent.launch()
-    site.proxy.launch()
-    with_dead_server(world, site)
-    said = site.wait_text("start it again", read=lambda: site.here("top", "--once"))
-    assert "gone for good" not in said
 
 
 def test_a_pool_in_a_proxys_own_file(world):

@@ -76,10 +76,9 @@ def test_two_addresses_in_a_store(world):
     site.check()
 
 
-@pytest.mark.parametrize("command", ["expand", "server add"])
-def test_two_addresses_in_a_script(operator, addresses, command):
+def test_two_addresses_in_a_script(operator, addresses):
     a, b = addresses[:2]
-    said = operator.ctl(*command.split(), "p", a, b)
+    said = operator.ctl("expand", "p", a, b)
     assert servers_of(operator)[a] == b
     operator.follow("UNDO_EXPAND", said)
     operator.follow("ADD_EACH_ADDRESS", said)

@@ -194,7 +194,7 @@ def test_a_host_without_a_map_is_named(world, cluster):
     site.start().proxy("p")
     site.wait_text(SUM)
     report = {"has_map": False, "trouble": "no route to host"}
-    site.write("agents/web7", json.dumps({"ring_format": 4, "clusters": {"p": report}}))
+    site.write("agents/web7", json.dumps({"clusters": {"p": report}}))
     assert site.pool("p")["health"]["word"] != "DEGRADED"  # the host is silent
     site.write("live/web7", "")
     site.wait_text("DEGRADED  host web7 has no map of the Cluster's slots: no route to host")

@@ -132,7 +132,6 @@ def test_commands_for_servers_name_the_clusters_own_tools(world):
             (["shrink", "p", seed.text], "del-node"),
             (["replace", "p", seed.text, "127.0.0.1:1"], "CLUSTER FAILOVER"),
             (["reweight", "p", seed.text, "2"], "--cluster-weight"),
-            (["server", "add", "p", "127.0.0.1:1", "new"], "add-node"),
             (["server", "rename", "p", seed.text, "new"], "announces"),
             (["server", "eject", "p", seed.text], "finds failed nodes"),
             (["server", "pin", "p", seed.text], "finds failed nodes"),
@@ -192,17 +191,6 @@ def test_a_cache_of_cluster_nodes_is_told_the_option_and_takes_it(world, cluster
     with proxy.raw() as c:
         assert c.resp("SET", key, "v") == b"+OK\r\n"
     assert site.pool("p")["ejected"] == []
-
-
-def test_old_programs_keep_it_out_of_the_tree(world):
-    site = ClusterSite(world)
-    wanted = seeded("cache", Seed(world))
-    site.write("agents/web7", json.dumps({"host": "web7", "ring_format": 3, "proxies": []}))
-    why = "too old for 'distribution: redis_cluster': agent web7"
-    assert why in site.add("p", wanted, expect=REFUSED).stderr
-    site.write("pools/p/spec", json.dumps(wanted))
-    site.start().wait_text(why)
-    assert not site.exists("pools/p/state")
 
 
 def test_it_is_no_copy_and_no_failover_pool(world):

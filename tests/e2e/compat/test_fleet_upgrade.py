@@ -16,7 +16,7 @@ from harness.env import wait_for
 from harness.pools.gutter import Client
 from harness.pools.promotions import OK, CountingWriter, Fleet
 from harness.processes.agent import AGENT, spec
-from harness.processes.last_release import COMMITS, programs_of
+from harness.processes.last_release import LAST_VERSION, programs_of
 from harness.processes.servers import start_all
 from harness.processes.successor import reaper, take_over  # noqa: F401
 
@@ -50,7 +50,6 @@ class Host:
         take_over(self.world, self.proxy)
         self.agent.stop()
         self.agent.launch()
-        # Until the next release, today's programs have the version number of the last one.
         assert os.path.samefile(f"/proc/{self.proxy.hello()['pid']}/exe", self.proxy.argv[0])
 
 
@@ -111,9 +110,8 @@ class OldFleet(Fleet):
 
 
 @in_each_order
-@pytest.mark.parametrize("version", COMMITS)
-def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, plane, version, order):
-    fleet = OldFleet(world, plane, programs_of(version))
+def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, plane, order):
+    fleet = OldFleet(world, plane, programs_of(LAST_VERSION))
     first, second, third = (fleet.hosts[i] for i in order)
     fleet.copies["s2"] = start_all([fleet.unstarted_redis() for _ in range(2)])
     fleet.begin_change()
@@ -163,13 +161,12 @@ def give_a_gutter(world, plane, protocol, servers, hosts):
 
 @in_each_order
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
-@pytest.mark.parametrize("version", ["0.3.0", "0.4.0", "0.5.0"])
-def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, version, protocol, order):
+def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, protocol, order):
     """A paused server keeps its values, which clients overwrite at other servers meanwhile. The
     first server is ejected twice, so those other servers could have old values, too."""
     servers = getattr(world, protocol)(3)
     plane.set_spec(spec(protocol, servers, transition="two_ring", timeout_ms=500))
-    hosts = start_hosts(world, plane, programs_of(version), nanny=True)
+    hosts = start_hosts(world, plane, programs_of(LAST_VERSION), nanny=True)
     load = Load(world, protocol, [host.proxy for host in hosts], {"REGISTER": 2000}, rate=1000,
                 reads=70, deletes=5, conns=5).go()
 
@@ -195,15 +192,14 @@ def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, version, pr
 
 @in_each_order
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
-@pytest.mark.parametrize("version", ["0.5.0"])
-def test_a_cache_is_upgraded_while_deletes_are_pending(world, plane, version, protocol, order):
+def test_a_cache_is_upgraded_while_deletes_are_pending(world, plane, protocol, order):
     """Each old proxy has deletes for an unreachable server. Two of them pass these on to today's
     proxy, and the third stays old. The server returns without stale values, and is still warm."""
     servers = getattr(world, protocol)(3)
     relay = world.relay(servers[0].addr)
     plane.set_spec(spec(protocol, [relay, *servers[1:]], transition="two_ring", gutter_ms=3600000,
                         health={"probe": "none"}))  # an ejection would hide the gutter
-    hosts = start_hosts(world, plane, programs_of(version))
+    hosts = start_hosts(world, plane, programs_of(LAST_VERSION))
 
     def client(target):
         return world.add(Client(target.raw(), protocol))

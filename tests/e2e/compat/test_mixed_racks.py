@@ -3,23 +3,21 @@
 import pytest
 
 from harness.checkers.healing import (OK, allow_mends, each, empty, known_keys, notes, refuse_mends,
-                                      wait_equal, wait_healed, wait_reported, wait_whole)
+                                      wait_equal, wait_healed, wait_whole)
 from harness.clients.wire import bulk
 from harness.env import wait_for
 from harness.pools.dynomite import Cluster, wait_linked
-from harness.processes.last_release import programs_of
+from harness.processes.last_release import LAST_VERSION, programs_of
 
 pytestmark = pytest.mark.slow
-each_version = pytest.mark.parametrize("version", ["0.3.0", "0.4.0", "0.5.0"])
-each_version_with_proof = pytest.mark.parametrize("version", ["0.4.0", "0.5.0"])
 
 
-def mixed(world, version, old, **options):
-    """Three racks. The nodes with the numbers `old` run that version."""
+def mixed(world, old, **options):
+    """Three racks. The nodes with the numbers `old` run the last release."""
     cluster = Cluster(world, [1, 1, 1], start=False, **options)
     (world.dir / "old").mkdir()
     program = world.dir / "old" / "dynomite"
-    program.symlink_to(programs_of(version) / "twinring-proxy")
+    program.symlink_to(programs_of(LAST_VERSION) / "twinring-proxy")
     for number in old:
         cluster.nodes[number].proxy.argv[0] = str(program)
     for node in cluster.nodes:
@@ -34,9 +32,9 @@ def upgrade(cluster, node):
     node.start()
 
 
-def upgraded_with_a_note(world, version):
+def upgraded_with_a_note(world):
     """The third rack has missed a write, and then all nodes were upgraded."""
-    cluster = mixed(world, version, old=(0, 1, 2))
+    cluster = mixed(world, old=(0, 1, 2))
     first, second, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "k", "old")
@@ -49,21 +47,12 @@ def upgraded_with_a_note(world, version):
     return cluster
 
 
-@each_version_with_proof
-def test_an_upgrade_mends_by_notes_with_proof(world, version):
-    wait_healed(upgraded_with_a_note(world, version), ("GET", "k"), b"new")
+def test_an_upgrade_mends_by_notes_with_proof(world):
+    wait_healed(upgraded_with_a_note(world), ("GET", "k"), b"new")
 
 
-def test_an_upgrade_reports_the_notes_and_no_copy_loses_a_write(world):
-    cluster = upgraded_with_a_note(world, "0.3.0")
-    wait_reported(cluster, ["k"])
-    assert cluster.stored(b"k") == [b"new", b"new", b"old"]
-    assert world.add(cluster.nodes[2].raw()).resp("GET", "k") == bulk(b"new")
-
-
-@each_version
-def test_an_old_node_yields_by_the_notes_of_new_ones(world, version):
-    cluster = mixed(world, version, old=(2,))
+def test_an_old_node_yields_by_the_notes_of_new_ones(world):
+    cluster = mixed(world, old=(2,))
     first, _, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "k", "old")
@@ -81,9 +70,8 @@ def test_an_old_node_yields_by_the_notes_of_new_ones(world, version):
 
 
 @pytest.mark.parametrize("emptied", [0, 2], ids=["old", "new"])
-@each_version
-def test_an_empty_store_is_filled(world, version, emptied):
-    cluster = mixed(world, version, old=(0, 1))
+def test_an_empty_store_is_filled(world, emptied):
+    cluster = mixed(world, old=(0, 1))
     world.add(cluster.nodes[0].raw()).resp("MSET", "a", 1, "b", 2)
     wait_equal(cluster)
     empty(cluster.nodes[emptied])
@@ -93,9 +81,8 @@ def test_an_empty_store_is_filled(world, version, emptied):
 
 @pytest.mark.parametrize("old, successor", [((0,), "dynomite"), ((), "old/dynomite")],
                          ids=["upgrade", "downgrade"])
-@each_version_with_proof
-def test_the_other_release_mends_by_the_journal_of_a_crash(world, version, old, successor):
-    cluster = mixed(world, version, old, cuttable="all", timeout_ms=20000)
+def test_the_other_release_mends_by_the_journal_of_a_crash(world, old, successor):
+    cluster = mixed(world, old, cuttable="all", timeout_ms=20000)
     first, _, away = cluster.nodes
     c = world.add(first.raw())
     c.resp("SET", "k", "old")

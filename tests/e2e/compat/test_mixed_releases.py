@@ -1,21 +1,20 @@
-"""The programs of an earlier release begin a ring change, and move keys together with today's."""
+"""The programs of the last release begin a ring change, and move keys together with today's."""
 
 import pytest
 
-from harness.checkers.advice import Operator
 from harness.checkers.sample_memcached import MemcachedSample
 from harness.checkers.sample_redis import RedisSample
 from harness.clients.wire import decode
 from harness.pools.operated import OperatedPool
-from harness.processes.last_release import COMMITS, programs_of
+from harness.processes.last_release import LAST_VERSION, programs_of
 
 pytestmark = pytest.mark.slow
 PATIENCE_S = 60
 
 
-@pytest.fixture(scope="module", params=COMMITS)
-def released(request):
-    return programs_of(request.param)
+@pytest.fixture(scope="module")
+def released():
+    return programs_of(LAST_VERSION)
 
 
 def begin(pool, new):
@@ -91,23 +90,6 @@ def test_a_proxy_finishes_the_half_copies_of_the_other_release(world, released, 
     assert new.call("XRANGE", "stream", "-", "+") == entries
 
 
-def test_local_cache_is_refused_until_all_programs_are_upgraded(world):
-    pool = OperatedPool(world, "redis", world.redis(1), mode="storage",
-                        programs=programs_of("0.2.0"))
-    operator = Operator(world, f"file:{pool.tree}")
-
-    def switch_on(*options):
-        return operator.ctl("pool", "set", "p", "local_cache={}", *options, expect=None)
-
-    assert "too old for 'local_cache': agent " in switch_on()
-    pool.upgrade(pool.agent)
-    operator.wait_text("too old for 'local_cache': proxy ", read=lambda: switch_on("--dry-run"))
-    for proxy in pool.proxies:
-        pool.upgrade(proxy)
-    operator.wait_text("p: changed", read=switch_on)
-    pool.wait(lambda: "local_cache" in pool.proxies[0].shown()["pools"]["p"], "the option")
-
-
 def test_a_cas_token_of_the_other_release_is_never_taken_wrongly(world, released):
     pool = OperatedPool(world, "memcached", world.memcached(24), programs=released)
     pool.upgrade(pool.proxies[1])
@@ -129,26 +111,3 @@ def test_a_cas_token_of_the_other_release_is_never_taken_wrongly(world, released
             assert not stores(writer, key, outdated)
             assert stores(writer, key, token(reader, key)) == (token(old, key) < 1 << 63)
             assert stores(writer, key, token(writer, key))
-
-
-@pytest.mark.parametrize("joins", ["proxy", "host"])
-def test_old_programs_join_a_change_that_a_restart_has_paused(world, released, joins):
-    old, new = (world.redis(1, options=["--dbfilename", name])[0] for name in ("a.rdb", "b.rdb"))
-    pool = OperatedPool(world, "redis", [old], mode="storage", moving={"keys_per_s": 1})
-    keys = [b"k%d" % i for i in range(200)]
-    world.add(pool.proxies[0].raw()).resp_all([("SET", key, key) for key in keys])
-    pool.begin("replace", "p", "s0", new.text)
-    pool.wait_phase("dual")
-    assert old.call("SAVE") == b"+OK\r\n"
-    old.kill()
-    old.restart()
-    pool.wait(lambda: pool.transition().get("paused"), "the pause")
-    assert '"after_restart":true' in (pool.tree / "pools/p/state").read_text().replace(" ", "")
-    for process in [pool.proxies[1]] if joins == "proxy" else [pool.agent, pool.proxies[1]]:
-        pool.run_as(process, released)
-    pool.ctl("transition", "resume", "p")
-    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
-    pool.wait_at_rest()
-    assert "after_restart" not in pool.agent.log()
-    for proxy in pool.proxies:
-        assert decode(world.add(proxy.raw()).resp("MGET", *keys)) == keys

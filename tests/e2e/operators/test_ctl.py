@@ -97,15 +97,6 @@ def test_a_mistyped_command_is_recognized(files, typed, meant):
     assert f"did you mean '{meant}'?" in files.err(*typed, expect=USAGE)
 
 
-@pytest.mark.parametrize("before,now", [
-    ("server add", "expand"), ("server remove", "shrink"), ("server move", "replace"),
-    ("server reweight", "reweight"), ("proxy forget", "agent deregister")])
-def test_an_older_name_is_not_listed(files, before, now):
-    assert before not in [" ".join(words_of(c)) for c in COMMANDS]
-    assert now in [" ".join(words_of(c)) for c in COMMANDS]
-    assert f"usage: twinringctl {before} " in files.err(*before.split(), expect=USAGE)
-
-
 def test_a_tree_that_does_not_exist_is_said_to_be_missing(tree):
     for args in (["status"], ["pool", "list"], ["log"], ["expand", "p", "127.0.0.4:1", "s4"]):
         assert "there is no tree of Twinring" in tree.err(*args, expect=REFUSED)

@@ -55,14 +55,6 @@ def test_a_server_from_dns_keeps_its_pin(tree):
     assert stored(tree)["pins"] == {"10.0.0.1:11211": "out"}
 
 
-def test_an_older_host_does_not_cost_the_pool_its_gutter(tree):
-    apply(tree, {"servers": SERVERS})
-    tree.apply("p")
-    tree.write("agents/old", json.dumps({"host": "web7", "ring_format": 5, "proxies": []}))
-    apply(tree, {"servers": SERVERS, "timeout_ms": 300})
-    assert stored(tree)["gutter_ms"] == 60000
-
-
 def test_a_bad_file_changes_nothing(tree):
     apply(tree, {"servers": SERVERS})
     before = stored(tree)

@@ -54,8 +54,7 @@ def answer(request: dict[str, Any], client_name: str) -> bytes:
     result = {"drained": True, **{key: params[key] for key in kept if key in params}}
     if request["method"] == "hello":
         result = {"service": "twinring-proxy", "pid": os.getpid(), "protocol": [1, 1],
-                  "client_name": client_name, "ring_format": 6, "final_dot": True,
-                  "checkpoints": True}
+                  "client_name": client_name}
     return line_of({"id": request["id"], "result": result})
 
 

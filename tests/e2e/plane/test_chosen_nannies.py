@@ -6,7 +6,6 @@ import subprocess
 from harness import env
 from harness.env import scaled, wait_for
 from harness.processes.agent import HEALTH, spec
-from harness.processes.last_release import programs_of
 
 WARNING = "warning: no agent is a nanny"
 
@@ -85,22 +84,6 @@ def test_a_fresh_nanny_has_no_vote_before_it_has_an_opinion(world, plane):
     assert not nannies(plane) and "once they have probed every server" in status(plane)
     servers[0].resume()
     wait_nannies(plane, agent)
-
-
-def test_it_begins_when_no_agent_is_older(world, plane):
-    plane.set_spec(spec("memcached", world.memcached(2)))
-    host = plane.agent_unstarted(nanny=None, coordinator=False)
-    program, host.argv[0] = host.argv[0], programs_of("0.4.0") / "twinring-agent"
-    host.launch()
-    wait_for(lambda: host.id in plane.names("agents"), 30, "its registration")
-    new = plane.agent(nanny=None)
-    plane.wait_status("ok")
-    assert f"{WARNING}, so no failing server is ejected. Upgrade host {host.id}" in status(plane)
-    assert plane.read("lock/nannies") is None
-    host.stop()
-    host.argv[0] = program
-    host.launch()
-    wait_nannies(plane, host, new)
 
 
 def test_status_warns_if_all_say_false(world, plane):

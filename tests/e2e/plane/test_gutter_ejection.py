@@ -12,7 +12,6 @@ from harness.env import wait_for
 from harness.pools.gutter import key_at
 from harness.pools.promotions import info
 from harness.processes.agent import spec
-from harness.processes.last_release import programs_of
 from harness.processes.servers import AUTH, redis_without
 
 HOUR_MS = 3600000
@@ -23,8 +22,7 @@ both = pytest.mark.parametrize("protocol", ["memcached", "redis"])
 class Site:
     """A cache of three servers. The first, s0, is behind a relay."""
 
-    def __init__(self, world, plane, protocol="memcached", agent=None, old_coordinator=False,
-                 servers=None, **options):
+    def __init__(self, world, plane, protocol="memcached", agent=None, servers=None, **options):
         self.plane, self.servers = plane, servers or world.servers(protocol, 3)
         if protocol == "redis":
             # A nanny assumes a restart if its first probe times out and Redis has only just
@@ -35,11 +33,6 @@ class Site:
         self.spec = spec(protocol, [self.relay, *self.servers[1:]],
                          **{"health": QUICK, "ejection": {}, "gutter_ms": HOUR_MS, **options})
         plane.set_spec(self.spec)
-        if old_coordinator:
-            old = plane.agent()
-            old.stop()
-            old.argv[0] = programs_of("0.5.0") / "twinring-agent"
-            old.launch()
         self.agent = plane.agent(nanny=True, **(agent or {}))
         plane.wait_status("ok")
         wait_for(lambda: self.relay.accepted and self.plane.names("lock/nanny"), 20, "a probe")
@@ -104,7 +97,7 @@ def test_it_is_ejected_after_gutter_ms(world, plane, protocol):
 def test_suspecting_proxies_do_not_hasten_it(world, plane):
     site = Site(world, plane)
     for i in range(5):
-        plane.put(f"agents/web{i}", {"rack": f"rack{i}", "ring_format": 6})
+        plane.put(f"agents/web{i}", {"rack": f"rack{i}"})
         plane.put(f"pools/p/suspects/s0/web{i}", {"address": site.relay.text})
     site.fall_silent()
     site.servers[1].kill()
@@ -116,7 +109,7 @@ def test_a_server_that_answers_again_is_not_ejected_by_its_old_vote(world, plane
     site.fall_silent()
     site.relay.down.flow()
     wait_for(lambda: site.vote().get("presumed"), 20, "an answer")
-    plane.put("agents/web7", {"ring_format": 5})
+    plane.put("agents/web7", {"exports": {"p": True}})
     site.servers[1].kill()
     site.wait_ejected("s1")
 
@@ -279,19 +272,6 @@ def test_one_nanny_that_sees_such_a_restart_needs_no_majority(world, plane):
     assert len(plane.decided("ejected", "s0")) == 1
 
 
-def test_a_redis_does_not_wait_for_a_host_that_reports_no_failed_requests(world, plane):
-    site = Site(world, plane, "redis")
-    site.fall_silent()
-    plane.put("agents/web7", {"ring_format": 6})
-    site.wait_ejected("s0")
-
-
-def test_the_coordinator_of_the_last_release_does_not_wait_for_a_redis(world, plane):
-    site = Site(world, plane, "redis", agent={"coordinator": False}, old_coordinator=True)
-    site.fall_silent()
-    site.wait_ejected("s0")
-
-
 def grow(site):
     grown = json.loads(json.dumps(site.spec))
     grown["servers"].append(f"{site.plane.world.memcached()[0].text}:1 s3")
@@ -305,8 +285,8 @@ def answer_with_errors(site):
 
 @pytest.mark.parametrize("event", [
     grow, answer_with_errors, lambda site: site.relay.refuse(),
-    lambda site: site.plane.put("agents/web7", {"ring_format": 5})
-], ids=["keys move", "errors", "the port refuses", "an older host"])
+    lambda site: site.plane.put("agents/web7", {"exports": {"p": True}})
+], ids=["keys move", "errors", "the port refuses", "a host exports the ring"])
 def test_the_wait_ends(world, plane, event):
     site = Site(world, plane, transition="two_ring")
     site.fall_silent()

@@ -4,15 +4,11 @@ import json
 
 import pytest
 
-from harness.env import wait_for
 from harness.pools.operated import OperatedPool
-from harness.processes.agent import FollowingProxy, spec
 from harness.processes.ctl_tree import REFUSED, FileTree
-from harness.processes.last_release import programs_of
 
 SERVERS = ["127.0.0.1:1:1 s1", "127.0.0.2:1:1 s2"]
 REDIS = {"protocol": "redis", "mode": "cache"}
-OLD_HOST = json.dumps({"host": "web7", "ring_format": 5, "proxies": []})
 RACKS = {"main": {"type": "RacksRoute", "children": ["PoolRoute|a", "PoolRoute|b"]}}
 NUTCRACKER = """\
 %s:
@@ -145,26 +141,6 @@ def test_a_rack_that_only_a_route_names_cannot_have_it(tree):
     assert "RacksRoute" in tree.err("pool", "set", "a", "gutter_ms=60000", expect=REFUSED)
 
 
-def test_an_older_host_keeps_a_pool_from_getting_it_and_blocks_no_other_edit(tree):
-    tree("pool", "add", "early", "--from", spec_file(tree, servers=["e:1"]))
-    tree.apply("early")
-    tree.write("agents/web7", OLD_HOST)
-    said = tree.err("pool", "add", "p", "--from", spec_file(tree))
-    assert "gets no gutter" in said and "web7" in said and gutter_of(tree) == 0
-    said = tree.err("pool", "set", "p", "gutter_ms=60000", expect=REFUSED)
-    assert "too old for 'gutter_ms'" in said
-    tree("pool", "set", "early", "timeout_ms=500")
-
-
-def test_the_coordinator_refuses_it_while_an_older_host_is_registered(world, plane):
-    plane.put("agents/web7", OLD_HOST.encode())
-    plane.set_spec(spec("memcached", world.memcached(2), gutter_ms=60000))
-    plane.agent()
-    assert "too old for 'gutter_ms'" in plane.wait_status("rejected")["rejected"]["why"]
-    plane.zk.delete("agents/web7")
-    plane.wait_status("ok")
-
-
 def test_it_changes_live_and_no_key_moves(world):
     pool = OperatedPool(world, "redis", world.redis(2), mode="cache")
     client = world.add(pool.proxies[0].raw())
@@ -175,32 +151,3 @@ def test_it_changes_live_and_no_key_moves(world):
         pool.wait(lambda v=value: served_gutter(pool.proxies[0]) == v, "the new value")
         assert client.resp("GET", "k") == b"$1\r\nv\r\n"
     assert pool.proxies[0].shown()["pools"]["p"]["ring_epoch"] == ring_epoch
-
-
-def test_the_last_release_reads_a_pool_that_has_switched_it_off(world):
-    pool = OperatedPool(world, "redis", world.redis(2), mode="cache", gutter_ms=60000)
-    pool.ctl("pool", "set", "p", "gutter_ms=", "--wait")
-    for process in (*pool.proxies, pool.agent):
-        pool.run_as(process, programs_of("0.4.0"))
-    pool.ctl("pool", "set", "p", "timeout_ms=12345", "--wait")
-    pool.wait(lambda: pool.proxies[0].shown()["pools"]["p"]["timeout_ms"] == 12345, "the edit")
-
-
-def test_an_older_proxy_that_comes_later_serves_the_pool_without_it(world):
-    pool = OperatedPool(world, "redis", world.redis(2), mode="cache", gutter_ms=60000)
-    old = world.add(FollowingProxy(world.dir, "old", pool.agent.run_dir, ["p"], threads=1))
-    old.argv[0] = programs_of("0.4.0") / "twinring-proxy"
-    assert world.add(old.launch().raw()).resp("SET", "k", "v") == b"+OK\r\n"
-    assert [served_gutter(p) for p in (old, pool.proxies[0])] == [0, 60000]
-
-
-def test_an_older_coordinator_that_comes_later_ejects_servers(world, plane):
-    servers = world.memcached(3)
-    plane.set_spec(spec("memcached", servers, gutter_ms=60000))
-    agent = plane.agent(nanny=True)
-    plane.wait_status("ok")
-    agent.stop()
-    agent.argv[0] = programs_of("0.4.0") / "twinring-agent"
-    agent.launch()
-    servers[0].pause()
-    wait_for(lambda: plane.ejected() == {"s0"}, 30, "the ejection")

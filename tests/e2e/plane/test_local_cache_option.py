@@ -86,31 +86,6 @@ def test_on_and_off_while_keys_move(world, protocol, mode, end):
             assert all(b"VALUE" in c.send(b"get %s\r\n" % key).until(b"END\r\n") for key in KEYS)
 
 
-def test_new_options_are_refused_while_an_older_program_is_registered(world):
-    pool = OperatedPool(world, "redis", world.redis(1), mode="storage")
-    operator = Operator(world, f"file:{pool.tree}")
-    old = {"web1": {"ring_format": 3},
-           "web2": {"ring_format": 4, "proxies": [{"name": "app", "ring_format": 3}]}}
-    for host, registration in old.items():
-        (world.dir / host).write_text(json.dumps(registration))
-        (world.dir / host).rename(pool.tree / "agents" / host)
-    for edit in ("local_cache={}", "keys_together=tag", "write_extra_ms=100"):
-        said = operator.ctl("pool", "set", "p", edit, expect=None)
-        assert f"too old for '{edit.split('=')[0]}'" in said and "nothing was changed" in said
-        assert "agent web1" in said and "proxy app of agent web2" in said
-    operator.ctl("pool", "set", "p", "promoted_by=other", "--dry-run")
-
-    # The coordinator also refuses a spec that somebody has written by hand.
-    pool.agent.stop()
-    (pool.tree / "pools/p/spec").write_text(json.dumps({**node(pool, "spec"), "local_cache": {}}))
-    pool.agent.launch()
-    operator.wait_text("too old for 'local_cache'")
-    wait_cache(pool, None)
-    for host in old:
-        (pool.tree / "agents" / host).unlink()
-    wait_cache(pool, DEFAULT)
-
-
 def test_bad_values(world):
     operator, (server,) = new_tree(world), world.redis(1)
     add_pool(operator, server, "local_cache={}")

@@ -457,7 +457,7 @@ def test_the_final_dot_moves_no_key(world, distribution):
 
 
 @needs_root
-def test_servers_keep_their_spelling_and_old_programs_get_no_dot(world):
+def test_servers_keep_their_spelling(world):
     pods = Pods(world, 3)
     pods.scale(1)
     fleet = Fleet(world, pods, transition="instant", dns=None,
@@ -470,15 +470,9 @@ def test_servers_keep_their_spelling_and_old_programs_get_no_dot(world):
         assert [s["host"] for s in ring()] == list(names)
 
     fleet.wait_servers(1)
-    old = fleet.tree / "agents/old"
-    old.write_text('{"version": "0.2.0", "ring_format": 3}')
     fleet.ctl("pool", "set", "p", "servers=", f"dns={json.dumps(QUICK)}")
     pods.scale(2)
-    wait_ring("cache-0.test", "cache-1.test")
-    old.unlink()
-    fleet.proxy.launch()
-    pods.scale(3)
-    wait_ring("cache-0.test", "cache-1.test", "cache-2.test.")
+    wait_ring("cache-0.test", "cache-1.test.")
 
 
 @needs_root

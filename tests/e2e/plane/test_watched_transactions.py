@@ -150,10 +150,10 @@ def test_a_hand_edit_waits_for_an_older_host_until_it_is_deregistered(world, pla
     servers = world.redis(2)
     old = plane.agent_unstarted(id="web2", coordinator=False)
     old.argv[0] = programs_of("0.6.0") / "twinring-agent"
-    old.launch()
-    wait_for(lambda: plane.read("agents/web2"), 30, "the registration")
     plane.set_spec(spec("redis", servers, timeout_ms=20000))
     proxy = plane.proxy(plane.agent(id="web1"))
+    old.launch()
+    wait_in_force([proxy], OLD)
     plane.set_spec(spec("redis", servers, timeout_ms=20000, transactions=NEW))
     assert "agent web2 runs 0.6.0" in plane.wait_status("rejected")["rejected"]["why"]
     assert in_force(proxy) == OLD

@@ -32,7 +32,7 @@ def agent_behind(world, plane, relay, **options):
 
 @pytest.mark.parametrize("count", [400, pytest.param(5000, marks=pytest.mark.slow)])
 def test_hosts_without_a_watch_are_still_heard(world, plane, count):
-    """A pool with replicas makes the coordinator read each host, to find programs that are too old.
+    """The coordinator reads each host, to find an older release.
     The paths of 5000 are more than ZooKeeper takes in one packet."""
     names = [f"host-{i:04}-".ljust(200, "x") for i in range(count)]
     for folder in ("live", "agents"):
@@ -40,8 +40,8 @@ def test_hosts_without_a_watch_are_still_heard(world, plane, count):
         for first in range(0, count, 200):
             with plane.zk.transaction() as batch:
                 for name in names[first:first + 200]:
-                    batch.create(f"{folder}/{name}", b'{"ring_format": 3}')
-    plane.put(f"agents/{names[-1]}", {"ring_format": 1})
+                    batch.create(f"{folder}/{name}", b'{"version": "9.0.0"}')
+    plane.put(f"agents/{names[-1]}", {"version": "0.6.0"})
     plane.set_spec({"protocol": "redis", "mode": "storage", "servers": [Pair(world).entry("s0")]})
     relay = world.relay(plane.ensemble.servers[0].addr)
     agent_behind(world, plane, relay, session_timeout_ms=20000)
@@ -50,9 +50,9 @@ def test_hosts_without_a_watch_are_still_heard(world, plane, count):
     lock = plane.names("lock/coordinator")
     relay.drop_all()
     plane.set_spec(SPEC, "q")
-    wait_for(lambda: plane.state("q"), 30, "the next spec")
+    wait_for(lambda: plane.status("q").get("state") == "rejected", 30, "the next spec")
     wait_for(lambda: plane.status().get("state") == "rejected", 30, "the refusal")
-    plane.put(f"agents/{names[-1]}", {"ring_format": 3})
+    plane.put(f"agents/{names[-1]}", {"version": "9.0.0"})
     wait_for(lambda: plane.status()["state"] != "rejected", 60, "the upgrade to be seen")
     assert plane.names("lock/coordinator") == lock and relay.accepted == 2
 

@@ -4,11 +4,10 @@ import time
 
 import pytest
 
-from harness.env import patience, scaled, wait_for
+from harness.env import patience, scaled
 from harness.faults import netns
 from harness.pools.promotions import OK, Fleet, full_copies
 from harness.processes.agent import Plane
-from harness.processes.last_release import programs_of
 from harness.processes.zookeeper import Ensemble
 
 slow = pytest.mark.slow
@@ -37,28 +36,6 @@ def test_a_slow_script_has_its_effect(world, plane, seconds, busy_after_ms, copi
         fleet.wait_whole()
         assert c.resp("INCR", "runs") == b":2\r\n"
     assert fleet.record()["term"] == term and full_copies(primary) == copies - 1
-
-
-@slow
-def test_a_spec_that_an_older_release_has_applied_gets_the_new_default(world, plane):
-    fleet = Fleet(world, plane, health=OFTEN, timeout_ms=30000).start()
-    agent = fleet.agents[0]
-    agent.stop()
-    new_argv = agent.argv
-    agent.argv = [programs_of("0.3.0") / "twinring-agent", *new_argv[1:]]
-    agent.launch()
-    fleet.write_spec(timeout_ms=29000)
-    wait_for(lambda: "applied" in agent.log().rpartition("twinring-agent 0.3.0")[2], patience(20),
-             "the old coordinator to apply the spec")
-    agent.stop()
-    agent.argv = new_argv
-    agent.launch()
-    wait_for(lambda: "applied" in agent.log().rpartition(" follows ")[2], patience(20),
-             "the new coordinator to apply it again")
-    term = fleet.wait_whole()["term"]
-    with fleet.proxy.raw(timeout=patience(60)) as c:
-        assert c.resp("EVAL", SLOW_SCRIPT, 1, "runs", 3) == b":1\r\n"
-    assert fleet.record()["term"] == term
 
 
 @slow

@@ -117,17 +117,6 @@ def test_bad_edits_are_refused_and_delete_nothing(world):
     assert "no server 's0' in force" in tree.refuses("promote", "p", "s0")
 
 
-def test_programs_that_are_too_old_are_named(world):
-    primary, replica = some_redis(world, 2)
-    tree = Tree(world, [f"{primary.text}:1 s0"])
-    (tree.path / "agents").mkdir(exist_ok=True)
-    (tree.path / "agents/web7").write_text('{"host": "web7", "version": "0.1.0", "proxies": []}')
-    assert "too old for 'replicas': agent web7" in tree.refuses(
-        "replica", "add", "p", "s0", replica.text)
-    assert "too old for 'reads'" in tree.refuses("pool", "set", "p", "reads=near")
-    tree.ctl("pool", "set", "p", "timeout_ms=700")
-
-
 def test_other_edits_keep_racks_and_replicas(world):
     primary, replica, new, newer = some_redis(world, 4)
     tree = Tree(world, [entry("s0", primary, replica)])

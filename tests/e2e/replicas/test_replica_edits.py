@@ -1,6 +1,5 @@
 """Edits of a server's copies move no key; and what else in the agent follows the primary."""
 
-import json
 import subprocess
 
 import pytest
@@ -27,7 +26,7 @@ def test_the_first_replica_comes_and_the_last_one_goes(world, plane):
     store.wait_applied()
     store.wait_protected()
     wait_for(lambda: label_of(second).get("ring") not in (None, "", plain_ring), 10, "a new label")
-    assert plane.state()["format"] == 4 and label_of(second)["term"] >= 1
+    assert plane.state()["replicas"] and label_of(second)["term"] >= 1
     first.kill()
     wait_for(lambda: store.record("s0")["primary"] == second.text, 30, "a promotion")
     store.wait_writes()
@@ -40,7 +39,7 @@ def test_the_first_replica_comes_and_the_last_one_goes(world, plane):
     store.want([shard])
     store.wait_applied()
     store.check()
-    assert no_key_moved(store) and plane.state()["format"] == 2
+    assert no_key_moved(store) and "replicas" not in plane.state()
 
 
 def test_edits_that_would_lose_a_server_are_refused(world, plane):
@@ -150,33 +149,6 @@ def test_nannies_and_files_follow_the_primary_and_votes_eject_nothing(world, pla
     wait_for(lambda: written() == f"{second.text}:1 s0" and not vote(), 20, "the new primary")
     second.kill()
     assert wait_for(vote, 20, "a vote")["address"] == second.text
-
-
-def test_replicas_are_refused_while_a_program_is_too_old(world, plane):
-    """The registrations are those of the last release, and of this agent with an older proxy."""
-    store = Store(world, plane, [1], 1)
-    ours = plane.read(f"agents/{store.agent.id}")
-    assert ours["ring_format"] == ours["proxies"][0]["ring_format"] == 7
-    ring = plane.state()["ring"]
-    old_proxy = {"name": "web", "pid": 7, "version": 1, "state": "drained", "error": ""}
-    plane.put("agents/host1", {"host": "host1", "rack": "", "version": "0.1.0", "topology": 1,
-                               "epoch": 1, "problem": None, "proxies": [old_proxy]})
-    plane.put("agents/host2", {**ours, "proxies": [{**old_proxy, "ring_format": 1}]})
-
-    store.want(store.shards, promoted_by="other")
-    why = store.wait_rejected()
-    assert "too old for 'promoted_by': " in why
-    assert "agent host1" in why and "proxy web of agent host2" in why
-    assert plane.state()["ring"] == ring
-
-    plane.zk.delete("agents/host1")
-    plane.zk.delete("agents/host2")
-    store.wait_applied()
-    state = plane.state()
-    body = json.loads(plane.raw(f"pools/p/rings/{state['ring']}"))
-    # The releases compare 16 digits with this text, and coordinate states up to format 2.
-    assert body["checksum"].startswith("format-3-") and state["format"] == 4
-    store.check()
 
 
 @pytest.mark.slow

@@ -6,7 +6,6 @@ from harness.env import wait_for
 from harness.pools.promotions import Fleet
 from harness.processes.agent import spec
 from harness.processes.ctl import ctl
-from harness.processes.last_release import programs_of
 
 
 def second_pool(fleet, **options):
@@ -27,25 +26,6 @@ def test_a_second_database_is_refused(world, plane, is_edit):
     else:
         second_pool(fleet)
     assert "is used by pool p, too" in plane.wait_status("rejected", "q")["rejected"]["why"]
-
-
-def test_stored_pools_keep_running_with_a_warning(world, plane):
-    fleet = Fleet(world, plane)
-    fleet.write_spec()
-    second_pool(fleet)
-    agent = plane.agent_unstarted()
-    today, agent.argv[0] = agent.argv[0], programs_of("0.5.0") / "twinring-agent"
-    agent.launch()
-    for pool in "pq":
-        plane.wait_status("ok", pool, seconds=30)
-    agent.stop()
-    agent.argv[0] = today
-    agent.launch()
-    second_pool(fleet, timeout_ms=9000)
-    plane.wait_status("ok", "q", seconds=30)
-    for pool, other in ("pq", "qp"):
-        wait_for(lambda: any(f"used by pool {other}, too: a promotion" in text
-                             for text in plane.status(pool)["warnings"]), 20, "the warning")
 
 
 def test_a_recovered_pool_may_share_replicas(world, plane):

@@ -2,7 +2,6 @@
 failover. Our own keys stay in database 0."""
 
 import re
-import subprocess
 from datetime import datetime
 
 import pytest
@@ -10,8 +9,6 @@ import pytest
 from harness.clients.wire import bulk, command, decode
 from harness.env import patience, scaled, wait_for
 from harness.pools.promotions import OK, Fleet, info, label
-from harness.processes.last_release import programs_of
-from harness.processes.proxy import pool
 
 JOBS = [b"job %d" % i for i in range(6)]
 CALM = {"interval_ms": int(scaled(2000)), "timeout_ms": int(scaled(2000))}
@@ -140,7 +137,7 @@ def test_replicas_answer_reads_of_the_clients_database(world, plane):
     wait_for(replica_has_answered_all, patience(20), "reads at the replica")
 
 
-def test_saved_elements_return_to_their_database_and_an_older_proxy_leaves_them(world, plane):
+def test_saved_elements_return_to_their_database(world, plane):
     fleet = start(world, plane, {"shutdown_timeout_ms": 200}, health=CALM,
                   timeout_ms=int(scaled(500)), write_copies_min=2)
     c, [replica] = client(fleet, 2), fleet.replicas()
@@ -148,22 +145,7 @@ def test_saved_elements_return_to_their_database_and_an_older_proxy_leaves_them(
     replica.pause()
     assert all(r.startswith(b"-UNCONFIRMED ") for r in c.resp_all([("LPOP", "q")] * 3))
     fleet.proxy.stop()
-    [path] = fleet.agents[0].run_dir.glob("*.elements/*")
-
-    # The older proxy has a pool of this name, and takes a file of its own format from the folder.
-    [other] = world.redis(1)
-    old = world.proxy({"p": pool("redis", [other])}, proxy_options={
-        "saved_topology": str(world.dir / "old"), "control": str(world.dir / "old.sock")})
-    old.stop()
-    folder = world.dir / "old.elements"
-    subprocess.run(["cp", "-r", path.parent, folder], check=True)
-    (folder / "z.json").write_text('{"format": 4, "pops": [1]}')
-    old.argv[0] = programs_of("0.5.0") / "twinring-proxy"
-    old.launch()
-    wait_for(lambda: "1 pops are lost" in old.log(), patience(20), "the older proxy to look")
-    old.stop()
-    assert [p.name for p in folder.iterdir()] == [path.name] and other.call("DBSIZE") == b":0\r\n"
-
+    assert len(list(fleet.agents[0].run_dir.glob("*.elements/*"))) == 1
     fleet.proxy.launch()
     replica.resume()
     wait_for(lambda: fleet.proxy.stats()["p"]["put_back"] == 3, patience(30), "the elements")

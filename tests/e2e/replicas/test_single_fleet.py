@@ -9,7 +9,6 @@ from harness.env import wait_for
 from harness.pools.promotions import Fleet, label
 from harness.processes.agent import spec
 from harness.processes.ctl import ctl
-from harness.processes.last_release import COMMITS, programs_of
 from harness.processes.modules import module_options
 from harness.processes.sentinels import Sentinel, copies, entry, wait_primary
 
@@ -263,9 +262,8 @@ def test_a_pool_takes_the_option_in_place(world, plane, count):
     fleet = Fleet(world, plane, copies=count).start().write()
     primary = fleet.copies["s0"][0]
     before = wait_for(lambda: label(primary), 20, "the label"), fleet.record().get("term")
-    for value, state_format in (("single", 5), ("ketama", 2 if count == 1 else 4), ("single", 5)):
+    for value in ("single", "ketama", "single"):
         fleet.operate("pool", "set", "--wait", "p", f"distribution={value}")
-        assert plane.state()["format"] == state_format
         with fleet.proxy.raw() as c:
             assert (c.resp("SELECT", 1) == OK) == (value == "single")
         fleet.wait_writes()
@@ -409,116 +407,13 @@ def test_with_sentinel_the_rules_follow_its_primary(world, plane):
 
 # --- older programs ------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("host, said", [
-    ({"ring_format": 6, "proxies": []}, "agent web7"),
-    ({"ring_format": 7, "proxies": [{"name": "app", "ring_format": 6}]}, "proxy app of agent web7"),
-], ids=["agent", "proxy"])
-def test_a_registered_older_host_prevents_it(world, plane, host, said):
-    fleet = Fleet(world, plane, copies=1).start()
-    plane.put("agents/web7", host)
-    too_old = f"too old for 'distribution: single': {said}"
-    assert too_old in refusal(fleet, "pool", "set", "p", "distribution=single")
-    fleet.write_spec(distribution="single")
-    assert too_old in rejection(plane)
-    plane.zk.delete("agents/web7")
-    plane.wait_status("ok", seconds=30)
-    assert distribution(plane) == "single"
-
-
-BEFORE_SINGLE = [version for version in COMMITS if version < "0.6.0"]
-
-
-def run_as(process, version):
-    process.argv[0] = programs_of(version) / process.argv[0].name
-    return process
-
-
-def beside_another_pool(world, plane):
-    """A fleet whose pool p has the option, and a spare server for its pool q. A database of q and
-    a route lead to p."""
-    fleet = single_fleet(world, plane)
-    own, spare = world.redis(2)
-    plane.set_spec(storage([named("s0", own)], databases={"1": "p"}), "q")
-    plane.put("routes", {"main": "PoolRoute|p"})
-    plane.wait_status("ok", "q", seconds=30)
-    fleet.put(0, 5)
-    assert call_in(fleet.primary(), 6, "SET", "job", "waiting") == OK
-    return fleet, spare
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("version", BEFORE_SINGLE)
-@pytest.mark.parametrize("joins", ["proxy", "host"])
-def test_older_programs_that_join_serve_only_the_other_pools(world, plane, joins, version):
-    fleet, spare = beside_another_pool(world, plane)
-    agent = fleet.agents[0]
-    if joins == "host":
-        agent = run_as(plane.agent_unstarted(), version).launch()
-    old = run_as(plane.proxy_unstarted(agent, ("p", "q")), version).launch()
-    wait_reply(old, OK, "SET", "k", "v", pool="q")
-    fleet.operate("replace", "--wait", "q", "s0", spare.text)
-    wait_reply(old, bulk(b"v"), "GET", "k", pool="q")
-    assert spare.call("GET", "k") == bulk(b"v")
-    assert list(old.shown()["pools"]) == ["q"]
-    wait_reply(fleet.proxy, bulk(b"3"), "GET", "k3")
-    assert call_in(fleet.primary(), 6, "GET", "job") == bulk(b"waiting")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("version", BEFORE_SINGLE)
-def test_an_older_host_with_the_earlier_pool_reaches_only_database_0(world, plane, version):
-    fleet = Fleet(world, plane, allow_flush=True).start()
-    agent = run_as(plane.agent_unstarted(), version).launch()
-    old = run_as(plane.proxy_unstarted(agent), version).launch()
-    wait_reply(old, OK, "SET", "k", "v")
-    old.stop()
-    agent.stop()
-    wait_for(lambda: agent.id not in plane.names("live"), 30, "its session to end")
-    plane.delete_tree(f"agents/{agent.id}")
-    fleet.operate("pool", "set", "--wait", "p", "distribution=single")
-    primary = fleet.primary()
-    assert call_in(primary, 6, "SET", "job", "waiting") == OK
-    agent.launch()
-    old.launch()
-    wait_reply(old, OK, "FLUSHALL")
-    primary.kill()
-    fleet.wait_promoted(primary)
-    wait_reply(old, OK, "SET", "k", "later")
-    with old.raw() as c:
-        assert c.resp("SELECT", 6).startswith(b"-")
-    wait_reply(fleet.proxy, bulk(b"later"), "GET", "k")
-    assert call_in(fleet.primary(), 6, "GET", "job") == bulk(b"waiting")
-    assert distribution(plane) == "single"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("version", BEFORE_SINGLE)
-def test_an_older_coordinator_leaves_the_pool_to_a_newer_one(world, plane, version):
-    fleet, spare = beside_another_pool(world, plane)
-    primary, state = fleet.primary(), plane.raw("pools/p/state")
-    run_as(plane.agent_unstarted(), version).launch()
-    fleet.agents[0].stop()
-    assert "newer program" in plane.wait_status("broken", seconds=30)["problem"]["why"]
-    plane.set_spec(storage([named("s0", spare)]), "r")
-    wait_for(lambda: plane.state("r"), 30, "the older coordinator to apply another spec")
-    assert plane.raw("pools/p/state") == state
-    fleet.agents[0].launch()
-    wait_for(lambda: plane.status()["state"] != "broken", 90, "the newer agent to be elected")
-    fleet.wait_whole()
-    primary.kill()
-    fleet.wait_promoted(primary)
-    wait_reply(fleet.proxy, bulk(b"3"), "GET", "k3")
-    assert call_in(fleet.primary(), 6, "GET", "job") == bulk(b"waiting")
-
-
-@pytest.mark.slow
-def test_a_pool_that_an_older_coordinator_let_in_gets_a_warning(world, plane):
+def test_a_pool_that_recover_lets_in_gets_a_warning(world, plane):
     fleet = single_fleet(world, plane, 1)
-    fleet.agents[0].stop()
-    old = run_as(plane.agent_unstarted(), "0.5.0").launch()
+    plane.set_spec(storage([named("s0", world.redis(1)[0])], redis_db=3), "q")
+    plane.wait_status("ok", "q", seconds=30)
     plane.set_spec(storage([fleet.entry("s0")], redis_db=3), "q")
-    wait_for(lambda: plane.state("q"), 30, "the older coordinator to apply the spec")
-    old.stop()
-    fleet.agents[0].launch()
+    plane.wait_status("rejected", "q", seconds=30)
+    fleet.operate("recover")
     wait_for(lambda: any("used by pool q, too: the clients of this pool can read and flush" in text
                          for text in plane.status()["warnings"]), 30, "the warning")

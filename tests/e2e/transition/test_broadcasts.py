@@ -1,17 +1,12 @@
 """`broadcast_scripts` in a fleet: a script that succeeds has left no old value, whatever happens to
 the pool. Each test has an agent, real servers and twinringctl."""
 
-import json
-
 import pytest
 
 from harness.clients.sweeps import ALL_GONE, GROUP, OTHERS, check_sweep, fill, left, sweep
 from harness.env import wait_for
 from harness.pools.operated import OperatedPool
 from harness.pools.promotions import Fleet
-from harness.processes.agent import FollowingProxy
-from harness.processes.ctl_tree import REFUSED, FileTree
-from harness.processes.last_release import programs_of
 
 
 def first_success(client):
@@ -87,25 +82,3 @@ def test_it_outlives_a_restart_of_agent_and_proxy(world):
     for process in (pool.agent, pool.proxies[0]):
         pool.upgrade(process)
     check_sweep(world.add(pool.proxies[0].raw()))
-
-
-def test_an_older_host_keeps_a_pool_from_getting_it(world):
-    tree = FileTree(world)
-    tree("init")
-    spec = {"protocol": "redis", "mode": "storage", "servers": ["10.0.0.1:1", "10.0.0.2:1"]}
-    tree("pool", "add", "p", "--from", tree.file("spec.json", json.dumps(spec)))
-    tree.write("agents/web7", json.dumps({"host": "web7", "ring_format": 5, "proxies": []}))
-    said = tree.err("pool", "set", "p", "broadcast_scripts=true", expect=REFUSED)
-    assert "too old for 'broadcast_scripts'" in said and "web7" in said
-
-
-def test_older_programs_that_come_later_serve_the_pool_and_refuse_the_script(world):
-    pool = OperatedPool(world, "redis", world.redis(2), mode="cache", broadcast_scripts=True)
-    old = world.add(FollowingProxy(world.dir, "old", pool.agent.run_dir, ["p"], threads=1))
-    old.argv[0] = programs_of("0.4.0") / "twinring-proxy"
-    c = world.add(old.launch().raw())
-    fill(c)
-    assert b"without keys is not supported" in sweep(c) and left(c) == len(GROUP)
-    check_sweep(world.add(pool.proxies[0].raw()))
-    policies = [path.read_text() for path in (pool.tree / "pools/p/policies").iterdir()]
-    assert policies and not any("broadcast_scripts" in text for text in policies)

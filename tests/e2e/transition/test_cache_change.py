@@ -114,7 +114,7 @@ class Cache:
         wait_for(lambda: not self.proxy.shown().get("transitions"), scaled(10), "the new ring")
         self.write(b"new")
         assert self.old_copies() > KEYS // 10
-        assert self.plane.state()["unswept"] and self.plane.state()["format"] == 3
+        assert self.plane.state()["unswept"]
 
     def eject_the_new_server(self):
         """Returns what clients read when others have its keys. None reads an old value before."""
@@ -144,7 +144,7 @@ def test_move_and_sweep_outlast_dual_max_ms_while_they_make_progress(world, plan
     assert cache.read() == {"old": KEYS}
     assert sum(cache.read(at=s)["old"] for s in cache.servers) == KEYS
     assert not plane.decided("keys given up") and not plane.decided("sweep unfinished")
-    assert "unswept" not in plane.state() and plane.state()["format"] == 2
+    assert "unswept" not in plane.state()
 
 
 @pytest.mark.slow
@@ -211,7 +211,7 @@ def test_an_unfinished_sweep_goes_on_under_the_next_coordinator(world, plane, pr
     cache.set(scrub_keys_per_s=5000)
     cache.agent.launch()
     cache.wait_log("swept", 3)
-    assert "unswept" not in plane.state() and plane.state()["format"] == 2
+    assert "unswept" not in plane.state()
     assert cache.old_copies() == 0
     assert cache.read() == {"new": KEYS}
     moved = cache.read(at=cache.servers[3])["new"]

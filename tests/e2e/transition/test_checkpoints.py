@@ -14,7 +14,6 @@ from harness.clients.wire import command, decode
 from harness.env import wait_for
 from harness.faults.relay import ChaosRelay
 from harness.pools.operated import OperatedPool
-from harness.processes.last_release import programs_of
 
 OK = b"+OK\r\n"
 STILL_MOVING = b"-TRYAGAIN the key is large, and is still being moved\r\n"
@@ -343,14 +342,3 @@ def test_a_source_that_cannot_save_keeps_the_records_and_stops_no_key(world):
     pool.wait(lambda: "could not be written" in json.dumps(pool.transition()), "the failure")
     assert record_count(target) >= 1500
     finish(pool)
-
-
-def test_an_old_proxy_prevents_checkpoints(world):
-    pool, old, new = full_pool(world, programs=programs_of("0.3.0"))
-    for process in pool.agent, pool.proxies[0]:
-        pool.upgrade(process)
-    pool.begin("replace", "p", "s0", new.text)
-    pool.wait(lambda: "too little memory" in json.dumps(pool.transition()), "the refusal")
-    pool.upgrade(pool.proxies[1])
-    pool.wait_at_rest()
-    assert decode(new.call("DBSIZE")) >= KEYS

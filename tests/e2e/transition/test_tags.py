@@ -10,7 +10,6 @@ from harness.clients.wire import decode
 from harness.faults.relay import ChaosRelay
 from harness.pools.operated import OperatedPool
 from harness.pools.redis_walk import RedisWalk
-from harness.processes.last_release import programs_of
 
 NO_TRACKING = ["--rename-command", "HELLO", ""]
 
@@ -99,21 +98,6 @@ def test_the_list_shrinks_as_the_mover_brings_keys(world, mode):
     shrinks(old, "dual-r")
 
 
-def test_a_list_that_would_fill_its_server_is_given_up(world):
-    """A proxy of 0.3.0 reads no packed entries."""
-    old, new = world.redis(2, options=["--maxmemory", "6mb", "--maxmemory-policy", "noeviction"])
-    pool = OperatedPool(world, "redis", [old], mode="cache", hash_tag="{}",
-                        programs=programs_of("0.3.0"))
-    pool.upgrade(pool.agent)
-    client = world.add(pool.proxies[0].raw(timeout=60))
-    client.resp_all([("SET", "{%d}k" % i, 1) for i in range(45000)])
-    pool.begin("replace", "p", "s0", new.text)
-    pool.wait(lambda: "too little memory for the list" in pool.agent.log(), "the log")
-    assert client.resp("EVAL", "return redis.call('INCR', KEYS[1] .. 'k')", 1, "{7}") == b":2\r\n"
-    pool.wait_at_rest()
-    assert decode(new.call("DBSIZE")) >= 45000
-
-
 def test_a_packed_list_is_small_and_has_each_key_of_each_tag(world):
     """One tag has a third of the keys, and the others have one or two."""
     old, new = world.redis(2)
@@ -157,26 +141,6 @@ def test_entries_do_not_pile_up_at_a_slow_server(world):
     assert len(scans) < 10
     way.up.flow()
     pool.wait(lambda: members(new, b"S"), "the seal")
-
-
-def test_an_old_proxy_gets_a_plain_list(world):
-    old, new = world.redis(2)
-    fill_half(new)
-    pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}",
-                        moving={"keys_per_s": 1}, programs=programs_of("0.3.0"))
-    for process in pool.agent, pool.proxies[0]:
-        pool.upgrade(process)
-    queues = Queues(world.add(pool.proxies[1].raw(timeout=60)), 4, 50)
-    pool.begin("replace", "p", "s0", new.text)
-    pool.wait(lambda: members(new, b"s"), "the seal")
-    assert not members(new, b"p")
-    queues.take(50, list(queues.waiting)[:2])
-    pool.upgrade(pool.proxies[1])
-    pool.wait(lambda: members(new, b"S"), "a packed list")
-    pool.wait(lambda: pool.proxies[1].hello()["topology"]["lease_ms"] > 0, "a lease")
-    queues.client = world.add(pool.proxies[1].raw(timeout=60))
-    queues.take_all()
-    finish(pool, [new])
 
 
 def test_a_script_waits_for_no_scan(world):

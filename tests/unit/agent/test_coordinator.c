@@ -776,9 +776,9 @@ END_TEST
 START_TEST(a_state_of_a_newer_program_is_left_alone)
 {
 	rig_create(&rig, "pools/p/spec", SPEC, STORE_PARENTS);
-	await("pools/p/state", "\"format\":2");
+	await("pools/p/state", "\"format\":5");
 	unsigned before = stood_back;
-	replace_state("\"format\":2", "\"format\":99");
+	replace_state("\"format\":5", "\"format\":99");
 	await("pools/p/status", "written by a newer program");
 	ck_assert_uint_eq(stood_back, before + 1);
 	rig_put(&rig, "pools/p/spec", SPEC "timeout_ms: 5\n", STORE_ANY_VERSION);

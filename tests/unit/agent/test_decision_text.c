@@ -1,29 +1,21 @@
-/* The screens read the parts of a decision. They read its words only if an older release wrote it.
- */
+/* The screens read the parts of a decision, and not its words. */
 #include <check.h>
 
 #include "agent/store/old_words.h"
 #include "agent/coordinate/transition/survey_notes.h"
 #include "agent/view/decision_text.h"
 
-/* `why` is the sentence of 0.4.0. */
 static const struct {
-	const char *what, *why, *parts, *text;
+	const char *what, *parts, *text;
 } decisions[] = {
-	{ "applied", "3 servers, ring 0a1b, epoch 2", "{\"summary\": \"3 servers\"}",
-	  "spec applied: 3 servers" },
-	{ "applied", "1 servers, ring 0a1b, epoch 12; one is out",
-	  "{\"summary\": \"1 server\", \"remark\": \"; one is out\"}",
+	{ "applied", "{\"summary\": \"3 servers\"}", "spec applied: 3 servers" },
+	{ "applied", "{\"summary\": \"1 server\", \"remark\": \"; one is out\"}",
 	  "spec applied: 1 server; one is out" },
-	{ "transition begun", "+ s4; ring 0a1b to 2c3d, epoch 2", "{\"summary\": \"+ s4\"}",
-	  "transition begun: + s4" },
-	{ "put back", "the spec was deleted: epoch 4", "{\"summary\": \"the spec was deleted\"}",
-	  "put back: the spec was deleted" },
-	{ "step", "dual > dual: a new mark",
-	  "{\"from\": \"dual\", \"to\": \"dual\", \"remark\": \"a new mark\"}",
+	{ "transition begun", "{\"summary\": \"+ s4\"}", "transition begun: + s4" },
+	{ "put back", "{\"summary\": \"the spec was deleted\"}", "put back: the spec was deleted" },
+	{ "step", "{\"from\": \"dual\", \"to\": \"dual\", \"remark\": \"a new mark\"}",
 	  "transition: a new mark" },
-	{ "step", "drain-r > stable: on the way back",
-	  "{\"from\": \"drain-r\", \"to\": \"stable\"}",
+	{ "step", "{\"from\": \"drain-r\", \"to\": \"stable\"}",
 	  "transition: the old servers have all keys" },
 };
 
@@ -42,13 +34,6 @@ START_TEST(other_words_change_no_screen)
 }
 END_TEST
 
-START_TEST(an_entry_of_an_older_release_reads_the_same)
-{
-	text_is(json_pack("{s:s, s:s}", "what", decisions[_i].what, "why", decisions[_i].why),
-		decisions[_i].text);
-}
-END_TEST
-
 START_TEST(a_sentence_of_another_form_stays_as_it_is)
 {
 	text_is(json_pack("{s:s, s:s}", "what", "step", "why", "a: b > c"), "step: a: b > c");
@@ -57,17 +42,14 @@ START_TEST(a_sentence_of_another_form_stays_as_it_is)
 }
 END_TEST
 
-START_TEST(a_note_stays_whole_unless_an_older_release_wrote_it)
+START_TEST(a_note_stays_whole)
 {
 	json_t *list = survey_notes_list("a; b\nc"), *text = survey_notes_text("a; b\nc");
-	json_t *old = old_words_note_list(json_string_value(text));
-	json_t *two = json_pack("[s, s]", "a; b", "c"),
-	       *three = json_pack("[s, s, s]", "a", "b", "c");
+	json_t *two = json_pack("[s, s]", "a; b", "c");
 	ck_assert(json_equal(list, two));
 	ck_assert_str_eq(json_string_value(text), "a; b; c");
-	ck_assert(json_equal(old, three));
 	ck_assert(json_is_null(survey_notes_text("")));
-	json_decref(json_pack("[o, o, o, o, o]", list, text, old, two, three));
+	json_decref(json_pack("[o, o, o]", list, text, two));
 }
 END_TEST
 
@@ -77,9 +59,8 @@ int main(void)
 	Suite *s = suite_create("decision_text");
 	TCase *t = tcase_create("decision_text");
 	tcase_add_loop_test(t, other_words_change_no_screen, 0, count);
-	tcase_add_loop_test(t, an_entry_of_an_older_release_reads_the_same, 0, count);
 	tcase_add_test(t, a_sentence_of_another_form_stays_as_it_is);
-	tcase_add_test(t, a_note_stays_whole_unless_an_older_release_wrote_it);
+	tcase_add_test(t, a_note_stays_whole);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_ENV);

@@ -118,7 +118,6 @@ START_TEST(outdated_data)
 }
 END_TEST
 
-/* Older coordinators would forget these servers, so only then the state has a format of its own. */
 START_TEST(unswept_servers)
 {
 	struct server_spec box = { .ring_name = "s0", .endpoint = { "h", 1 } }, other = box;
@@ -129,7 +128,6 @@ START_TEST(unswept_servers)
 	ck_assert_int_eq(pool_state_parse(scratch_slice(&text), &read, &at), ERR_NONE);
 	pool_state_fini(&state);
 	state = read;
-	ck_assert_uint_eq(state.format, 3);
 	other.ring_name = "renamed";
 	ck_assert(pool_state_is_unswept(&state, &other));
 	other.endpoint.port = 2;
@@ -138,9 +136,6 @@ START_TEST(unswept_servers)
 	ck_assert(!pool_state_is_unswept(&state, &other));
 	pool_state_add_unswept(&state, &box); /* one more than fits */
 	ck_assert(pool_state_is_unswept(&state, &other));
-	state.unswept[0] = 0;
-	ck_assert_int_eq(pool_state_print(&state, &text), ERR_NONE);
-	ck_assert_ptr_nonnull(memmem(text.p, text.n, "\"format\":2", 10));
 	ck_assert_int_ne(parse(GOOD(", 'unswept': 5")), ERR_NONE);
 }
 END_TEST
@@ -238,7 +233,7 @@ START_TEST(bytes_of_a_state)
 	good(GOOD(""));
 	ck_assert_int_eq(pool_state_print(&state, &text), ERR_NONE);
 	const char *want = "{\"lineage\":\"l\",\"epoch\":5,\"step\":2,\"ring\":\"" RING
-			   "\",\"spec_version\":7,\"lease_ms\":60000,\"format\":2,"
+			   "\",\"spec_version\":7,\"lease_ms\":60000,\"format\":5,"
 			   "\"ring_epoch\":5,\"ejected\":[]}";
 	ck_assert_uint_eq(text.n, strlen(want));
 	ck_assert_mem_eq(text.p, want, text.n);

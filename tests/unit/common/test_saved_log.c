@@ -75,8 +75,6 @@ START_TEST(a_cut_change_makes_the_file_old)
 		ck_assert_int_eq(truncate(path, (off_t)size), 0);
 		ck_assert(has_changes("one") && age_s > DAY_S);
 	}
-	ck_assert_int_eq(saved_log_fold(&file, path, slice_of(large), &at), ERR_NONE);
-	ck_assert(has_changes("") && age_s > DAY_S);
 }
 END_TEST
 

@@ -1,6 +1,6 @@
-"""The programs of the last releases. They are built once from the history of this repository.
+"""The programs of the last release. They are built once from the history of this repository.
 
-OLD_BUILD may name a folder with those of the last one."""
+OLD_BUILD may name a folder with them."""
 
 import fcntl
 import os
@@ -12,8 +12,8 @@ import pytest
 
 from .. import env
 
-COMMITS = {"0.2.0": "b823d2f5", "0.3.0": "f6c216e4", "0.4.0": "b7eac5ec", "0.5.0": "60bccc7c",
-           "0.6.0": "58adfec0"}
+# Only the benchmark of a cache's life runs 0.4.0, as the last release without a gutter.
+COMMITS = {"0.4.0": "b7eac5ec", "0.6.0": "58adfec0"}
 LAST_VERSION = list(COMMITS)[-1]
 
 

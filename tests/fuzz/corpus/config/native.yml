@@ -8,7 +8,6 @@ proxy:
   # saved_topology: /run/twinring/proxy.sock.topology   # what was pushed, for the next start
   stats: 127.0.0.1:22222              # twemproxy's JSON statistics
   metrics: 127.0.0.1:9150             # HTTP: /metrics, /healthz, /readyz
-  # stats_interval_ms: 1000
   # log_file: /var/log/twinring/proxy.log   # else standard error
   # log_level: notice                 # error, warn, notice, info, debug, or 0 to 11
   # shutdown_timeout_ms: 10000

@@ -194,8 +194,7 @@ groups:
 
       - alert: TwinringNoNanny
         #> No agent [probes the servers](failures.md#nannies-eject-a-server), so failing servers are
-        #> not ejected. Check whether all agents have `nanny: false`. Also upgrade agents older than
-        #> 0.5.0: until then, the coordinator picks no nannies.
+        #> not ejected. Check whether all agents have `nanny: false`.
         expr: sum(twinring_agent_nanny) == 0
         for: 5m
         labels: {severity: warning}

@@ -1,19 +1,20 @@
 /* older_host.h - finds a registered host that runs an older release.
  *
  * A host's registration, the node agents/ID in the tree, has the releases of its agent and of its
- * proxies. A value that such a program cannot parse must enter no ring.
+ * proxies. While one of these is older, new pools and new features are refused. All else goes on.
  *
- * Threads:   any; the functions are pure.
+ * Threads:   any. Only older_host_read() is not pure.
  * Ownership: a plain value without pointers. A zeroed one has found no host.
- * Errors:    a registration that names no release counts as older.
+ * Errors:    a registration that names no release is ignored.
  */
-#ifndef TWINRING_AGENT_CHANGE_OLDER_HOST_H
-#define TWINRING_AGENT_CHANGE_OLDER_HOST_H
+#ifndef TWINRING_AGENT_VIEW_OLDER_HOST_H
+#define TWINRING_AGENT_VIEW_OLDER_HOST_H
 
+#include "agent/store/store_client.h"
 #include "common/base/err.h"
 #include "common/model/pool/spec.h"
 
-/* The oldest release that can parse every ring of this one. */
+/* The oldest release that has all features and defaults of this one. */
 #define OLDER_HOST_NEEDS "0.7.0"
 
 enum older_host_kind {
@@ -28,13 +29,14 @@ struct older_host {
 };
 
 /* Check one more host. *found keeps the first program of the highest kind. */
-void older_host_check(struct older_host *found, const char *agent, struct slice registration);
+void older_host_check(struct older_host *found, const char *agent, const json_t *registration);
+/* Check all hosts of the tree. This blocks. */
+enum store_rc older_host_read(struct store_client *c, struct older_host *found_out);
 
-/* Returns a value that `wanted` states, and that would enter a ring although an older release
- * cannot parse it; or NULL. `in_force` is NULL for a new pool. */
-const char *older_host_new_value(const struct spec *wanted, const struct pool_spec *in_force);
-/* Returns false, with the reason in *why_out, if the host keeps `value` out of the rings. */
-bool older_host_allows(const struct older_host *found, const char *value, struct err_at *why_out);
+/* Returns false, with the reason in *why_out, if the spec `wanted` must wait for that host's
+ * upgrade. `in_force` is NULL for a new pool. */
+bool older_host_allows(const struct older_host *found, const struct spec *wanted,
+		       const struct pool_spec *in_force, struct err_at *why_out);
 
 /* The `transactions` of a Redis cache that does not set them. While a host is older, that is the
  * default of the older release. `in_force` is NULL for a new pool. */
