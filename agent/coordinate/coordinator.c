@@ -20,6 +20,7 @@
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/shared_servers.h"
+#include "agent/coordinate/spec/spec_defaults.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -273,6 +274,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	routes_log_forget(&coordinator->routes);
 	fault_log_forget(&coordinator->faults);
 	host_releases_forget(&coordinator->releases, c);
+	spec_defaults_forget(c);
 	restart_log_forget(&coordinator->restarts);
 	nanny_choice_forget(&coordinator->nannies);
 	origins_node_forget(&coordinator->origins);
@@ -312,6 +314,7 @@ void coordinator_free(struct coordinator **c)
 	routes_log_forget(&(*c)->routes);
 	fault_log_forget(&(*c)->faults);
 	host_releases_forget(&(*c)->releases, shared);
+	spec_defaults_forget(shared);
 	restart_log_forget(&(*c)->restarts);
 	nanny_choice_forget(&(*c)->nannies);
 	origins_node_forget(&(*c)->origins);

@@ -108,6 +108,7 @@ static void pool_set(struct probed_pool *pp, const struct nanny_pool *p)
 	own->health = p->health;
 	own->has_replicas = p->has_replicas;
 	own->gutter_ms = p->health.has_default_fall ? p->gutter_ms : 0;
+	own->timeout_ms = p->health.has_default_fall || p->gutter_ms > 0 ? 0 : p->timeout_ms;
 	own->health.http_path = (char *)path;
 	own->health.script = NULL;
 	pool_set_script(pp, p->health.script);
@@ -399,8 +400,9 @@ static void server_count_silence(struct probed_server *ps, const struct probe_re
 	const bool may_boot = ps->refusals > 0 && ps->refusals < REFUSALS;
 	if (r->outcome != PROBE_GOOD) ps->silences++;
 	else if (ps->silences > 0) ps->silences--;
-	ps->is_brief = p->gutter_ms > 0 && (r->outcome == PROBE_GOOD || r->is_silent || may_boot) &&
-		       (uint64_t)ps->silences * p->health.interval_ms <= p->gutter_ms;
+	const uint32_t brief_ms = p->gutter_ms > 0 ? p->gutter_ms : p->timeout_ms;
+	ps->is_brief = brief_ms > 0 && (r->outcome == PROBE_GOOD || r->is_silent || may_boot) &&
+		       (uint64_t)ps->silences * p->health.interval_ms <= brief_ms;
 }
 
 /* True: the vote against the server has to say something else now. */

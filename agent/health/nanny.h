@@ -47,7 +47,8 @@ struct nanny_server {
 struct nanny_pool {
 	const char *name;
 	struct health_spec health; /* PROBE_NONE: not probed */
-	uint32_t gutter_ms;	   /* 0: no silence counts as brief */
+	uint32_t gutter_ms;  /* so long a silence counts as brief; 0: the pool has no gutter */
+	uint32_t timeout_ms; /* the same for a pool that may be a storage pool; or 0 */
 	const struct nanny_server *servers;
 	uint32_t server_count;
 	bool has_replicas;
@@ -63,7 +64,7 @@ struct nanny_vote {
 	 * after a brief silence. */
 	bool is_presumed;
 	bool is_untested; /* it is ejected, and no probe has failed yet */
-	bool is_brief;	  /* it is bad only for a silence that is shorter than gutter_ms */
+	bool is_brief;	  /* it is bad only for a silence below gutter_ms, or timeout_ms */
 	bool is_certain;  /* it has restarted in such a silence, which newer nannies cannot know */
 	bool is_redis;	  /* it gets Redis probes */
 	bool refuses;	  /* it is bad, and has refused connections since it was good */

@@ -165,6 +165,8 @@ static struct nanny_pool order_fill(struct pool_order *o, const struct pool_spec
 	return (struct nanny_pool){ .name = pool->name,
 				    .health = o->spec->health,
 				    .gutter_ms = may_stay ? pool->gutter_ms : 0,
+				    .timeout_ms =
+					pool->protocol == PROTOCOL_REDIS ? pool->timeout_ms : 0,
 				    .has_replicas = pool_is_replicated(pool),
 				    .servers = o->servers,
 				    .server_count = o->members.count };

@@ -75,11 +75,15 @@ bool older_host_allows(const struct older_host *found, const struct spec *wanted
 	return false;
 }
 
-enum transactions older_host_default_transactions(const struct older_host *found,
-						  const struct pool_spec *in_force)
+void older_host_hold_defaults(const struct older_host *found, struct spec *wanted,
+			      const struct pool_spec *in_force, const struct spec *policy)
 {
+	struct pool_spec *p = &wanted->topology->pools[0];
+	if (found->kind == OLDER_HOST_NONE) return;
+	if (in_force != NULL) spec_keep_values(wanted, in_force, policy);
 	/* After each start of an agent, its proxies' releases are unknown for a moment. */
-	const bool is_known = found->kind == OLDER_HOST_NONE ||
-			      (found->kind == OLDER_HOST_MAYBE && splits_unwatched(in_force));
-	return is_known ? TRANSACTIONS_SPLIT_UNWATCHED : TRANSACTIONS_PER_SERVER;
+	const bool may_stay = found->kind == OLDER_HOST_MAYBE && in_force != NULL;
+	p->has_default_gutter &= may_stay && in_force->has_default_gutter;
+	if (wanted->has_default_transactions && !(may_stay && splits_unwatched(in_force)))
+		p->transactions = TRANSACTIONS_PER_SERVER;
 }

@@ -38,9 +38,9 @@ enum store_rc older_host_read(struct store_client *c, struct older_host *found_o
 bool older_host_allows(const struct older_host *found, const struct spec *wanted,
 		       const struct pool_spec *in_force, struct err_at *why_out);
 
-/* The `transactions` of a Redis cache that does not set them. While a host is older, that is the
- * default of the older release. `in_force` is NULL for a new pool. */
-enum transactions older_host_default_transactions(const struct older_host *found,
-						  const struct pool_spec *in_force);
+/* While a host is older, the options that `wanted` omits keep their values in force. No default
+ * enters the ring that such a host cannot parse. `in_force` and `policy` may be NULL. */
+void older_host_hold_defaults(const struct older_host *found, struct spec *wanted,
+			      const struct pool_spec *in_force, const struct spec *policy);
 
 #endif

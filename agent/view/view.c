@@ -134,6 +134,7 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 	const bool has_dns = view_has_dns(out);
 	if ((parts & VIEW_STATE) || has_dns) view_parse_state(c, out);
 	if (has_dns) view_complete_spec(out, out->spec);
+	if (view_spec_is_applied(out)) spec_keep_values(out->spec, view_goal(out), NULL);
 	if ((parts & VIEW_STATUS) && nodes[2].rc == STORE_OK)
 		out->status = json_loadb(nodes[2].data, nodes[2].n, JSON_REJECT_DUPLICATES, NULL);
 	return out->is_closed ? STORE_REFUSED : STORE_OK;
@@ -146,6 +147,12 @@ bool view_lacks_init(struct store_client *c)
 	const bool lacks = n.rc == STORE_NO_NODE;
 	client_node_fini(&n);
 	return lacks;
+}
+
+bool view_spec_is_applied(const struct pool_view *v)
+{
+	return v->spec != NULL && view_goal(v) != NULL &&
+	       v->state.spec_version == (uint64_t)v->spec_node.stat.mzxid;
 }
 
 bool view_has_dns(const struct pool_view *v)

@@ -117,8 +117,8 @@ _twinringctl_command() {
 	('pool list') kind=none options=(
 	) ;;
 	('pool show') kind=pool options=(
-	'--effective[as JSON, with every default spelled out]'
-	'-e[as JSON, with every default spelled out]'
+	'--effective[as JSON, with the value in force of every omitted option]'
+	'-e[as JSON, with the value in force of every omitted option]'
 	) ;;
 	('pool history') kind=pool options=(
 	) ;;

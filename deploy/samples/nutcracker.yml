@@ -5,7 +5,7 @@ alpha:
   distribution: ketama
   hash_tag: "{}"
   timeout: 400
-  gutter_ms: 60000    # Twinring's own, in place of auto_eject_hosts: nutcracker does not know it
+  gutter_ms: 30000    # Twinring's own, in place of auto_eject_hosts: nutcracker does not know it
   servers:
    - 127.0.0.1:11211:1 server1
    - 127.0.0.1:11212:1 server2

@@ -73,8 +73,9 @@ pools:
       - {host: "::1", port: 11213, weight: 2, name: cache3, ejected: false}
     timeout_ms: 400
     # write_extra_ms: 0               # writes wait this much longer than `timeout_ms`
-    gutter_ms: 60000                  # other servers answer while one is down; the default is 0
+    gutter_ms: 30000                  # other servers answer while one is down; the default is 0
     # gutter_on_hangup: false         # with `gutter_ms`
+    # default_gutter: false           # the spec does not state `gutter_ms`
     # connect_timeout_ms: 0           # 0: as timeout_ms
     # local_cache:                    # the proxy keeps the replies for keys that are read often
     #   memory: 64m

@@ -106,7 +106,7 @@ static void set_silence(struct failure_policy *p, const struct pool_spec *spec)
 	 * after the outage has ended. For example, after an outage of 3.1 s the kernel would
 	 * retransmit only at 6.3 s. With `outlast_ms` set, the proxy asks the kernel to limit that
 	 * pause (io_outlast_break()). */
-	if (spec->timeout_ms > USUAL_TIMEOUT_MS) p->outlast_ms = GUTTER_HANGUP_TIMEOUT_MS;
+	if (spec->timeout_ms > USUAL_TIMEOUT_MS) p->outlast_ms = CACHE_TIMEOUT_MS;
 }
 
 struct failure_policy failure_policy_of(const struct pool_spec *spec, struct pool_traits traits)

@@ -5,6 +5,8 @@
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/typos.h"
+#include "common/model/pool/pool_defaults.h"
+#include "common/model/routes/topology_routes.h"
 #include "proxy/process/cluster_status.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/options_mcrouter.h"
@@ -98,11 +100,29 @@ static void warn_of_rack(const struct snapshot *s, const struct snapshot *before
 		    s->limits.rack, twin);
 }
 
+/* A gutter would hide the writes that a replica misses. The coordinator does not know the routes of
+ * this proxy's own file, and applies no spec while keys move. */
+static void bypass_default_gutters(struct topology *t, json_t *routes)
+{
+	json_t *uses = NULL;
+	for (struct pool_spec *p = t->pools; p < t->pools + t->pool_count; p++) {
+		if (!p->has_default_gutter || json_object_size(routes) == 0) continue;
+		if (uses == NULL) uses = routes_find_uses(routes);
+		if (!(routes_uses_of(uses, p->name) & POOL_BELOW_REPLICATION)) continue;
+		pool_spec_unshare(p);
+		p->gutter_ms = 0;
+		if (p->transition != NULL) p->transition->next->gutter_ms = 0;
+	}
+	json_decref(uses);
+}
+
 enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 {
 	struct topology *t = topology_share(p->topology);
 	ejections_mark(&p->ejections, t);
 	clusters_mark(p->clusters, t);
+	bypass_default_gutters(t, t->routes);
+	bypass_default_gutters(t, p->config->topology->routes);
 	if (p->config->dialect.divides_connections) divide_connections(t, p->worker_count);
 	/* Nodes of a dyn_o_mite.yml that start together would wait for each other's labels. */
 	const bool awaits_agent = p->config->proxy.control && !p->config->dynomite;

@@ -6,6 +6,7 @@
 #include "common/base/disk.h"
 #include "common/base/memory.h"
 #include "common/import/load.h"
+#include "common/model/pool/gutter_check.h"
 #include "proxy/process/detect_protocol.h"
 
 #define PROGRAM "twinring-proxy"
@@ -35,8 +36,8 @@ static json_t *pool_options(const struct options *o, enum server_kind kind)
 	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");
 	if (!o->pending_folder)
 		return json_pack("{s:s, s:s}", "hash", "murmur", "on_error", "miss");
-	return json_pack("{s:s, s:i, s:s}", "hash", "murmur", "gutter_ms", 60000, "on_error",
-			 "miss");
+	return json_pack("{s:s, s:i, s:s}", "hash", "murmur", "gutter_ms", GUTTER_DEFAULT_MS,
+			 "on_error", "miss");
 }
 
 /* Returns the address to listen on, which the caller frees. */

@@ -5,11 +5,11 @@ from pathlib import Path
 from typing import Any
 
 import yaml  # type: ignore[import]
-from cache_site import (POOL, Host, Server, Site, TwinringSite, knows_gutter, knows_option,
+from cache_site import (POOL, Host, Server, Site, TwinringSite, knows_gutter,
                         without_gutter)
 from program import wait_until
 
-GUTTER_MS, REDIS_TIMEOUT_MS = 60000, 5000  # what `pool add` writes
+GUTTER_MS = 30000  # the default of a fleet's cache
 
 
 class Fleet(TwinringSite):
@@ -62,7 +62,7 @@ class OwnFiles(Site):
 
 
 class Alone(OwnFiles):
-    """twinring-proxy, with the options that `pool add` would write."""
+    """twinring-proxy, with the options that a fleet's cache has by default."""
 
     def start(self, build: Path, pool_options: list[str]) -> None:
         self.pool: dict[str, Any] = {"protocol": self.protocol}
@@ -77,11 +77,6 @@ class Alone(OwnFiles):
             for parent in parents:
                 section = section.setdefault(parent, {})
             section[key] = yaml.safe_load(value)
-        if (self.protocol == "redis" and self.pool.get("gutter_ms")
-                and "timeout_ms" not in self.pool
-                and knows_option(build, "gutter_on_hangup", True,
-                                 protocol="redis", gutter_ms=GUTTER_MS)):
-            self.pool = {"gutter_on_hangup": True, "timeout_ms": REDIS_TIMEOUT_MS, **self.pool}
         for host in self.hosts:
             host.install("proxy", f"{build}/twinring-proxy", "-c", self.write_config(host))
             host.boot()

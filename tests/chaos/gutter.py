@@ -1,4 +1,4 @@
-"""One run without an operator, of a cache with a gutter: all its options come from `pool add`."""
+"""One run without an operator, of a cache with a gutter: all its options are defaults."""
 
 import random
 import time

@@ -4,7 +4,7 @@ README.md lists the times in which a value may be old all the same."""
 from gutter_proxies import PROXY_ENDS, STOPPED, is_quick_restart
 from unattended_judge import Judge
 
-GUTTER_S = 60      # what `pool add` writes; the longest life of a copy
+GUTTER_S = 30      # the default of `gutter_ms`; the longest life of a copy
 SENT_S = 2         # from a server's return until a proxy has noticed it and sent its deletes
 EMPTIED_S = 20     # from the loss of notes, or of the coordinator, until their server is ejected
 TURN_S = 30        # servers with lost notes wait so long after each two of them

@@ -31,7 +31,7 @@ def spec_of(release, pool="cache"):
     return yaml.safe_load(json.loads(release.ctl("pool", "show", pool, "--json"))["text"])
 
 
-def test_an_upgrade_keeps_pins_and_added_options_and_restarts_no_pod(release):
+def test_an_upgrade_keeps_pins_and_restarts_no_pod(release):
     def running():
         return {pod.uid for pod in release.lab.pods() if pod.is_ready}
     before, server = running(), release.servers(CACHE)[0].address
@@ -39,7 +39,7 @@ def test_an_upgrade_keeps_pins_and_added_options_and_restarts_no_pod(release):
     release.apply(values({"timeout_ms": 700}))
     spec = spec_of(release)
     assert (spec["timeout_ms"], spec["pins"]) == (700, {server: "in"})
-    assert (spec["on_error"], spec["gutter_ms"]) == ("miss", 60000)
+    assert not {"on_error", "gutter_ms"} & spec.keys()
     assert running() == before and not release.lab.pods("app.kubernetes.io/component=zookeeper")
     release.ctl("server", "restore", "cache", server)
 

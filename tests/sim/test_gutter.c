@@ -29,7 +29,7 @@ static void start(const char *protocol, uint32_t servers, const char *options)
 static uint32_t ms_until_down(uint32_t server)
 {
 	uint32_t ms = 0;
-	for (; dest_state(sim_dest(server)) == DEST_READY && ms < 5000; ms += 10) sim_pass_ms(10);
+	for (; dest_state(sim_dest(server)) == DEST_READY && ms < 9000; ms += 10) sim_pass_ms(10);
 	return ms;
 }
 
@@ -52,11 +52,11 @@ static const struct {
 	const char *protocol, *options;
 	uint32_t ms;
 } silences[] = {
-	{ "memcached", GUTTER, 700 },
+	{ "memcached", GUTTER, 3500 },
 	{ "memcached", GUTTER "    timeout_ms: 0\n", 700 },
 	{ "memcached", GUTTER "    timeout_ms: 400\n", 300 },
 	{ "memcached", GUTTER "    timeout_ms: 3000\n    server_failure_limit: 99\n", 2100 },
-	{ "redis", GUTTER, 1000 },
+	{ "redis", GUTTER, 5000 },
 	{ "redis", GUTTER "    timeout_ms: 0\n", 1000 },
 	{ "redis", HANGUP, 3000 },
 };
@@ -239,7 +239,7 @@ END_TEST
 
 START_TEST(a_request_waits_for_one_more_silence_at_most)
 {
-	start("memcached", 4, GUTTER);
+	start("memcached", 4, GUTTER "    timeout_ms: 1000\n");
 	sim_send(client, "get %s\r\n", key);
 	sim_pass_ms(1390);
 	sim_expect(client, "%s", "");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/coordinate/spec/options.h"
 #include "agent/view/ejection_times.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
@@ -51,13 +52,20 @@ static bool gutter_covers_pool(struct managed_pool *mp, struct evidence *ev)
 	return ev->has_gutter;
 }
 
+/* The ejection of a storage pool's server would only fail the requests that wait for it. */
+static bool waits_for_timeout(const struct managed_pool *mp)
+{
+	const struct spec *options = options_in_force(mp);
+	return options != NULL && options->health.waits_for_timeout;
+}
+
 /* Read a nanny's vote. False if the vote does not count:
  * - The vote is about another machine, which used to have this server's name.
  * - The vote is "presumed", and the server is in the ring. After an ejection or a brief silence, a
  *   nanny votes against the server until enough probes have succeeded. If the probes already
  *   succeed, but are still too few, the vote is called presumed. Such a vote can delay the return
  *   of an ejected server, but must not cause an ejection.
- * - The silence is brief, and the gutter stands in for the server. */
+ * - The silence is brief, and the gutter stands in for the server, or its requests still wait. */
 static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, const char *votes,
 			       const char *nanny, const struct verdict_server *s,
 			       struct verdict_vote *out)
@@ -79,7 +87,8 @@ static bool evidence_read_vote(struct managed_pool *mp, struct evidence *ev, con
 	if (s->serves && json_is_true(json_object_get(doc, "presumed"))) return false;
 	const bool is_brief = json_is_true(json_object_get(doc, "brief")) ||
 			      json_is_true(json_object_get(doc, "brief_redis"));
-	if (s->serves && is_brief && gutter_covers_pool(mp, ev)) return false;
+	if (s->serves && is_brief && (waits_for_timeout(mp) || gutter_covers_pool(mp, ev)))
+		return false;
 	return !about || strcmp(about, s->address) == 0;
 }
 

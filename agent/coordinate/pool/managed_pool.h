@@ -83,6 +83,8 @@ struct coordination {
 	bool outdated;	      /* some state may only be written by a newer program           */
 	struct older_host older_host; /* among the registered hosts; valid with knows_releases */
 	bool knows_releases;
+	json_t *route_uses;    /* routes_find_uses() of the tree's routes; spec_defaults.c alone */
+	int64_t route_uses_id; /* the modification id of those routes */
 	uint64_t pass_count;
 	struct managed_pool *passing; /* whose turn it is in this pass; or NULL */
 	/* managed_pool.c alone. */

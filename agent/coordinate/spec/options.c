@@ -115,14 +115,9 @@ void options_set_servers(struct managed_pool *mp, struct server_set servers)
 	o->refusal = (struct err_at){ 0 };
 }
 
-bool options_fit_to_hosts(struct managed_pool *mp, const struct pool_spec *current)
+struct spec *options_wanted_to_edit(struct managed_pool *mp)
 {
-	struct spec *spec = mp->options->spec;
-	if (!mp->c->knows_releases) return false;
-	if (spec->has_default_transactions)
-		spec->topology->pools[0].transactions =
-		    older_host_default_transactions(&mp->c->older_host, current);
-	return true;
+	return mp->options->spec;
 }
 
 void options_drop_shrink_confirmation(struct managed_pool *mp)
@@ -161,19 +156,6 @@ bool options_spec_is_applied(const struct managed_pool *mp)
 	/* When the options in force are not known, operators write the same text again. */
 	if (!mp->state.spec_sum[0] || !o->in_force) return same_id;
 	return strcmp(mp->state.spec_sum, o->spec_sum) == 0;
-}
-
-bool options_have_old_defaults(const struct managed_pool *mp)
-{
-	const struct spec *a = mp->options->spec, *b = mp->options->in_force;
-	return a && b && !pool_is_cluster(a->pool) &&
-	       (a->health.rise != b->health.rise ||
-		a->health.has_default_fall != b->health.has_default_fall ||
-		a->health.waits_for_busy != b->health.waits_for_busy ||
-		a->ejection.min_interval_ms != b->ejection.min_interval_ms ||
-		a->ejection.has_default_cap != b->ejection.has_default_cap ||
-		a->ejection.has_default_backoff != b->ejection.has_default_backoff ||
-		a->ejection.has_default_quarantine != b->ejection.has_default_quarantine);
 }
 
 bool options_spec_waits(const struct managed_pool *mp)
@@ -290,9 +272,9 @@ static struct spec *read_stand_in(struct managed_pool *mp, const struct mirror_n
 	struct spec *spec = parse_policy(mp, node->data, "spec");
 	if (!spec_can_stand_in(mp, spec, node->stat.mzxid)) spec_free(&spec);
 	if (spec && spec->mode_assumed && !mp->state.policy[0]) spec->mode = MODE_CACHE;
-	/* Older coordinators must be able to read the policy. */
-	if (spec && spec->has_default_transactions)
-		spec->topology->pools[0].transactions = TRANSACTIONS_PER_SERVER;
+	/* Only a policy tells which defaults the ring has. Older hosts can parse these. */
+	const struct older_host unknown = { .kind = OLDER_HOST_FOUND };
+	if (spec) older_host_hold_defaults(&unknown, spec, mp->body ? mp->body->pools : NULL, NULL);
 	return spec;
 }
 

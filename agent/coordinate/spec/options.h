@@ -28,9 +28,8 @@ void options_forget(struct managed_pool *mp);
 void options_read_spec(struct managed_pool *mp, const struct mirror_node *node);
 /* For a spec with `dns`: it has these servers now. Other servers make it count as a new spec. */
 void options_set_servers(struct managed_pool *mp, struct server_set servers);
-/* Give it the defaults that all registered hosts can parse. `current` is the pool in force, or
- * NULL. False: the spec must wait, because the hosts' releases have not been read yet. */
-bool options_fit_to_hosts(struct managed_pool *mp, const struct pool_spec *current);
+/* For spec_defaults.h, which sets the options that it omits. */
+struct spec *options_wanted_to_edit(struct managed_pool *mp);
 /* Its confirm_shrink_to counts no more, until the spec is written again. */
 void options_drop_shrink_confirmation(struct managed_pool *mp);
 /* NULL: it cannot be parsed. */
@@ -44,8 +43,6 @@ const struct err_at *options_refusal(const struct managed_pool *mp);
 /* Is it the one that was applied last? By its text: in a tree that was copied modification ids
  * begin anew. */
 bool options_spec_is_applied(const struct managed_pool *mp);
-/* An earlier release has applied the spec, and has spelled out defaults that are others now. */
-bool options_have_old_defaults(const struct managed_pool *mp);
 /* A spec has been read, and is not applied yet. */
 bool options_spec_waits(const struct managed_pool *mp);
 /* It is applied, but its ring is not in force: an operator has aborted the transition to it, or the

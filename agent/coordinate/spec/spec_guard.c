@@ -7,8 +7,7 @@
 #include "common/model/document/yaml.h"
 #include "common/model/routes/topology_routes.h"
 
-/* Returns NULL if there are no routes, or if they cannot be parsed. */
-static json_t *parse_routes(const struct mirror_node *node)
+json_t *spec_guard_parse_routes(const struct mirror_node *node)
 {
 	struct report r = { 0 };
 	struct node *n =
@@ -48,7 +47,7 @@ enum spec_guard_answer spec_guard_ask(const struct spec_guard_question *q, struc
 	if (!reach_depends_on(q->current, q->wanted)) return GUARD_HARMLESS;
 	const struct mirror_node *node = mirror_data(q->pool->c->mirror, "routes");
 	if (node->state == MIRROR_PENDING) return GUARD_NOT_READ_YET;
-	json_t *routes = parse_routes(node);
+	json_t *routes = spec_guard_parse_routes(node);
 	compare(q, routes, &reach);
 	const bool loses = reach.count > 0;
 	if (loses) reach_loss_text(&reach.losses[0], loss_out);
@@ -64,7 +63,7 @@ bool spec_guard_routes_allow(const struct managed_pool *mp, const struct pool_sp
 	if (routes_allow_anywhere(wanted)) return true;
 	const struct mirror_node *node = mirror_data(mp->c->mirror, "routes");
 	if (node->state == MIRROR_PENDING) return false;
-	json_t *routes = parse_routes(node);
+	json_t *routes = spec_guard_parse_routes(node);
 	const bool allow = routes_allow_pool(routes, wanted, why_out);
 	json_decref(routes);
 	return allow;

@@ -35,4 +35,7 @@ enum spec_guard_answer spec_guard_ask(const struct spec_guard_question *q,
 bool spec_guard_routes_allow(const struct managed_pool *mp, const struct pool_spec *wanted,
 			     struct err_at *why_out);
 
+/* The node `routes` as a new reference; NULL if it is missing, or cannot be parsed. */
+json_t *spec_guard_parse_routes(const struct mirror_node *node);
+
 #endif

@@ -3,8 +3,8 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/open_tree.h"
-#include "agent/ctl/spec/added_options.h"
 #include "agent/ctl/spec/change_wait.h"
+#include "agent/ctl/spec/kept_options.h"
 #include "agent/ctl/spec/spec_change.h"
 
 struct applied_file {
@@ -40,7 +40,7 @@ static enum ctl_exit keep_pins(const struct pool_view *now, const struct spec *w
 	return e;
 }
 
-/* Make the new spec from the file: add the default options and the current pins. A file that cannot
+/* Make the new spec from the file: add the current pins. A file that cannot
  * be parsed is passed on unchanged, so that spec_change() reports the error. */
 static enum ctl_exit applied_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
 {
@@ -51,7 +51,7 @@ static enum ctl_exit applied_text(void *ctx, const struct pool_view *now, struct
 	scratch_puts(text_out, scratch_slice(&file->text));
 	spec_parse_as(scratch_slice(&file->text), now->omitted, now->name, file->path, &wanted,
 		      &issues);
-	if (wanted != NULL) e = added_options_write(file->ctl, now, wanted->pool, text_out);
+	if (wanted != NULL) e = kept_options_copy(file->ctl, now, text_out);
 	if (wanted != NULL && e == CTL_OK) e = keep_pins(now, wanted, text_out);
 	config_issues_fini(&issues);
 	spec_free(&wanted);
@@ -109,8 +109,8 @@ const struct ctl_command cmd_pool_apply = {
 	.operands = "--from FILE NAME",
 	.help = "create a pool from a file, or change it to match the file",
 	.more =
-	    "For Helm, Ansible and the like: run it as often as you want. The spec becomes\n"
-	    "what pool add would write for the file. Pins stay, unless the file removes their\n"
+	    "For Helm, Ansible and the like: run it as often as you want. The file becomes\n"
+	    "the spec. Pins stay, unless the file removes their\n"
 	    "server or has its own pin for it. All other edits since the last apply are undone.\n",
 	.least = 1,
 	.most = 1,

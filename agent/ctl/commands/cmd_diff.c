@@ -5,7 +5,6 @@
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/import/config_file.h"
 #include "agent/ctl/import/import_spec.h"
-#include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/reach_guard.h"
 #include "agent/change/route_compare.h"
 #include "agent/ctl/routes_node.h"
@@ -24,7 +23,7 @@ static void diff_tell(const struct pool_view *v, const json_t *diff, const struc
 	else out_line("%s: no difference", v->name);
 }
 
-/* The spec that `import` would write for this pool. */
+/* Replace the text of the file by the spec that `import` would write for this pool. */
 static enum ctl_exit diff_spec_of_config(const struct args *a, const struct config *config,
 					 const struct pool_view *now, struct scratch *text_out)
 {
@@ -39,7 +38,9 @@ static enum ctl_exit diff_spec_of_config(const struct args *a, const struct conf
 		ctl_say("%s has no pool or route '%s'", a->operands[1], name);
 		return CTL_REFUSED;
 	}
-	enum ctl_exit e = import_make(&in, p, config->syntax, prefix);
+	struct import_file file = import_file_of(config, scratch_slice(text_out));
+	enum ctl_exit e = import_make(&in, p, &file, prefix);
+	import_file_fini(&file);
 	free(in.name);
 	scratch_fini(text_out);
 	*text_out = in.text;
@@ -117,9 +118,6 @@ static enum ctl_exit diff_run(struct ctl *c, const struct args *a)
 		e = views_read(c, name, VIEW_SPEC | VIEW_STATE, &views);
 		if (e == CTL_OK && config != NULL)
 			e = diff_spec_of_config(a, config, views.items, &file);
-		if (e == CTL_OK && a->count == 2) e = gutter_default_keep(c, views.items, &file);
-		if (e == CTL_OK && a->count == 2)
-			e = gutter_default_keep_timeout(views.items, &file);
 		if (e == CTL_OK) e = diff_views(c, a, views.items, a->count < 2 ? NULL : &file);
 	}
 	views_fini(&views);

@@ -10,7 +10,6 @@
 #include "agent/ctl/import/import_spec.h"
 #include "agent/ctl/open_tree.h"
 #include "agent/ctl/routes_node.h"
-#include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/routes_write.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/spec/unlisted_replicas.h"
@@ -69,11 +68,8 @@ static enum ctl_exit import_check(struct ctl *c, struct import *in, bool updates
 	enum store_rc rc = view_read(c->client, in->name, VIEW_SPEC | VIEW_STATE, &now);
 	enum ctl_exit e = rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, in->name);
 	if (e == CTL_OK && now.spec_node.rc != STORE_OK) e = import_check_new(c, in);
-	if (e == CTL_OK && now.spec_node.rc != STORE_OK && in->wants_gutter)
-		e = gutter_default_add(c, in->name, &in->text);
 	if (e == CTL_OK && now.spec_node.rc == STORE_OK) {
 		const struct slice stored = { now.spec_node.data, now.spec_node.n };
-		e = gutter_default_keep(c, &now, &in->text);
 		in->same = slice_eq(scratch_slice(&in->text), stored);
 		in->stays = !in->same && updates;
 		if (!in->same && !updates) {
@@ -187,13 +183,6 @@ static void import_note_listeners(const struct args *a, const struct config *con
 	}
 }
 
-/* `file`: the configuration as it was written. Only that shows which options were set. */
-static bool wants_gutter(const json_t *file, enum config_syntax syntax, const struct pool_spec *p)
-{
-	const json_t *pools = syntax == CONFIG_NATIVE ? json_object_get(file, "pools") : file;
-	return p->auto_eject_hosts && !gutter_default_is_declined(json_object_get(pools, p->name));
-}
-
 /* Read the mode of a Redis pool that the tree has already. */
 static enum ctl_exit read_mode(struct ctl *c, const char *pool, bool *exists_out,
 			       enum pool_mode *mode_out)
@@ -248,7 +237,7 @@ static enum ctl_exit choose_mode(struct ctl *c, const struct args *a, const stru
 static enum ctl_exit import_config(struct ctl *c, const struct args *a, const struct config *config,
 				   struct slice text)
 {
-	json_t *file = edit_document(text);
+	struct import_file file = import_file_of(config, text);
 	const bool has_tree = c->source != NULL || !c->dry_run;
 	const struct topology *t = config->topology;
 	struct import_list all = { .count = t->pool_count,
@@ -260,15 +249,11 @@ static enum ctl_exit import_config(struct ctl *c, const struct args *a, const st
 	all.pools.pools = xcalloc(all.count + 1, sizeof(*all.pools.pools));
 	for (uint32_t i = 0; i < all.count && e == CTL_OK; i++) {
 		e = choose_mode(c, a, t, &t->pools[i], &all.items[i].mode);
-		if (e == CTL_OK)
-			e = import_make(&all.items[i], &t->pools[i], config->syntax, prefix_of(a));
-		all.items[i].wants_gutter = wants_gutter(file, config->syntax, &t->pools[i]);
-		if (e == CTL_OK && !has_tree && all.items[i].wants_gutter)
-			e = gutter_default_add(c, all.items[i].name, &all.items[i].text);
+		if (e == CTL_OK) e = import_make(&all.items[i], &t->pools[i], &file, prefix_of(a));
 		all.pools.pools[i] = t->pools[i];
 		all.pools.pools[all.pools.pool_count++].name = all.items[i].name;
 	}
-	json_decref(file);
+	import_file_fini(&file);
 	if (e == CTL_OK && has_tree) e = imports_write(c, &all);
 	for (uint32_t i = 0; i < all.count && e == CTL_OK; i++)
 		if (!all.items[i].stays) import_explain(&all.items[i], &t->pools[i]);
@@ -349,7 +334,7 @@ const struct ctl_command cmd_import = {
 	    "Redis becomes a storage pool, unless you pass --mode cache. New Redis pools with a\n"
 	    "cache's options, such as auto_eject_hosts, need --mode, and only they get it.\n"
 	    "auto_eject_hosts is dropped, because it prevents moving keys. Such a cache gets\n"
-	    "gutter_ms: 60000 instead, as in pool add.\n"
+	    "a gutter instead. Where the file's defaults differ from ours, the spec states them.\n"
 	    "A dyn_o_mite.yml becomes one storage pool: its own rack has the primaries, and racks "
 	    "with\n"
 	    "the same tokens become replicas. That needs --lose-keys unless the racks are "

@@ -8,9 +8,8 @@
 #include "agent/ctl/open_tree.h"
 #include "agent/ctl/route_names.h"
 #include "agent/ctl/routes_node.h"
-#include "agent/ctl/spec/added_options.h"
 #include "agent/ctl/spec/edit.h"
-#include "agent/ctl/spec/gutter_default.h"
+#include "agent/ctl/spec/kept_options.h"
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/last_good_spec.h"
 #include "agent/ctl/spec/list_mistakes.h"
@@ -72,13 +71,6 @@ static bool version_is(const struct pool_view *now, const char *text)
 	return end != text && *end == '\0' && (version == stat->version || version == stat->mzxid);
 }
 
-static bool assigns(const struct args *a, struct slice beginning)
-{
-	for (unsigned i = 1; i < a->count; i++)
-		if (slice_begins(slice_of(a->operands[i]), beginning)) return true;
-	return false;
-}
-
 static enum ctl_exit wanted_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
 {
 	struct wanted *w = ctx;
@@ -89,11 +81,7 @@ static enum ctl_exit wanted_text(void *ctx, const struct pool_view *now, struct 
 	}
 	bool whole = args_option(w->args, "from") != NULL;
 	enum ctl_exit e = wanted_edit(w->args, now, whole ? &w->file : NULL, text_out);
-	if (e == CTL_OK && whole && !assigns(w->args, SLICE("gutter_ms=")))
-		e = gutter_default_keep(w->ctl, now, text_out);
-	if (e == CTL_OK && whole && !assigns(w->args, SLICE("gutter_on_hangup=")))
-		e = gutter_default_keep_timeout(now, text_out);
-	return e == CTL_OK && whole ? added_options_keep_timeout(now, text_out) : e;
+	return e == CTL_OK && whole ? kept_options_copy(w->ctl, now, text_out) : e;
 }
 
 static enum ctl_exit wanted_read(struct wanted *w)
@@ -153,22 +141,6 @@ static void advise_on_protocol(const struct pool_spec *pool, struct slice text)
 	json_decref(doc);
 }
 
-/* `text` has the added options, too. */
-static void advise_on_gutter(const char *pool, struct slice text)
-{
-	struct spec *spec = NULL;
-	struct config_issues issues;
-	json_t *doc = edit_document(text);
-	spec_parse(text.p, text.n, pool, pool, &spec, &issues);
-	if (spec != NULL) gutter_rights_warn(NULL, spec->pool);
-	if (spec != NULL && spec->pool->protocol == PROTOCOL_MEMCACHED &&
-	    spec->pool->gutter_ms > 0 && json_object_get(doc, "timeout_ms") == NULL)
-		out_note("note: %s", ADVISE(OUTLAST_STALLS, .pool = pool));
-	json_decref(doc);
-	config_issues_fini(&issues);
-	spec_free(&spec);
-}
-
 static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const struct pool_view *none)
 {
 	struct wanted w = { .ctl = c, .args = a };
@@ -180,14 +152,11 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 	if (e == CTL_OK)
 		e = spec_check(c, none, scratch_slice(&text), from != NULL ? from : none->name,
 			       &spec, NULL);
-	/* A pool with a state is not new: only its spec was deleted. */
-	if (spec != NULL && none->state_node.rc != STORE_OK)
-		e = added_options_write(c, none, spec->pool, &text);
 	if (e == CTL_OK)
 		e = pool_write_new(c, none->name, scratch_slice(&text), lose_keys_given(a));
 	else if (e == CTL_REFUSED) ctl_say("%s: refused, nothing was changed", none->name);
 	if (e == CTL_OK) advise_on_hash(none->name, scratch_slice(&text));
-	if (e == CTL_OK) advise_on_gutter(none->name, scratch_slice(&text));
+	if (e == CTL_OK && spec != NULL) gutter_rights_warn(NULL, spec->pool);
 	if (e == CTL_OK && spec != NULL) advise_on_protocol(spec->pool, scratch_slice(&text));
 	spec_free(&spec);
 	scratch_fini(&text);
@@ -227,10 +196,7 @@ const struct ctl_command cmd_pool_add = {
 	.help = "create a pool from a spec",
 	.more =
 	    "With --from the text is kept as it is; KEY=VALUE then changes it as pool set does.\n"
-	    "A memcached pool also gets `on_error: miss`, unless you set that option.\n"
-	    "A cache gets `gutter_ms: 60000`, unless you set that option, `on_error: error` or\n"
-	    "`failover`, or the pool cannot have a gutter. A Redis cache with a gutter also gets\n"
-	    "`timeout_ms: 5000` and `gutter_on_hangup: true`, unless you set `timeout_ms`.\n",
+	    "Omitted options have built-in defaults, which pool show --effective prints.\n",
 	.least = 1,
 	.most = CTL_OPERANDS_MAX,
 	.makes_tree = true,
@@ -294,7 +260,6 @@ const struct ctl_command cmd_pool_set = {
 	    "line: 'databases={1: sessions}'. KEY= removes the key, so that the default applies.\n"
 	    "The spec's comments and layout are kept. The command tells you if it cannot keep "
 	    "them.\n"
-	    "With --from, a file without gutter_ms leaves that option as it is.\n"
 	    "Options that applied only to an earlier change are removed: confirm_loss,\n"
 	    "confirm_shrink_to, has_data, and transition=instant of a storage pool.\n",
 	.least = 1,
@@ -502,12 +467,25 @@ static json_t *pool_show_json(const struct ctl *c, const struct pool_view *v)
 			 out_issues_json(&v->issues));
 }
 
+/* Give the omitted options their values in force, or else the values that they will get. */
+static void pool_show_defaults(struct ctl *c, const struct pool_view *v)
+{
+	if (!view_spec_is_applied(v)) {
+		spec_fit_to_routes(c, v->spec);
+		return;
+	}
+	struct spec *policy = view_read_policy(c->client, v->name, &v->state);
+	spec_keep_values(v->spec, view_goal(v), policy);
+	spec_free(&policy);
+}
+
 static enum ctl_exit pool_show_run(struct ctl *c, const struct args *a)
 {
 	struct pool_views views;
-	enum ctl_exit e = views_read(c, a->operands[0], VIEW_SPEC, &views);
+	enum ctl_exit e = views_read(c, a->operands[0], VIEW_SPEC | VIEW_STATE, &views);
 	const struct pool_view *v = views.items;
 	if (e == CTL_OK && v->spec_node.rc != STORE_OK) e = ctl_exit_of(v->spec_node.rc, "spec");
+	if (e == CTL_OK && v->spec != NULL) pool_show_defaults(c, v);
 	if (e == CTL_OK && c->json) out_json(pool_show_json(c, v));
 	else if (e == CTL_OK && args_option(a, "effective") == NULL)
 		pool_show_text(c, (struct slice){ v->spec_node.data, v->spec_node.n });
@@ -521,7 +499,7 @@ static enum ctl_exit pool_show_run(struct ctl *c, const struct args *a)
 }
 
 static const struct ctl_option show_options[] = {
-	{ "effective", 'e', NULL, "as JSON, with every default spelled out" },
+	{ "effective", 'e', NULL, "as JSON, with the value in force of every omitted option" },
 	{ NULL, 0, NULL, NULL },
 };
 

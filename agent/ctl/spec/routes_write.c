@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/reach_guard.h"
 #include "agent/change/route_compare.h"
 #include "agent/ctl/spec/spec_change.h"
@@ -20,11 +19,7 @@ static struct topology pools_together(const struct pool_views *views, const stru
 	struct topology t = { .pools = xcalloc(views->count + more + 1, sizeof(*t.pools)) };
 	for (const struct pool_view *v = views->items; v < views->items + views->count; v++) {
 		const struct pool_spec *p = v->spec != NULL ? v->spec->pool : view_pool(v);
-		if (p == NULL) continue;
-		t.pools[t.pool_count] = *p;
-		if (gutter_default_is_set(v))
-			t.pools[t.pool_count].gutter_ms = 0; /* it gives way */
-		t.pool_count++;
+		if (p != NULL) t.pools[t.pool_count++] = *p;
 	}
 	for (uint32_t i = 0; i < more; i++) t.pools[t.pool_count++] = coming->pools[i];
 	return t;
@@ -53,39 +48,6 @@ static enum ctl_exit routes_check(struct ctl *c, const json_t *routes,
 	return e;
 }
 
-static enum ctl_exit text_without_gutter(void *ctx, const struct pool_view *now,
-					 struct scratch *text_out)
-{
-	(void)ctx;
-	const struct edit edit = { .op = EDIT_REMOVE,
-				   .path = { { .key = "gutter_ms" } },
-				   .depth = 1 };
-	return spec_change_edits(now, &edit, 1, text_out);
-}
-
-/* Proxies would drop a route whose copy still has a gutter, so this waits for the change. */
-static enum ctl_exit remove_gutters_of_copies(struct ctl *c, json_t *routes)
-{
-	struct pool_views views;
-	struct err_at unused;
-	enum ctl_exit e = views_read(c, NULL, VIEW_SPEC | VIEW_STATE, &views);
-	for (uint32_t i = 0; e == CTL_OK && i < views.count; i++) {
-		const struct pool_view *v = &views.items[i];
-		const struct spec_change change = {
-			.pool = v->name,
-			.fn = text_without_gutter,
-			.done = "as a replica below a route, it has no gutter",
-			.how = "gutter_ms=",
-			.wait = v->has_state,
-			.is_quiet = true
-		};
-		if (gutter_default_is_set(v) && !routes_allow_pool(routes, v->spec->pool, &unused))
-			e = spec_change(c, &change);
-	}
-	views_fini(&views);
-	return e;
-}
-
 enum ctl_exit routes_put(struct ctl *c, const struct tree_routes *now, json_t *routes)
 {
 	char *text = yaml_json_take(json_incref(routes), JSON_INDENT(1));
@@ -106,7 +68,6 @@ enum ctl_exit routes_write(struct ctl *c, const struct tree_routes *now, json_t 
 	enum ctl_exit e = differs ? routes_check(c, next, coming) : CTL_OK;
 	const struct reach_edit edit = { .routes = next, .coming = coming };
 	if (e == CTL_OK && differs) e = reach_guard(c, &edit, lose_keys);
-	if (e == CTL_OK && differs && !c->dry_run) e = remove_gutters_of_copies(c, next);
 	if (e == CTL_OK && differs && !c->dry_run) e = routes_put(c, now, next);
 	json_decref(next);
 	if (e != CTL_OK || c->dry_run) return e;

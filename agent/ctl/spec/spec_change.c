@@ -17,7 +17,6 @@
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec/change_wait.h"
 #include "agent/ctl/spec/edit.h"
-#include "agent/ctl/spec/gutter_default.h"
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/neighbour_guard.h"
 #include "agent/ctl/spec/new_settings.h"
@@ -126,6 +125,17 @@ static enum ctl_exit check_hosts(struct ctl *c, const struct pool_view *now,
 	return ctl_exit_of(rc, "agents");
 }
 
+void spec_fit_to_routes(struct ctl *c, struct spec *spec)
+{
+	struct client_node n = client_get(c->client, ROUTES_NODE, CLIENT_ONCE);
+	json_t *routes = n.rc == STORE_OK ? edit_document((struct slice){ n.data, n.n }) : NULL;
+	json_t *uses = routes_find_uses(json_is_object(routes) ? routes : NULL);
+	spec_set_defaults(spec, routes_uses_of(uses, spec->pool->name));
+	json_decref(uses);
+	json_decref(routes);
+	client_node_fini(&n);
+}
+
 enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slice text,
 			 const char *label, struct spec **spec_out,
 			 struct config_issues *issues_out)
@@ -152,6 +162,7 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 		if (!single_guard_databases(now, spec->pool, &at)) issues_add(&issues, &at);
 		if (!unlisted_replicas_check(view_goal(now), spec->pool, &at))
 			issues_add(&issues, &at);
+		spec_fit_to_routes(c, spec);
 		e = check_other_pools(c, now, spec, &issues);
 		if (e == CTL_OK) e = check_routes(c, spec, &issues);
 		if (e == CTL_OK) e = check_hosts(c, now, spec, &issues);
@@ -692,7 +703,6 @@ static void draft_warn(const struct draft *d, const struct spec *wanted)
 	if (before != NULL && before->pool->local_cache.memory_bytes > 0 &&
 	    wanted->pool->local_cache.memory_bytes == 0)
 		out_note("%s: this switches the local cache off", d->now->name);
-	/* `pool add` writes this option, so the operator's own file may lack it. */
 	if (before != NULL && before->pool->on_error == ON_ERROR_MISS &&
 	    wanted->pool->on_error != ON_ERROR_MISS)
 		out_note("%s: without `on_error: miss`, clients get an error for a failed read",
@@ -720,7 +730,6 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 	struct spec *wanted = NULL;
 	view_path(now->name, "spec", path);
 	enum ctl_exit e = change->fn(change->ctx, now, &d.text);
-	if (e == CTL_OK) e = gutter_default_yield(c, now, &d.text);
 	bool same = e == CTL_OK && slice_eq(scratch_slice(&d.text), old);
 	/* With `dns` a confirmation counts once for each time that the spec is written. */
 	if (now->spec != NULL && dns_source_name(&now->spec->dns) != NULL &&

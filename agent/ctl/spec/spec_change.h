@@ -87,6 +87,8 @@ enum ctl_exit spec_check_settled(const struct pool_view *now, const char *server
 enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slice text,
 			 const char *label, struct spec **spec_out,
 			 struct config_issues *issues_out);
+/* Give the spec the defaults that it has below the tree's routes. spec_check() does that too. */
+void spec_fit_to_routes(struct ctl *c, struct spec *spec);
 
 /* Append a spec's text for people: with passwords masked, unless --secrets was given. */
 void spec_show_text(const struct ctl *c, struct slice text, struct scratch *out);

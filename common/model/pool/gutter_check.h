@@ -16,9 +16,8 @@
 
 enum {
 	GUTTER_MIN_MS = 10000,
-	GUTTER_NEW_POOL_MS = 60000, /* the `gutter_ms` that twinringctl gives a new cache pool */
-	GUTTER_HANGUP_TIMEOUT_MS =
-	    5000, /* the `timeout_ms` that twinringctl sets with `gutter_on_hangup` */
+	GUTTER_DEFAULT_MS = 30000,
+	CACHE_TIMEOUT_MS = 5000, /* a cache's default `timeout_ms` */
 };
 
 /* True if `gutter_on_hangup` is in effect. In a pool without a gutter, that option is ignored

@@ -60,7 +60,8 @@ static json_t *native_defaults(const struct pool_spec *p)
 	plain.distribution = p->distribution;
 	pool_finish(&plain, &at, &r);
 	json_t *out = settings_to_json(&pool_settings, &plain);
-	/* These three are always written. */
+	/* These are always written. The default of `timeout_ms` depends on much else. */
+	json_object_del(out, "timeout_ms");
 	json_object_del(out, "protocol");
 	json_object_del(out, "distribution");
 	json_object_del(out, "hash");
@@ -78,6 +79,7 @@ json_t *pool_text_native(const struct pool_spec *p)
 	json_t *value;
 	json_object_foreach (defaults, key, value)
 		if (json_equal(value, json_object_get(out, key))) json_object_del(out, key);
+	json_object_del(out, "default_gutter");
 	for (uint32_t i = 0; i < p->server_count; i++)
 		json_array_append_new(servers, native_server(&p->servers[i]));
 	json_object_set_new(out, "servers", servers);

@@ -20,23 +20,18 @@ uint32_t pool_write_copies(const struct pool_spec *p)
 	return pool_is_coordinated(p) || p->write_copies_min == 2 ? 2 : 1;
 }
 
-uint32_t pool_failover_timeout_ms(const struct pool_spec *p)
+/* A `timeout_ms` that outlasts a failover, or 0 if the pool has no replicas. */
+static uint32_t failover_timeout_ms(const struct pool_spec *p)
 {
-	/* Sentinel's `down-after-milliseconds` is 30000 by default. */
-	enum { PROMOTION_MS = 5000, SENTINEL_FAILOVER_MS = 45000 };
+	enum { PROMOTION_MS = 5000 };
 	if (pool_promoted_by(p) == PROMOTED_BY_SENTINEL) return SENTINEL_FAILOVER_MS;
 	return pool_is_replicated(p) || !pool_is_coordinated(p) ? PROMOTION_MS : 0;
 }
 
-uint32_t pool_stall_timeout_ms(const struct pool_spec *p)
-{
-	const uint32_t ms = pool_failover_timeout_ms(p);
-	return ms > 0 && pool_is_coordinated(p) ? ms + BUSY_PRIMARY_MS : ms;
-}
-
 uint32_t pool_plain_timeout_ms(const struct pool_spec *p)
 {
-	const uint32_t least = pool_failover_timeout_ms(p), most = pool_stall_timeout_ms(p);
+	const uint32_t least = failover_timeout_ms(p);
+	const uint32_t most = least > 0 && pool_is_coordinated(p) ? least + BUSY_PRIMARY_MS : least;
 	if (p->timeout_ms <= least) return p->timeout_ms;
 	return p->timeout_ms <= most ? least : p->timeout_ms - (most - least);
 }

@@ -35,16 +35,14 @@ enum { BUSY_PRIMARY_MS = 15000 };
 enum promoted_by pool_promoted_by(const struct pool_spec *p);
 uint32_t pool_write_copies(const struct pool_spec *p);
 
-/* Returns a `timeout_ms` that outlasts a failover at default settings, or 0 if the pool has no
- * replicas. */
-uint32_t pool_failover_timeout_ms(const struct pool_spec *p);
-/* As pool_failover_timeout_ms(), plus BUSY_PRIMARY_MS if the coordinator promotes. */
-uint32_t pool_stall_timeout_ms(const struct pool_spec *p);
+/* Outlasts a failover by Sentinel, whose `down-after-milliseconds` is 30000 by default. */
+enum { SENTINEL_FAILOVER_MS = 45000 };
+
 /* Returns the timeout from which other time limits, such as pool_confirm_ms(), are derived. A
  * pool's `timeout_ms` may include extra time, so that requests can wait while a slow command blocks
  * the primary. That extra time should not lengthen the other limits. So in a pool whose replicas
  * the coordinator promotes, this function subtracts up to BUSY_PRIMARY_MS from `timeout_ms`. The
- * subtraction never takes the value below pool_failover_timeout_ms(), which is 5000. For example,
+ * subtraction never takes the value below 5000, which outlasts a failover. For example,
  * 3000 stays 3000, anything from 5000 to 20000 gives 5000, and 30000 gives 15000. For any other
  * pool, the result is `timeout_ms`. */
 uint32_t pool_plain_timeout_ms(const struct pool_spec *p);

@@ -464,16 +464,51 @@ static struct spec *spec_new(const char *label)
 	return s;
 }
 
-/* Client libraries do not repeat a write that was refused, so it waits as long as it may take. The
- * long timeout of `gutter_on_hangup` is only for a stalled server. */
+/* Client libraries do not repeat a write that was refused, so it waits as long as it may take. */
 static uint32_t hold_park_default_ms(const struct pool_spec *p)
 {
-	enum { WITH_HANGUPS_MS = 1000 };
-	const uint32_t timeout_ms = pool_plain_timeout_ms(p);
-	if (pool_watches_hangups(p) && timeout_ms > WITH_HANGUPS_MS) return WITH_HANGUPS_MS;
-	if (timeout_ms == 0) return HOLD_PARK_UNTIMED_MS;
-	if (timeout_ms < HOLD_PARK_SHORT_MS) return HOLD_PARK_SHORT_MS;
-	return timeout_ms < HOLD_PARK_MAX_MS ? timeout_ms : HOLD_PARK_MAX_MS;
+	if (p->timeout_ms == 0 || p->timeout_ms > HOLD_PARK_MAX_MS) return HOLD_PARK_MAX_MS;
+	return p->timeout_ms < HOLD_PARK_SHORT_MS ? HOLD_PARK_SHORT_MS : p->timeout_ms;
+}
+
+static enum on_server_error default_on_error(const struct pool_spec *p)
+{
+	/* Some clients mark the whole proxy as dead after one error reply to a get. */
+	if (p->protocol == PROTOCOL_MEMCACHED) return ON_ERROR_MISS;
+	return pool_is_single(p) ? ON_ERROR_CLOSE : ON_ERROR_ERROR;
+}
+
+void spec_set_defaults(struct spec *s, unsigned uses)
+{
+	struct pool_spec *p = &s->topology->pools[0];
+	p->has_default_gutter = s->allows_default_gutter && !(uses & POOL_BELOW_REPLICATION);
+	if (s->omitted.gutter) p->gutter_ms = p->has_default_gutter ? GUTTER_DEFAULT_MS : 0;
+	if (s->omitted.on_error) p->on_error = default_on_error(p);
+	if (s->has_default_transactions) p->transactions = TRANSACTIONS_SPLIT_UNWATCHED;
+	pool_defaults_set_timeouts(p, s->omitted, s->mode == MODE_STORAGE, uses);
+	if (s->has_default_hold_park) s->moving.hold_park_ms = hold_park_default_ms(p);
+	s->health.waits_for_timeout = s->has_default_storage_fall;
+}
+
+void spec_keep_values(struct spec *s, const struct pool_spec *ring, const struct spec *policy)
+{
+	struct pool_spec *p = &s->topology->pools[0];
+	if (p->protocol != ring->protocol || pool_is_single(p) != pool_is_single(ring) ||
+	    (policy != NULL && policy->mode != s->mode))
+		return;
+	if (p->has_default_gutter) {
+		p->gutter_ms = ring->gutter_ms;
+		p->has_default_gutter = ring->has_default_gutter;
+	}
+	if (s->omitted.timeout) p->timeout_ms = ring->timeout_ms;
+	if (s->omitted.gutter_on_hangup) p->gutter_on_hangup = ring->gutter_on_hangup;
+	if (s->omitted.on_error) p->on_error = ring->on_error;
+	if (s->has_default_transactions) p->transactions = ring->transactions;
+	const bool keeps_wait = policy != NULL && policy->pool->timeout_ms == p->timeout_ms;
+	if (s->has_default_hold_park)
+		s->moving.hold_park_ms =
+		    keeps_wait ? policy->moving.hold_park_ms : hold_park_default_ms(p);
+	if (policy != NULL) s->health.waits_for_timeout &= policy->health.waits_for_timeout;
 }
 
 static bool is_unstated(const struct node *doc, const char *group, const char *key)
@@ -497,6 +532,7 @@ static void spec_finish_health(struct spec *s, const struct node *doc)
 		    is_cache && h->probe != PROBE_HTTP && h->probe != PROBE_SCRIPT;
 		h->fall = h->has_default_fall ? CACHE_FALL : FALL;
 		h->waits_for_busy = !is_alone;
+		s->has_default_storage_fall = is_alone && !is_cache;
 	}
 	if (is_unstated(doc, "health", "rise")) h->rise = is_alone && !is_cache ? 1 : RISE;
 	if (is_unstated(doc, "ejection", "cap_percent")) {
@@ -509,6 +545,15 @@ static void spec_finish_health(struct spec *s, const struct node *doc)
 	e->has_default_quarantine = is_cache && is_unstated(doc, "ejection", "quarantine_after");
 }
 
+/* Each of these options says what happens while a server is unavailable. */
+static bool allows_default_gutter(const struct spec *s, const struct node *doc)
+{
+	return s->omitted.gutter && s->mode == MODE_CACHE && !s->mode_assumed &&
+	       pool_gutter_obstacle(s->pool) == NULL && node_get(doc, "failover") == NULL &&
+	       s->on_rejoin != REJOIN_KEEP &&
+	       (s->omitted.on_error || s->pool->on_error != ON_ERROR_ERROR);
+}
+
 /* What was not given and depends on other options. */
 static void spec_finish(struct spec *s, const struct node *doc)
 {
@@ -519,16 +564,17 @@ static void spec_finish(struct spec *s, const struct node *doc)
 	}
 	s->has_default_transactions = s->mode == MODE_CACHE && p->protocol == PROTOCOL_REDIS &&
 				      p->transactions == TRANSACTIONS_UNSAID;
-	if (s->has_default_transactions) p->transactions = TRANSACTIONS_SPLIT_UNWATCHED;
 	/* Without them a token given by one owner of a key could match at the other. */
 	if (s->transition == TRANSITION_TWO_RING && p->protocol == PROTOCOL_MEMCACHED &&
 	    node_get(doc, "cas_tags") == NULL)
 		p->cas_tags = true;
-	if (is_unstated(doc, "moving", "hold_park_ms"))
-		s->moving.hold_park_ms = hold_park_default_ms(p);
+	s->has_default_hold_park = is_unstated(doc, "moving", "hold_park_ms");
+	s->omitted = pool_defaults_omitted(doc);
+	s->allows_default_gutter = allows_default_gutter(s, doc);
 	if (s->health.probe == PROBE_AUTO)
 		s->health.probe = p->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
 	spec_finish_health(s, doc);
+	spec_set_defaults(s, 0);
 }
 
 static void spec_keep_places(struct spec *s, const struct node *doc)
@@ -728,6 +774,7 @@ json_t *spec_to_json(const struct spec *s)
 	json_t *pins = json_object(), *has_data = json_object();
 	json_object_update(out, more);
 	json_decref(more);
+	json_object_del(out, "default_gutter");
 	for (uint32_t i = 0; i < s->has_data_count; i++)
 		json_object_set_new(has_data, s->has_data[i].server,
 				    json_string(s->has_data[i].address));
@@ -748,7 +795,7 @@ json_t *spec_to_json(const struct spec *s)
 json_t *spec_to_policy(const struct spec *s)
 {
 	json_t *out = spec_to_json(s), *ejection = json_object_get(out, "ejection");
-	if (s->health.has_default_fall || s->health.waits_for_busy)
+	if (s->health.has_default_fall || s->health.waits_for_busy || s->health.waits_for_timeout)
 		json_object_del(json_object_get(out, "health"), "fall");
 	if (s->ejection.has_default_cap) json_object_del(ejection, "cap_percent");
 	if (s->ejection.has_default_backoff) json_object_del(ejection, "backoff_ms");
@@ -833,7 +880,9 @@ static const struct setting health_items[] = {
 	  .help = "a nanny votes against a server after this many consecutive failed probes. Where "
 		"the default of 11 applies, a success cancels only one failure, and three refused "
 		"connections within 0.3 s also trigger the vote. With replicas, setting `fall` "
-		"replaces the [15 s wait for a busy primary](replicas.md#a-busy-primary)" },
+		"replaces the [15 s wait for a busy primary](replicas.md#a-busy-primary). "
+		"Unless you set `fall`, a storage pool's silent server is not ejected before the "
+		"pool's `timeout_ms`" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
 	  .def = "(5; 1 in a storage pool without replicas)",
 	  .help = "a nanny withdraws its vote after this many consecutive successful probes" },
@@ -900,9 +949,8 @@ static const struct setting moving_items[] = {
 	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(moving.hold_park_ms),
 	  .max = HOLD_PARK_MAX_MS, .def = "(depends on `timeout_ms`)",
 	  .unit = "ms", .help = "how long a write waits in `hold` before it fails. The default is "
-		"`timeout_ms`, but at least 250 and at most 60000. With `gutter_on_hangup`, the "
-		"default is at most 1000. With `timeout_ms: 0`, it is 5000. With replicas, the "
-		"[plain timeout](replicas.md#the-plain-timeout) replaces `timeout_ms`" },
+		"`timeout_ms`, but at least 250 and at most 60000. With `timeout_ms: 0`, it is "
+		"60000" },
 	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
 	  .def = "600000", .unit = "ms",
 	  .help = "a cache [gives up](transitions.md#when-a-cache-gives-up) on a transition after "

@@ -17,6 +17,7 @@
 #include "common/model/pool/dns_source.h"
 #include "common/model/pool/helm_mark.h"
 #include "common/model/pool/server_set.h"
+#include "common/model/pool/pool_defaults.h"
 #include "common/model/pool/topology.h"
 
 #define SPEC_TEXT_MAX (512u << 10) /* bytes; a znode holds 1 MiB with all that travels with it */
@@ -70,7 +71,8 @@ struct health_spec {
 	uint16_t http_port;    /* 0: the server's own                                        */
 	char *script;	       /* a file's name in the agent's own folder of scripts, or NULL */
 	bool waits_for_busy; /* with replicas, `fall` is unstated: a busy primary gets more time */
-	bool has_default_fall; /* of a cache: a server that refuses turns bad sooner */
+	bool waits_for_timeout; /* a storage pool omits `fall`: a silent server gets `timeout_ms` */
+	bool has_default_fall;	/* of a cache: a server that refuses turns bad sooner */
 };
 
 struct ejection_spec {
@@ -121,6 +123,10 @@ struct spec {
 	enum pool_mode mode;
 	bool mode_assumed;	       /* a Redis pool whose text has no `mode`              */
 	bool has_default_transactions; /* a Redis cache whose text has no `transactions` */
+	bool has_default_hold_park;
+	bool has_default_storage_fall; /* a storage pool without replicas omits `health.fall` */
+	bool allows_default_gutter;    /* a cache whose text does not say what a failure does */
+	struct omitted_options omitted;
 	enum transition_kind transition;
 	uint32_t max_shrink_percent; /* 0..100                                                */
 	uint32_t confirm_shrink_to;  /* servers that shall be left; 0: not confirmed          */
@@ -150,6 +156,13 @@ enum err spec_parse(const char *text, size_t n, const char *pool_name, const cha
 /* As spec_parse(), for a pool that may be in force already. */
 enum err spec_parse_as(struct slice text, enum omitted_mode omitted, const char *pool_name,
 		       const char *label, struct spec **out, struct config_issues *issues_out);
+
+/* Set the omitted options again, for a pool below routes. `uses` has bits of enum pool_use. A spec
+ * that was just parsed has the defaults of a pool below no route. */
+void spec_set_defaults(struct spec *s, unsigned uses);
+/* Give the omitted options the values that they have in `ring`, and in `policy` unless that is
+ * NULL. This does nothing if the spec makes another kind of pool. */
+void spec_keep_values(struct spec *s, const struct pool_spec *ring, const struct spec *policy);
 
 /* `in_force`: the pool's options in force; NULL for a new pool. */
 enum omitted_mode spec_omitted_mode(const struct spec *in_force);

@@ -34,9 +34,8 @@ enum { TRANSITION_SLICES = 16 };
 
 /* How long a write waits for HOLD to end. */
 enum {
-	HOLD_PARK_SHORT_MS = 250,    /* by default at least so long */
-	HOLD_PARK_UNTIMED_MS = 5000, /* by default in a pool without `timeout_ms` */
-	HOLD_PARK_MAX_MS = 60000,    /* every release refuses more */
+	HOLD_PARK_SHORT_MS = 250, /* by default at least so long */
+	HOLD_PARK_MAX_MS = 60000, /* the limit of the option */
 };
 
 /* The part of a transition that is in the pool's state and in the topology. */

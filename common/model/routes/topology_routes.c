@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/pool_defaults.h"
 #include "common/model/pool/redis_users.h"
 #include "common/model/pool/topology_check.h"
 
@@ -85,6 +86,12 @@ static bool has_copies(const struct route_spec *s)
 	       (s->type == ROUTE_ALL_MAJORITY && o->all_majority.compare == COMPARE_BYTES);
 }
 
+/* A default gutter gives way to a replicating route. */
+static bool has_stated_gutter(const struct pool_spec *p)
+{
+	return p->gutter_ms > 0 && !p->has_default_gutter;
+}
+
 /* Why a pool of the tree cannot be a copy, or NULL. The caller frees it.
  * `healed_by`: the first route with copies above `s`, or NULL. */
 static char *copy_misfit(const struct pool_index *pools, const struct route_spec *s,
@@ -100,7 +107,7 @@ static char *copy_misfit(const struct pool_index *pools, const struct route_spec
 		return xasprintf("pool '%.60s' has 'distribution: single', and cannot be a replica "
 				 "below %s: replicas are healed in one database only",
 				 p->name, route_rules[healed_by->type].name);
-	if (p && healed_by && p->gutter_ms > 0)
+	if (p && healed_by && has_stated_gutter(p))
 		return xasprintf("pool '%.60s' is a replica below %s, and a gutter would hide the "
 				 "writes that it misses: set its 'gutter_ms: 0'",
 				 p->name, route_rules[healed_by->type].name);
@@ -288,7 +295,7 @@ const struct pool_spec *route_first_pool(const struct topology *t, const char *n
 
 bool routes_allow_anywhere(const struct pool_spec *pool)
 {
-	return !pool_is_cluster(pool) && !pool_is_single(pool) && pool->gutter_ms == 0;
+	return !pool_is_cluster(pool) && !pool_is_single(pool) && !has_stated_gutter(pool);
 }
 
 bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_at *where_out)
@@ -312,6 +319,46 @@ bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_
 	free(why);
 	route_book_fini(&book);
 	return allow;
+}
+
+/* What this route does with its children; bits of enum pool_use. */
+static unsigned uses_of_route(const struct route_spec *s)
+{
+	const enum route_spread spread = route_rules[s->type].spread;
+	if (has_copies(s)) return POOL_BELOW_REPLICATION | POOL_BELOW_FAILOVER;
+	if (spread == SPREAD_ALL || spread == SPREAD_WRITES_TO_ALL || s->type == ROUTE_ALL_ASYNC)
+		return POOL_BELOW_REPLICATION;
+	const bool fails_over = s->type == ROUTE_FAILOVER || s->type == ROUTE_FAILOVER_EXPTIME ||
+				s->type == ROUTE_LATEST || s->type == ROUTE_MISS_FAILOVER;
+	return fails_over ? POOL_BELOW_FAILOVER : 0;
+}
+
+static void add_uses(json_t *found, const struct route_spec *s, unsigned above)
+{
+	const char *pool = s->type == ROUTE_POOL ? s->options.pool.name : NULL;
+	if (pool != NULL && above != 0)
+		json_object_set_new(found, pool, json_integer(routes_uses_of(found, pool) | above));
+	for (uint32_t i = 0; i < s->count; i++)
+		add_uses(found, s->children[i].route, above | uses_of_route(s));
+}
+
+json_t *routes_find_uses(json_t *routes)
+{
+	struct route_book book = route_book_of_json(routes);
+	json_t *found = json_object(), *unused;
+	const char *name;
+	json_object_foreach (routes, name, unused) {
+		struct route_spec *s = spec_get(&book, name);
+		if (s != NULL) add_uses(found, s, 0);
+		route_spec_free(&s);
+	}
+	route_book_fini(&book);
+	return found;
+}
+
+unsigned routes_uses_of(const json_t *uses, const char *pool)
+{
+	return (unsigned)json_integer_value(json_object_get(uses, pool));
 }
 
 const struct pool_spec *route_stand_in_pool(const struct topology *t, const char *name,

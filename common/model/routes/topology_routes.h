@@ -53,12 +53,17 @@ void topology_read_route(struct topology *t, const char *name, const struct node
 			 const struct node *routes, struct report *r);
 
 /* True if every type of route may use this pool. False for a Redis Cluster, a pool with
- * `distribution: single`, and a pool with a gutter. Some routes store the same keys in several
- * pools, which then act as replicas of each other. Such routes cannot use these three kinds of
- * pool. */
+ * `distribution: single`, and a pool with a stated gutter. Some routes store the same keys in
+ * several pools, which then act as replicas of each other. Such routes cannot use these three kinds
+ * of pool. */
 bool routes_allow_anywhere(const struct pool_spec *pool);
 /* Returns false if a route in `routes` uses `pool` as a replica, although the pool cannot be one.
  * *where_out then says where. `routes` may be NULL. */
 bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_at *where_out);
+
+/* What `routes`, which may be NULL, do with each pool: a new reference for routes_uses_of(). */
+json_t *routes_find_uses(json_t *routes);
+/* Returns bits of enum pool_use (pool_defaults.h). */
+unsigned routes_uses_of(const json_t *uses, const char *pool);
 
 #endif

@@ -234,7 +234,7 @@ def test_a_name_that_looks_like_an_option(world):
     site.check()
 
 
-@enters("INIT", "BETTER_HASH", "OUTLAST_STALLS", "MAKE_CACHE", "ADD_DNS_POOL")
+@enters("INIT", "BETTER_HASH", "MAKE_CACHE", "ADD_DNS_POOL")
 def test_first_steps(world):
     operator = Operator(world, f"file:{world.dir / 'tree'}")
     cache, store = world.memcached(1)[0], world.redis(1)[0]
@@ -245,8 +245,7 @@ def test_first_steps(world):
     operator.follow("INIT", operator.ctl("status", expect=None))
     printed = operator.ctl("pool", "add", POOL, f'servers=["{cache.text}:1 s"]')
     operator.follow("BETTER_HASH", printed)
-    operator.follow("OUTLAST_STALLS", printed)
-    assert shown(POOL)["hash"] == "murmur" and shown(POOL)["timeout_ms"] == 5000
+    assert shown(POOL)["hash"] == "murmur"
     path = world.dir / "import.yml"
     path.write_text(f"a&b:\n  listen: 127.0.0.1:22122\n  redis: true\n  servers:\n"
                     f"   - {store.text}:1 s\n")

@@ -748,7 +748,7 @@ def test_import_keeps_names_and_meaning(tree):
             assert two.pop("mode") == "storage" and one.pop("mode") == "cache"
             assert two.pop("failover") == "error" and one.pop("failover") == "ring"
             assert two.pop("on_rejoin") == "keep" and one.pop("on_rejoin") == "flush"
-            assert one.pop("gutter_ms") == 60000
+            assert one.pop("gutter_ms") == 30000
             assert one.pop("transactions") == "split_unwatched" and "transactions" not in two
             for group, key, cache, store in (("health", "fall", 11, 3), ("health", "rise", 5, 1),
                                              ("ejection", "cap_percent", 34, 20),

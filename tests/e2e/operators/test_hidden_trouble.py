@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from harness.checkers.advice import KEYS, POOL, Client, Operator, Site, server_name
+from harness.checkers.advice import KEYS, POOL, Client, Site, server_name
 from harness.clients.web_page import show
 from harness.env import wait_for
 from harness.pools.incidents import ctl
@@ -57,22 +57,6 @@ def test_the_page_has_a_chart_of_hits(world, page):
     show(page, proxy)
     label = 'return document.querySelector(".hit-chart:not([hidden]) svg")?.ariaLabel'
     wait_for(lambda: page.run(label) == "Hits went from 50 % to 0 %", 30, "the chart", every=0.3)
-
-
-def test_only_a_new_memcached_pool_gets_on_error_miss(world):
-    operator = Operator(world, f"file:{world.dir / 'tree'}")
-    servers = f'["{world.memcached(1)[0].text}:1 s"]'
-    path = world.dir / "spec.yml"
-
-    def added(name, *words):
-        operator.ctl("pool", "add", name, *words)
-        return (world.dir / f"tree/pools/{name}/spec").read_text()
-    path.write_text(f"# ours\nservers: {servers}\n")
-    assert added("a", "--from", path) == path.read_text() + "on_error: miss\ngutter_ms: 60000\n"
-    assert "miss" in added("b", f"servers={servers}")
-    assert "miss" not in added("c", "--from", path, "on_error=error")
-    assert "miss" not in added("d", "--from", path, "protocol=redis", "mode=cache")
-    assert "without `on_error: miss`" in operator.ctl("pool", "set", "a", "--from", path)
 
 
 @pytest.mark.parametrize("on_error", ["miss", "error"])

@@ -31,7 +31,7 @@ def stored(tree, name="p"):
 def test_it_writes_what_pool_add_writes_and_only_once(tree, spec):
     tree("pool", "add", "p", "--from", "-", stdin=json.dumps(spec))
     added = stored(tree)
-    assert added != spec and "nothing to change" in apply(tree, spec).stdout
+    assert added == spec and "nothing to change" in apply(tree, spec).stdout
     tree("pool", "remove", "--yes", "p")
     assert "added" in apply(tree, spec).stdout and stored(tree) == added
 
@@ -40,8 +40,7 @@ def test_pins_stay_and_other_edits_go(tree):
     apply(tree, {"servers": SERVERS, "timeout_ms": 300, "gutter_ms": 0})
     tree("pool", "set", "p", "pins.s1=out", "pins.s2=in", "pins.s3=in", "server_connections=2")
     apply(tree, {"servers": SERVERS})
-    assert stored(tree) == {"servers": SERVERS, "on_error": "miss", "gutter_ms": 60000,
-                            "pins": {"s1": "out", "s2": "in", "s3": "in"}}
+    assert stored(tree) == {"servers": SERVERS, "pins": {"s1": "out", "s2": "in", "s3": "in"}}
     assert "nothing to change" in apply(tree, {"servers": SERVERS}).stdout
     apply(tree, {"servers": SERVERS[:2], "pins": {"s1": "in"}, "on_error": "error"})
     assert stored(tree) == {"servers": SERVERS[:2], "on_error": "error",

@@ -40,8 +40,8 @@ def test_memcached_gets_the_options_of_a_new_cache_and_the_dump_finds_its_keys(w
     servers, port = world.memcached(3), free_port()
     words = ["--servers", listed(servers), "--listen", str(port)]
     pool, said = pool_of(*words)
-    assert (pool["hash"], pool["gutter_ms"], pool["on_error"]) == ("murmur", 60000, "miss")
-    assert said == (f"memcached pool 'main' on 127.0.0.1:{port}, with hash=murmur gutter_ms=60000 "
+    assert (pool["hash"], pool["gutter_ms"], pool["on_error"]) == ("murmur", 30000, "miss")
+    assert said == (f"memcached pool 'main' on 127.0.0.1:{port}, with hash=murmur gutter_ms=30000 "
                     "on_error=miss. To find keys that another proxy has placed, use that proxy's "
                     "file: -c FILE\n")
     proxy, c = serve(world, port, *words)

@@ -1,4 +1,4 @@
-"""`gutter_ms`: which pools take it, who writes it, and hosts of the release before it."""
+"""`gutter_ms`: which pools take it, and when the default gives way."""
 
 import json
 
@@ -68,59 +68,35 @@ def test_its_limits_hold_in_each_kind_of_file(tree, value, is_good):
         assert is_good or "gutter_ms" in said
 
 
-@pytest.mark.parametrize("options, expected", [
-    ({}, 60000), (REDIS, 60000), ({"on_error": "miss"}, 60000), ({"gutter_ms": 20000}, 20000),
-    ({"gutter_ms": 0}, 0), ({"protocol": "redis"}, 0),
-    ({"on_error": "error"}, 0), ({"failover": "error"}, 0)])
-def test_pool_add_writes_it_unless_the_spec_says_otherwise(tree, options, expected):
-    tree("pool", "add", "p", "--from", spec_file(tree, **options))
-    assert gutter_of(tree) == expected
-
-
-def test_import_writes_it_in_place_of_auto_eject_hosts(tree):
+def test_import_gives_it_in_place_of_auto_eject_hosts(tree):
     pools = {"ejects": "auto_eject_hosts: true", "plain": "auto_eject_hosts: false",
              "declines": "auto_eject_hosts: true\n  gutter_ms: 0",
              "own": "redis: true\n  gutter_ms: 20000"}
     path = tree.file("n.yml", "".join(NUTCRACKER % (name, i, i, i, options)
                                       for i, (name, options) in enumerate(pools.items(), 1)))
     tree("import", path, "--mode=cache")
-    assert [gutter_of(tree, name) for name in pools] == [60000, 0, 0, 20000]
+    assert [gutter_of(tree, name) for name in pools] == [30000, 0, 0, 20000]
     assert tree.out("import", path).count("with the same spec") == len(pools)
-    tree("pool", "set", "ejects", "gutter_ms=")  # as an older release has imported it
-    assert tree.out("import", path).count("with the same spec") == len(pools)
-
-
-def test_the_file_may_come_again(tree):
-    path = spec_file(tree, **REDIS)
-    tree("pool", "add", "p", "--from", path)
-    tree.apply("p")
-    assert "no difference" in tree.out("diff", "p", path)
-    assert "nothing to change" in tree.out("pool", "set", "p", "--from", path)
-    tree("pool", "set", "p", "gutter_ms=20000")
-    tree("pool", "set", "p", "--from", path, "timeout_ms=500")
-    assert gutter_of(tree) == 20000
-    assert "switches the gutter off" in tree.err("pool", "set", "p", "--from", path, "gutter_ms=")
-    assert gutter_of(tree) == 0
 
 
 @pytest.mark.parametrize("edit", ["mode=storage", "rack=a", "tko_upper=2", "write_extra_ms=100"])
-def test_the_value_of_pool_add_gives_way_to_an_edit(tree, edit):
+def test_the_default_gives_way_to_an_edit(tree, edit):
     tree("pool", "add", "p", "--from", spec_file(tree, **REDIS))
     tree("pool", "set", "p", edit, "timeout_ms=never", expect=REFUSED)
     tree("pool", "set", "p", "timeout_ms=500")
-    assert gutter_of(tree) == 60000
+    assert gutter_of(tree) == 30000
     assert "switches the gutter off" in tree.err("pool", "set", "p", edit)
     assert gutter_of(tree) == 0
 
 
-def test_the_value_of_pool_add_gives_way_to_a_route_with_copies(tree):
+def test_the_default_gives_way_to_a_route_with_copies(tree):
     routes = tree.file("routes.json", json.dumps(RACKS))
     for name in "abc":
         tree("pool", "add", name, "--from", spec_file(tree, **REDIS, servers=[f"{name}:1"]))
     tree("route", "set", routes, "--dry-run")
-    assert gutter_of(tree, "a") == 60000
-    assert tree.err("route", "set", routes).count("switches the gutter off") == 2
-    assert [gutter_of(tree, name) for name in "abc"] == [0, 0, 60000]
+    assert gutter_of(tree, "a") == 30000
+    tree("route", "set", routes)
+    assert [gutter_of(tree, name) for name in "abc"] == [0, 0, 30000]
 
 
 def test_an_edit_that_does_not_fit_says_what_to_set(tree):

@@ -283,7 +283,7 @@ def test_a_pool_takes_the_option_in_place(world, plane, count):
 @pytest.mark.parametrize("options", [
     {"distribution": "modula", "hash": "md5"}, {"distribution": "ketama_rj", "hash": None},
     {"distribution": "random", "mode": "cache"},
-    {"mode": "cache", "gutter_ms": 60000, "gutter_on_hangup": True}],
+    {"mode": "cache", "gutter_ms": None, "on_error": None}],
     ids=["modula", "ketama_rj", "random", "cache"])
 def test_no_edit_of_the_hashing_begins_a_transition(world, plane, options):
     fleet = Fleet(world, plane, copies=1, **options).start()

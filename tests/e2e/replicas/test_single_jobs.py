@@ -57,7 +57,7 @@ def test_no_job_is_lost_when_a_primary_is_killed_or_its_host_falls_silent(node_c
                                                                           world):
     plane = Plane(world, world.add(Ensemble(world.dir, "zk")).launch())
     fleet = Fleet(world, plane, copies=3, distribution="single", on_error="close", health=None,
-                  timeout_ms=20000)  # as `pool add` sets it
+                  timeout_ms=20000)  # the default
     fleet.start(agents=4)
     proxies = [fleet.proxy, *(plane.proxy(agent) for agent in fleet.agents[1:3])]
     apps = [Application(world, name, proxies, node_clients, job_ms=20, database=number)

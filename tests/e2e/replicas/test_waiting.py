@@ -193,7 +193,7 @@ def test_a_proxy_takes_a_timeout_that_outlasts_a_failover(world):
     with proxy.control() as control:
         pools = control.call("topology.show")["pools"]
     assert {name: p["timeout_ms"] for name, p in pools.items()} == {
-        "plain": 1000, "other": 5000, "set": 1000, "sentinel": 45000}
+        "plain": 20000, "other": 20000, "set": 1000, "sentinel": 45000}
 
 
 def test_pool_add_takes_that_timeout_and_the_same_file_keeps_it(world, plane):

@@ -320,7 +320,8 @@ void cluster_configure_pool(const char *lines)
 
 static void pool_text(uint32_t count, struct scratch *out)
 {
-	scratch_printf(out, "protocol: memcached\n%sservers:\n",
+	/* Without a gutter or misses, each failure shows. */
+	scratch_printf(out, "protocol: memcached\non_error: error\n%sservers:\n",
 		       cluster.pool_lines ? cluster.pool_lines : "health: {probe: none}\n");
 	for (uint32_t i = 0; i < count; i++)
 		scratch_printf(out, "  - 127.0.0.1:%u:1 s%u\n", CLUSTER_PORT + i, i);

@@ -99,6 +99,8 @@ static void fake_on_request(struct fake_conn *c, const struct ctlmsg *m, size_t 
 	struct fake *f = c->fake;
 	if (f->lacks && strcmp(m->method, f->lacks) == 0) {
 		fake_fault(c, m->id, "NO_METHOD", "no such method");
+	} else if (strcmp(m->method, "topology.change") == 0) {
+		fake_fault(c, m->id, "INVALID", "it takes only whole topologies");
 	} else if (strcmp(m->method, "hello") == 0) {
 		f->hellos++;
 		fake_say(c,

@@ -826,7 +826,8 @@ START_TEST(a_step_that_was_put_back_is_left_only_when_all_agents_were_heard)
 	rig_create(&rig, "agents/other", "{}", 0);
 	rig_create(&rig, "pools/p/spec", SPEC, STORE_PARENTS);
 	await("pools/p/state", "\"epoch\":1");
-	rig_put(&rig, "pools/p/spec", "servers: [\"127.0.0.1:1:1 a\", \"127.0.0.1:2:1 b\"]\n",
+	rig_put(&rig, "pools/p/spec",
+		"servers: [\"127.0.0.1:1:1 a\", \"127.0.0.1:2:1 b\"]\non_rejoin: keep\n",
 		STORE_ANY_VERSION);
 	await("pools/p/state", "\"phase\":\"prepare\"");
 	coordinator_elect(coordinator, false);

@@ -47,6 +47,7 @@ static const char *const natives[] = {
 START_TEST(native_reads_back)
 {
 	json_t *want = pool_spec_to_json(pool_of(natives[_i])), *doc = pool_text_native(spec->pool);
+	json_object_del(want, "default_gutter"); /* the text states the gutter */
 	yaml_emit(doc, 0, &out);
 	json_decref(doc);
 	/* A spec says what a proxy's own file does not. */
@@ -62,7 +63,7 @@ END_TEST
 START_TEST(native_says_no_more_than_needed)
 {
 	json_t *doc = pool_text_native(pool_of("servers: [h:1:1 a]\nhash: fnv1a_64\ntimeout_ms: 5\n"
-					       "transition: instant\n"));
+					       "transition: instant\non_error: error\n"));
 	yaml_emit(doc, 2, &out);
 	json_decref(doc);
 	ck_assert_str_eq(text_of(), "  protocol: memcached\n  distribution: ketama\n"

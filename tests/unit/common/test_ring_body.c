@@ -54,7 +54,7 @@ static void good(void)
 
 START_TEST(bytes_of_a_body)
 {
-	print("servers: [h:1 a]\ntransition: instant\n");
+	print("servers: [h:1 a]\ntransition: instant\non_error: error\n");
 	const char *want =
 	    "{\"checksum\":\"dfc2946cc61f63ff\",\"points\":160,\"pool\":{\"allow_flush\":false,"
 	    "\"allow_scripts\":true,"
@@ -116,7 +116,7 @@ END_TEST
 START_TEST(equal_pools_have_equal_bodies)
 {
 	char first[RING_HEX_CHARS + 1];
-	print("timeout_ms: 1000\nhash: fnv1a_64\n" SERVERS);
+	print("on_error: miss\nhash: fnv1a_64\n" SERVERS);
 	strcpy(first, hex);
 	print("{\"servers\": [\"h:1:2 a\", \"i:2\", {\"host\": \"/s\", \"weight\": 3}]}");
 	ck_assert_str_eq(first, hex);

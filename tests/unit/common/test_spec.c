@@ -196,9 +196,9 @@ START_TEST(a_write_waits_in_hold_as_long_as_the_timeout_allows)
 		const char *text;
 		uint32_t ms;
 	} rows[] = {
-		{ SERVERS, 1000 },
+		{ SERVERS, 5000 },
 		{ SERVERS "timeout_ms: 100\n", 250 },
-		{ SERVERS "timeout_ms: 0\n", 5000 },
+		{ SERVERS "timeout_ms: 0\n", 60000 },
 		{ SERVERS "timeout_ms: 9000\nmoving: {slices: 1}\n", 9000 },
 		{ SERVERS "timeout_ms: 100000\n", 60000 },
 		{ SERVERS "timeout_ms: 9000\nmoving: {hold_park_ms: 250}\n", 250 },
@@ -211,7 +211,7 @@ START_TEST(a_write_waits_in_hold_as_long_as_the_timeout_allows)
 }
 END_TEST
 
-START_TEST(the_time_for_a_busy_primary_lengthens_no_other_wait)
+START_TEST(the_time_for_a_busy_primary_lengthens_no_wait_for_a_replica)
 {
 	static const struct {
 		const char *options;
@@ -231,7 +231,7 @@ START_TEST(the_time_for_a_busy_primary_lengthens_no_other_wait)
 			 "servers: [{name: a, host: a, port: 1, replicas: ['b:1']}]}",
 			 rows[i].options);
 		good(text);
-		ck_assert_uint_eq(spec->moving.hold_park_ms, rows[i].plain_ms);
+		ck_assert_uint_eq(spec->moving.hold_park_ms, spec->pool->timeout_ms);
 		ck_assert_uint_eq(pool_confirm_ms(spec->pool), rows[i].plain_ms / 2);
 	}
 }
@@ -666,7 +666,7 @@ int main(void)
 	tcase_add_test(tc, every_option_there_and_back);
 	tcase_add_test(tc, storage_has_defaults_of_its_own);
 	tcase_add_test(tc, a_write_waits_in_hold_as_long_as_the_timeout_allows);
-	tcase_add_test(tc, the_time_for_a_busy_primary_lengthens_no_other_wait);
+	tcase_add_test(tc, the_time_for_a_busy_primary_lengthens_no_wait_for_a_replica);
 	ADD_LOOP(tc, no_option_makes_a_new_redis_pool_a_cache, without_mode);
 	tcase_add_test(tc, a_cache_in_force_stays_one_without_its_options);
 	ADD_LOOP(tc, a_stored_redis_pool_without_a_mode_keeps_its_data_if_it_can, without_mode);

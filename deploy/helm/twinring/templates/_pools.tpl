@@ -32,8 +32,8 @@
     {{- if or (eq $pool.type "redis") (and $isRedis (ne "cache" (toString $spec.mode))) }}
       {{- fail (printf "pools.%s is a storage pool, which needs the agents: set agent.enabled to true" $name) }}
     {{- end }}
-    {{- /* With agents, `pool apply` adds these two options. */}}
-    {{- if eq $pool.type "memcached" }}{{ $base = merge (dict "on_error" "miss" "gutter_ms" 60000) (omit $base "moving") }}{{ end }}
+    {{- /* With agents, these two options are defaults. */}}
+    {{- if eq $pool.type "memcached" }}{{ $base = merge (dict "on_error" "miss" "gutter_ms" 30000) $base }}{{ end }}
   {{- end }}
   {{- $_ := set $pool "spec" (mergeOverwrite $base (deepCopy $spec)) }}
   {{- $_ := set $pools $name $pool }}
@@ -46,7 +46,6 @@
 {{- define "twinring.spec.memcached" -}}
 hash: murmur
 max_shrink_percent: 100
-moving: {hold_park_ms: 5000}        # a write waits, also if ZooKeeper's disk is slow
 dns: {host: {{ first . | quote }}, port: 11211, interval_ms: 1000, settle_ms: 5000}
 {{- end }}
 

@@ -29,8 +29,10 @@ EJECTION = {"cap_percent": 50, "min_interval_ms": 100, "backoff_ms": 1000, "back
 
 def spec(protocol, servers, **options):
     """What an operator writes to pools/P/spec; `options` of the pool and of the spec alike. Rings
-    change at once: tests of transitions ask for transition="two_ring"."""
+    change at once: tests of transitions ask for transition="two_ring". A failure is an error,
+    unless the test asks for a gutter or for misses."""
     return {**pool(protocol, servers), "mode": "cache", "transition": "instant",
+            "on_error": "error", "gutter_ms": 0,
             "health": {**HEALTH, "fall": timeouts.current.bad_probes}, "ejection": EJECTION, **options}
 
 

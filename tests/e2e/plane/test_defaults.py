@@ -1,0 +1,234 @@
+"""A spec means the same however it arrives, because its defaults are built in."""
+
+import json
+
+import pytest
+
+from harness.clients.wire import decode
+from harness.env import patience, wait_for
+from harness.pools.operated import OperatedPool
+from harness.processes.agent import FollowingProxy
+from harness.processes.ctl import ctl, ctl_json
+from harness.processes.ctl_tree import FileTree
+from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.proxy import servers_of
+
+OK = b"+OK\r\n"
+KEYS = [b"key%d" % i for i in range(200)]
+CACHE = {"protocol": "redis", "mode": "cache"}
+STORAGE = {"protocol": "redis", "mode": "storage"}
+BOTH = ["PoolRoute|a", "PoolRoute|b"]
+QUICK = {"interval_ms": 100, "timeout_ms": 100}
+slow = pytest.mark.slow
+
+
+def values(pool):
+    return (pool["timeout_ms"], pool.get("gutter_ms", 0), pool.get("gutter_on_hangup", False),
+            pool["on_error"])
+
+
+def wait_values(proxy, name, *expected):
+    def are_in_force():
+        assert values(proxy.shown()["pools"][name]) == expected
+        return True
+    wait_for(are_in_force, 60, f"the values of {name}")
+
+
+def shown(source, name):
+    return ctl_json("-s", source, "pool", "show", name)["spec"]
+
+
+@pytest.mark.parametrize("options, expected", [
+    ({}, (5000, 30000, True, "miss")), (CACHE, (5000, 30000, False, "error")),
+    (STORAGE, (20000, 0, False, "error"))], ids=["memcached", "redis", "storage"])
+def test_each_way_gives_the_same_pool_and_leaves_the_text_alone(world, plane, options, expected):
+    ways = ["hand", "add", "apply", "set"]
+    servers = world.servers(options.get("protocol", "memcached"), len(ways))
+    for way, server in zip(ways, servers):
+        path = world.dir / "spec.json"
+        path.write_text(json.dumps({**options, "servers": servers_of([server])}))
+        if way == "hand":
+            plane.set_spec(path.read_bytes(), way)
+        elif way == "set":
+            ctl("-s", plane.source, "pool", "add", way, "--from", path, "timeout_ms=7")
+        if way != "hand":
+            ctl("-s", plane.source, "pool", way, way, "--from", path)
+        assert plane.raw(f"pools/{way}/spec") == path.read_bytes()
+    proxy = plane.proxy(plane.agent(), ways)
+    for way in ways:
+        wait_values(proxy, way, *expected)
+        assert values(shown(plane.source, way)) == expected
+        assert shown(plane.source, way)["moving"]["hold_park_ms"] == expected[0]
+
+
+def two_caches(world, plane):
+    servers = world.redis(4)
+    for name, own in ("a", servers[:2]), ("b", servers[2:]):
+        plane.set_spec({**CACHE, "servers": servers_of(own)}, name)
+    return plane.agent()
+
+
+def test_they_follow_the_routes_of_the_tree(world, plane):
+    proxy = plane.proxy(two_caches(world, plane), ["a", "b"])
+    ring_epoch = plane.state("a")["ring_epoch"]
+    for route, expected in (("FailoverRoute", (1000, 30000)), ("AllSyncRoute", (5000, 0)),
+                            ("HashRoute", (5000, 30000))):
+        plane.put("routes", {"main": {"type": route, "children": BOTH}})
+        wait_values(proxy, "a", *expected, False, "error")
+        assert values(shown(plane.source, "a"))[:2] == expected
+        assert "no difference" in ctl("-s", plane.source, "diff", "a").stdout
+    assert plane.state("a")["ring_epoch"] == ring_epoch
+
+
+class RoutingProxy(FollowingProxy):
+    """Its own file has the route `main`, which writes to both pools."""
+
+    def native(self):
+        return {**super().native(),
+                "routes": {"main": {"type": "AllSyncRoute", "children": BOTH}}}
+
+
+def test_a_proxy_bypasses_the_default_gutter_below_its_own_replicating_route(world, plane):
+    servers = world.redis(4)
+    for name, own in ("a", servers[:2]), ("b", servers[2:]):
+        plane.set_spec({**CACHE, "hash": "md5", "servers": servers_of(own)}, name)
+    agent = plane.agent()
+    plain = plane.proxy(agent, ["a"])
+    routing = world.add(RoutingProxy(world.dir, "routing", agent.run_dir, ["main"], "route"))
+    routing.launch()
+    wait_for(lambda: routing.shown()["pools"]["a"].get("default_gutter"), 30, "the default")
+    servers[0].kill()
+    with routing.raw("main") as client:
+        replies = {client.resp("SET", key, "v")[:1] for key in KEYS[:40]}
+    assert replies == {b"+", b"-"} and servers[1].call("KEYS", "twinring:gutter:*") == b"*0\r\n"
+    with plain.raw("a") as client:
+        wait_for(lambda: {client.resp("SET", key, "v") for key in KEYS[:40]} == {OK}, 30,
+                 "the gutter of the other proxy")
+
+
+@pytest.mark.parametrize("lines, mode, expected", [
+    ("", [], (0, 0, False, "error")),
+    ("auto_eject_hosts: true\n  timeout: 5000", [], (5000, 30000, False, "error")),
+    ("redis: true", [], (0, 0, False, "error")),
+    ("redis: true\n  timeout: 400", ["--mode=cache"], (400, 0, False, "error")),
+    ("redis: true\n  auto_eject_hosts: true", ["--mode=cache"], (0, 30000, False, "error")),
+], ids=["memcached", "memcached that ejects", "storage", "cache", "cache that ejects"])
+def test_import_keeps_the_defaults_of_twemproxy(world, lines, mode, expected):
+    tree = FileTree(world)
+    tree("init")
+    path = tree.file("n.yml", f"p:\n  listen: 127.0.0.1:1\n  servers: [127.0.0.1:2:1]\n  {lines}\n")
+    tree("import", path, *mode)
+    assert values(shown(tree.source, "p")) == expected
+    tree.apply("p")
+    assert "no difference" in tree.out("diff", "p", path)
+
+
+def test_an_export_means_the_same_in_a_proxys_own_file(world):
+    tree = FileTree(world)
+    tree("init")
+    tree("pool", "add", "p", "protocol=redis", "mode=storage", "timeout_ms=1000",
+         'servers=["127.0.0.1:1:1 a"]')
+    tree.apply("p")
+    tree("import", tree.file("proxy.yml", tree.out("export", "--format", "native")), "-p", "x")
+    assert shown(tree.source, "xp")["timeout_ms"] == 1000
+
+
+@pytest.mark.parametrize("health, is_ejected", [({}, False), ({"fall": 3}, True)],
+                         ids=["default", "fall"])
+def test_a_silent_storage_server_keeps_its_waiting_requests(world, plane, health, is_ejected):
+    silent, dead, _ = servers = world.redis(3)
+    plane.set_spec({**STORAGE, "hash": "md5", "timeout_ms": 600000, "servers": servers_of(servers),
+                    "health": {**QUICK, **health},
+                    "ejection": {"cap_percent": 70, "min_interval_ms": 0}})
+    client = world.add(plane.proxy(plane.agent(nanny=True)).raw(timeout=patience(60)))
+    assert set(client.resp_all([("SET", key, key) for key in KEYS])) == {OK}
+    key = decode(silent.call("KEYS", "key*"))[0]
+    silent.pause()
+    client.send(b"GET %s\r\n" % key)
+    wait_for(lambda: plane.names("pools/p/votes/s0"), 30, "the vote")
+    if is_ejected:
+        wait_for(lambda: "s0" in plane.ejected(), 30, "the ejection")
+        return
+    dead.kill()  # by its ejection, the coordinator has judged the earlier vote
+    wait_for(lambda: "s1" in plane.ejected(), 60, "the ejection of the dead server")
+    assert plane.ejected() == {"s1"}
+    silent.resume()
+    assert decode(client.resp_raw()) == key
+
+
+@slow
+def test_a_silent_storage_server_is_ejected_after_the_timeout(world, plane):
+    servers = world.redis(3)
+    plane.set_spec({**STORAGE, "timeout_ms": 1000, "servers": servers_of(servers), "health": QUICK})
+    plane.agent(nanny=True)
+    plane.wait_status("ok")
+    servers[0].pause()
+    wait_for(lambda: "s0" in plane.ejected(), 30, "the ejection")
+
+
+def of_last_release(world, servers, **options):
+    """A cache whose spec was written by hand, and applied by the last release."""
+    pool = OperatedPool(world, "redis", servers, programs=programs_of(LAST_VERSION), mode="cache")
+    path = world.dir / "by-hand"
+    path.write_text(json.dumps({**CACHE, "hash": "md5", "servers": servers_of(servers),
+                                "health": {"probe": "none"}, **options}))
+    path.rename(pool.tree / "pools/p/spec")
+    wait_values(pool.proxies[0], "p", 1000, 0, False, "error")
+    with pool.proxies[0].raw() as client:
+        pool.wait(lambda: set(client.resp_all([("SET", k, k) for k in KEYS])) == {OK}, "the keys")
+    return pool
+
+
+def check_keys(pool):
+    with pool.proxies[0].raw() as client:
+        pool.wait(lambda: decode(client.resp("MGET", *KEYS)) == KEYS, "all keys")
+
+
+@slow
+def test_a_stored_pool_gets_them_after_the_last_upgrade(world):
+    servers = world.redis(3)
+    pool = of_last_release(world, servers[:2])
+    pool.upgrade(pool.agent)
+    pool.upgrade(pool.proxies[0])
+    pool.use_new_ctl()
+    pool.ctl("expand", "p", servers[2].text, "s2", "--wait")
+    wait_values(pool.proxies[0], "p", 1000, 0, False, "error")
+    assert values(shown(f"file:{pool.tree}", "p")) == (1000, 0, False, "error")
+    text, before = (pool.tree / "pools/p/spec").read_text(), pool.proxies[0].shown()["pools"]["p"]
+
+    pool.upgrade(pool.proxies[1])
+    wait_values(pool.proxies[0], "p", 5000, 30000, False, "error")
+    assert pool.proxies[0].shown()["pools"]["p"]["ring_epoch"] == before["ring_epoch"]
+    assert (pool.tree / "pools/p/spec").read_text() == text
+    check_keys(pool)
+
+
+@slow
+def test_they_do_not_begin_an_aborted_change_again(world):
+    servers = world.redis(3)
+    pool = of_last_release(world, servers[:2], moving={"keys_per_s": 1})
+    pool.begin("expand", "p", servers[2].text, "s2")
+    pool.wait_phase("dual")
+    pool.abort()
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest("undone")
+    pool.upgrade_all()
+    wait_values(pool.proxies[0], "p", 5000, 30000, False, "error")
+    pool.wait_at_rest("undone")
+    assert pool.proxies[0].ring() == {"s0", "s1"}
+    check_keys(pool)
+
+
+def test_a_file_keeps_what_the_last_release_wrote_until_the_last_upgrade(world):
+    tree = FileTree(world)
+    tree("init")
+    path = tree.file("p.yml", "servers: [127.0.0.1:1:1]\n")
+    tree("pool", "add", "p", "--from", path, "on_error=miss", "gutter_ms=60000")
+    tree.apply("p")
+    tree.write("agents/web7", json.dumps({"version": LAST_VERSION, "proxies": []}))
+    for command in ("apply", "set"):
+        tree("pool", command, "p", "--from", path)
+        assert "gutter_ms: 60000" in tree.read("pools/p/spec")
+    tree("agent", "deregister", "web7")
+    tree("pool", "apply", "p", "--from", path)
+    assert tree.read("pools/p/spec") == path.read_text()
