@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness.clients.wire import decode
+from harness.clients.wire import command, decode
 from harness.env import patience, wait_for
 from harness.pools.operated import OperatedPool
 from harness.processes.agent import FollowingProxy
@@ -131,6 +131,40 @@ def test_an_export_means_the_same_in_a_proxys_own_file(world):
     tree.apply("p")
     tree("import", tree.file("proxy.yml", tree.out("export", "--format", "native")), "-p", "x")
     assert shown(tree.source, "xp")["timeout_ms"] == 1000
+
+
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+def test_a_pool_that_gets_a_replica_outlasts_a_failover(world, plane, mode):
+    primary, replica = world.redis(2)
+    promotion = {"promoted_by": "other"} if mode == "cache" else {}
+    plane.set_spec({"protocol": "redis", "mode": mode, "servers": servers_of([primary]),
+                    **promotion})
+    proxy = plane.proxy(plane.agent())
+    ctl("-s", plane.source, "replica", "add", "p", "s0", replica.text)
+    wait_for(lambda: proxy.shown()["pools"]["p"]["servers"][0].get("replicas"), 30, "the replica")
+    wait_values(proxy, "p", 20000, 0, False, "error")
+    assert b"timeout_ms" not in plane.raw("pools/p/spec")
+
+
+@pytest.mark.parametrize("source", ["spec", "file"])
+def test_a_slow_storage_server_loses_no_popped_job(world, plane, source):
+    """The stall outlasts the three failed probes after which a nanny votes."""
+    servers = world.redis(3)
+    pool = {"protocol": "redis", "servers": servers_of(servers)}
+    if source == "spec":
+        plane.set_spec(pool)
+    proxy = plane.proxy(plane.agent(nanny=True)) if source == "spec" else world.proxy({"p": pool})
+    pops = [("LPOP", "jobs"), ("BLPOP", "jobs", 1), ("BRPOP", "jobs", 0), ("RPOP", "jobs")]
+    workers = [world.add(proxy.raw(timeout=patience(60))) for _ in pops]
+    assert workers[0].resp("RPUSH", "jobs", *KEYS[:4]) == b":4\r\n"
+    owner = next(server for server in servers if decode(server.call("EXISTS", "jobs")))
+    owner.pause()
+    for worker, pop in zip(workers, pops):
+        worker.send(command(*pop))
+    assert workers[0].silent(6)
+    owner.resume()
+    jobs = [decode(worker.resp_raw()) for worker in workers]
+    assert sorted(job[1] if isinstance(job, list) else job for job in jobs) == KEYS[:4]
 
 
 @pytest.mark.parametrize("health, is_ejected", [({}, False), ({"fall": 3}, True)],

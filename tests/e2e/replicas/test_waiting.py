@@ -196,27 +196,6 @@ def test_a_proxy_takes_a_timeout_that_outlasts_a_failover(world):
         "plain": 20000, "other": 20000, "set": 1000, "sentinel": 45000}
 
 
-def test_pool_add_takes_that_timeout_and_the_same_file_keeps_it(world, plane):
-    primary, replica, alone = world.redis(3)
-    path = world.dir / "spec.yml"
-
-    def stored_timeout(verb, name, server, more=""):
-        path.write_text(f"protocol: redis\nmode: storage\nservers:\n- {server}\n{more}")
-        ctl("--source", plane.source, "pool", verb, "--from", path, name)
-        lines = plane.raw(f"pools/{name}/spec").decode().splitlines()
-        return [line for line in lines if "timeout_ms" in line]
-    pair = f"{{name: s0, host: 127.0.0.1, port: {primary.port}, replicas: ['{replica.text}']}}"
-    assert stored_timeout("add", "plain", f"{alone.text}:1") == []
-    assert stored_timeout("add", "p", pair) == ["timeout_ms: 20000"]
-    for ms in (20000, 5000):  # earlier releases have added 5000
-        ctl("--source", plane.source, "pool", "set", "p", f"timeout_ms={ms}")
-        for verb in ("set", "apply"):
-            assert stored_timeout(verb, "p", pair, f"# {verb}\n") == [f"timeout_ms: {ms}"]
-    assert stored_timeout("set", "p", pair, "timeout_ms: 700\n") == ["timeout_ms: 700"]
-    ctl("--source", plane.source, "pool", "remove", "--yes", "p")
-    assert stored_timeout("add", "q", pair, "promoted_by: other\n") == ["timeout_ms: 5000"]
-
-
 @pytest.mark.slow
 def test_a_stall_fails_no_request_of_a_client_with_one_connection(world, plane, node_clients):
     """Its replies come in order, so those of healthy servers wait too."""
