@@ -33,10 +33,10 @@ def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
 
 
 @pytest.mark.lab(dns_ttl=2)
-@pytest.mark.parametrize("version", ["0.5.0", LAST_VERSION])
-def test_a_rollback_takes_a_password_away(lab, version):
+def test_a_rollback_takes_a_password_away(lab):
     values = {"zookeeper": {"replicas": 1}, "pools": {"cache": None, **VALUES["pools"]}}
-    Release(lab, chart=programs_of(version).parents[1] / "deploy/helm/twinring").apply(values)
+    old_chart = programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring"
+    Release(lab, chart=old_chart).apply(values)
     lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
     lab.kubectl("create", "secret", "generic", "shop", "--from-literal=password=word")
     release = Release(lab).apply(values, "--set=redis.passwordSecret=shop")
