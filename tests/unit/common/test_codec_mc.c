@@ -411,8 +411,8 @@ START_TEST(flush_only_where_allowed)
 	same(x.cmd.error, SLICE("CLIENT_ERROR flush_all not allowed\r\n"));
 	parse(&x, &strict, "flush_all noreply\r\n", 19);
 	ck_assert_int_eq(x.result, PARSE_OK);
-	ck_assert_uint_eq(x.cmd.error.n, 0);
-	ck_assert_uint_eq(x.cmd.flags, CMD_NOREPLY);
+	same(x.cmd.error, SLICE("CLIENT_ERROR flush_all not allowed\r\n"));
+	ck_assert_uint_eq(x.cmd.flags, CMD_CLOSE);
 	parser_fini(&x.parser);
 }
 END_TEST
