@@ -316,7 +316,7 @@ def test_a_single_pool_opens_with_all_databases_and_fails_over(world, own_networ
     site.wait_whole()
     assert site.records()["s0"]["term"] == record["term"]
     assert site.proxy.shown()["pools"]["store"]["distribution"] == "single"
-    missing = set(lines(release, "single-names.txt")) - site.names()
+    missing = set(lines("single-names.txt")) - site.names()
     assert not missing, "\n".join(sorted(missing))
 
     site.servers["s0b"].kill()

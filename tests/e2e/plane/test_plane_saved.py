@@ -489,7 +489,7 @@ def serve(c):
         p = m.get("params", {{}})
         if m["method"] == "hello":
             r = {{"service": "twinring-proxy", "version": "9.9", "pid": os.getpid(), **hello}}
-        elif m["method"] == "topology.apply":
+        elif m["method"] in ("topology.apply", "topology.change"):
             r = {{**{{k: p[k] for k in ("lineage", "epoch", "step", "version")}},
                  "drained": True, "state": "applied"}}
         else:
@@ -535,7 +535,7 @@ def test_row_73_proxies_of_other_versions(world, plane):
     newest = proxy.hello()["topology"]["version"]
     wait_for(lambda: entry(plane, agent, "new").get("version") == newest, 10, "the edit to be there")
     methods = [m["method"] for m in peers["new"].asked()]
-    assert methods.count("topology.apply") >= 2
+    assert "topology.apply" in methods and "topology.change" in methods
     peers["old"].asked()
     plane.wait_status("ok")
     assert agent.alive() and proxy.alive()

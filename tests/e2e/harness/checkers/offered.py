@@ -92,7 +92,7 @@ def documents(site):
     """The fields of everything that prints JSON, in a cluster at rest."""
     for pool, servers in (("new", ["m2"]), ("pages", POOLS["pages"])):
         (site.dir / f"{pool}.yml").write_text(yaml.safe_dump({
-            "protocol": "memcached", "hash": "md5",
+            "protocol": "memcached", "hash": "md5", "timeout_ms": 1000,
             "servers": [f"{address(name)}:1 {name}" for name in servers]}))
     names = set().union(*(json_of(site, c) for c in READS + [f"{c} --dry-run" for c in WRITES]))
     (site.dir / "tree/agents/gone").write_text("{}")

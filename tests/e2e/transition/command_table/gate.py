@@ -54,11 +54,13 @@ class Gate:
 
     def _answer(self, method, params):
         if method == "hello":
-            return self.hello
+            return {"result": self.hello}
+        if method == "topology.change":
+            return {"error": {"code": "INVALID", "message": "it takes only whole topologies"}}
         if method == "topology.apply":
             self.topology = params
-        return {**self._order(), "lease_ms": params.get("lease_ms", 0),
-                "drained": self.phase not in self.held}
+        return {"result": {**self._order(), "lease_ms": params.get("lease_ms", 0),
+                           "drained": self.phase not in self.held}}
 
     def _serve(self):
         while self.listener.fileno() >= 0:
@@ -68,8 +70,8 @@ class Gate:
                     for request in map(json.loads, lines):
                         with self.lock:
                             self.conn = conn
-                            result = self._answer(request["method"], request.get("params", {}))
-                            self._send({"id": request["id"], "result": result})
+                            answer = self._answer(request["method"], request.get("params", {}))
+                            self._send({"id": request["id"], **answer})
             except OSError:
                 pass  # the agent dials again, or the test is over
 
