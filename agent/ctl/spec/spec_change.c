@@ -26,6 +26,7 @@
 #include "agent/ctl/spec/replica_watch.h"
 #include "agent/ctl/spec/single_guard.h"
 #include "agent/ctl/spec/unlisted_replicas.h"
+#include "agent/ctl/spec/used_servers.h"
 #include "agent/ctl/spec/wrong_protocol.h"
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
@@ -645,6 +646,12 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 	draft_tell_indexes(d, wanted);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
 	if (e != CTL_OK) return e;
+	const bool takes_used = d->cost.kind == COST_CARRIED && d->now->spec != NULL &&
+				used_servers_tell(d->now->spec->pool, wanted->pool);
+	if (takes_used && !lose) {
+		ctl_say("%s: check the address; to accept that, add --lose-keys", d->now->name);
+		return CTL_REFUSED;
+	}
 	if (d->cost.kind == COST_CARRIED && !d->cost.store && !confirmed) {
 		bool confirm = false;
 		e = neighbour_guard(c, d->now, wanted->pool, lose, &confirm);
@@ -659,7 +666,8 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 		return CTL_REFUSED;
 	}
 	if (d->cost.kind != COST_UNREACHABLE) {
-		if (lose) out_note("note: --lose-keys is not needed: no stored key is lost");
+		if (lose && !takes_used)
+			out_note("note: --lose-keys is not needed: no stored key is lost");
 		return CTL_OK;
 	}
 	if (confirmed) return CTL_OK;
