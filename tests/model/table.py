@@ -20,7 +20,6 @@ STEPS = {
 PARTS = [
     ("memcached", "cache", ["OPS_CAS", "GETS_RELEASES", "OPS_LOCK", "ADD_DELETES",
                             "FENCED_EITHER", "SHARED_LEASE", "WRITES_PROMOTE"]),
-    ("memcached/nolocks", "cache", ["FENCED_EITHER"]),
     ("memcached/lost", "cache", ["LOST", "FENCED_EITHER"]),
     ("memcached/relaxed", "cache", ["RELAXED", "FENCED_EITHER"]),
     ("redis", "storage", ["READ_IMPORTS", "RELEASES"]),
@@ -122,8 +121,6 @@ def draw_table(trace):
     for heading, model, flags in PARTS:
         rows = [Row(fields, name) for fields in sorted(trace(model, flags))]
         moves = [row for row in rows if row.op == "move"]
-        # Pools without locks differ from the others in the moves alone.
-        if heading != "memcached/nolocks":
-            lines += ["", *lines_of_operations(heading, [row for row in rows if row not in moves])]
+        lines += ["", *lines_of_operations(heading, [row for row in rows if row not in moves])]
         lines += ["", *lines_of_moves(heading, moves)]
     return HEAD + "\n".join(lines) + "\n"

@@ -735,7 +735,7 @@ START_TEST(in_hold_a_placeholder_waits_only_after_a_miss)
 	sim_pass_ms(200);
 	sim_expect(c, "%s", "");
 	sim_pass_ms(100);
-	sim_expect(c, "EN\r\n");
+	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n");
 	nothing_left();
 }
 END_TEST
@@ -968,7 +968,8 @@ START_TEST(hold_reads_the_source_and_refuses_locks)
 	sim_pass_ms(240);
 	sim_expect(c, "VALUE %s 3 1\r\na\r\nEND\r\n", k);
 	sim_pass_ms(20);
-	sim_expect(c, "NOT_STORED\r\nEXISTS\r\n");
+	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n"
+		      "SERVER_ERROR the pool's ring is changing, try again\r\n");
 	sim_send(c, "incr %s 1\r\n", k);
 	sim_pass_ms(260);
 	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n");
@@ -1016,7 +1017,8 @@ START_TEST(a_proxy_that_lost_touch)
 	sim_send(c, "get %s\r\nset %s 0 0 1\r\na\r\nadd %s 0 0 1\r\na\r\n", k, k, k);
 	sim_pass_ms(2);
 	sim_expect(c, "END\r\nSERVER_ERROR the pool's ring is changing, and this proxy has lost "
-		      "touch\r\nNOT_STORED\r\n");
+		      "touch\r\nSERVER_ERROR the pool's ring is changing, and this proxy has lost "
+		      "touch\r\n");
 	sim_expect(OLD, "%s", "");
 	sim_send(c, "delete %s\r\n", k);
 	sim_expect(OLD, "delete %s\r\n", k);

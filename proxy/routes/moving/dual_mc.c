@@ -35,15 +35,14 @@
 #define TRY_DELETE_B    MC_ACT_TRY_DELETE_B
 #define PARK            MC_ACT_PARK
 #define MISS            MC_ACT_SAY_MISS
-#define NOT_STORED      MC_ACT_SAY_NOT_STORED
-#define EXISTS          MC_ACT_SAY_EXISTS
 #define ERROR           MC_ACT_SAY_ERROR
 #define ROW(...)        { { __VA_ARGS__ } }
 
 static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
+	/* GET_A in HOLD: proxies that are a step ahead may have moved the key. */
 	[MC_KIND_GET] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
-		[MC_COL_HOLD]      = ROW(GET_B),
+		[MC_COL_HOLD]      = ROW(GET_B, GET_A),
 		[MC_COL_DUAL]      = ROW(PROMOTE, SAY_ITEM),
 		[MC_COL_DRAIN]     = ROW(GET_A),
 		[MC_COL_HOLD_COLD] = ROW(OWN_B),
@@ -64,7 +63,7 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 		[MC_COL_HOLD_LOST] = ROW(PARK, ERROR),
 		[MC_COL_LOST]      = ROW(TOUCH_A),
 		[MC_COL_COLD_LOST] = ROW(OWN_A),
-		[MC_COL_FENCED]    = ROW(MISS),
+		[MC_COL_FENCED]    = ROW(ERROR),
 	},
 	/* PROMOTE: else no server would have the key for a moment, and an `add` would succeed. */
 	[MC_KIND_SET] = {
@@ -81,15 +80,15 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 	},
 	[MC_KIND_ADD] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
-		[MC_COL_HOLD]      = ROW(PARK, NOT_STORED),
+		[MC_COL_HOLD]      = ROW(PARK, ERROR),
 		[MC_COL_DUAL]      = ROW(PROMOTE, STORE_LEASED),
 		[MC_COL_DRAIN]     = ROW(DELETE_B, ADD_A),
-		[MC_COL_HOLD_COLD] = ROW(PARK, NOT_STORED),
+		[MC_COL_HOLD_COLD] = ROW(PARK, ERROR),
 		[MC_COL_COLD]      = ROW(DELETE_B, OWN_A),
-		[MC_COL_HOLD_LOST] = ROW(PARK, NOT_STORED),
+		[MC_COL_HOLD_LOST] = ROW(PARK, ERROR),
 		[MC_COL_LOST]      = ROW(OWN_A),
 		[MC_COL_COLD_LOST] = ROW(OWN_A),
-		[MC_COL_FENCED]    = ROW(NOT_STORED),
+		[MC_COL_FENCED]    = ROW(ERROR),
 	},
 	/* LOOK_A: a placeholder must not pass for a value that can be changed. */
 	[MC_KIND_CHANGE] = {
@@ -106,15 +105,15 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 	},
 	[MC_KIND_CAS] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
-		[MC_COL_HOLD]      = ROW(PARK, EXISTS),
+		[MC_COL_HOLD]      = ROW(PARK, ERROR),
 		[MC_COL_DUAL]      = ROW(CHECK_A, DELETE_B, OWN_A),
 		[MC_COL_DRAIN]     = ROW(CHECK_A, DELETE_B, OWN_A),
-		[MC_COL_HOLD_COLD] = ROW(PARK, EXISTS),
+		[MC_COL_HOLD_COLD] = ROW(PARK, ERROR),
 		[MC_COL_COLD]      = ROW(CHECK_A, DELETE_B, OWN_A),
-		[MC_COL_HOLD_LOST] = ROW(PARK, EXISTS),
+		[MC_COL_HOLD_LOST] = ROW(PARK, ERROR),
 		[MC_COL_LOST]      = ROW(CHECK_A, OWN_A),
 		[MC_COL_COLD_LOST] = ROW(CHECK_A, OWN_A),
-		[MC_COL_FENCED]    = ROW(EXISTS),
+		[MC_COL_FENCED]    = ROW(ERROR),
 	},
 	/* PROMOTE: so that one server decides which of two deletes has found the key. */
 	[MC_KIND_DELETE] = {
@@ -155,8 +154,7 @@ static const char *const act_names[MC_ACT_MAX] = {
 	[MC_ACT_DELETE_B] = "delete-b", [MC_ACT_DELETE_A] = "delete-a",
 	[MC_ACT_TRY_DELETE_B] = "try-delete-b", [MC_ACT_TRY_DELETE_A] = "try-delete-a",
 	[MC_ACT_PARK] = "park",
-	[MC_ACT_SAY_MISS] = "miss", [MC_ACT_SAY_NOT_STORED] = "not-stored",
-	[MC_ACT_SAY_EXISTS] = "exists", [MC_ACT_SAY_ERROR] = "error",
+	[MC_ACT_SAY_MISS] = "miss", [MC_ACT_SAY_ERROR] = "error",
 };
 static const char *const kind_names[MC_KIND_MAX] = {
 	[MC_KIND_GET] = "get", [MC_KIND_TOUCH] = "touch", [MC_KIND_SET] = "set",
@@ -319,7 +317,7 @@ static bool mc_send_plain(const struct mc_sequence *s, const struct dual_way *wa
 }
 
 /* `mg` with `N` writes a placeholder if the key is absent. Only then it waits in HOLD. */
-static const struct mc_sequence vivify_in_hold = ROW(GET_B, PARK, MISS);
+static const struct mc_sequence vivify_in_hold = ROW(GET_B, PARK, ERROR);
 
 void dual_mc_send(const struct dual_way *way, struct request *req)
 {

@@ -47,7 +47,7 @@ enum mc_act {
 	MC_ACT_OWN_A, /* the client's command as it came                               */
 	MC_ACT_OWN_B,
 	MC_ACT_GET_A, /* read; a placeholder is a miss; answer                         */
-	MC_ACT_GET_B,
+	MC_ACT_GET_B, /* the same, but a miss goes on                                   */
 	MC_ACT_TOUCH_A, /* the same, and set when it expires                             */
 	MC_ACT_PROMOTE, /* bring it from the source to the owner under a lease, unless the owner has
 			   it            */
@@ -65,8 +65,6 @@ enum mc_act {
 	MC_ACT_TRY_DELETE_A,
 	MC_ACT_PARK,
 	MC_ACT_SAY_MISS,
-	MC_ACT_SAY_NOT_STORED,
-	MC_ACT_SAY_EXISTS,
 	MC_ACT_SAY_ERROR,
 	MC_ACT_MAX
 };

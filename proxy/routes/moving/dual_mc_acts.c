@@ -217,11 +217,12 @@ static void mc_try_delete_b(struct mc_flow *f)
 static void mc_on_read(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
+	const enum mc_act next = f->sequence->act[f->at];
 	struct mc_item item;
 	if (!mc_said(f, a, &item)) return;
 	if (mc_item_is_hit(&item) || (mc_item_is_placeholder(&item) && f->ask.vivify.p))
 		mc_say_item(f, &item, a->buf);
-	else if (f->sequence->act[f->at] == MC_ACT_PARK) mc_flow_next(f);
+	else if (next == MC_ACT_PARK || next == MC_ACT_GET_A) mc_flow_next(f);
 	else mc_say_miss(f);
 }
 
@@ -862,8 +863,6 @@ static void (*const acts[MC_ACT_MAX])(struct mc_flow *f) = {
 	[MC_ACT_TRY_DELETE_A] = mc_try_delete_a,
 	[MC_ACT_PARK] = mc_park,
 	[MC_ACT_SAY_MISS] = mc_say_miss,
-	[MC_ACT_SAY_NOT_STORED] = mc_say_not_stored,
-	[MC_ACT_SAY_EXISTS] = mc_say_exists,
 	[MC_ACT_SAY_ERROR] = mc_say_error,
 };
 

@@ -191,3 +191,20 @@ def test_the_proxys_own_reply_to_ms_has_the_size(world):
         request = ms(key, b"abc", b" %s s O1" % mode)
         assert moving.one.ask(request) in (code + b" s3 O1\r\n", code + b" O1\r\n")
         assert moving.moving.ask(request) == code + b" s3 O1\r\n"
+
+
+@pytest.mark.parametrize("phases", [["hold"], ["hold", "hold-r"]], ids=lambda phases: phases[-1])
+def test_a_read_in_hold_finds_a_key_at_either_server(world, phases):
+    walk = Moving(world)
+    both = [walk.one, walk.moving]
+    unmoved, moved, deleted, absent = keys = walk.keys(True, 4)
+    for key in (unmoved, moved, deleted):
+        same(both, s(key, b"old"))
+    walk.push("hold")
+    walk.push("dual")
+    same(both, s(moved, b"new") + b"delete %s\r\n" % deleted)
+    for phase in phases:
+        walk.push(phase)
+    for key in keys:
+        same(both, b"get %s\r\nmg %s v f k\r\n" % (key, key))
+    same(both, b"get %s %s %s\r\n" % (unmoved, absent, moved))

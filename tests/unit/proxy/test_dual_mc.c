@@ -23,7 +23,6 @@ static bool answers(enum mc_act act)
 	case MC_ACT_OWN_A:
 	case MC_ACT_OWN_B:
 	case MC_ACT_GET_A:
-	case MC_ACT_GET_B:
 	case MC_ACT_TOUCH_A:
 	case MC_ACT_SAY_ITEM:
 	case MC_ACT_STORE_LEASED:
@@ -31,10 +30,9 @@ static bool answers(enum mc_act act)
 	case MC_ACT_ADD_A:
 	case MC_ACT_REMOVE_A:
 	case MC_ACT_SAY_MISS:
-	case MC_ACT_SAY_NOT_STORED:
-	case MC_ACT_SAY_EXISTS:
 	case MC_ACT_SAY_ERROR: return true;
 	case MC_ACT_END:
+	case MC_ACT_GET_B:
 	case MC_ACT_PROMOTE:
 	case MC_ACT_LOOK_A:
 	case MC_ACT_LOOK_B:
