@@ -151,7 +151,7 @@ def test_a_script_waits_for_no_scan(world):
     for i in range(1000):  # slow work for the scrub, which keeps the change in PREPARE
         client.resp("SET", f"k{i}", 1)
         new.call("SET", f"k{i}", 1)
-    pool.begin("expand", "p", new.text, "s1")
+    pool.begin("expand", "p", new.text, "s1", "--lose-keys")
 
     def listed():
         return sum(decode(new.call("ZCARD", name))
