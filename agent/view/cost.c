@@ -72,8 +72,8 @@ const char *cost_script_risk(const struct pool_spec *from, const struct pool_spe
 		return NULL;
 	if (!to->cut.tag[0] && !to->cut.stop[0])
 		return "without hash_tag, scripts can lose keys that they do not name in KEYS. "
-		       "Give all keys of such a script one tag and set hash_tag, or stop its "
-		       "clients until the change is over";
+		       "Give all keys of such a script one tag and set hash_tag. To change only "
+		       "a server's address, use `replica add` and `promote`";
 	/* At a single server a script finds all keys, whatever their names are. */
 	if (!hash_cut_equal(&from->cut, &to->cut) && (from->server_count > 1 || from->cut.tag[0]))
 		return "with another hash_tag than before, scripts can lose keys that they do not "

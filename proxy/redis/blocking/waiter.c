@@ -526,7 +526,8 @@ static void waiter_settle(struct waiter *x)
 		failed_count += l->finding == LINE_FAILED;
 	}
 	if (x->is_overdue && delayed && waiter_hides_delay(x, delayed)) delayed = NULL;
-	if (failed && failed_count == x->place_count) {
+	/* Nil would say that all keys are empty, also those that could not be asked. */
+	if (failed && (failed_count == x->place_count || x->is_overdue)) {
 		waiter_tell(x, &(struct answer){ .err = failed->err, .server = failed->server });
 	} else if (x->is_overdue && delayed && err_is_not_run(delayed->err) && !x->is_at_last_try) {
 		x->is_at_last_try = true;
@@ -534,8 +535,6 @@ static void waiter_settle(struct waiter *x)
 			x->places[i].needs_own_pop = x->places[i].line->finding == LINE_DELAYED;
 		wait_lines_schedule(&x->all->lines);
 	} else if (x->is_overdue && delayed) {
-		/* Report an error rather than nil, because the keys that could not be asked may
-		 * have elements. */
 		waiter_tell(x, &(struct answer){ .err = delayed->err });
 	} else if (x->is_overdue) {
 		waiter_give_up(x);
@@ -611,13 +610,11 @@ static void waiter_join_lines(struct waiter *x)
 	waiter_set_pending(x, true);
 }
 
-/* Returns the id in a reply to XREVRANGE, which is [[id, [field, value, ...]]]. An error reply is
- * ignored here, because the XREAD will get the same error. */
+/* Returns the id in a reply to XREVRANGE, which is [[id, [field, value, ...]]]. */
 static struct slice newest_id(const struct answer *a)
 {
 	struct resp_cursor entries;
-	if (a->kind == REPLY_ERROR || !resp_enter(a->bytes, &entries) || entries.left != 1)
-		return SLICE("0-0");
+	if (!resp_enter(a->bytes, &entries) || entries.left != 1) return SLICE("0-0");
 	const struct slice id = resp_element(resp_next(&entries), 0);
 	return id.n > 0 ? resp_text(id) : SLICE("");
 }
@@ -626,11 +623,12 @@ static void waiter_on_newest(struct frame *f, struct request *req, const struct 
 {
 	struct waiter_request *r = f->owner;
 	struct waiter *x = r->waiter;
+	const bool has_failed = a->err || a->kind == REPLY_ERROR;
 	x->under_way--;
 	if (answer_says_try_again(a->err, a->bytes))
 		x->id_delay = err_is_not_run(a->err) ? a->err : ERR_MOVING;
-	else if (a->err && x->client) waiter_answer(x, req, a);
-	else if (!a->err && !wait_command_set_id(x->command, r->key, newest_id(a)))
+	else if (has_failed && x->client) waiter_answer(x, req, a);
+	else if (!has_failed && !wait_command_set_id(x->command, r->key, newest_id(a)))
 		x->id_delay = ERR_DESYNC;
 	if (x->client && x->under_way == 0) {
 		if (!x->id_delay) waiter_join_lines(x);

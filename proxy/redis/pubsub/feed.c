@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/model/pool/credentials.h"
@@ -14,8 +15,8 @@ enum {
 	RETRY_MIN_MS = 100,
 	RETRY_MAX_MS = 2000,
 	CONNECT_MS = 1000,
-	ANSWER_MS = 5000, /* a server that does not answer for so long is given up */
-	PING_MS = 5000,	  /* is an idle server still there?                        */
+	ANSWER_MIN_MS = 5000, /* see feed_answer_us()           */
+	PING_MS = 5000,	      /* is an idle server still there? */
 };
 
 /* --- connecting and sending ------------------------------------------------------------------ */
@@ -23,6 +24,13 @@ enum {
 static bool feed_waits(const struct feed *f)
 {
 	return f->answered < f->batch.n;
+}
+
+/* A server is given up no sooner than its requests, since a PUBLISH that waits there may succeed.
+ */
+static uint64_t feed_answer_us(const struct feed *f)
+{
+	return MAX(f->timeout_ms, ANSWER_MIN_MS) * UINT64_C(1000);
 }
 
 /* `why`: for the log; NULL: nobody needs it any more. */
@@ -41,6 +49,7 @@ static void feed_close(struct feed *f, const char *why)
 	f->in = NULL;
 	scratch_clear(&f->batch);
 	scratch_clear(&f->next);
+	scratch_clear(&f->put_off);
 	f->sent = f->answered = 0;
 	io_timer_set(&f->timer, f->retry_ms * 1000ull);
 	f->retry_ms = f->retry_ms * 2 < RETRY_MAX_MS ? f->retry_ms * 2 : RETRY_MAX_MS;
@@ -89,7 +98,7 @@ void feed_go_on(struct feed *f)
 	f->sent -= done.n;
 	f->answered = 0;
 	if (f->batch.n == 0) f->confirmed = f->covers;
-	io_timer_set(&f->timer, (f->batch.n ? ANSWER_MS : PING_MS) * 1000ull);
+	io_timer_set(&f->timer, f->batch.n ? feed_answer_us(f) : PING_MS * 1000ull);
 	feed_flush(f);
 }
 
@@ -265,6 +274,7 @@ void feed_free(struct feed *f)
 	LIST_REMOVE(f, entry);
 	scratch_fini(&f->batch);
 	scratch_fini(&f->next);
+	scratch_fini(&f->put_off);
 	free(f->server);
 	dial_fini(&f->dial);
 	core_discard(f->core, &f->garbage, feed_on_garbage);
@@ -279,7 +289,14 @@ static void feed_on_answer(struct feed *f, struct slice value)
 	const struct slice command = resp_next_value(&rest);
 	f->answered += command.n;
 	f->is_quiet = false; /* a server answers only between scripts */
-	if (resp_is_error(value)) f->events->on_refusal(f, command, value);
+	if (slice_begins(value, SLICE("-BUSY "))) scratch_puts(&f->put_off, command);
+	if (resp_is_error(value)) {
+		f->events->on_refusal(f, command, value);
+	} else {
+		for (rest = scratch_slice(&f->put_off); rest.n > 0;)
+			f->events->on_put_off(f, resp_next_value(&rest));
+		scratch_clear(&f->put_off);
+	}
 	if (!feed_waits(f)) feed_go_on(f); /* the next batch's answers may follow */
 }
 
@@ -368,8 +385,8 @@ static void feed_read(struct feed *f)
 	       (n = feed_parse_one(f, b, b->data + at, b->len - at)) > 0)
 		at += n;
 	/* Many channels may take long: each answer shows that the server is there. */
-	if (f->state == FEED_UP && f->answered > answered)
-		io_timer_set(&f->timer, ANSWER_MS * 1000ull);
+	if (f->state == FEED_UP && f->answered > answered && feed_waits(f))
+		io_timer_set(&f->timer, feed_answer_us(f));
 	if (f->state != FEED_DOWN) inbuf_keep(core, b, at, f->resume.base.need, &f->in);
 	else if (b != core->rbuf) buf_unref(b);
 }

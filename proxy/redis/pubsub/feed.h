@@ -27,6 +27,8 @@ struct feed_events {
 	/* False: the value is no message, but the answer to a command. `in` holds its bytes. */
 	bool (*take_message)(struct feed *f, struct slice value, struct buf *in);
 	void (*on_refusal)(struct feed *f, struct slice command, struct slice error);
+	/* The server has refused this command during a script, and now takes commands again. */
+	void (*on_put_off)(struct feed *f, struct slice command);
 	/* The feed's state may have changed. Only after_timer() may free feeds. */
 	void (*after_event)(struct hub *h);
 	void (*after_timer)(struct hub *h);
@@ -49,8 +51,8 @@ struct feed {
 	/* Not 0: the server is of the pool that clients SELECT by this number, and the feed is only
 	 * for its notifications. */
 	uint32_t database;
-	uint32_t redis_db;
-	bool has_gap;	  /* the server may take messages that the feed does not get */
+	uint32_t redis_db, timeout_ms; /* of the server's pool */
+	bool has_gap;		       /* the server may take messages that the feed does not get */
 	bool is_idle;	  /* a node of a Cluster without slots: it may leave without a loss */
 	uint64_t replies; /* FEED_DOWN: of the server to this process, at the last try; or 0 */
 	struct io_watch watch;
@@ -66,6 +68,7 @@ struct feed {
 	struct buf *in;
 	struct reply_resume resume;
 	struct scratch batch, next; /* commands */
+	struct scratch put_off;	    /* commands that got -BUSY */
 	size_t sent, answered;	    /* bytes of `batch`, and then of `next` */
 	uint64_t covers, confirmed; /* hub.serial: with this batch, and with the one before */
 	struct garbage garbage;

@@ -205,6 +205,19 @@ static void channel_ask(struct hub *h, const struct channel *ch, enum resp_id id
 	}
 }
 
+/* Once a feed has confirmed the returned serial, it has brought all earlier messages. */
+static uint64_t hub_ping(struct hub *h)
+{
+	struct feed *f;
+	h->serial++;
+	LIST_FOREACH (f, &h->feeds, entry) {
+		if (f->state != FEED_UP) continue;
+		feed_put(f, RESP_PING, (struct slice){ 0 });
+		feed_go_on(f);
+	}
+	return h->serial;
+}
+
 static struct channel *channel_ref(struct hub *h, const struct channel_kind *kind,
 				   struct slice name)
 {
@@ -653,6 +666,7 @@ static void subscriber_add_change(struct subscriber *s, const struct change *ask
 		change->serial = MAX(change->serial, x->of.channel->serial);
 	}
 	if (change_subscribes(change)) s->database = s->client->session.database;
+	else change->serial = hub_ping(s->hub);
 	TAILQ_INSERT_TAIL(&s->changes, change, entry);
 	if (s->change_count++ == 0) TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
 	s->client->holds |= HOLD_SUBSCRIBING;
@@ -664,7 +678,7 @@ void client_subscribe(struct client_conn *c, const struct route *entry, const st
 	while (change.kind->subscribe != cmd->info->id && change.kind->unsubscribe != cmd->info->id)
 		change.kind++;
 	for (uint32_t i = 1; i < cmd->argc; i++) resp_put_bulk(&change.names, cmd->argv[i]);
-	if (change_subscribes(&change) || (c->holds & HOLD_SUBSCRIBING)) {
+	if (change_subscribes(&change) || c->subscriber) {
 		struct subscriber *s = subscriber_of(c, entry);
 		subscriber_add_change(s, &change);
 		hub_answer_waiting(s->hub);
@@ -672,8 +686,6 @@ void client_subscribe(struct client_conn *c, const struct route *entry, const st
 	}
 	struct scratch out = { 0 };
 	unsubscribe(c, &change, &out);
-	if (c->subscriber && TAILQ_EMPTY(&c->subscriber->subscriptions))
-		client_end_subscriptions(c);
 	client_push_text(c, cmd->info, scratch_slice(&out));
 	scratch_fini(&out);
 	scratch_fini(&change.names);
@@ -927,6 +939,17 @@ static void feed_on_refusal(struct feed *f, struct slice command, struct slice e
 	}
 }
 
+/* A subscription that nobody needs would still be counted by PUBLISH. */
+static void feed_on_put_off(struct feed *f, struct slice command)
+{
+	const struct slice verb = resp_text(resp_element(command, 0));
+	const struct slice name = resp_text(resp_element(command, 1));
+	for (const struct channel_kind *kind = kinds; kind < kinds + KINDS; kind++)
+		if (resp_command_find(verb) == resp_command_at(kind->unsubscribe) &&
+		    !channel_find(f->hub, kind, name))
+			feed_put(f, (enum resp_id)kind->unsubscribe, name);
+}
+
 /* --- hubs ---------------------------------------------------------------------------------- */
 
 /* As with one Redis, a subscriber learns of a gap by the end of its connection. */
@@ -996,8 +1019,8 @@ static enum change_state subscriber_check_change(const struct subscriber *s)
 	struct hub *h = s->hub;
 	const struct feed *f;
 	bool any = false, perhaps = false;
-	if (!change_subscribes(change)) return CHANGE_DONE;
-	if (subscriber_lacks_home(s)) return change_await_primary(h, change);
+	const bool subscribes = change_subscribes(change);
+	if (subscribes && subscriber_lacks_home(s)) return change_await_primary(h, change);
 	LIST_FOREACH (f, &h->feeds, entry) {
 		if (f->state == FEED_DOWN) continue;
 		bool good = f->state == FEED_UP && f->confirmed >= change->serial;
@@ -1005,7 +1028,7 @@ static enum change_state subscriber_check_change(const struct subscriber *s)
 		any |= good && f->database == 0;
 		perhaps |= !good && f->database == 0;
 	}
-	if (any) return CHANGE_DONE;
+	if (any || !subscribes) return CHANGE_DONE;
 	if (perhaps) return CHANGE_AWAITS_FEED;
 	const bool has_replicas = hub_pool(h) && hub_pool(h)->has_replicas;
 	return has_replicas ? change_await_primary(h, change) : CHANGE_FAILED;
@@ -1094,6 +1117,7 @@ static const struct feed_events feed_events = {
 	.on_loss = feed_note_loss,
 	.take_message = feed_take_message,
 	.on_refusal = feed_on_refusal,
+	.on_put_off = feed_on_put_off,
 	.after_event = hub_answer_waiting,
 	.after_timer = hub_after_timer,
 };
@@ -1109,12 +1133,15 @@ static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t
 		const bool is_idle = ring->slots && ring->slots->are_known &&
 				     ring->slots->moving_count == 0 &&
 				     ring->servers[i].copy->slot_count == 0;
-		if (f) f->is_idle = is_idle;
-		if (f) continue;
-		f = feed_new(&h->worker->core, &ring->servers[i], &feed_events, h, &h->serial);
+		const bool is_new = !f;
+		if (is_new)
+			f = feed_new(&h->worker->core, &ring->servers[i], &feed_events, h,
+				     &h->serial);
+		f->is_idle = is_idle;
+		f->timeout_ms = ring->spec->timeout_ms;
+		if (!is_new) continue;
 		LIST_INSERT_HEAD(&h->feeds, f, entry);
 		f->database = database;
-		f->is_idle = is_idle;
 		f->redis_db = ring->spec->redis_db;
 		/* A node that has just joined a Cluster has no keys to tell of. */
 		f->has_gap = has_gap && !(ring->slots && ring->servers[i].copy->slot_count == 0);
