@@ -260,8 +260,8 @@ def test_a_file_keeps_what_the_last_release_wrote_until_the_last_upgrade(world):
     tree("pool", "add", "p", "--from", path, "on_error=miss", "gutter_ms=60000")
     tree.apply("p")
     tree.write("agents/web7", json.dumps({"version": LAST_VERSION, "proxies": []}))
-    for command in ("apply", "set"):
-        tree("pool", command, "p", "--from", path)
+    for verb in ("apply", "set"):
+        tree("pool", verb, "p", "--from", path)
         assert "gutter_ms: 60000" in tree.read("pools/p/spec")
     tree("agent", "deregister", "web7")
     tree("pool", "apply", "p", "--from", path)
