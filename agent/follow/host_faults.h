@@ -20,14 +20,15 @@
 
 struct host_faults {
 	/* The last report of each proxy that has something to report: {PROXY: {"at_us", "faults",
-	 * "dns_warnings", "keys_by_chance"}}. */
+	 * "dns_warnings", "keys_by_chance", "joining_scripts"}}. */
 	json_t *heard;
 	json_t *report;	      /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
 	json_t *dns_warnings; /* {POOL: TEXT}; may be NULL */
 	/* {POOL: true}; may be NULL. A pool is listed if a multi-key command or transaction found
 	 * its keys on one server only by chance: the keys had no common hash tag. */
 	json_t *keys_by_chance;
-	uint64_t made_us; /* when `report` last changed */
+	json_t *joining_scripts; /* the same for scripts that may build key names */
+	uint64_t made_us;	 /* when `report` last changed */
 	/* If only the percentage of failed requests has changed, `report` is not updated until this
 	 * long after `made_us`. */
 	uint64_t pause_us;
@@ -36,7 +37,7 @@ struct host_faults {
 /* Process the "health" event that a proxy has sent to the agent. */
 void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
 		      uint64_t now_us);
-/* Bring h->report, h->dns_warnings and h->keys_by_chance up to date. Also forgets the reports of
+/* Bring h->report and the three lists of pools up to date. Also forgets the reports of
  * proxies that have gone silent. */
 void host_faults_update(struct host_faults *h, uint64_t now_us);
 void host_faults_fini(struct host_faults *h);

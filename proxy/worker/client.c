@@ -18,6 +18,7 @@
 #include "proxy/memcached/server_sums.h"
 #include "proxy/redis/all_servers.h"
 #include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/built_names.h"
 #include "proxy/redis/catalogs.h"
 #include "proxy/redis/hello.h"
 #include "proxy/redis/key_cursor.h"
@@ -69,6 +70,7 @@ static inline __attribute__((always_inline)) void request_send_multi(struct clie
 {
 	struct request *req = client_request(c, entry, cmd, in);
 	if (cmd->info->scripts) {
+		built_names_note(c, cmd);
 		request_keep_script(req);
 		side_route_mark_look(c, req);
 	}

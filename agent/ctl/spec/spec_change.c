@@ -571,20 +571,43 @@ static bool ring_is_undone(const struct pool_view *now, const struct spec *wante
 	return strcmp(id, undone) == 0;
 }
 
-/* Only the proxies know whether clients send such commands. */
-static void tell_keys_by_chance(struct ctl *c, const char *pool, const struct pool_spec *wanted)
+/* Only the proxies know what clients send. `habit` is a member of the hosts' znodes. */
+static bool clients_have(struct ctl *c, const char *pool, const char *habit)
 {
 	json_t *hosts = NULL, *host = NULL;
 	size_t i = 0;
 	bool is_seen = false;
-	if (wanted->protocol != PROTOCOL_REDIS || wanted->server_count < 2 ||
-	    wanted->keys_together == KEYS_TOGETHER_TAG ||
-	    hosts_read(c->client, 0, &hosts) != STORE_OK)
-		return;
+	if (hosts_read(c->client, 0, &hosts) != STORE_OK) return false;
 	json_array_foreach (hosts, i, host)
-		is_seen |= json_object_get(json_object_get(host, "keys_by_chance"), pool) != NULL;
+		is_seen |= json_object_get(json_object_get(host, habit), pool) != NULL;
 	json_decref(hosts);
-	if (is_seen)
+	return is_seen;
+}
+
+/* Prints why the change can lose keys although it moves them. Returns false if it cannot. */
+static bool draft_tell_dangers(struct ctl *c, const struct draft *d, const struct spec *wanted)
+{
+	if (d->cost.kind != COST_CARRIED || d->now->spec == NULL) return false;
+	const struct pool_spec *before = d->now->spec->pool;
+	char was[LABEL_RING_CHARS + 1], is[LABEL_RING_CHARS + 1];
+	pool_label_ring(before, was);
+	pool_label_ring(wanted->pool, is);
+	if (strcmp(was, is) == 0) return false; /* the spec has this ring already */
+	const bool has_scripts = d->cost.store && d->cost.script_risk != NULL &&
+				 clients_have(c, d->now->name, "joining_scripts");
+	if (has_scripts)
+		out_note("%s: clients run scripts that join strings. Nothing is lost if these "
+			 "scripts build no key names",
+			 d->now->name);
+	return used_servers_tell(before, wanted->pool) || has_scripts;
+}
+
+static void tell_keys_by_chance(struct ctl *c, const char *pool, const struct pool_spec *wanted)
+{
+	if (wanted->protocol != PROTOCOL_REDIS || wanted->server_count < 2 ||
+	    wanted->keys_together == KEYS_TOGETHER_TAG)
+		return;
+	if (clients_have(c, pool, "keys_by_chance"))
 		out_note(
 		    "warning: %s: clients have sent commands whose keys share a server only by "
 		    "chance. Where this change separates the keys, they will fail with "
@@ -646,10 +669,9 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 	draft_tell_indexes(d, wanted);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
 	if (e != CTL_OK) return e;
-	const bool takes_used = d->cost.kind == COST_CARRIED && d->now->spec != NULL &&
-				used_servers_tell(d->now->spec->pool, wanted->pool);
-	if (takes_used && !lose) {
-		ctl_say("%s: check the address; to accept that, add --lose-keys", d->now->name);
+	const bool has_dangers = draft_tell_dangers(c, d, wanted);
+	if (has_dangers && !lose) {
+		ctl_say("%s: to accept that, add --lose-keys", d->now->name);
 		return CTL_REFUSED;
 	}
 	if (d->cost.kind == COST_CARRIED && !d->cost.store && !confirmed) {
@@ -666,7 +688,7 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 		return CTL_REFUSED;
 	}
 	if (d->cost.kind != COST_UNREACHABLE) {
-		if (lose && !takes_used)
+		if (lose && !has_dangers)
 			out_note("note: --lose-keys is not needed: no stored key is lost");
 		return CTL_OK;
 	}

@@ -532,16 +532,17 @@ static json_t *health_hits(const struct proxy *p)
 	return out;
 }
 
-/* The pools whose clients rely on keys that share a server by chance; left out if there is none. */
-static void health_add_keys_by_chance(const struct proxy *p, json_t *event)
+/* The pools in which this metric has counted anything; left out if there is none. */
+static void health_add_pools(const struct proxy *p, json_t *event, const char *name,
+			     enum pool_metric metric)
 {
 	json_t *pools = json_object();
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
 		const struct server_pool *pool = p->snapshot->pools[i];
-		if (stats_pool_sum(pool->stats, POOL_keys_by_chance) > 0)
+		if (stats_pool_sum(pool->stats, metric) > 0)
 			json_object_set_new(pools, pool->spec->name, json_true());
 	}
-	if (json_object_size(pools) > 0) json_object_set(event, "keys_by_chance", pools);
+	if (json_object_size(pools) > 0) json_object_set(event, name, pools);
 	json_decref(pools);
 }
 
@@ -576,7 +577,8 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	json_t *dns = dns_warnings(p);
 	if (json_object_size(dns) > 0) json_object_set(event, "dns_warnings", dns);
 	json_decref(dns);
-	health_add_keys_by_chance(p, event);
+	health_add_pools(p, event, "keys_by_chance", POOL_keys_by_chance);
+	health_add_pools(p, event, "joining_scripts", POOL_joining_scripts);
 	json_t *slow = slowness_report(p->stats);
 	if (json_object_size(slow) > 0) json_object_set(event, "slow_servers", slow);
 	json_decref(slow);

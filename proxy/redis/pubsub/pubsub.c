@@ -1354,7 +1354,9 @@ static void publish_in_cluster(struct request *req, const struct command *cmd)
 void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
-	struct dest *d = choose_server(core->view, entry->pool, cmd->argv[1]);
+	/* Messages keep their order only at one server. Shard channels promise none. */
+	const bool spreads = cmd->info->id == RESP_SPUBLISH;
+	struct dest *d = choose_server(core->view, entry->pool, spreads ? cmd->argv[1] : SLICE(""));
 	struct request *req = client_request(c, entry, cmd, NULL);
 	if (cmd->info->id == RESP_PUBSUB_CHANNELS || cmd->info->id == RESP_PUBSUB_NUMSUB)
 		req->bottom.reply = channel_hide_in_answer;

@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/all_servers.h"
+#include "proxy/redis/built_names.h"
 #include "proxy/redis/server_database.h"
 #include "proxy/redis/transaction/key_tags.h"
 #include "proxy/redis/transaction/queued.h"
@@ -88,7 +89,10 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 		t->commands++;
 		t->keys += cmd->key_count;
 		if (!t->spoiled) transaction_add_text(t, cmd->head);
-		if (cmd->info->scripts) scripts_expect(c->worker->core.scripts);
+		if (cmd->info->scripts) {
+			scripts_expect(c->worker->core.scripts);
+			built_names_note(c, cmd);
+		}
 		client_say(c, cmd->info, SLICE("+QUEUED\r\n"));
 	}
 }

@@ -345,3 +345,14 @@ def test_a_former_subscriber_goes_with_its_listener(world):
         wait_for(lambda: "q" in proxy.stats(), 10, "the other pool")
         time.sleep(0.3)
         assert c.resp("PING") == b"+PONG\r\n"
+
+
+def test_messages_of_several_channels_keep_their_order(world):
+    servers = world.redis(3)
+    proxy = world.proxy({"p": pool("redis", servers)})
+    publisher, subscriber = world.add(proxy.raw()), world.add(proxy.raw())
+    channels = [b"room%d" % i for i in range(7)]
+    subscribe(subscriber, *channels)
+    sent = [(channels[i % 7], b"%d" % i) for i in range(3000)]
+    publisher.resp_all([("PUBLISH", *words) for words in sent])
+    assert [subscriber.resp_raw() for _ in sent] == [message(*words) for words in sent]

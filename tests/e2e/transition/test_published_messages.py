@@ -5,18 +5,19 @@ import pytest
 from harness.clients.wire import decode
 from manual_ring_change import ByHand
 
+# Shard channels are spread over all servers.
 CHANNELS = [b"channel%d" % i for i in range(40)]
 
 
 def subscriber_of(ring):
     client = ring.client(0)
     for channel in CHANNELS:
-        assert decode(client.resp("SUBSCRIBE", channel))[0] == b"subscribe"
+        assert decode(client.resp("SSUBSCRIBE", channel))[0] == b"ssubscribe"
     return client
 
 
 def check_messages(ring, subscriber):
-    replies = ring.b.resp_all([("PUBLISH", channel, "x") for channel in CHANNELS])
+    replies = ring.b.resp_all([("SPUBLISH", channel, "x") for channel in CHANNELS])
     assert replies == [b":1\r\n"] * len(CHANNELS)
     assert {decode(subscriber.resp_raw())[1] for _ in CHANNELS} == set(CHANNELS)
 
@@ -38,4 +39,4 @@ def test_a_later_hold_publishes_where_dual_did(world):
     ring = ByHand(world)
     ring.to("prepare", "hold", "dual", "hold")
     check_messages(ring, subscriber_of(ring))
-    assert b"cmdstat_publish" in ring.servers[2].call("INFO", "commandstats")
+    assert b"cmdstat_spublish" in ring.servers[2].call("INFO", "commandstats")
