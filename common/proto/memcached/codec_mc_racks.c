@@ -1,5 +1,6 @@
 #include "common/proto/memcached/codec_mc_racks.h"
 
+#include <assert.h>
 #include <xxhash.h>
 
 #include "common/proto/memcached/codec_mc.h"
@@ -44,6 +45,7 @@ bool mc_has_token(const struct op_info *info, struct slice head)
 /* Append `text` without `word` and the space before it. `word` must point into `text`. */
 static void put_without(struct slice text, struct slice word, struct scratch *out)
 {
+	assert(word.p);
 	const char *behind = word.p + word.n;
 	scratch_put(out, text.p, (size_t)(word.p - 1 - text.p));
 	scratch_put(out, behind, (size_t)(text.p + text.n - behind));

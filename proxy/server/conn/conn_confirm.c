@@ -457,6 +457,7 @@ static void deliver(struct conn *c, struct held_reply *h)
 		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) && !req->is_retry)
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
+	/* NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): the delivery pops `frame` */
 	c->confirm->deliver(c, link, h->bytes, h->buf, &h->reply);
 }
 
