@@ -38,13 +38,37 @@
  *   the model leaves out a known limit, in which a stale value reaches a server without a note:
  *   MOVE_BEFORE_EJECTION: the new transition copies the key before the coordinator acts on the loss.
  *
+ * Rules of a kill:
+ * - A note is in the file before the client gets its reply, so a kill is like a stop.
+ * - If the disk fails, the write fails, and its note is only in memory. The next change of the key
+ *   saves that note.
+ * - A killed proxy cannot reset the connection of a late write. That is a known limit:
+ *   LATE_AFTER_KILL.
+ *
+ * Rules of a host that is cut off alone:
+ * - Proxy 0 may get a verdict on a server, and may drop it, at any moment. So no rule depends on
+ *   how the agents arrive at the verdict.
+ * - Under the verdict, the proxy does not use the gutter for the server's keys. Nor does it pass
+ *   over that server in the search for a gutter server. Reads and writes fail.
+ * - A failed delete or overwrite leaves an optional note. A failed lock or counter leaves none.
+ * - The agent does not hear of an optional note. The note stays optional in the file and at other
+ *   servers, until the proxy misses a change of the key without the verdict.
+ *
  * FRESH: no read gives an old value once nothing is left to do: no note, no write without an
  *        answer, no loss that the coordinator has not mended, and no copy of an ended proxy.
+ *        If the note of a failed write is lost, the value before that write may stay.
+ * ALONE: under the verdict, proxy 0 reads no old value, and acknowledges no write while other hosts
+ *        would read an old value.
+ * KEEP:  a failed lock or counter of that proxy never deletes the key.
+ * WARM:  no server is emptied for a proxy that has had only optional notes.
  * OWN:   a proxy never reads, from a server at rest, what its own missed change has made old.
  * NAMES: nobody takes a copy for a key, or a key for a copy.
  *
  * EJECTS, RINGS, ENDS: so many ejections, changes of the ring, and ends of proxy 0.
- * RESTARTS: so many stops of proxy 0. An end is a kill; here, of the next proxy during the wait.
+ * RESTARTS: so many stops of proxy 0. An end also loses the file, as when a pod is replaced; here,
+ *          it hits the next proxy during the wait.
+ * KILLS:   each stop is a kill, and the disk may fail.
+ * CUT:     proxy 0 gets verdicts.
  * FLUSHES: clients of proxy 0 also flush.
  * LATE:    a write of proxy 0 that has timed out may still run.
  * SLOW:    other things happen before proxy 0 gets the answer to a delete, a flush or a copy.
@@ -70,11 +94,13 @@
 #define BIT(s) (1 << (s))
 #define ALL  (BIT(N) - 1)
 
-/* What a server has under one name. MISSED is old, by a change that proxy 0 has missed there. */
+/* What a server has under one name. MISSED is old, by a change that proxy 0 has missed there.
+ * DOUBTED is old only by writes whose failure the client knows. */
 #define ABSENT 0
 #define NEWEST 1
 #define OLD    2
 #define MISSED 3
+#define DOUBTED 4
 
 /* A note or a flush is in `noted` until it ends, and in `sent` while its answer is to come. */
 typedef Notes { byte noted, sent };	/* sets of servers */
@@ -115,10 +141,15 @@ bool is_stopped;		/* proxy 0 is down, and its notes are the file */
 byte awaited;			/* the servers for which the agent waits for a claim */
 byte unreported;		/* ... whose notes the next proxy has taken, and not yet reported */
 byte unclaimed;			/* ... for which the agent has timed out */
+byte verdict;			/* the server from which proxy 0 is cut off alone, as a set */
+byte optional, unsaved;		/* the servers whose note of the key at proxy 0 is such */
+bool lost_failed;		/* the note of a failed write is lost */
+bool had_ordinary;		/* proxy 0 has had a note that is not optional */
+byte needless;			/* the servers whose note is only for a lock or a counter */
 byte ejects, rings, ends, restarts;
 /* Chosen for one step: a proxy, a server, and the servers that this proxy has marked down. */
 byte actor, target, down;
-bool old_value, own_change, wrong_name;
+bool old_value, own_change, wrong_name, split, took_lock, needless_flush;
 byte i, j, gutter, skipped, other;	/* end_step() clears them */
 
 #define AT(r, k) (((r) + k) % N)
@@ -129,7 +160,7 @@ byte i, j, gutter, skipped, other;	/* end_step() clears them */
 
 #ifdef BUG_LATE_NOT_AWAY
 #define LATE_AT(p) 0
-#elif defined(BUG_LATE_AFTER_STOP)
+#elif defined(BUG_LATE_AFTER_STOP) || defined(LATE_AFTER_KILL)
 #define LATE_AT(p) (p == 0 && restarts == 0 -> BIT(late.server) & ALL : 0)
 #else
 #define LATE_AT(p) (p == 0 -> BIT(late.server) & ALL : 0)
@@ -139,8 +170,22 @@ byte i, j, gutter, skipped, other;	/* end_step() clears them */
 #else
 #define FLUSH_AT(p) proxy[p].flushes.noted
 #endif
-#define SILENT(p) (down | LATE_AT(p) | out)
+#define SILENT(p) (down | LATE_AT(p) | out | (p == 0 -> verdict : 0))
 #define AWAY(p) (SILENT(p) | FLUSH_AT(p))
+
+/* The server that other hosts use for the key, if proxy 0 finds the key's own server away. */
+#define SHARED (verdict & BIT(owner) -> owner : FIRST(ring, out | BIT(owner)))
+#define IS_ALONE(p) (p == 0 && (verdict & ~out & (ROUTE | (MOVES -> 0 : BIT(SHARED)))))
+#ifdef BUG_CUT_PASSES_OVER
+#define IS_CUT(p) (p == 0 && (verdict & ~out & ROUTE))
+#else
+#define IS_CUT(p) IS_ALONE(p)
+#endif
+#ifdef BUG_OPTIONAL_REPORTED
+#define REPORTED (proxy[0].keys.noted | proxy[0].flushes.noted)
+#else
+#define REPORTED ((proxy[0].keys.noted & ~optional) | proxy[0].flushes.noted)
+#endif
 
 #define NOTED(p) (proxy[p].keys.noted | proxy[p].copies.noted | proxy[p].flushes.noted)
 #define HAS_NOTES(p) (NOTED(p) || proxy[p].owes_flush)
@@ -179,11 +224,20 @@ inline empty_servers(set) {
 
 inline forget(w) { w.server = NONE; w.data = ABSENT; w.key_server = 0; w.is_copy = false }
 
+#define AGED(value) (value == NEWEST || value == DOUBTED -> OLD : value)
+
 /* The application has changed the row. */
 inline change_row() {
-	for (i : 0 .. 2 * N - 1) { cell[i] = (cell[i] == NEWEST -> OLD : cell[i]) }
-	late.data = (late.data == NEWEST -> OLD : late.data);
-	open.data = (open.data == NEWEST -> OLD : open.data)
+	for (i : 0 .. 2 * N - 1) { cell[i] = AGED(cell[i]) }
+	late.data = AGED(late.data);
+	open.data = AGED(open.data)
+}
+
+/* The same, but the client hears that the cache has not taken the change. */
+inline change_row_and_fail() {
+	for (i : 0 .. 2 * N - 1) { cell[i] = (cell[i] == NEWEST -> DOUBTED : cell[i]) }
+	late.data = (late.data == NEWEST -> DOUBTED : late.data);
+	open.data = (open.data == NEWEST -> DOUBTED : open.data)
 }
 
 inline run_late_write() {
@@ -217,8 +271,39 @@ inline end_key_note(p, s) {
 
 #define MISS(p, name) name = (p == 0 && name != ABSENT -> MISSED : name)
 
+inline make_ordinary(p, set) {
+#if defined(CUT) || defined(KILLS)
+	if
+	:: p == 0 ->
+#ifndef BUG_STAYS_OPTIONAL
+		optional = optional & ~(set);
+#endif
+#ifndef BUG_STAYS_UNSAVED
+		unsaved = unsaved & ~(set);
+#endif
+		needless = needless & ~(set)
+	:: else
+	fi;
+#endif
+	skip
+}
+
+inline count_ordinary(p) {
+#if defined(CUT) && ENDS > 0
+	had_ordinary = had_ordinary || p == 0;
+#endif
+	skip
+}
+
+inline note_optional(set) {
+	optional = optional | ((set) & ~proxy[0].keys.noted);
+	note(proxy[0].keys, set)
+}
+
 inline miss_change(p, s, value) {
 	MISS(p, KEY(s));
+	make_ordinary(p, BIT(s));
+	count_ordinary(p);
 #if defined(BUG_SET_NOT_NOTED)
 	other = (value == ABSENT -> BIT(s) : 0);
 	note(proxy[p].keys, other)
@@ -246,6 +331,8 @@ inline sent_other(p, notes, s) {
 }
 
 inline send_key_note(p, s) {
+	took_lock = p == 0 && (needless & BIT(s)) && KEY(owner) == NEWEST;
+	assert(!took_lock);
 #ifdef BUG_NOTE_FOR_SERVER
 	put_key(s, ABSENT);
 #else
@@ -258,7 +345,12 @@ inline pass_note(p, s, to) {
 	KEY(s) = (p == 0 && KEY(s) == MISSED -> OLD : KEY(s));
 	end_key_note(p, s);
 #ifndef BUG_NOT_PASSED
-	note(proxy[p].keys, BIT(to))
+	if
+#ifndef BUG_PASSED_AS_ORDINARY
+	:: p == 0 && (optional & BIT(s)) -> note_optional(BIT(to))
+#endif
+	:: else -> make_ordinary(p, BIT(to)); note(proxy[p].keys, BIT(to))
+	fi
 #endif
 }
 
@@ -294,7 +386,7 @@ inline delete_copy_in_front(p, s) {
 /* --- Requests */
 
 inline check(p, value, is_at_rest) {
-	old_value = value >= OLD && IS_SETTLED;
+	old_value = value >= OLD && IS_SETTLED && !(value == DOUBTED && lost_failed);
 #ifndef NOOWN
 	own_change = value == MISSED && p == 0 && is_at_rest;
 #endif
@@ -332,6 +424,8 @@ inline read_gutter(p) {
 	gutter = GUTTER(p);
 	delete_copy_in_front(p, gutter);
 	wrong_name = IS_KEY(gutter);
+	split = IS_ALONE(p) && COPY(gutter) >= OLD;
+	assert(!split);
 	check(p, COPY(gutter), true)
 }
 
@@ -380,6 +474,8 @@ inline write_gutter(p, new_value) {
 	if
 	:: gutter == NONE
 	:: else ->
+		split = IS_ALONE(p) && (SHARED == owner -> KEY(owner) : COPY(SHARED)) >= OLD;
+		assert(!split);
 		delete_copy_in_front(p, gutter);
 		if
 		:: new_value == ABSENT -> put_copy(gutter, ABSENT)
@@ -419,6 +515,42 @@ inline refuse_delete(p) {
 #endif
 }
 
+/* The gutter value gets a note too, so that it stays hidden after the verdict or the failure. */
+inline note_gutter_value() {
+	gutter = GUTTER(0);
+	other = ALL & ~BIT(owner) & (AWAY(0) | BIT(gutter));
+	note_copies(0, other)
+}
+
+inline fail_overwrite() {
+	change_row_and_fail();
+#ifndef BUG_CUT_NOT_NOTED
+	note_optional(BIT(source));
+#endif
+	needless = needless & ~BIT(source);
+	note_gutter_value()
+}
+
+inline fail_lock() {
+#ifdef BUG_CUT_NOTES_LOCK
+	needless = needless | (BIT(source) & ~proxy[0].keys.noted);
+	note_optional(BIT(source));
+#endif
+	skip
+}
+
+inline fail_at_disk() {
+#ifdef BUG_ACKNOWLEDGES_UNSAVED
+	change_row();
+#else
+	change_row_and_fail();
+#endif
+	count_ordinary(0);
+	unsaved = unsaved | (BIT(owner) & ~proxy[0].keys.noted);
+	note(proxy[0].keys, BIT(owner));
+	note_gutter_value()
+}
+
 inline flush(p) {
 	change_row();
 	other = ALL & ~AWAY(p);
@@ -451,6 +583,7 @@ inline watch_move(p) {
 #ifdef BUG_TARGET_NOT_NOTED
 	other = other & BIT(source);
 #endif
+	optional = (proxy[p].keys.noted & ~optional & other -> optional & ~other : optional | other);
 	proxy[p].keys.noted = proxy[p].keys.noted | other;
 #endif
 }
@@ -519,6 +652,7 @@ inline orphan_open_write() {
 }
 
 inline lose_notes() {
+	lost_failed = lost_failed || optional || unsaved;
 	drop(proxy[0].keys, ALL); drop(proxy[0].copies, ALL); drop(proxy[0].flushes, ALL);
 	for (i : 0 .. N - 1) { orphans = orphans | proxy[0].wrote[i]; proxy[0].wrote[i] = 0 }
 	for (i : 0 .. 2 * N - 1) { cell[i] = (cell[i] == MISSED -> OLD : cell[i]) }
@@ -528,12 +662,17 @@ inline lose_notes() {
 inline end_proxy() {
 	ends++;
 #ifndef BUG_LOSS_NOT_SEEN
-	lost = lost | (NOTED(0) & ~unreported);
+	lost = lost | (REPORTED & ~unreported);
 #endif
+#ifdef CUT
+	needless_flush = lost && !had_ordinary;
+	assert(!needless_flush);
+#endif
+	verdict = 0;
 #ifndef LOSS_IN_MOVE
 	lost_in_move = lost_in_move || proxy[0].saw_move;
 #endif
-	orphans = orphans | (proxy[0].copies.noted & unreported);
+	orphans = orphans | proxy[0].copies.noted;
 	unreported = 0;
 	orphan_open_write();
 	lose_notes()
@@ -561,11 +700,12 @@ inline stop_proxy() {
 	restarts++;
 	is_stopped = true;
 #ifndef BUG_STOP_NOT_AWAITED
-	awaited = proxy[0].keys.noted | proxy[0].flushes.noted;
+	awaited = REPORTED;
 #endif
-#ifndef BUG_LATE_AFTER_STOP
+#if !defined(BUG_LATE_AFTER_STOP) && !defined(LATE_AFTER_KILL)
 	forget(late);
 #endif
+	verdict = 0;
 	orphan_open_write();
 	proxy[0].keys.sent = 0; proxy[0].copies.sent = 0; proxy[0].flushes.sent = 0;
 	for (i : 0 .. N - 1) {
@@ -574,6 +714,11 @@ inline stop_proxy() {
 #endif
 		proxy[0].wrote[i] = 0
 	}
+	lost_failed = lost_failed || unsaved;
+	drop(proxy[0].keys, unsaved);
+#ifdef BUG_SAVED_AS_ORDINARY
+	optional = 0;
+#endif
 #ifdef BUG_FLUSH_NOT_SAVED
 	drop(proxy[0].flushes, ALL);
 #endif
@@ -622,6 +767,9 @@ inline time_out_at_agent() {
 #endif
 
 inline end_step() {
+	optional = optional & proxy[0].keys.noted;
+	unsaved = unsaved & proxy[0].keys.noted;
+	needless = needless & proxy[0].keys.noted;
 	watch_move(0);
 #ifndef LOSS_IN_MOVE
 	lost_in_move = lost_in_move || (lost && MOVES);
@@ -650,6 +798,17 @@ inline end_step() {
 #define DELETE_FAILS(p, s) skip
 #endif
 
+#ifdef BUG_CUT_READS_GUTTER
+#define MAY_READ(p) true
+#else
+#define MAY_READ(p) !IS_CUT(p)
+#endif
+#ifdef BUG_CUT_WRITES_GUTTER
+#define MAY_WRITE(p) true
+#else
+#define MAY_WRITE(p) !IS_CUT(p)
+#endif
+
 #ifdef IDLE
 #define ANY_PROXY  !is_stopped
 #else
@@ -676,9 +835,16 @@ inline request_at_gutter(p) {
 	:: MAY_FAIL(p) -> down = ALL
 	fi;
 	if
-	STEP(GUTTER(p) != NONE, read_gutter(p))
-	STEP(IS_FREE(p), change_row(); write_gutter(p, NEWEST))
-	STEP(true, change_row(); write_gutter(p, ABSENT))
+	STEP(GUTTER(p) != NONE && MAY_READ(p), read_gutter(p))
+	STEP(IS_FREE(p) && MAY_WRITE(p), change_row(); write_gutter(p, NEWEST))
+	STEP(MAY_WRITE(p), change_row(); write_gutter(p, ABSENT))
+#ifdef CUT
+	STEP(IS_CUT(p), fail_overwrite())
+	STEP(IS_CUT(p), fail_lock())
+#endif
+#ifdef KILLS
+	STEP(p == 0 && !IS_CUT(p), fail_at_disk())
+#endif
 	fi
 }
 
@@ -725,11 +891,18 @@ init {
 		   if
 		   :: AT_HOME(actor) -> request_at_home(actor)
 		   :: !MOVES && (MAY_FAIL(actor) || !AT_HOME(actor)) -> request_at_gutter(actor)
-		   STEP(MOVES && MAY_FAIL(actor), fail_in_move(actor, source))
-		   STEP(MOVES && MAY_FAIL(actor), fail_in_move(actor, owner))
+		   STEP(MOVES && MAY_FAIL(actor) && !IS_CUT(actor), fail_in_move(actor, source))
+		   STEP(MOVES && MAY_FAIL(actor) && !IS_CUT(actor), fail_in_move(actor, owner))
+#ifdef CUT
+		   STEP(MOVES && IS_CUT(actor), fail_overwrite())
+#endif
 		   :: NOTED(actor) -> ANY_SERVER; work_on_notes(actor, target)
 		   :: else
 		   fi
+#ifdef CUT
+		:: !is_stopped && !verdict -> ANY_SERVER; verdict = BIT(target)
+		STEP(verdict, verdict = 0)
+#endif
 #ifdef FLUSHES
 		:: !is_stopped -> OR_DOWN(0); OR_DOWN(1); OR_DOWN(2); d_step { flush(0); skip }
 		STEP(proxy[0].owes_flush && !MOVES && !is_stopped, flush_all_again(0))
