@@ -14,6 +14,7 @@
 #include "agent/coordinate/ping.h"
 #include "agent/coordinate/reach_contest.h"
 #include "agent/coordinate/transition/transition.h"
+#include "agent/follow/cut_off.h"
 #include "agent/follow/follower.h"
 #include "agent/follow/host_gutter.h"
 #include "agent/follow/host_stop.h"
@@ -56,6 +57,7 @@ struct agent {
 	struct nanny_duty *duty; /* NULL unless `nanny` is auto */
 	struct suspects suspects;
 	struct host_gutter *notes;
+	struct cut_off *cut_off;
 	struct usage_reporter *teller;
 	struct origins_watch *origins;
 	struct newer *newer;		 /* gives the tree back what it has lost */
@@ -215,6 +217,7 @@ static void agent_on_topology(void *ctx, const json_t *doc, const struct topolog
 		   confirmed ? "" : ", from the cache, not confirmed");
 	if (confirmed) host_gutter_update(a->notes); /* before this host follows a new transition */
 	push_topology(a->host.push, doc);
+	cut_off_update(a->cut_off);
 	/* Proxies cannot say that they follow a transition without a lease for it. */
 	for (uint32_t i = 0; i < t->pool_count; i++)
 		if (t->pools[i].transition && a->host.connected) {
@@ -293,6 +296,7 @@ static void agent_on_health(void *ctx, const struct push_proxy *from, const json
 	struct agent *a = ctx;
 	const char *proxy = from->name;
 	host_gutter_take(a->notes, from, event);
+	cut_off_take(a->cut_off, from, event);
 	suspects_note(&a->suspects, proxy, event);
 	agent_note_hits(a, proxy, event);
 	host_faults_note(&a->registration.faults, proxy, event, clock_now_us());
@@ -417,9 +421,11 @@ static void agent_on_session(void *ctx, enum store_session session)
 		usage_reporter_changed(a->teller, NULL);
 		origins_watch_changed(a->origins, NULL);
 		host_gutter_changed(a->notes, NULL);
+		cut_off_changed(a->cut_off, NULL);
 		if (a->serials) serial_memory_changed(a->serials, NULL);
 		if (a->contest) reach_contest_changed(a->contest, NULL);
 	}
+	cut_off_update(a->cut_off);
 	if (a->voter.nanny)
 		nanny_doubt(a->voter.nanny, !a->host.connected,
 			    "the tree's back end is unreachable");
@@ -445,6 +451,7 @@ static void agent_on_change(void *ctx, const char *path)
 	usage_reporter_changed(a->teller, path);
 	origins_watch_changed(a->origins, path);
 	host_gutter_changed(a->notes, path);
+	cut_off_changed(a->cut_off, path);
 	if (a->serials) serial_memory_changed(a->serials, path);
 	if (a->office == a->host.store) agent_on_office_change(a, path);
 	if (a->contest) reach_contest_changed(a->contest, path);
@@ -462,6 +469,7 @@ static void agent_on_second(int fd, short what, void *owner)
 	(void)what;
 	struct agent *a = owner;
 	suspects_check(&a->suspects);
+	cut_off_check(a->cut_off);
 	host_gutter_update(a->notes);
 	goodbye_check_return(&a->goodbye);
 	agent_check_alarm(a);
@@ -556,6 +564,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 				   .metrics = &a->metrics,
 				   .restarts = a->registration.restarts };
 	a->notes = host_gutter_new(a->loop, &a->host, &a->topology);
+	a->cut_off = cut_off_new(a->loop, &a->host, &a->topology);
 	a->teller = usage_reporter_new(a->loop, &a->host);
 	a->origins = origins_watch_new(a->loop, a->host.store, agent_tell_state, a);
 	a->newer = newer_new(a->host.store);
@@ -641,6 +650,7 @@ void agent_free(struct agent **a)
 	usage_reporter_free(&x->teller);
 	origins_watch_free(&x->origins);
 	host_gutter_free(&x->notes);
+	cut_off_free(&x->cut_off);
 	keeper_free(&x->host.keeper);
 	mirror_free(&x->voter.mirror);
 	nanny_duty_free(&x->duty);

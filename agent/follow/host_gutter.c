@@ -368,12 +368,13 @@ static json_t *describe(const struct server_deletes *s)
 	const char *key = NULL;
 	json_t *process = NULL, *holders = json_array();
 	json_int_t kept = 0, handed_over = 0;
-	bool is_away = false, requests_fail = false;
+	bool is_away = false, requests_fail = false, is_cut_off = false;
 	json_object_foreach (s->owner->processes, key, process) {
 		const json_t *said = json_object_get(json_object_get(process, "servers"), s->path);
 		const json_int_t notes = out_integer(said, "notes");
 		is_away |= is_set(said, "away") && !json_object_get(process, "ended_us");
 		requests_fail |= is_set(said, "requests_fail");
+		is_cut_off |= is_set(said, "cut_off") && !json_object_get(process, "ended_us");
 		if (is_set(process, "hands_over")) handed_over += notes;
 		else kept += notes;
 		if (notes > 0 && !is_set(process, "hands_over"))
@@ -389,6 +390,7 @@ static json_t *describe(const struct server_deletes *s)
 			      (json_int_t)s->since_ms, "away", is_away, "notes", notes, "lost",
 			      s->losses > 0, "losses", (json_int_t)s->losses, "processes", holders);
 	if (doc && requests_fail) json_object_set_new(doc, "requests_fail", json_true());
+	if (doc && is_cut_off) json_object_set_new(doc, "cut_off", json_true());
 	json_decref(holders);
 	return doc;
 }
@@ -411,6 +413,7 @@ static bool is_due(const struct server_deletes *s, const json_t *doc, uint64_t n
 	return differs(doc, was, "away") || differs(doc, was, "processes") ||
 	       differs(doc, was, "address") ||
 	       is_set(doc, "requests_fail") != is_set(was, "requests_fail") ||
+	       is_set(doc, "cut_off") != is_set(was, "cut_off") ||
 	       (differs(doc, was, "notes") && now - s->written_us >= COUNT_US);
 }
 

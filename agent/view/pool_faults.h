@@ -47,6 +47,9 @@ void pool_faults_diagnose(const struct diagnosis_context *scene, json_t *pool);
 const struct server_spec *pool_server_of_node(const struct pool_spec *ring, const char *node);
 /* How many live hosts have a proxy that may use `pool`. */
 uint32_t pool_host_count(const json_t *agents, const char *pool);
+/* True if a proxy in this agent's registration may use the pool. `is_behind_routes`: no listener
+ * leads directly to the pool. */
+bool pool_host_may_use(const json_t *agent, const char *pool, bool is_behind_routes);
 
 /* True if an ejected server will return within a few probes, for example because it has a new
  * address. A server is not about to return if a nanny's probe has failed at its present address, if

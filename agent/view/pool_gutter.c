@@ -45,6 +45,7 @@ void pool_gutter_add_hosts(const struct pool_view *v, const json_t *reports, con
 			.is_away = json_is_true(json_object_get(report, "away")) && s != NULL &&
 				   has_keys(v, s) && is_live(agents, host),
 			.has_lost_deletes = json_is_true(json_object_get(report, "lost")),
+			.is_cut_off = json_is_true(json_object_get(report, "cut_off")),
 			.requests_fail = json_is_true(json_object_get(report, "requests_fail")),
 		};
 		gutter_report_add(pool, &news);

@@ -95,8 +95,11 @@ enum server_alarm {
  * are atomic, and zero between outages. */
 struct server_outage {
 	uint64_t since_us; /* when it got one of ALARMS_DOWN */
-	bool is_refused;   /* its latest failure was a refused connection */
-	bool is_told;	   /* the log has said that it outlasts `gutter_ms` */
+	/* The end of the agent's verdict that other hosts reach the server: process/unreached.h. */
+	uint64_t cut_off_until_us;
+	uint64_t reached_us; /* when it last answered a probe */
+	bool is_refused;     /* its latest failure was a refused connection */
+	bool is_told;	     /* the log has said that it outlasts `gutter_ms` */
 };
 
 struct pool_server {
@@ -126,6 +129,14 @@ static inline uint64_t pool_server_down_us(const struct pool_server *server, uin
 {
 	const uint64_t since_us = __atomic_load_n(&server->outage->since_us, __ATOMIC_RELAXED);
 	return since_us != 0 && since_us < now_us ? now_us - since_us : 0;
+}
+
+/* True if this host cannot reach the server, but other hosts can. */
+static inline bool pool_server_is_cut_off(const struct pool_server *server, uint64_t now_us)
+{
+	return server->outage && !server->spec->ejected &&
+	       now_us < __atomic_load_n(&server->outage->cut_off_until_us, __ATOMIC_RELAXED) &&
+	       (pool_server_alarms(server) & ALARMS_DOWN);
 }
 
 /* The name that TLS checks. */

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "proxy/process/life.h"
 #include "proxy/spool/pending_file.h"
@@ -45,6 +46,7 @@ static void show_pending_deletes(void *ctx, struct pending_report *r)
 	if (!server) return;
 	uint64_t *m = server->stats->slots[0].m;
 	metric_set(&m[SERVER_waiting_deletes], r->count - r->gutter_value_count);
+	metric_set(&m[SERVER_optional_deletes], r->optional_count);
 	metric_set(&m[SERVER_waiting_copy_deletes], r->gutter_value_count);
 	metric_set(&m[SERVER_keeps_old_values], r->has_overflowed || r->is_refusing);
 	p->shows_notes |= r->count > 0 || r->has_overflowed;
@@ -59,6 +61,7 @@ void missed_changes_to_stats(struct proxy *p)
 	for (uint32_t w = 0; w < p->worker_count; w++)
 		may_have_changed |= metric_get(&p->workers[w]->core.servers.down) > 0;
 	if (!may_have_changed && !p->shows_notes) return;
+	const uint64_t now_us = clock_now_us();
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
 		const struct server_pool *pool = p->snapshot->pools[i];
 		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
@@ -67,6 +70,8 @@ void missed_changes_to_stats(struct proxy *p)
 			const bool is_away =
 			    s->notes && !is_out && (pool_server_alarms(s) & ALARMS_AWAY);
 			metric_set(&s->stats->slots[0].m[SERVER_away], is_away);
+			metric_set(&s->stats->slots[0].m[SERVER_cut_off],
+				   pool_server_is_cut_off(s, now_us));
 			p->shows_notes |= is_away;
 		}
 	}

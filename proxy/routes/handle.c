@@ -98,7 +98,7 @@ void tree_count_passed(const struct route *r, const struct ask *ask, const struc
 	if (t && t->count > 0) tree_count_passed(t->to[0], ask, req);
 	if (t || route_leaf_server(found, found->pool) == UINT32_MAX) return;
 	dest_count_error(ask->view->dests[found->leaf], req, RESULT_TKO);
-	gutter_on_missed(found->pool, req, ask->head, ERR_TKO);
+	gutter_on_passed_over(found->pool, req, ask->head);
 }
 
 void tree_pass(const struct tree_route *t, uint32_t child, struct request *req)

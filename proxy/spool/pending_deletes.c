@@ -34,7 +34,8 @@ struct pending_delete {
 	/* The sender of the delete in flight (see CARRIER_BATCH); 0: none is in flight. */
 	uint32_t carrier;
 	uint32_t key_bytes;
-	uint8_t kind; /* enum pending_kind */
+	uint8_t kind;	  /* enum pending_kind */
+	bool is_optional; /* it was only ever added as PENDING_OPTIONAL_KEY */
 	bool is_refused;
 	bool is_unsaved; /* the disk has failed */
 	char key[];
@@ -48,7 +49,7 @@ struct pending_list {
 	char *name; /* "POOL\0HOST\0PORT": the key in all->by_name */
 	struct endpoint server;
 	TAILQ_HEAD(, pending_delete) entries;
-	uint32_t count, gutter_value_count;
+	uint32_t count, gutter_value_count, optional_count;
 	bool has_overflowed;
 	/* When the server began to refuse deletes; 0 if a delete has succeeded since. */
 	uint64_t refused_us;
@@ -149,6 +150,24 @@ static struct pending_name name_of(const struct pending_delete *n)
 	return (struct pending_name){ n->kind, { n->key, n->key_bytes } };
 }
 
+/* The name by which the entry is added to a file, or to another list. */
+static struct pending_name full_name_of(const struct pending_delete *n)
+{
+	return (struct pending_name){ n->is_optional ? PENDING_OPTIONAL_KEY : n->kind,
+				      name_of(n).key };
+}
+
+static uint8_t table_kind(enum pending_kind kind)
+{
+	return kind == PENDING_OPTIONAL_KEY ? PENDING_KEY : kind;
+}
+
+/* False for the entries whose loss needs no flush. */
+static bool is_needed(enum pending_kind kind)
+{
+	return kind != PENDING_GUTTER_VALUE && kind != PENDING_OPTIONAL_KEY;
+}
+
 static size_t bytes_of(struct pending_name name)
 {
 	return sizeof(struct pending_delete) + name.key.n + MALLOC_BYTES;
@@ -168,7 +187,8 @@ static struct pending_delete **link_to(const struct pending_list *list, struct p
 	const uint64_t hash = XXH3_64bits_withSeed(name.key.p, name.key.n, all->seed);
 	struct pending_delete **link = &all->buckets[hash % BUCKETS];
 	for (const struct pending_delete *n; (n = *link); link = &(*link)->next)
-		if (n->list == list && n->kind == name.kind && slice_eq(name_of(n).key, name.key))
+		if (n->list == list && n->kind == table_kind(name.kind) &&
+		    slice_eq(name_of(n).key, name.key))
 			break;
 	return link;
 }
@@ -178,12 +198,12 @@ static struct pending_delete *find(const struct pending_list *list, struct pendi
 	return list->count > 0 ? *link_to(list, name) : NULL;
 }
 
-/* Entries for gutter values may fill only half of the memory. They matter less than the entries for
- * ordinary keys, because a gutter value expires anyway. */
+/* Optional entries, and those for gutter values, may fill only half of the memory. They matter less
+ * than the others; a gutter value expires anyway. */
 static bool has_room(const struct pending_deletes *all, struct pending_name name)
 {
-	const size_t most = name.kind == PENDING_GUTTER_VALUE ? PENDING_DELETES_BYTES_MAX / 2
-							      : PENDING_DELETES_BYTES_MAX;
+	const size_t most =
+	    is_needed(name.kind) ? PENDING_DELETES_BYTES_MAX : PENDING_DELETES_BYTES_MAX / 2;
 	return name.kind == PENDING_FLUSH || name.kind == PENDING_WATCH ||
 	       all->bytes + bytes_of(name) <= most;
 }
@@ -194,7 +214,8 @@ static struct pending_delete *insert(struct pending_list *list, struct pending_n
 	struct pending_delete *n = xmalloc(sizeof(*n) + name.key.n);
 	*n = (struct pending_delete){ .list = list,
 				      .key_bytes = (uint32_t)name.key.n,
-				      .kind = name.kind };
+				      .kind = table_kind(name.kind),
+				      .is_optional = name.kind == PENDING_OPTIONAL_KEY };
 	if (name.key.n > 0) memcpy(n->key, name.key.p, name.key.n);
 	if (!all->buckets) all->buckets = xcalloc(BUCKETS, sizeof(struct pending_delete *));
 	*link_to(list, name) = n;
@@ -208,6 +229,7 @@ static struct pending_delete *insert(struct pending_list *list, struct pending_n
 	}
 	n->is_unsaved = !list_write_down(list, name);
 	list->gutter_value_count += name.kind == PENDING_GUTTER_VALUE;
+	list->optional_count += n->is_optional;
 	if (list->count++ > 0) return n;
 	list_set_alarm(list, ALARM_NOTES, true);
 	list->again_us = 0;
@@ -215,8 +237,20 @@ static struct pending_delete *insert(struct pending_list *list, struct pending_n
 	return n;
 }
 
-static void renew(struct pending_delete *n)
+static void save_again(struct pending_delete *n)
 {
+	const struct pending_name value = { PENDING_GUTTER_VALUE, name_of(n).key };
+	n->is_unsaved = !list_write_down(n->list, full_name_of(n)) ||
+			(n->gutter_at && !list_write_down(n->gutter_at, value));
+}
+
+static void renew(struct pending_delete *n, enum pending_kind kind)
+{
+	if (n->is_optional && kind == PENDING_KEY) {
+		n->is_optional = false;
+		n->list->optional_count--;
+		save_again(n);
+	}
 	n->version = ++n->list->all->version;
 	n->carrier = 0;
 }
@@ -227,7 +261,7 @@ static void renew(struct pending_delete *n)
 static void replace(struct pending_list *list, struct pending_name name)
 {
 	struct pending_delete *n = find(list, name);
-	renew(n ? n : insert(list, name));
+	renew(n ? n : insert(list, name), name.kind);
 }
 
 /* Call it when the key's gutter value, if it has one, is no longer needed. Adds a pending delete
@@ -251,13 +285,6 @@ static void set_gutter_at(struct pending_delete *n, struct pending_list *gutter_
 	    gutter_at, (struct pending_name){ PENDING_GUTTER_VALUE, name_of(n).key });
 }
 
-static void save_again(struct pending_delete *n)
-{
-	const struct pending_name value = { PENDING_GUTTER_VALUE, name_of(n).key };
-	n->is_unsaved = !list_write_down(n->list, name_of(n)) ||
-			(n->gutter_at && !list_write_down(n->gutter_at, value));
-}
-
 static void drop(struct pending_delete *n)
 {
 	struct pending_list *list = n->list;
@@ -268,6 +295,7 @@ static void drop(struct pending_delete *n)
 	list->all->record_bytes -= record_bytes_of(list, name_of(n));
 	if (n->kind == PENDING_FLUSH) list_set_alarm(list, ALARM_FLUSH, false);
 	list->gutter_value_count -= n->kind == PENDING_GUTTER_VALUE;
+	list->optional_count -= n->is_optional;
 	if (--list->count == 0) list_set_alarm(list, ALARM_NOTES, false);
 	free(n);
 }
@@ -275,7 +303,7 @@ static void drop(struct pending_delete *n)
 static void refuse(struct pending_delete *n)
 {
 	n->is_refused = true;
-	if (!n->list->refused_us) n->list->refused_us = clock_now_us();
+	if (!n->is_optional && !n->list->refused_us) n->list->refused_us = clock_now_us();
 }
 
 /* Make room for `name` in `list` by dropping entries of the longest list. If `list` itself is the
@@ -291,7 +319,7 @@ static void take_room_from_longest(struct pending_list *list, struct pending_nam
 	for (struct pending_delete *next = NULL; n && !has_room(list->all, name); n = next) {
 		next = TAILQ_NEXT(n, in_list);
 		if (n->kind == PENDING_FLUSH || n->kind == PENDING_WATCH) continue;
-		if (n->kind == PENDING_KEY) list_overflow(longest);
+		if (is_needed(full_name_of(n).kind)) list_overflow(longest);
 		/* Forget the gutter value. Otherwise drop() would add an entry for it, and use up
 		 * the memory that we are freeing. */
 		list_unref(n->gutter_at);
@@ -315,9 +343,9 @@ enum pending_result pending_delete_add(struct pending_list *list, struct pending
 	if (result == PENDING_IS_NEW) n = insert(list, name);
 	else if (n && n->is_unsaved) save_again(n);
 	if (n) {
-		renew(n);
+		renew(n, name.kind);
 		set_gutter_at(n, gutter_at);
-	} else if (name.kind != PENDING_GUTTER_VALUE) {
+	} else if (is_needed(name.kind)) {
 		list_overflow(list);
 	}
 	pthread_mutex_unlock(&list->all->lock);
@@ -339,6 +367,15 @@ bool pending_delete_exists(struct pending_list *list, struct pending_name name)
 	const bool exists = find(list, name) != NULL;
 	pthread_mutex_unlock(&list->all->lock);
 	return exists;
+}
+
+bool pending_delete_is_optional(const struct pending_list *list, struct slice key)
+{
+	pthread_mutex_lock(&list->all->lock);
+	const struct pending_delete *n = find(list, (struct pending_name){ PENDING_KEY, key });
+	const bool is_optional = n && n->is_optional;
+	pthread_mutex_unlock(&list->all->lock);
+	return is_optional;
 }
 
 static enum pending_delete_claim claim_of(const struct pending_delete *n, uint32_t carrier)
@@ -397,7 +434,7 @@ void pending_delete_pass_on(struct pending_list *list, struct pending_name name,
 	pthread_mutex_lock(&list->all->lock);
 	struct pending_delete *n = find(list, name);
 	if (n && to != list) {
-		replace(to, name);
+		replace(to, full_name_of(n));
 		drop(n);
 	}
 	pthread_mutex_unlock(&list->all->lock);
@@ -501,7 +538,8 @@ void pending_deletes_report(struct pending_deletes *all,
 		    list->refused_us && clock_now_us() - list->refused_us >= REFUSING_US;
 		struct pending_report report = { list->name,	       &list->server,
 						 list->count,	       list->gutter_value_count,
-						 list->has_overflowed, is_refusing };
+						 list->optional_count, list->has_overflowed,
+						 is_refusing };
 		fn(ctx, &report);
 		list->has_overflowed = report.has_overflowed;
 	}
@@ -517,7 +555,7 @@ static void put_records(const struct pending_deletes *all, uint32_t first, struc
 			list_put_record(list, (struct pending_name){ .kind = PENDING_LOSS }, out);
 	for (uint32_t i = first; all->buckets && i < first + BUCKETS_PER_LOCK; i++)
 		for (const struct pending_delete *n = all->buckets[i]; n; n = n->next) {
-			list_put_record(n->list, name_of(n), out);
+			list_put_record(n->list, full_name_of(n), out);
 			if (n->gutter_at)
 				list_put_record(
 				    n->gutter_at,
@@ -696,7 +734,7 @@ uint32_t pending_deletes_free(struct pending_deletes **all, enum pending_file_en
 		left += list->has_overflowed;
 		for (struct pending_delete *n = TAILQ_FIRST(&list->entries), *next; n; n = next) {
 			next = TAILQ_NEXT(n, in_list);
-			left += n->kind != PENDING_GUTTER_VALUE;
+			left += is_needed(full_name_of(n).kind);
 			list_unref(n->gutter_at);
 			free(n);
 		}

@@ -39,7 +39,8 @@ struct pending_place {
 struct pending_deletes *pending_deletes_new(struct mailbox *main, struct pending_place place);
 /* Call it after all workers have exited. Sets *all to NULL. With PENDING_FILE_STAYS, the pending
  * deletes are left in a file for the next process. Returns how many entries were still pending, and
- * are in no file. Entries for gutter values do not count. Each list that has overflowed adds 1. */
+ * are in no file. Optional entries, and those for gutter values, do not count. Each list that has
+ * overflowed adds 1. */
 uint32_t pending_deletes_free(struct pending_deletes **all, enum pending_file_end end);
 /* True if the deletes are saved in a file. */
 bool pending_deletes_have_folder(const struct pending_deletes *all);
@@ -71,6 +72,8 @@ enum pending_result pending_delete_add(struct pending_list *list, struct pending
  * acknowledge the write. The next pending_delete_add() tries the disk again. */
 bool pending_delete_is_saved(struct pending_list *list, struct pending_name name);
 bool pending_delete_exists(struct pending_list *list, struct pending_name name);
+/* True if the key has an entry that was only ever added as PENDING_OPTIONAL_KEY. */
+bool pending_delete_is_optional(const struct pending_list *list, struct slice key);
 
 /* A carrier is a number that identifies the sender of a delete. CARRIER_BATCH stands for the
  * batches. Any other nonzero value stands for one connection, which sends the delete ahead of a
@@ -122,6 +125,7 @@ struct pending_report {
 	uint32_t count;
 	/* How many of `count` are for gutter values, which expire anyway. */
 	uint32_t gutter_value_count;
+	uint32_t optional_count; /* how many of `count` are optional */
 	/* Entries were lost because the table was full. The callback of pending_deletes_report()
 	 * may clear this field once the loss is harmless. */
 	bool has_overflowed;

@@ -11,7 +11,8 @@
  *
  * Since format 8, a file also names each process whose deletes it has. Such a record has the pool
  * PENDING_PROCESS, the process's client name in place of the host, and the kernel's boot id as its
- * key.
+ * key. A PENDING_OPTIONAL_KEY is stored as a PENDING_KEY with PENDING_OPTIONAL before its pool's
+ * name. An older proxy skips an unknown pool, but would stop reading at an unknown kind.
  *
  * Threads:   any; the functions are pure.
  * Ownership: a record that was read points into the bytes.
@@ -25,6 +26,7 @@
 
 #define PENDING_FILE_HEAD "twinring notes 6\n"
 #define PENDING_PROCESS	  "a process" /* no pool can have this name */
+#define PENDING_OPTIONAL  "optional " /* nor can a name begin like this */
 
 enum pending_kind {
 	PENDING_KEY,   /* deletes the key */
@@ -36,6 +38,9 @@ enum pending_kind {
 	/* Deletes the key's gutter value: the temporary value that this server has stored while the
 	 * key's own server was down. */
 	PENDING_GUTTER_VALUE,
+	/* Becomes a PENDING_KEY in the table. Its write has failed, and the client knows that. So
+	 * the loss of this delete needs no flush. */
+	PENDING_OPTIONAL_KEY,
 };
 
 struct pending_name {

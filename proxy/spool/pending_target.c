@@ -12,8 +12,10 @@ void pending_target_add(const struct server_pool *pool, const struct pending_lis
 			struct slice key)
 {
 	struct pending_list *target = pool->next != NULL ? list_of_owner(pool->next, key) : NULL;
-	if (target != NULL && target != list)
-		pending_delete_add(target, (struct pending_name){ PENDING_KEY, key }, NULL);
+	if (target == NULL || target == list) return;
+	const enum pending_kind kind =
+	    pending_delete_is_optional(list, key) ? PENDING_OPTIONAL_KEY : PENDING_KEY;
+	pending_delete_add(target, (struct pending_name){ kind, key }, NULL);
 }
 
 bool pending_target_waits(const struct server_pool *pool, const struct pending_list *list,

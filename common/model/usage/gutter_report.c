@@ -35,6 +35,12 @@ void gutter_report_add(json_t *pool, const struct gutter_news *news)
 	if (news->requests_fail) json_object_set_new(entry, "requests_fail", json_true());
 	if (news->host == NULL) return;
 	if (news->is_away) figure_add_host(entry, news->host);
+	if (news->is_away && news->is_cut_off) {
+		if (json_object_get(entry, "cut_off_hosts") == NULL)
+			json_object_set_new(entry, "cut_off_hosts", json_array());
+		json_array_append_new(json_object_get(entry, "cut_off_hosts"),
+				      json_string(news->host));
+	}
 	if (news->has_lost_deletes)
 		json_array_append_new(json_object_get(entry, "lost_hosts"),
 				      json_string(news->host));
@@ -48,6 +54,13 @@ static bool is_away(const json_t *entry)
 bool gutter_report_is_away(const json_t *pool, const char *server)
 {
 	return is_away(json_object_get(json_object_get(pool, "gutter"), server));
+}
+
+bool gutter_report_serves(const json_t *entry)
+{
+	const size_t cut_off = json_array_size(json_object_get(entry, "cut_off_hosts"));
+	return is_away(entry) &&
+	       (cut_off == 0 || cut_off < json_array_size(json_object_get(entry, "hosts")));
 }
 
 /* --- words --------------------------------------------------------------------------------- */
@@ -82,6 +95,18 @@ static void add_away(const char *server, const json_t *entry, json_t *lines)
 	json_decref(names);
 }
 
+static void add_cut_off(const char *server, const json_t *entry, json_t *lines)
+{
+	json_t *names = figure_names(json_object_get(entry, "cut_off_hosts"));
+	struct scratch text = { 0 };
+	scratch_printf(&text, "%s cannot reach %s", json_string_value(names), server);
+	fault_put_since((json_int_t)figure_of(entry, "since"), &text);
+	scratch_printf(&text, "; other hosts can, so requests fail instead of using the gutter");
+	json_array_append_new(lines, json_stringn(text.p, text.n));
+	scratch_fini(&text);
+	json_decref(names);
+}
+
 static void add_at_risk(const char *server, const json_t *entry, json_t *lines)
 {
 	const json_t *lost = json_object_get(entry, "lost_hosts");
@@ -109,7 +134,10 @@ json_t *gutter_report_lines(const json_t *pool, enum gutter_condition kind)
 	const char *server = NULL;
 	const double lost = figure_of(pool, "lost_deletes");
 	json_object_foreach (json_object_get(pool, "gutter"), server, entry) {
-		if (kind == GUTTER_AWAY && is_away(entry)) add_away(server, entry, lines);
+		if (kind == GUTTER_AWAY && gutter_report_serves(entry))
+			add_away(server, entry, lines);
+		if (kind == GUTTER_AWAY && json_object_get(entry, "cut_off_hosts") != NULL)
+			add_cut_off(server, entry, lines);
 		if (kind == GUTTER_AT_RISK) add_at_risk(server, entry, lines);
 	}
 	if (kind == GUTTER_WARNING && lost > 0)

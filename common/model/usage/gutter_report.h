@@ -12,6 +12,8 @@
  *   hosts that have lost pending deletes. Both lists are empty if the proxies were asked directly,
  *   without agents.
  * - "host_count" is the number of hosts that use the pool.
+ * - "cut_off_hosts" is added if some of "hosts" do not use the gutter after all, because other
+ * hosts reach the server.
  * - "requests_fail": true is added if requests have failed during the outage.
  *
  * The status of a pool without an agent may also have "lost_deletes", a number.
@@ -40,13 +42,16 @@ struct gutter_news {
 	uint32_t host_count; /* the hosts that use the pool */
 	uint64_t since_ms;   /* Unix time; 0: not known */
 	uint64_t waiting_deletes;
-	bool is_away, has_lost_deletes, requests_fail;
+	bool is_away, is_cut_off, has_lost_deletes, requests_fail;
 };
 
 /* `pool` is the pool's status. If `news` has anything to report, add it to `pool`. */
 void gutter_report_add(json_t *pool, const struct gutter_news *news);
 /* True if the keys of `server` are at the gutter on some host. */
 bool gutter_report_is_away(const json_t *pool, const char *server);
+/* True if some host uses the gutter for the server of this member of "gutter". False if all hosts
+ * that cannot reach the server are cut off. */
+bool gutter_report_serves(const json_t *entry);
 
 enum gutter_condition {
 	GUTTER_AWAY,	/* keys are at the gutter */

@@ -26,6 +26,7 @@
 #include "proxy/spool/pending_deletes.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/takeover.h"
+#include "proxy/process/unreached.h"
 #include "proxy/snapshot/searches.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
@@ -345,6 +346,21 @@ static enum err control_agent_state(void *ctx, const json_t *params, json_t **re
 	return ERR_NONE;
 }
 
+static enum err control_server_verdict(void *ctx, const json_t *params, json_t **result_out,
+				       struct err_at *where_out)
+{
+	const char *pool = json_string_value(json_object_get(params, "pool"));
+	const json_t *address = json_object_get(params, "address");
+	const json_t *cut_off = json_object_get(params, "cut_off");
+	if (!pool || !json_is_string(address) || !json_is_boolean(cut_off)) {
+		control_refuse(where_out, "$", "pool, address and cut_off");
+		return ERR_INVALID;
+	}
+	unreached_set_verdict(ctx, pool, address, json_is_true(cut_off));
+	*result_out = json_object();
+	return ERR_NONE;
+}
+
 static enum err control_topology_show(void *ctx, const json_t *params, json_t **result_out,
 				      struct err_at *where_out)
 {
@@ -493,11 +509,14 @@ static json_t *health_of(const struct server_pool *pool, const struct pool_serve
 		json_object_set_new(
 		    d, health_figures[k].name,
 		    json_integer((json_int_t)stats_server_sum(s, health_figures[k].metric)));
-	const uint64_t notes = stats_server_sum(s, SERVER_waiting_deletes);
+	/* The agent has a server flushed if these are lost, so the optional ones do not count. */
+	const uint64_t notes = stats_server_sum(s, SERVER_waiting_deletes) -
+			       stats_server_sum(s, SERVER_optional_deletes);
 	if (health_is_troubled(s)) json_object_set_new(d, "address", address_json(server->spec));
 	if (stats_server_sum(s, SERVER_away) > 0) json_object_set_new(d, "away", json_true());
 	if (stats_server_sum(s, SERVER_away) > 0 && faults_has_unanswered(pool->stats))
 		json_object_set_new(d, "requests_fail", json_true());
+	if (stats_server_sum(s, SERVER_cut_off) > 0) json_object_set_new(d, "cut_off", json_true());
 	if (notes > 0) json_object_set_new(d, "notes", json_integer((json_int_t)notes));
 	if (stats_server_sum(s, SERVER_keeps_old_values) > 0)
 		json_object_set_new(d, "notes_lost", json_true());
@@ -585,6 +604,8 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	json_t *clusters = cluster_status_all(p);
 	if (json_object_size(clusters) > 0) json_object_set(event, "clusters", clusters);
 	json_decref(clusters);
+	json_t *unreached = down > 0 ? unreached_list(p) : NULL;
+	if (unreached) json_object_set_new(event, "unreached", unreached);
 	if (p->is_handing_over) json_object_set_new(event, "hands_over", json_true());
 	if (pending_deletes_have_folder(p->notes))
 		json_object_set_new(event, "saves_notes", json_true());
@@ -765,6 +786,7 @@ const struct control_ops control_methods = {
 	.topology_show = control_topology_show,
 	.lease_renew = control_lease_renew,
 	.agent_state = control_agent_state,
+	.server_verdict = control_server_verdict,
 	.pool_show = control_pool_show,
 	.server_show = control_server_show,
 	.route_trace = control_route_trace,

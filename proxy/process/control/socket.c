@@ -67,6 +67,7 @@ static const struct control_method {
 	{ "topology.show", OP(topology_show), 0 },
 	{ "lease.renew", OP(lease_renew), 0 },
 	{ "agent.state", OP(agent_state), 0 },
+	{ "server.verdict", OP(server_verdict), 0 },
 	{ "health.subscribe", NO_OP, CONTROL_HEALTH },
 	{ "pool.show", OP(pool_show), 0 },
 	{ "server.show", OP(server_show), 0 },

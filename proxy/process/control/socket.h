@@ -41,23 +41,24 @@ struct control_ops {
 	control_fn topology_apply;  /* "topology.apply": also subscribes the caller to events    */
 	control_fn topology_change; /* "topology.change": the same for a part of a topology */
 	control_fn topology_show;   /* "topology.show"                                           */
-	control_fn lease_renew;	 /* \"lease.renew\"  {lease_ms}                                  */
-	control_fn agent_state;	 /* "agent.state"  {cut_off, terms, origins}                  */
-	control_fn pool_show;	 /* "pool.show"    {pool}                                     */
-	control_fn server_show;	 /* "server.show"  {pool, server}                             */
-	control_fn route_trace;	 /* "route.trace"  {pool, key} or {route, key, command}       */
-	control_fn client_trace; /* "client.trace" {client, key, requests, seconds}             */
-	control_fn stats_show;	 /* "stats.show"                                              */
-	control_fn slow;	 /* "slow": the latest slow requests of all pools             */
-	control_fn hot;		 /* "hot": the keys that clients ask for most                 */
-	control_fn faults;	 /* "faults": why requests fail now */
-	control_fn usage;	 /* "usage": what has kept the pools busy in the last minute */
-	control_fn history;	 /* "history": requests and errors of the last minutes */
-	control_fn log_set;	 /* "log.set"      {level}                                    */
-	control_fn drain;	 /* "drain"                                                   */
-	control_fn shutdown;	 /* "shutdown"                                                */
-	control_fn takeover;	 /* "takeover"                                                */
-				 /* "subscribe", "health.subscribe" only subscribe. */
+	control_fn lease_renew; /* \"lease.renew\"  {lease_ms}                                  */
+	control_fn agent_state; /* "agent.state"  {cut_off, terms, origins}                  */
+	control_fn server_verdict; /* "server.verdict" {pool, address, cut_off} */
+	control_fn pool_show;	   /* "pool.show"    {pool}                                     */
+	control_fn server_show;	   /* "server.show"  {pool, server}                             */
+	control_fn route_trace;	   /* "route.trace"  {pool, key} or {route, key, command}       */
+	control_fn client_trace;   /* "client.trace" {client, key, requests, seconds}             */
+	control_fn stats_show;	   /* "stats.show"                                              */
+	control_fn slow;	   /* "slow": the latest slow requests of all pools             */
+	control_fn hot;		   /* "hot": the keys that clients ask for most                 */
+	control_fn faults;	   /* "faults": why requests fail now */
+	control_fn usage;	   /* "usage": what has kept the pools busy in the last minute */
+	control_fn history;	   /* "history": requests and errors of the last minutes */
+	control_fn log_set;	   /* "log.set"      {level}                                    */
+	control_fn drain;	   /* "drain"                                                   */
+	control_fn shutdown;	   /* "shutdown"                                                */
+	control_fn takeover;	   /* "takeover"                                                */
+				   /* "subscribe", "health.subscribe" only subscribe. */
 };
 
 /* Take the lock and listen. `group`: its members may connect, too; or NULL. ERR_IO: another process

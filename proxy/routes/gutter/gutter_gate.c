@@ -19,6 +19,7 @@ struct gate_visit {
 	const struct server_pool *pool;
 	const struct request *req;
 	struct gutter_keys keys;
+	bool is_passed_over; /* a route has skipped the pool, and sends the request elsewhere */
 };
 
 /* Find the right version of `pool` for this request, and read the request's keys.
@@ -144,7 +145,9 @@ static void record_changes(const struct gate_visit *v, enum err e, struct slice 
 		if (k->change == CHANGE_NONE || (k->takes_lock && !has_fallback(v->req))) continue;
 		if (k->change == CHANGE_WRITE && is_refused && !(k->replaces && e != ERR_NONE))
 			continue;
-		gutter_record_failed(v->pool, v->req->view->core, k->key);
+		if (v->is_passed_over || has_fallback(v->req))
+			gutter_record_rerouted(v->pool, v->req->view->core, k->key);
+		else gutter_record_failed(v->pool, v->req->view->core, k);
 		const uint32_t home = ring_lookup(v->pool->ring, k->key, NULL);
 		if (e == ERR_NONE && home != RING_NONE)
 			pending_delete_on_refusal(v->pool->servers[home].notes,
@@ -156,9 +159,18 @@ static void on_missed(const struct server_pool *pool, const struct pool_server *
 		      const struct request *req, enum err e, struct slice error)
 {
 	struct gate_visit v = visit_begin(pool, req);
-	if (v.pool && server && is_flush(&v) && (e || v.pool->codec->is_servers_fault(error)))
+	if (v.pool && server && is_flush(&v) && (e || v.pool->codec->is_servers_fault(error)) &&
+	    !pool_server_is_cut_off(server, core_now(req->view->core)))
 		gutter_record_flush(v.pool, req->view->core, server);
 	record_changes(&v, e, error);
+	gutter_keys_fini(&v.keys);
+}
+
+static void on_passed_over(const struct server_pool *pool, const struct request *req)
+{
+	struct gate_visit v = visit_begin(pool, req);
+	v.is_passed_over = true;
+	record_changes(&v, ERR_TKO, SLICE(""));
 	gutter_keys_fini(&v.keys);
 }
 
@@ -212,6 +224,14 @@ static bool is_no_answer(const struct dest *d, enum err e)
 	       (gutter_is_unavailable(d->server) && !err_is_final(e) && e != ERR_SHUTDOWN);
 }
 
+/* True if the request must fail, because other hosts would not see what the gutter does with it. */
+static bool is_cut_off(const struct gate_visit *v, const struct dest *d)
+{
+	for (uint32_t i = 0; i < v->keys.count; i++)
+		if (gutter_is_cut_off(v->pool, d->core, v->keys.at[i].key)) return true;
+	return pool_server_is_cut_off(d->server, core_now(d->core));
+}
+
 static void take(struct gate_visit *v, const struct dest *d, struct request *req, enum err e)
 {
 	struct core *core = d->core;
@@ -233,7 +253,7 @@ static void take(struct gate_visit *v, const struct dest *d, struct request *req
 static bool on_failure(struct dest *d, struct request *req, enum err e)
 {
 	struct gate_visit v = visit_begin(d->pool, req);
-	const bool goes_on = is_no_answer(d, e) && is_taken(&v, d);
+	const bool goes_on = is_no_answer(d, e) && is_taken(&v, d) && !is_cut_off(&v, d);
 	if (goes_on) take(&v, d, req, e);
 	else on_missed(d->pool, d->server, req, e, SLICE(""));
 	gutter_keys_fini(&v.keys);
@@ -243,4 +263,5 @@ static bool on_failure(struct dest *d, struct request *req, enum err e)
 const struct gutter_hooks gutter_hooks = { .keeps_away = keeps_away,
 					   .ends_early = ends_early,
 					   .on_failure = on_failure,
-					   .on_missed = on_missed };
+					   .on_missed = on_missed,
+					   .on_passed_over = on_passed_over };

@@ -15,6 +15,7 @@
  * The gutter does not handle:
  * - commands that it does not support (gutter_keys.h);
  * - keys that are moving to another server;
+ * - keys of a server that other hosts still reach (process/unreached.h);
  * - requests that the proxy sends for its own purposes;
  * - requests whose route has its own fallback.
  *

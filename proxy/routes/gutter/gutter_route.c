@@ -62,7 +62,7 @@ static void fail(struct fan *f, enum err e)
 	const struct gutter_try *t = fan_state(f);
 	for (uint32_t i = 0; i < t->keys.count; i++)
 		if (t->keys.at[i].change != CHANGE_NONE && !t->keys.at[i].takes_lock)
-			gutter_record_failed(t->pool, f->core, t->keys.at[i].key);
+			gutter_record_failed(t->pool, f->core, &t->keys.at[i]);
 	fan_answer(f, &(struct answer){ .kind = REPLY_ERROR,
 					.err = e,
 					.was_down = t->was_down,
@@ -146,7 +146,7 @@ static void answer_from_gutter(struct fan *f, const struct answer *a)
 	const bool is_refused = is_error && t->pool->codec->is_servers_fault(a->bytes);
 	for (const struct gutter_key *k = t->keys.at; k < t->keys.at + t->keys.count; k++) {
 		if (is_refused && k->change != CHANGE_NONE)
-			gutter_record_failed(t->pool, f->core, k->key);
+			gutter_record_failed(t->pool, f->core, k);
 		else if (k->change == CHANGE_WRITE)
 			gutter_record_written(t->pool, k->key, t->server);
 	}
@@ -191,16 +191,17 @@ void gutter_route_take(const struct server_pool *pool, uint32_t server, struct r
  * unavailable servers that will miss the write. If `d` has a stale gutter value of a key, send a
  * delete of that value ahead of the request.
  *
- * Returns false if the request must not go to `d`: a key now has another gutter server, a
- * stalled server may hold its lock, its pending delete cannot be saved, or its stale gutter value
- * cannot be deleted. */
+ * Returns false if the request must not go to `d`: a key now has another gutter server, other hosts
+ * reach a server that it skips, a stalled server may hold its lock, its pending delete cannot be
+ * saved, or its stale gutter value cannot be deleted. */
 static bool prepare_gutter_keys(struct fan *f, struct dest *d)
 {
 	const struct gutter_try *t = fan_state(f);
 	const bool has_pending = pool_server_alarms(d->server) & ALARM_NOTES;
 	for (const struct gutter_key *k = t->keys.at; k < t->keys.at + t->keys.count; k++) {
 		const struct gutter_way way = gutter_way_of(t->pool, k->key);
-		if (way.server != t->server || gutter_withholds_lock(t->pool, f->core, k))
+		if (way.server != t->server || gutter_withholds_lock(t->pool, f->core, k) ||
+		    gutter_is_cut_off(t->pool, f->core, k->key))
 			return false;
 		if (k->change != CHANGE_NONE && !gutter_record_skipped(t->pool, f->core, k, &way))
 			return false;

@@ -50,6 +50,21 @@ bool gutter_withholds_lock(const struct server_pool *pool, struct core *core,
 	return false;
 }
 
+bool gutter_is_cut_off(const struct server_pool *pool, struct core *core, struct slice key)
+{
+	const uint64_t now_us = core_now(core);
+	const uint32_t target = pool->next ? home_of(pool->next, key) : RING_NONE;
+	if (target != RING_NONE && pool_server_is_cut_off(&pool->next->servers[target], now_us))
+		return true;
+	const struct gutter_way way = gutter_way_of(pool, key);
+	for (uint32_t i = 0; i < way.skipped_count; i++) {
+		const struct pool_server *server = &pool->servers[way.skipped[i]];
+		if (!gutter_is_unavailable(server)) break;
+		if (pool_server_is_cut_off(server, now_us)) return true;
+	}
+	return false;
+}
+
 static void count(const struct server_pool *pool, const struct core *core,
 		  enum pending_result result)
 {
@@ -58,14 +73,16 @@ static void count(const struct server_pool *pool, const struct core *core,
 }
 
 static void record_at_home(const struct server_pool *pool, const struct core *core,
-			   struct slice key, uint32_t home, struct pending_list *gutter_at)
+			   struct pending_name name, uint32_t home, struct pending_list *gutter_at)
 {
 	if (home == RING_NONE) return;
-	count(pool, core,
-	      pending_delete_add(pool->servers[home].notes,
-				 (struct pending_name){ PENDING_KEY, key }, gutter_at));
-	pending_target_add(pool, pool->servers[home].notes, key);
-	if (pool->has_local_cache) stamp_change(stamp_of_key(stamp_hash(key)));
+	struct pending_list *list = pool->servers[home].notes;
+	const enum pending_result result = pending_delete_add(list, name, gutter_at);
+	if (result != PENDING_IS_LOST || name.kind == PENDING_KEY) {
+		count(pool, core, result);
+		pending_target_add(pool, list, name.key);
+	}
+	if (pool->has_local_cache) stamp_change(stamp_of_key(stamp_hash(name.key)));
 }
 
 static void record_gutter_value(const struct server_pool *pool, struct slice key, uint32_t server,
@@ -77,7 +94,8 @@ static void record_gutter_value(const struct server_pool *pool, struct slice key
 
 void gutter_record_key(const struct server_pool *pool, const struct core *core, struct slice key)
 {
-	record_at_home(pool, core, key, home_of(pool, key), NULL);
+	record_at_home(pool, core, (struct pending_name){ PENDING_KEY, key }, home_of(pool, key),
+		       NULL);
 }
 
 /* As soon as a skipped server returns, writes of the key go to that server, and the value on the
@@ -89,22 +107,39 @@ bool gutter_record_skipped(const struct server_pool *pool, const struct core *co
 {
 	struct pending_list *gutter_at =
 	    k->change == CHANGE_WRITE ? pool->servers[way->server].notes : NULL;
-	record_at_home(pool, core, k->key, way->skipped[0], gutter_at);
+	const struct pending_name name = { PENDING_KEY, k->key };
+	record_at_home(pool, core, name, way->skipped[0], gutter_at);
 	for (uint32_t i = 1; i < way->skipped_count; i++)
 		record_gutter_value(pool, k->key, way->skipped[i], gutter_at);
-	return pending_delete_is_saved(pool->servers[way->skipped[0]].notes,
-				       (struct pending_name){ PENDING_KEY, k->key });
+	return pending_delete_is_saved(pool->servers[way->skipped[0]].notes, name);
 }
 
-void gutter_record_failed(const struct server_pool *pool, const struct core *core, struct slice key)
+static void record_unserved(const struct server_pool *pool, const struct core *core,
+			    struct pending_name name)
 {
+	const struct slice key = name.key;
 	const struct gutter_way way = gutter_way_of(pool, key);
 	if (way.skipped_count == 0) return;
-	record_at_home(pool, core, key, way.skipped[0], NULL);
+	record_at_home(pool, core, name, way.skipped[0], NULL);
 	if (!gutter_is_unavailable(&pool->servers[way.skipped[0]])) return;
 	for (uint32_t i = 1; i < way.skipped_count; i++)
 		record_gutter_value(pool, key, way.skipped[i], NULL);
 	if (way.server != RING_NONE) record_gutter_value(pool, key, way.server, NULL);
+}
+
+void gutter_record_failed(const struct server_pool *pool, struct core *core,
+			  const struct gutter_key *k)
+{
+	if (!gutter_is_cut_off(pool, core, k->key))
+		record_unserved(pool, core, (struct pending_name){ PENDING_KEY, k->key });
+	else if (k->change == CHANGE_DELETE || k->replaces)
+		record_unserved(pool, core, (struct pending_name){ PENDING_OPTIONAL_KEY, k->key });
+}
+
+void gutter_record_rerouted(const struct server_pool *pool, const struct core *core,
+			    struct slice key)
+{
+	record_unserved(pool, core, (struct pending_name){ PENDING_KEY, key });
 }
 
 /* Normally the gutter value is deleted when the key's pending delete completes. But that pending

@@ -40,6 +40,9 @@ struct gutter_way gutter_way_of(const struct server_pool *pool, struct slice key
  * hold. A silent server counts as stalled for `gutter_ms`, or until it refuses connections. */
 bool gutter_withholds_lock(const struct server_pool *pool, struct core *core,
 			   const struct gutter_key *k);
+/* True if the gutter must not serve the key, because other hosts use a server for it from which
+ * this host is cut off. That is the key's own server in either ring, or its gutter server. */
+bool gutter_is_cut_off(const struct server_pool *pool, struct core *core, struct slice key);
 
 /* Record a pending delete for the key's own server. */
 void gutter_record_key(const struct server_pool *pool, const struct core *core, struct slice key);
@@ -50,9 +53,17 @@ bool gutter_record_skipped(const struct server_pool *pool, const struct core *co
 			   const struct gutter_key *k, const struct gutter_way *way);
 /* Call it after a failed write, which may not have reached any server. Records a pending delete for
  * the key's own server. If the key's own server is unavailable, the key's gutter value is stale
- * too, and also gets a pending delete. */
-void gutter_record_failed(const struct server_pool *pool, const struct core *core,
-			  struct slice key);
+ * too, and also gets a pending delete.
+ *
+ * With gutter_is_cut_off(), other hosts go on using the key, perhaps as a lock or a counter. So
+ * only a delete or an unconditional overwrite gets a pending delete then, and that one is optional.
+ */
+void gutter_record_failed(const struct server_pool *pool, struct core *core,
+			  const struct gutter_key *k);
+/* The same for a write that a route sends to another pool. That write may be acknowledged, so it
+ * always gets an ordinary pending delete. */
+void gutter_record_rerouted(const struct server_pool *pool, const struct core *core,
+			    struct slice key);
 /* Call it when the gutter server `server` has confirmed a write of the key. Makes sure that the new
  * gutter value is deleted once the key's own server is in use again. */
 void gutter_record_written(const struct server_pool *pool, struct slice key, uint32_t server);

@@ -17,6 +17,8 @@ static void dest_end_outage(const struct dest *d)
 {
 	struct server_outage *outage = d->server->outage;
 	__atomic_store_n(&outage->since_us, 0, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&outage->cut_off_until_us, 0, __ATOMIC_RELAXED);
+	__atomic_store_n(&outage->reached_us, 0, __ATOMIC_RELAXED);
 	__atomic_store_n(&outage->is_refused, false, __ATOMIC_RELAXED);
 	__atomic_store_n(&outage->is_told, false, __ATOMIC_RELAXED);
 	dest_date_outage(d); /* another worker may have found the next one already */

@@ -35,6 +35,9 @@ struct gutter_hooks {
 	 * server's reply. `server` is NULL if the request failed before a server was chosen. */
 	void (*on_missed)(const struct server_pool *pool, const struct pool_server *server,
 			  const struct request *req, enum err e, struct slice error);
+	/* Records pending deletes for the writes of a request that a route sends to another pool,
+	 * because its server in this pool is down. */
+	void (*on_passed_over)(const struct server_pool *pool, const struct request *req);
 };
 
 /* For routes: record pending deletes for `req`, which has failed before it reached a server of the
@@ -46,6 +49,16 @@ static inline void gutter_on_missed(const struct server_pool *pool, const struct
 	struct request whole = *req;
 	whole.head = head;
 	req->view->core->routes.gutter->on_missed(pool, NULL, &whole, e, SLICE(""));
+}
+
+/* Like gutter_on_missed(), for a request that a route sends to another pool instead. */
+static inline void gutter_on_passed_over(const struct server_pool *pool, const struct request *req,
+					 struct slice head)
+{
+	if (!pool->gutter) return;
+	struct request whole = *req;
+	whole.head = head;
+	req->view->core->routes.gutter->on_passed_over(pool, &whole);
 }
 
 /* Like gutter_on_missed(), for a request whose `head` is still valid. Also fails the request with

@@ -1,5 +1,7 @@
-"""A relay that one proxy cannot use: set `relay.sock.shut_out` to that proxy."""
+"""A relay that one proxy cannot use: set `relay.sock.shut_out` to that proxy. Or set
+`relay.sock.only` to the processes that can use it."""
 
+import glob
 import os
 import re
 import socket
@@ -8,14 +10,15 @@ import subprocess
 from harness.faults.relay import ChaosRelay
 
 
-def owns_port(pid, port):
-    """True if the process has the TCP socket with this local port."""
+def has_connection(pids, port, peer_port):
+    """True if one of the processes has the TCP socket with these ports."""
     # ss lets the kernel filter. On a busy machine, reading all of /proc/net/tcp stalls the relay.
-    rows = subprocess.check_output(["ss", "-Htne", f"sport = :{port}"], text=True)
+    rows = subprocess.check_output(["ss", "-Htne", f"sport = :{port} and dport = :{peer_port}"],
+                                   text=True)
     inodes = {f"socket:[{inode}]" for inode in re.findall(r"ino:(\d+)", rows)}
-    for fd in os.listdir(f"/proc/{pid}/fd") if os.path.exists(f"/proc/{pid}") else ():
+    for fd in (fd for pid in pids for fd in glob.glob(f"/proc/{pid}/fd/*")):
         try:
-            if os.readlink(f"/proc/{pid}/fd/{fd}") in inodes:
+            if os.readlink(fd) in inodes:
                 return True
         except FileNotFoundError:
             pass
@@ -23,13 +26,19 @@ def owns_port(pid, port):
 
 
 class Bouncer(socket.socket):
-    """A listener that closes the connections of one proxy."""
-    shut_out = None
+    """A listener that closes the connections of some processes."""
+    shut_out = only = None
+
+    def admits(self, port):
+        ports, only, shut_out = (port, self.getsockname()[1]), self.only, self.shut_out
+        if only:
+            return has_connection([process.pid for process in only], *ports)
+        return not (shut_out and has_connection([shut_out.ready["pid"]], *ports))
 
     def accept(self):
         while True:
             client, peer = super().accept()
-            if not (self.shut_out and owns_port(self.shut_out.ready["pid"], peer[1])):
+            if self.admits(peer[1]):
                 return client, peer
             client.close()
 

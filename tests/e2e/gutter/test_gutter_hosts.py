@@ -208,7 +208,8 @@ def test_the_proxy_restarts_while_the_server_leaves(world, plane, goal):
 @pytest.mark.parametrize("noted", ["before", "meanwhile"])
 @pytest.mark.parametrize("new_name", ["s0", "s2"], ids=["new address", "new name"])
 def test_the_proxy_ends_with_notes_of_keys_that_have_moved(world, plane, protocol, noted, new_name):
-    """Only that proxy's deletes have failed. The old values are at the new server."""
+    """Only that proxy's deletes have failed. The old values are at the new server. Both proxies
+    are on one host, because a host that is cut off alone has only optional deletes."""
     old, other, new = world.servers(protocol, 3)
     relays = [world.add(PartialRelay(server.addr)) for server in (old, new)]
 
@@ -231,10 +232,11 @@ def test_the_proxy_ends_with_notes_of_keys_that_have_moved(world, plane, protoco
                 c.send(command("DEL", key) if protocol == "redis" else b"delete %s\r\n" % key)
                 c.line()
     want(relays[0], "s0")
-    first = plane.agent()
+    plane.agent()
     plane.wait_status("ok")
-    reader = world.add(Client(plane.proxy(first).raw(), protocol))
-    proxy = plane.proxy(plane.agent(coordinator=False))
+    agent = plane.agent(coordinator=False)
+    reader = world.add(Client(plane.proxy(agent).raw(), protocol))
+    proxy = plane.proxy(agent)
     names = [b"key%d" % i for i in range(400)]
     reader.set_all(names, b"old")
     keys = found_at(old, protocol, names)[:20]
