@@ -23,7 +23,8 @@ san.tsan := -fsanitize=thread -O1
 san.mutations := -DTWINRING_MUTATIONS
 san.fuzz := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined -O1 \
             -DPOOL_MALLOC -Wno-missing-field-initializers
-hardening := -pie -Wl,-z,relro,-z,now -Wl,-z,noexecstack
+# The last two are defaults of Debian's GCC, but not of every GCC. The packages rely on them.
+hardening := -pie -Wl,-z,relro,-z,now -Wl,-z,noexecstack -Wl,--build-id -Wl,--as-needed
 
 pkgs := libevent libevent_pthreads jansson yaml-0.1 openssl zlib libxxhash libbsd-overlay
 pkg_cflags := $(shell pkg-config --cflags $(pkgs) 2>/dev/null)
