@@ -53,6 +53,11 @@ void link_ask(struct store_link *l, enum server_answer_kind kind, struct slice r
 	open_requests[asked++ % OPEN_MAX] = (struct open_request){ kind, fn, ctx };
 }
 
+void link_ask_dump(struct store_link *l, struct slice request, server_answer_fn fn, void *ctx)
+{
+	link_ask(l, SERVER_LINES, request, fn, ctx);
+}
+
 void link_ask_redis(struct store_link *l, const struct slice *words, size_t count,
 		    server_answer_fn fn, void *ctx)
 {

@@ -153,6 +153,13 @@ void link_ask(struct store_link *l, enum server_answer_kind kind, struct slice r
 	server_conn_ask(l->conn, kind, request, fn, ctx);
 }
 
+void link_ask_dump(struct store_link *l, struct slice request, server_answer_fn fn, void *ctx)
+{
+	if (links_failed(l->set)) return;
+	link_ask(l, SERVER_LINES, request, fn, ctx);
+	server_conn_expect_dump(l->conn, 0);
+}
+
 void link_ask_redis(struct store_link *l, const struct slice *words, size_t count,
 		    server_answer_fn fn, void *ctx)
 {

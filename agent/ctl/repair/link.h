@@ -55,6 +55,8 @@ void link_close(struct store_link *l);
 /* Send a request. The callback `fn` must call link_got() before it uses the answer. */
 void link_ask(struct store_link *l, enum server_answer_kind kind, struct slice request,
 	      server_answer_fn fn, void *ctx);
+/* As link_ask(), for a key dump of memcached. No other request may be open. */
+void link_ask_dump(struct store_link *l, struct slice request, server_answer_fn fn, void *ctx);
 /* As link_ask(), for a Redis command of `count` words. */
 void link_ask_redis(struct store_link *l, const struct slice *words, size_t count,
 		    server_answer_fn fn, void *ctx);

@@ -71,8 +71,7 @@ static bool dump_try(struct dumping *d, const char *request)
 	if (d->file != NULL) fclose(d->file);
 	*d = (struct dumping){ .link = d->link, .file = tmpfile() };
 	if (d->file == NULL) links_fail(d->link->set, "no temporary file: %s", strerror(errno));
-	link_ask(d->link, SERVER_LINES, slice_of(request), on_dump_line, d);
-	server_conn_expect_dump(d->link->conn, 0);
+	link_ask_dump(d->link, slice_of(request), on_dump_line, d);
 	return links_wait(d->link->set) &&
 	       metadump_end_of(slice_of(d->last_line)) == METADUMP_COMPLETE;
 }
