@@ -13,7 +13,7 @@ from harness.checkers import page
 from harness.faults import netns
 
 SKIPPED = {
-    "make demo     # on Debian 12 or 13: says what it installs, builds, shows everything at work, cleans up":
+    "make demo     # on Debian 12 or 13, with GCC 16 or micromamba: says what it installs, builds, shows everything at work, cleans up":
         "it takes minutes, and `make check` is what runs this test: make check-readme",
     "deploy/install.sh memcached netcat-openbsd": "make check-readme",
 }
