@@ -699,8 +699,15 @@ inline mend_loss(set) {
 inline stop_proxy() {
 	restarts++;
 	is_stopped = true;
+#ifdef BUG_SAVED_AS_ORDINARY
+	optional = 0;
+#endif
 #ifndef BUG_STOP_NOT_AWAITED
 	awaited = REPORTED;
+#endif
+#if defined(CUT) && ENDS > 0
+	needless_flush = awaited && !had_ordinary;
+	assert(!needless_flush);
 #endif
 #if !defined(BUG_LATE_AFTER_STOP) && !defined(LATE_AFTER_KILL)
 	forget(late);
@@ -716,9 +723,6 @@ inline stop_proxy() {
 	}
 	lost_failed = lost_failed || unsaved;
 	drop(proxy[0].keys, unsaved);
-#ifdef BUG_SAVED_AS_ORDINARY
-	optional = 0;
-#endif
 #ifdef BUG_FLUSH_NOT_SAVED
 	drop(proxy[0].flushes, ALL);
 #endif
