@@ -45,6 +45,14 @@ struct gutter_keys {
 	struct scratch list, decoded;
 };
 
+/* The longest TTL of a gutter value. If the proxy ejects the server after `gutter_ms`, the first
+ * values must last until then, or a session would be lost once more. The proxy checks once a
+ * second, and memcached expires an item up to a second early. */
+static inline uint32_t gutter_value_ms(const struct pool_spec *spec)
+{
+	return spec->gutter_ms + (spec->auto_eject_hosts ? 3000 : 0);
+}
+
 /* `head` is the command line of a memcached request, or a whole Redis request. `info` describes its
  * command. */
 void gutter_keys_read(struct gutter_keys *keys, const struct request *req,

@@ -71,8 +71,9 @@ const struct op_info *gutter_mc_put_request(const struct pool_spec *pool,
 	struct scratch renamed = { 0 };
 	put_renamed(pool, info, head, keys, mc_has_exptime(info) ? &renamed : out);
 	if (mc_has_exptime(info))
-		mc_put_exptime(info, scratch_slice(&renamed), (int32_t)(pool->gutter_ms / 1000),
-			       true, clock_wall_us() / 1000000, out);
+		mc_put_exptime(info, scratch_slice(&renamed),
+			       (int32_t)(gutter_value_ms(pool) / 1000), true,
+			       clock_wall_us() / 1000000, out);
 	scratch_fini(&renamed);
 	return info;
 }

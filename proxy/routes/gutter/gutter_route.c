@@ -228,7 +228,7 @@ static void write_gutter_marker(struct fan *f, struct dest *d)
 	if (!writes || spec->protocol != PROTOCOL_REDIS) return;
 	struct scratch head = { 0 };
 	char *name = xasprintf(REDIS_GUTTER_USED_PREFIX "%s", spec->name);
-	char *ms = xasprintf("%u", spec->gutter_ms);
+	char *ms = xasprintf("%u", gutter_value_ms(spec));
 	resp_put_strings(&head, RESP_STRINGS("PSETEX", name, ms, "1"));
 	struct request *req =
 	    request_new_child_in(f->parent->view, t->pool, f->parent,

@@ -100,16 +100,16 @@ void gutter_ttl_limit(const struct server_pool *pool, uint32_t server, const str
 {
 	const struct pool_spec *spec = pool->spec;
 	const bool is_redis = spec->protocol == PROTOCOL_REDIS;
-	const bool is_shorter = k->ttl_ms > 0 && k->ttl_ms < spec->gutter_ms;
+	const bool is_shorter = k->ttl_ms > 0 && k->ttl_ms < gutter_value_ms(spec);
 	if (is_redis ? !is_shorter && k->change != CHANGE_WRITE
 		     : !is_shorter || spec->meta_commands == META_REFUSED)
 		return;
-	send_step(like,
-		  (struct ttl_limit){ .pool = pool,
-				      .server = server,
-				      .ms = is_shorter ? (uint32_t)k->ttl_ms : spec->gutter_ms,
-				      .step = is_redis ? STEP_SHORTEN : STEP_ASK,
-				      .key = k->key });
+	send_step(like, (struct ttl_limit){ .pool = pool,
+					    .server = server,
+					    .ms = is_shorter ? (uint32_t)k->ttl_ms
+							     : gutter_value_ms(spec),
+					    .step = is_redis ? STEP_SHORTEN : STEP_ASK,
+					    .key = k->key });
 }
 
 void gutter_ttl_expire(const struct server_pool *pool, uint32_t server, const struct request *like,

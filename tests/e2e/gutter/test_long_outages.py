@@ -1,9 +1,11 @@
 """Without agents, an outage that outlasts `gutter_ms` ends in an ejection if the pool asks for it."""
 
 import json
+import time
 
 import pytest
 
+from harness.clients.wire import decode
 from harness.env import wait_for
 from harness.pools.gutter import GutterSite
 from harness.processes.ctl_tree import FileTree
@@ -77,3 +79,15 @@ def test_a_fleet_refuses_the_pair(world):
     path = files.file("p.json", json.dumps(
         pool("memcached", world.memcached(2), gutter_ms=30000, auto_eject_hosts=True)))
     assert "remove 'auto_eject_hosts'" in files.err("pool", "add", "p", "--from", path, expect=3)
+
+
+def test_gutter_values_last_until_the_ejection(world):
+    site = GutterSite(world, "redis", gutter_ms=600000, auto_eject_hosts=True)
+    site.start()
+    site.cut(0)
+    [key] = site.keys(0, 1)
+    began = time.monotonic()
+    site.client().set_all([key], b"session")
+    with site.proxy.raw() as client:
+        left_ms = decode(client.resp("PTTL", key))
+    assert 602000 - (time.monotonic() - began) * 1000 < left_ms <= 603000
