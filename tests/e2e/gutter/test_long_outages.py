@@ -1,4 +1,4 @@
-"""Without agents, an outage that outlasts `gutter_ms` ends in an ejection if the pool asks for it."""
+"""Without agents, an outage that outlasts `gutter_ms` ends in an ejection, if the pool says so."""
 
 import json
 import time
