@@ -1,6 +1,5 @@
 """A silent server may only be stalled, and still hold its locks. So the gutter grants none
-until the
-server counts as dead."""
+until the server counts as dead."""
 
 import pytest
 
