@@ -2,7 +2,7 @@
  *
  * A ring change cannot move the keys that a script does not declare before the script needs them.
  * So twinringctl asks for consent if clients use such scripts. A script is suspected if its text
- * joins strings.
+ * contains Lua's concatenation operator, `..`.
  *
  * Threads:   the worker's own.
  * Ownership: the arguments are borrowed.

@@ -26,8 +26,8 @@ static bool feed_waits(const struct feed *f)
 	return f->answered < f->batch.n;
 }
 
-/* A server is given up no sooner than its requests, since a PUBLISH that waits there may succeed.
- */
+/* How long the feed waits for an answer. That is at least as long as a PUBLISH waits, because a
+ * stalled server may still run it. */
 static uint64_t feed_answer_us(const struct feed *f)
 {
 	return MAX(f->timeout_ms, ANSWER_MIN_MS) * UINT64_C(1000);

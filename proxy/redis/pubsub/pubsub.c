@@ -205,7 +205,8 @@ static void channel_ask(struct hub *h, const struct channel *ch, enum resp_id id
 	}
 }
 
-/* Once a feed has confirmed the returned serial, it has brought all earlier messages. */
+/* Sends PING on all feeds. A feed that has confirmed the returned serial has delivered all messages
+ * that were published before. */
 static uint64_t hub_ping(struct hub *h)
 {
 	struct feed *f;
@@ -939,7 +940,7 @@ static void feed_on_refusal(struct feed *f, struct slice command, struct slice e
 	}
 }
 
-/* A subscription that nobody needs would still be counted by PUBLISH. */
+/* Repeat an UNSUBSCRIBE that got -BUSY. Otherwise PUBLISH would still count the subscription. */
 static void feed_on_put_off(struct feed *f, struct slice command)
 {
 	const struct slice verb = resp_text(resp_element(command, 0));
@@ -1354,7 +1355,7 @@ static void publish_in_cluster(struct request *req, const struct command *cmd)
 void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
-	/* Messages keep their order only at one server. Shard channels promise none. */
+	/* One server carries all messages, so that they stay in order. SPUBLISH is sharded. */
 	const bool spreads = cmd->info->id == RESP_SPUBLISH;
 	struct dest *d = choose_server(core->view, entry->pool, spreads ? cmd->argv[1] : SLICE(""));
 	struct request *req = client_request(c, entry, cmd, NULL);

@@ -47,7 +47,7 @@ enum mc_act {
 	MC_ACT_OWN_A, /* the client's command as it came                               */
 	MC_ACT_OWN_B,
 	MC_ACT_GET_A,	/* read; a placeholder is a miss; answer                         */
-	MC_ACT_GET_B,	/* the same, but a miss goes on                                   */
+	MC_ACT_GET_B,	/* the same, but after a miss the next act runs                  */
 	MC_ACT_TOUCH_A, /* the same, and set when it expires                             */
 	MC_ACT_PROMOTE, /* bring it from the source to the owner under a lease, unless the owner has
 			   it            */
