@@ -82,9 +82,7 @@ const char *cost_script_risk(const struct pool_spec *from, const struct pool_spe
 		       "again afterwards";
 	if (!from->keyless_scripts && !to->keyless_scripts) return NULL;
 	return "with keyless_scripts, scripts can lose keys that they do not name in KEYS. Let "
-	       "each "
-	       "script name a key of the hash tag that it uses, or stop its clients until the "
-	       "change is over";
+	       "each script name a key of the hash tag that it uses";
 }
 
 void cost_single_server_text(const struct pool_spec *from, const struct pool_spec *to,
