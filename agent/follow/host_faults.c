@@ -21,9 +21,9 @@ void host_faults_note(struct host_faults *h, const char *proxy, const json_t *ev
 	json_t *faults = json_object_get(event, "faults");
 	json_t *dns = json_object_get(event, "dns_warnings");
 	json_t *by_chance = json_object_get(event, "keys_by_chance");
-	json_t *joining = json_object_get(event, "joining_scripts");
+	json_t *scripts = json_object_get(event, "concatenating_scripts");
 	if (json_object_size(faults) + json_object_size(dns) + json_object_size(by_chance) == 0 &&
-	    json_object_size(joining) == 0) {
+	    json_object_size(scripts) == 0) {
 		json_object_del(h->heard, proxy);
 		return;
 	}
@@ -31,7 +31,7 @@ void host_faults_note(struct host_faults *h, const char *proxy, const json_t *ev
 	json_object_set_new(h->heard, proxy,
 			    json_pack("{s:I, s:O*, s:O*, s:O*, s:O*}", "at_us", (json_int_t)now_us,
 				      "faults", faults, "dns_warnings", dns, "keys_by_chance",
-				      by_chance, "joining_scripts", joining));
+				      by_chance, "concatenating_scripts", scripts));
 }
 
 /* Returns the merged fault reports of all proxies, or NULL if no proxy has a fault. */
@@ -132,7 +132,7 @@ void host_faults_update(struct host_faults *h, uint64_t now_us)
 	json_t *now = add_up(h, now_us);
 	collect(h, "dns_warnings", &h->dns_warnings);
 	collect(h, "keys_by_chance", &h->keys_by_chance);
-	collect(h, "joining_scripts", &h->joining_scripts);
+	collect(h, "concatenating_scripts", &h->concatenating_scripts);
 	const enum difference d = compare(h->report, now);
 	if (d == DIFFERENCE_NONE || (d == DIFFERENCE_SHARE && now_us - h->made_us < h->pause_us)) {
 		json_decref(now);
@@ -150,7 +150,7 @@ void host_faults_fini(struct host_faults *h)
 	json_decref(h->heard);
 	json_decref(h->dns_warnings);
 	json_decref(h->keys_by_chance);
-	json_decref(h->joining_scripts);
+	json_decref(h->concatenating_scripts);
 	json_decref(h->report);
 	*h = (struct host_faults){ 0 };
 }

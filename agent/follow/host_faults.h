@@ -20,15 +20,15 @@
 
 struct host_faults {
 	/* The last report of each proxy that has something to report: {PROXY: {"at_us", "faults",
-	 * "dns_warnings", "keys_by_chance", "joining_scripts"}}. */
+	 * "dns_warnings", "keys_by_chance", "concatenating_scripts"}}. */
 	json_t *heard;
 	json_t *report;	      /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
 	json_t *dns_warnings; /* {POOL: TEXT}; may be NULL */
 	/* {POOL: true}; may be NULL. A pool is listed if a multi-key command or transaction found
 	 * its keys on one server only by chance: the keys had no common hash tag. */
 	json_t *keys_by_chance;
-	json_t *joining_scripts; /* the same for scripts that may build key names */
-	uint64_t made_us;	 /* when `report` last changed */
+	json_t *concatenating_scripts; /* the same for scripts that may build key names */
+	uint64_t made_us;	       /* when `report` last changed */
 	/* If only the percentage of failed requests has changed, `report` is not updated until this
 	 * long after `made_us`. */
 	uint64_t pause_us;

@@ -347,8 +347,8 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 		take(out, from, "dns_warnings");
 	if (live && json_is_object(json_object_get(from, "keys_by_chance")))
 		take(out, from, "keys_by_chance");
-	if (live && json_is_object(json_object_get(from, "joining_scripts")))
-		take(out, from, "joining_scripts");
+	if (live && json_is_object(json_object_get(from, "concatenating_scripts")))
+		take(out, from, "concatenating_scripts");
 	if (live && json_is_array(json_object_get(from, "dead_proxies")))
 		take(out, from, "dead_proxies");
 	if (live && json_is_array(json_object_get(from, "restarts"))) take(out, from, "restarts");

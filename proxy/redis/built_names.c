@@ -11,5 +11,5 @@ void built_names_note(struct client_conn *c, const struct command *cmd)
 	const bool loads = id == RESP_SCRIPT_LOAD || id == RESP_FUNCTION_LOAD;
 	if (cmd->argc < 2 || (!loads && id != RESP_EVAL && id != RESP_EVAL_RO)) return;
 	const struct slice text = cmd->argv[loads ? cmd->argc - 1 : 1];
-	if (memmem(text.p, text.n, "..", 2) != NULL) client_count(c, POOL_joining_scripts, 1);
+	if (memmem(text.p, text.n, "..", 2) != NULL) client_count(c, POOL_concatenating_scripts, 1);
 }

@@ -594,10 +594,10 @@ static bool draft_tell_dangers(struct ctl *c, const struct draft *d, const struc
 	pool_label_ring(wanted->pool, is);
 	if (strcmp(was, is) == 0) return false; /* the spec has this ring already */
 	const bool has_scripts = d->cost.store && d->cost.script_risk != NULL &&
-				 clients_have(c, d->now->name, "joining_scripts");
+				 clients_have(c, d->now->name, "concatenating_scripts");
 	if (has_scripts)
-		out_note("%s: clients run scripts that join strings. Nothing is lost if these "
-			 "scripts build no key names",
+		out_note("%s: clients run scripts that concatenate strings. Nothing is lost if "
+			 "these scripts build no key names",
 			 d->now->name);
 	return used_servers_tell(before, wanted->pool) || has_scripts;
 }

@@ -597,7 +597,7 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	if (json_object_size(dns) > 0) json_object_set(event, "dns_warnings", dns);
 	json_decref(dns);
 	health_add_pools(p, event, "keys_by_chance", POOL_keys_by_chance);
-	health_add_pools(p, event, "joining_scripts", POOL_joining_scripts);
+	health_add_pools(p, event, "concatenating_scripts", POOL_concatenating_scripts);
 	json_t *slow = slowness_report(p->stats);
 	if (json_object_size(slow) > 0) json_object_set(event, "slow_servers", slow);
 	json_decref(slow);

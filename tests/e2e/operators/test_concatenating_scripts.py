@@ -25,7 +25,7 @@ def pool_that_has_seen(world, commands, **options):
 
 
 def wait_for_report(pool):
-    pool.wait(lambda: "joining_scripts" in (pool.tree / "agents" / pool.agent.name).read_text(),
+    pool.wait(lambda: "concatenating_scripts" in (pool.tree / "agents" / pool.agent.name).read_text(),
               "the host's report")
 
 
@@ -35,7 +35,7 @@ def test_the_change_needs_consent(world, way):
     client.resp("SET", "k", "v")
     wait_for_report(pool)
     done = pool.try_ctl(*change)
-    assert done.returncode != 0 and "join strings" in done.stderr and pool.is_at_rest()
+    assert done.returncode != 0 and "concatenate strings" in done.stderr and pool.is_at_rest()
     pool.begin(*change, "--lose-keys")
     pool.ctl("pool", "set", "p", "moving.keys_per_s=100000")
     pool.wait_at_rest()
@@ -51,8 +51,8 @@ def test_a_cache_or_a_tag_needs_none(world, options):
     assert decode(client.resp("GET", "{k}:data")) == b"1"
 
 
-def test_a_script_that_joins_nothing_is_not_counted(world):
+def test_a_script_that_concatenates_nothing_is_not_counted(world):
     pool, _, change = pool_that_has_seen(world, [("EVAL", DECLARES, 1, "k")], mode="storage")
     pool.begin(*change)
     pool.wait_at_rest()
-    assert pool.proxies[0].stats()["p"]["joining_scripts"] == 0
+    assert pool.proxies[0].stats()["p"]["concatenating_scripts"] == 0
