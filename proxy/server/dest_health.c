@@ -236,10 +236,8 @@ static bool dest_is_owed(const struct dest *d)
 static void dest_probe_answered(struct dest *d, struct conn *c)
 {
 	const struct health_input in = dest_health_input(d);
-	if (d->server->outage) {
+	if (d->server->outage)
 		__atomic_store_n(&d->server->outage->reached_us, in.now_us, __ATOMIC_RELAXED);
-		__atomic_store_n(&d->server->outage->cut_off_until_us, 0, __ATOMIC_RELAXED);
-	}
 	const uint64_t wait_us = dest_is_owed(d) ? QUARANTINE_WAIT_US : d->lost_write_wait_us;
 	const struct health_step step = health_on_answered_probe(&d->health, in, wait_us);
 	dest_take_step(d, step);

@@ -190,6 +190,29 @@ def test_a_flush_fails_and_is_not_repeated(world, plane, protocol):
     assert fleet.here.values(fleet.untouched) == {b"7"}
 
 
+@both
+@pytest.mark.short_timeouts
+def test_the_verdict_lasts_while_the_proxy_waits_for_a_late_write(world, plane, protocol):
+    """The server answers probes again, but the proxy does not use it yet."""
+    fleet = Fleet(world, plane, protocol, timeout_ms=1000)
+    key, up = fleet.set[0], fleet.relay.up
+
+    def hold_the_late_write(data):
+        if b"late" in data:
+            time.sleep(60)
+        return data
+    assert fleet.here.get(key) == b"7"  # opens the connection
+    up.stall()
+    up.mutate = hold_the_late_write
+    fleet.here.set_all(fleet.deleted[:1], b"late")
+    with fleet.proxy.control() as control:
+        control.call("server.verdict", pool="p", address=fleet.relay.text, cut_off=True)
+    assert fleet.read_fails(key)
+    up.flow()
+    wait_for(lambda: not fleet.fails(b"set %s 0 0 1\r\n8" % key, "SET", key, 8), 20, "the return")
+    assert fleet.there.get(key) == b"8"
+
+
 def test_a_server_that_stands_in_for_other_hosts_is_not_skipped(world, plane):
     """s1 is dead for all hosts. Some of its keys have s0 as their gutter server."""
     fleet = Fleet(world, plane)
