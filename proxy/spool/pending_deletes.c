@@ -34,8 +34,9 @@ struct pending_delete {
 	/* The sender of the delete in flight (see CARRIER_BATCH); 0: none is in flight. */
 	uint32_t carrier;
 	uint32_t key_bytes;
-	uint8_t kind;	  /* enum pending_kind */
-	bool is_optional; /* it was only ever added as PENDING_OPTIONAL_KEY */
+	uint8_t kind;	    /* enum pending_kind */
+	bool is_optional;   /* it was only ever added as PENDING_OPTIONAL_KEY */
+	bool is_one_delete; /* it stands for one client's delete, and for nothing else */
 	bool is_refused;
 	bool is_unsaved; /* the disk has failed */
 	char key[];
@@ -253,6 +254,7 @@ static void renew(struct pending_delete *n, enum pending_kind kind)
 	}
 	n->version = ++n->list->all->version;
 	n->carrier = 0;
+	n->is_one_delete = false;
 }
 
 /* Add the entry `name` to `list`, or renew it if it exists. Use this for an entry that follows from
@@ -330,8 +332,8 @@ static void take_room_from_longest(struct pending_list *list, struct pending_nam
 
 /* --- one pending delete -------------------------------------------------------------------- */
 
-enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
-				       struct pending_list *gutter_at)
+static enum pending_result add(struct pending_list *list, struct pending_name name,
+			       struct pending_list *gutter_at, bool is_for_delete)
 {
 	pthread_mutex_lock(&list->all->lock);
 	struct pending_delete *n = find(list, name);
@@ -345,11 +347,31 @@ enum pending_result pending_delete_add(struct pending_list *list, struct pending
 	if (n) {
 		renew(n, name.kind);
 		set_gutter_at(n, gutter_at);
+		n->is_one_delete = is_for_delete && result == PENDING_IS_NEW;
 	} else if (is_needed(name.kind)) {
 		list_overflow(list);
 	}
 	pthread_mutex_unlock(&list->all->lock);
 	return result;
+}
+
+enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
+				       struct pending_list *gutter_at)
+{
+	return add(list, name, gutter_at, false);
+}
+
+enum pending_result pending_delete_add_for_delete(struct pending_list *list, struct slice key)
+{
+	return add(list, (struct pending_name){ PENDING_KEY, key }, NULL, true);
+}
+
+void pending_delete_on_late_delete(struct pending_list *list, struct slice key)
+{
+	pthread_mutex_lock(&list->all->lock);
+	struct pending_delete *n = find(list, (struct pending_name){ PENDING_KEY, key });
+	if (n && n->is_one_delete) drop(n);
+	pthread_mutex_unlock(&list->all->lock);
 }
 
 bool pending_delete_is_saved(struct pending_list *list, struct pending_name name)

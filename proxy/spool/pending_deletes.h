@@ -68,6 +68,11 @@ enum pending_result { PENDING_IS_NEW, PENDING_IS_RENEWED, PENDING_IS_LOST };
  * `gutter_at`. */
 enum pending_result pending_delete_add(struct pending_list *list, struct pending_name name,
 				       struct pending_list *gutter_at);
+/* pending_delete_add() for a client's delete of the key. */
+enum pending_result pending_delete_add_for_delete(struct pending_list *list, struct slice key);
+/* Call it when the server has answered a delete that had timed out. Removes the entry, if it stands
+ * only for that delete. A second delete could remove a lock that another client has taken since. */
+void pending_delete_on_late_delete(struct pending_list *list, struct slice key);
 /* False if the entry exists, but the disk has failed to save it. The caller must then not
  * acknowledge the write. The next pending_delete_add() tries the disk again. */
 bool pending_delete_is_saved(struct pending_list *list, struct pending_name name);

@@ -245,7 +245,7 @@ static void take(struct gate_visit *v, const struct dest *d, struct request *req
 	}
 	for (uint32_t i = 0; i < v->keys.count; i++)
 		if (v->keys.at[i].change != CHANGE_NONE)
-			gutter_record_key(v->pool, core, v->keys.at[i].key);
+			gutter_record_key(v->pool, core, &v->keys.at[i]);
 	req->key = v->keys.at[0].key;
 	gutter_route_take(v->pool, resting_place(v, d, req->key), req, e);
 }
@@ -260,8 +260,32 @@ static bool on_failure(struct dest *d, struct request *req, enum err e)
 	return goes_on;
 }
 
+static bool grants_lock(struct slice reply)
+{
+	return slice_eq(reply, SLICE("+OK\r\n")) || slice_eq(reply, SLICE(":1\r\n")) ||
+	       slice_eq(reply, SLICE("STORED\r\n")) || slice_begins(reply, SLICE("HD"));
+}
+
+/* The server has run a write after its timeout. A delete need not run again. A lock must be
+ * released, because its client got an error and does not know that it holds the lock. */
+static void on_late_reply(const struct dest *d, const struct request *req, struct slice reply)
+{
+	struct gate_visit v = visit_begin(d->pool, req);
+	const bool is_one_line = memchr(reply.p, '\n', reply.n) == reply.p + reply.n - 1;
+	for (uint32_t i = 0; is_one_line && i < v.keys.count; i++) {
+		const struct gutter_key *k = &v.keys.at[i];
+		if (k->change == CHANGE_DELETE)
+			pending_delete_on_late_delete(d->server->notes, k->key);
+		else if (k->takes_lock && grants_lock(reply) &&
+			 resting_place(&v, d, k->key) != RING_NONE)
+			gutter_record_key(v.pool, d->core, k);
+	}
+	gutter_keys_fini(&v.keys);
+}
+
 const struct gutter_hooks gutter_hooks = { .keeps_away = keeps_away,
 					   .ends_early = ends_early,
 					   .on_failure = on_failure,
 					   .on_missed = on_missed,
+					   .on_late_reply = on_late_reply,
 					   .on_passed_over = on_passed_over };

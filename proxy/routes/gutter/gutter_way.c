@@ -72,17 +72,23 @@ static void count(const struct server_pool *pool, const struct core *core,
 	if (result != PENDING_IS_RENEWED) metric_add(&pool->stats->slots[core->index].m[m], 1);
 }
 
-static void record_at_home(const struct server_pool *pool, const struct core *core,
-			   struct pending_name name, uint32_t home, struct pending_list *gutter_at)
+static void on_recorded(const struct server_pool *pool, const struct core *core,
+			struct pending_name name, const struct pending_list *list,
+			enum pending_result result)
 {
-	if (home == RING_NONE) return;
-	struct pending_list *list = pool->servers[home].notes;
-	const enum pending_result result = pending_delete_add(list, name, gutter_at);
 	if (result != PENDING_IS_LOST || name.kind == PENDING_KEY) {
 		count(pool, core, result);
 		pending_target_add(pool, list, name.key);
 	}
 	if (pool->has_local_cache) stamp_change(stamp_of_key(stamp_hash(name.key)));
+}
+
+static void record_at_home(const struct server_pool *pool, const struct core *core,
+			   struct pending_name name, uint32_t home, struct pending_list *gutter_at)
+{
+	if (home == RING_NONE) return;
+	struct pending_list *list = pool->servers[home].notes;
+	on_recorded(pool, core, name, list, pending_delete_add(list, name, gutter_at));
 }
 
 static void record_gutter_value(const struct server_pool *pool, struct slice key, uint32_t server,
@@ -92,10 +98,14 @@ static void record_gutter_value(const struct server_pool *pool, struct slice key
 			   (struct pending_name){ PENDING_GUTTER_VALUE, key }, gutter_at);
 }
 
-void gutter_record_key(const struct server_pool *pool, const struct core *core, struct slice key)
+void gutter_record_key(const struct server_pool *pool, const struct core *core,
+		       const struct gutter_key *k)
 {
-	record_at_home(pool, core, (struct pending_name){ PENDING_KEY, key }, home_of(pool, key),
-		       NULL);
+	const struct pending_name name = { PENDING_KEY, k->key };
+	struct pending_list *list = pool->servers[home_of(pool, k->key)].notes;
+	on_recorded(pool, core, name, list,
+		    k->change == CHANGE_DELETE ? pending_delete_add_for_delete(list, k->key)
+					       : pending_delete_add(list, name, NULL));
 }
 
 /* As soon as a skipped server returns, writes of the key go to that server, and the value on the
@@ -108,7 +118,7 @@ bool gutter_record_skipped(const struct server_pool *pool, const struct core *co
 	struct pending_list *gutter_at =
 	    k->change == CHANGE_WRITE ? pool->servers[way->server].notes : NULL;
 	const struct pending_name name = { PENDING_KEY, k->key };
-	record_at_home(pool, core, name, way->skipped[0], gutter_at);
+	if (gutter_at) record_at_home(pool, core, name, way->skipped[0], gutter_at);
 	for (uint32_t i = 1; i < way->skipped_count; i++)
 		record_gutter_value(pool, k->key, way->skipped[i], gutter_at);
 	return pending_delete_is_saved(pool->servers[way->skipped[0]].notes, name);

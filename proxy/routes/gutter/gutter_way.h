@@ -44,11 +44,12 @@ bool gutter_withholds_lock(const struct server_pool *pool, struct core *core,
  * this host is cut off. That is the key's own server in either ring, or its gutter server. */
 bool gutter_is_cut_off(const struct server_pool *pool, struct core *core, struct slice key);
 
-/* Record a pending delete for the key's own server. */
-void gutter_record_key(const struct server_pool *pool, const struct core *core, struct slice key);
-/* Call it before a write goes to the gutter server. Records a pending delete for each server in
- * way->skipped, because those servers miss the write. Returns false if the disk has failed, so
- * that the write must fail too. */
+/* Record a pending delete for the key's own server, which must exist. */
+void gutter_record_key(const struct server_pool *pool, const struct core *core,
+		       const struct gutter_key *k);
+/* Call it after gutter_record_key(), before a write goes to the gutter server. Records a pending
+ * delete for each server in way->skipped, because those servers miss the write. Returns false if
+ * the disk has failed, so that the write must fail too. */
 bool gutter_record_skipped(const struct server_pool *pool, const struct core *core,
 			   const struct gutter_key *k, const struct gutter_way *way);
 /* Call it after a failed write, which may not have reached any server. Records a pending delete for

@@ -35,6 +35,8 @@ struct gutter_hooks {
 	 * server's reply. `server` is NULL if the request failed before a server was chosen. */
 	void (*on_missed)(const struct server_pool *pool, const struct pool_server *server,
 			  const struct request *req, enum err e, struct slice error);
+	/* Called when `d` has answered a write that had timed out, and not with an error. */
+	void (*on_late_reply)(const struct dest *d, const struct request *req, struct slice reply);
 	/* Records pending deletes for the writes of a request that a route sends to another pool,
 	 * because its server in this pool is down. */
 	void (*on_passed_over)(const struct server_pool *pool, const struct request *req);

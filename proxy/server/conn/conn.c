@@ -383,6 +383,7 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	if (req->flags & REQ_TRACED) conn_trace_reply(c, req, bytes.n, reply);
 	if (!(req->flags & REQ_EXPIRED)) return false;
 	conn_count(c, SERVER_late_replies, 1);
+	if (c->gutter && reply->kind != REPLY_ERROR) conn_note_late(c, req, bytes);
 	late_writes_on_reply(c, req);
 	conn_count_resolved(c);
 	if (!(req->flags & REQ_AWAITED) || !req->wants_late) {

@@ -124,6 +124,18 @@ void conn_note_refused(const struct conn *c, struct request *req, struct slice e
 	sent_reader_fini(&reader);
 }
 
+void conn_note_late(const struct conn *c, const struct request *req, struct slice reply)
+{
+	struct sent_reader reader = sent_reader_of(c);
+	struct request whole = *req;
+	whole.flags &= (uint8_t)~REQ_EXPIRED;
+	whole.view = c->core->view;
+	whole.pool = c->dest->pool;
+	if (req->info->access == OP_WRITE && sent_reader_restore(&reader, c, &whole))
+		c->core->routes.gutter->on_late_reply(c->dest, &whole, reply);
+	sent_reader_fini(&reader);
+}
+
 void conn_give_back_open(struct conn *c)
 {
 	if (c->gutter->given_back_bytes == c->queued_bytes) return;

@@ -63,6 +63,37 @@ def test_a_held_lock_outlasts_a_stall(world, protocol, is_known):
 
 
 @both
+@pytest.mark.parametrize("form", range(3))
+def test_a_lock_that_is_taken_after_its_error_is_released(world, protocol, form):
+    site, client, _, free = locked(world, protocol)
+    request = lock_requests(protocol, free)[form]
+    stall(site, 0)
+    assert is_error(ask(client, request))
+    stall(site, 0, False)
+    wait_for(lambda: ask(client, request) in GRANTED, 30, "the lock")
+    site.wait_calm()
+    assert site.direct(0).get(free) == b"rival"
+
+
+@both
+@pytest.mark.parametrize("is_rewritten", [False, True], ids=["only released", "also written"])
+def test_a_release_that_runs_late_does_not_run_again(world, protocol, is_rewritten):
+    """The next holder comes from another host, before this proxy has seen the server return."""
+    site, client, lock, _ = locked(world, protocol)
+    replies = site.relays[site.proxy][0].down
+    replies.stall()
+    client.delete_all([lock])
+    if is_rewritten:
+        client.set_all([lock], b"gutter")
+    assert site.direct(0).get(lock) is None
+    site.direct(0).set_all([lock], b"next")
+    replies.flow()
+    wait_for(lambda: client.get(lock) != b"gutter", 30, "the return")
+    site.wait_calm()
+    assert site.direct(0).get(lock) == (None if is_rewritten else b"next")
+
+
+@both
 def test_counters_go_on_in_a_stall(world, protocol):
     site, client, _, counter = locked(world, protocol)
     stall(site, 0)
