@@ -71,6 +71,15 @@ static bool is_ahead(const struct server_case *c, const struct copy *primary,
 	       data_position_compare(own, theirs) > 0;
 }
 
+/* True if the instance has no label, and has the data from which the primary has gone on. It is the
+ * former primary, or a replica of it. */
+static bool is_unlabelled_ancestor(const struct server_case *c, const struct copy *primary,
+				   const struct replica_view *v)
+{
+	return c->has_record && !c->record.is_doubted && !v->has_label &&
+	       strcmp(v->role.history, primary->view.history_before) == 0;
+}
+
 bool admission_may_join(const struct server_case *c, const struct copy *primary,
 			const struct copy *copy, char why[REPORT_WHY_SIZE])
 {
@@ -83,7 +92,11 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 	 * record. The coordinator lets no instance sync from that restarted primary, so no data is
 	 * at risk. And `copy` must join, so that it can be promoted. */
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
-	if (leads && (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy))) {
+	const bool is_ancestor = is_unlabelled_ancestor(c, primary, v);
+	const bool may_be_in_gap =
+	    progress_is_in_gap(c, copy) ||
+	    (is_ancestor && c->record.gap_count > 0 && replica_view_has_data(v));
+	if (leads && (may_be_in_gap || is_ahead(c, primary, copy))) {
 		SAY(why,
 		    "%.200s may hold acknowledged writes that the primary is missing, and as a "
 		    "replica it would lose them. Keep its files. To save the writes, stop the "
@@ -91,7 +104,7 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 		    copy->address);
 		return false;
 	}
-	if (shares_history(&primary->view, v)) return true;
+	if (is_ancestor || shares_history(&primary->view, v)) return true;
 	if (v->is_loading) {
 		SAY(why, "%s is loading its data", copy->address);
 		return false;

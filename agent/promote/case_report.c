@@ -81,7 +81,7 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 		    !copy->view.is_loading)
 			continue;
 		if (copy_is(copy, follower->process)
-			? !progress_is_known(c, copy)
+			? !progress_has_data(c, copy)
 			: case_has_failed(c, copy) && client && client->is_in_full_sync)
 			return copy;
 	}
@@ -120,7 +120,8 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
 	if (primary && !primary->is_answering && !case_has_failed(c, primary)) return false;
 	/* The primary counts as working if it is a master, and its run_id matches both the record
-	 * and its label. The label is a key on each instance that names the primary.
+	 * and its label. The label is a key on each instance that names the primary. It may be
+	 * missing, if the application has deleted it.
 	 *
 	 * The record and the label also have a term, which counts promotions. This check ignores
 	 * the terms on purpose. A promotion first raises the term in the record. If the promotion
@@ -128,7 +129,9 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 	 * moment. */
 	if (primary &&
 	    !(copy_is(primary, c->record.primary.process) && primary->view.role.is_master &&
-	      strcmp(primary->view.label.process, c->record.primary.process) == 0))
+	      (primary->view.has_label
+		   ? strcmp(primary->view.label.process, c->record.primary.process) == 0
+		   : progress_has_data(c, primary))))
 		primary = NULL;
 	*out = (struct replica_set_report){ .term = c->has_record ? c->record.term : 0,
 					    .needs_operator = c->needs_operator };

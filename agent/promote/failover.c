@@ -21,7 +21,7 @@ enum { WAITING_POLL_MS = 100, REASON_SIZE = REPORT_WHY_SIZE / 2 };
  * overwrites the data. */
 static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 {
-	return progress_is_known(c, copy) &&
+	return progress_has_data(c, copy) &&
 	       !(restart_has_happened(c) &&
 		 strcmp(copy->view.role.history, case_primary(c)->view.role.history) == 0 &&
 		 case_primary(c)->view.role.is_master);
@@ -40,7 +40,8 @@ static bool matters(const struct server_case *c, const struct follower_entry *fo
 {
 	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
 	if (follower->state == FOLLOWER_JOINING && copy_is(copy, follower->process))
-		return copy->view.is_loading || progress_is_known(c, copy);
+		return copy->view.is_loading || progress_is_known(c, copy) ||
+		       replica_view_is_at_offset(&copy->view);
 	if (follower->state != FOLLOWER_HELD) return true;
 	return c->settings.confirm_ms == 0 && primary && !primary->is_answering &&
 	       !primary->is_refusing && !(copy && copy->is_answering);
@@ -59,7 +60,7 @@ bool failover_has_proof(const struct server_case *c, const struct copy *copy)
 {
 	uint32_t count = 0;
 	if (c->record.alone || c->record.is_doubted || !copy->is_answering ||
-	    !progress_is_known(c, copy) || fitness_is_damaged(c, copy) ||
+	    !progress_has_data(c, copy) || fitness_is_damaged(c, copy) ||
 	    primary_record_is_damaged(&c->record, copy->address))
 		return false;
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {

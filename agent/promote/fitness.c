@@ -154,7 +154,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	if (primary && !case_is_follower(c, copy))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
 	/* The same keys can take more memory on this instance than on the primary. */
-	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
+	if (progress_has_data(c, copy) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
 	if (traits->version != 0 && !c->settings.accepts_worse &&
 	    (!check_eviction_and_disk(traits, &v->traits, why) ||

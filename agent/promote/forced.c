@@ -13,8 +13,8 @@ static bool may_be_forced(const struct server_case *c, const struct copy *copy, 
 	const struct replica_view *v = &copy->view;
 	if (!copy->is_listed || !copy->is_answering || v->is_loading || copy->forbidden[0])
 		return false;
-	if (v->has_label) return progress_is_known(c, copy);
-	return !replica_view_has_data(v) || is_named || case_all_answer(c);
+	return progress_has_data(c, copy) ||
+	       (!v->has_label && (!replica_view_has_data(v) || is_named || case_all_answer(c)));
 }
 
 static bool is_sound(const struct server_case *c, const struct copy *copy)

@@ -1,6 +1,8 @@
 /* healthy_primary.c - the rules for a healthy primary. healthy_primary.h defines the terms. */
 #include "agent/promote/healthy_primary.h"
 
+#include <stdio.h>
+
 #include "agent/promote/counting.h"
 #include "agent/promote/fitness.h"
 #include "agent/promote/joining.h"
@@ -78,16 +80,19 @@ static bool mark(struct server_case *c, struct copy *primary, struct step *out)
 	return step_order(out, STEP_MARK, primary);
 }
 
-/* Record the primary's version and settings. If the primary dies, even a new coordinator can then
- * check which replicas are fit. */
+/* Record the primary's version, settings and replication id. If the primary dies, even a new
+ * coordinator can then check which replicas are fit, and which have its data. */
 static bool record_traits(const struct server_case *c, const struct copy *primary, struct step *out)
 {
-	if (!healthy_primary_is_active(c) ||
-	    fitness_same_traits(&c->record.traits, &primary->view.traits))
+	const struct replica_view *v = &primary->view;
+	if (!healthy_primary_is_active(c) || (fitness_same_traits(&c->record.traits, &v->traits) &&
+					      strcmp(c->record.history, v->role.history) == 0))
 		return false;
 	struct primary_record next = c->record;
-	next.traits = primary->view.traits;
-	return step_record(out, &next, "the version and the settings of %s are recorded",
+	next.traits = v->traits;
+	snprintf(next.history, sizeof(next.history), "%.40s", v->role.history);
+	return step_record(out, &next,
+			   "the version, the settings and the replication id of %s are recorded",
 			   primary->address);
 }
 

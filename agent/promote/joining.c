@@ -147,7 +147,7 @@ static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 static bool set_aside(struct server_case *c, struct copy *copy, struct step *out)
 {
 	if (c->record.alone || !case_follows_as(c, copy, FOLLOWER_ACTIVE) ||
-	    progress_is_known(c, copy) || copy->view.role.is_linked || gets_snapshot(copy) ||
+	    progress_has_data(c, copy) || copy->view.role.is_linked || gets_snapshot(copy) ||
 	    !has_other_in_sync(c, copy))
 		return false;
 	if (copy->notes.held_us == 0) return step_order(out, STEP_HOLD, copy);

@@ -45,7 +45,7 @@ struct primary_record new_term_record(const struct server_case *c, const struct 
 	struct primary_record next = c->record;
 	next.primary = copy_process_of(copy);
 	next.primary_since = next.term;
-	next.heir_of[0] = '\0';
+	next.heir_of[0] = next.history[0] = '\0';
 	next.heir_since = 0;
 	next.follower_count = 0;
 	next.alone = true;

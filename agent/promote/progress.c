@@ -10,6 +10,26 @@ bool progress_is_known(const struct server_case *c, const struct copy *copy)
 	       (c->has_record && strcmp(v->label.process, c->record.primary.process) == 0);
 }
 
+/* True if the instance's offset alone says how many of the recorded primary's writes it has. */
+static bool is_on_stream(const struct server_case *c, const struct copy *copy)
+{
+	const struct replica_view *v = &copy->view;
+	return (case_is_follower(c, copy) || copy_is(copy, c->record.primary.process)) &&
+	       c->record.history[0] && strcmp(v->role.history, c->record.history) == 0 &&
+	       replica_view_is_at_offset(v);
+}
+
+/* True if the application has deleted or evicted the instance's label. */
+static bool is_wiped(const struct server_case *c, const struct copy *copy)
+{
+	return !copy->view.has_label && is_on_stream(c, copy);
+}
+
+bool progress_has_data(const struct server_case *c, const struct copy *copy)
+{
+	return progress_is_known(c, copy) || is_wiped(c, copy);
+}
+
 struct data_position progress_position(const struct server_case *c, const struct copy *copy)
 {
 	if (!progress_is_known(c, copy)) return (struct data_position){ 0 };
@@ -41,7 +61,7 @@ bool progress_can_resume(const struct server_case *c, const struct copy *copy,
 {
 	/* If both have the same replication id, ignore the offsets. A connected replica can seem to
 	 * be ahead of its primary, merely because it was polled later. */
-	return progress_is_known(c, copy) && (same_history(&primary->view, &copy->view) ||
+	return progress_has_data(c, copy) && (same_history(&primary->view, &copy->view) ||
 					      has_offset_of(&primary->view, &copy->view));
 }
 
@@ -65,7 +85,12 @@ static bool contains(const struct server_case *c, const struct copy *a, const st
 	const struct replica_view *x = &a->view, *y = &b->view;
 	if (x->is_loading || y->is_loading || !x->knows_keys || !y->knows_keys) return false;
 	if (a == b) return true;
-	if (!progress_is_known(c, b)) return progress_is_known(c, a) || !replica_view_has_data(y);
+	if ((is_wiped(c, a) || is_wiped(c, b)) && is_on_stream(c, a) && is_on_stream(c, b))
+		return x->role.offset >= y->role.offset;
+	if (is_wiped(c, b)) return false;
+	if (!progress_is_known(c, b)) return progress_has_data(c, a) || !replica_view_has_data(y);
+	/* The recorded primary began with all acknowledged writes of earlier terms. */
+	if (is_wiped(c, a)) return y->label.term < c->record.primary_since;
 	if (!progress_is_known(c, a)) return false;
 	if (x->label.term != y->label.term) return x->label.term > y->label.term;
 	const bool has_counters = x->progress != 0 && y->progress != 0;
@@ -106,6 +131,10 @@ static int compare(uint64_t a, uint64_t b)
 int progress_rank(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
 	const struct replica_view *x = &a->view, *y = &b->view;
+	if (is_wiped(c, a) || is_wiped(c, b))
+		return is_on_stream(c, a) && is_on_stream(c, b)
+			   ? compare(x->role.offset, y->role.offset)
+			   : compare(is_wiped(c, a), is_wiped(c, b));
 	const struct data_position at_a = progress_position(c, a), at_b = progress_position(c, b);
 	int order = compare(progress_is_known(c, a), progress_is_known(c, b));
 	if (order == 0) order = compare(at_a.term, at_b.term);

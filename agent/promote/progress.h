@@ -19,6 +19,11 @@
  * There is one exception: a primary that restarts may lose acknowledged writes. The record lists
  * each range of possibly lost writes as a "gap".
  *
+ * A script or an eviction can delete the label and the counter, and writes go on. An instance
+ * without a label is compared by its replication offset. That needs the run_id and the replication
+ * id that the record has, and replica_view_is_at_offset(). Only another such instance can prove
+ * that it has the same writes; a label does not.
+ *
  * Threads, ownership, errors: as server_case.h. The instances that are passed in must have answered
  * their last poll, unless a function says otherwise.
  */
@@ -29,6 +34,8 @@
 
 /* True if the instance has a label of this server, and is not loading. */
 bool progress_is_known(const struct server_case *c, const struct copy *copy);
+/* Like progress_is_known(), but also true if the instance's offset can stand in for its label. */
+bool progress_has_data(const struct server_case *c, const struct copy *copy);
 /* The instance's term and counter. Zero unless progress_is_known(). */
 struct data_position progress_position(const struct server_case *c, const struct copy *copy);
 /* True if `a` is known to have every acknowledged write that `b` has. */

@@ -53,6 +53,7 @@ static const struct {
 	{ "master_port", AT(master_port) },
 	{ "tcp_port", AT(tcp_port) },
 	{ "second_repl_offset", AT(offset_before) },
+	{ "slave_repl_offset", AT(applied_offset) },
 	{ "rdb_changes_since_last_save", AT(change_count) },
 	{ "used_memory", AT(used_bytes) },
 	{ "mem_not_counted_for_evict", AT(buffer_bytes) },
@@ -69,6 +70,7 @@ static const struct {
 } info_flags[] = {
 	{ "loading", "1", AT(is_loading) },
 	{ "async_loading", "1", AT(is_loading) },
+	{ "repl_backlog_active", "1", AT(has_backlog) },
 	{ "cluster_enabled", "1", AT(is_cluster) },
 	{ "aof_enabled", "1", AT(has_aof) },
 	{ "aof_last_write_status", "err", AT(has_failed_aof_write) },
@@ -269,6 +271,12 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply)
 bool replica_view_is_cut(const struct replica_view *v)
 {
 	return v->role.is_replica && v->master_port == 0 && !v->role.is_linked;
+}
+
+bool replica_view_is_at_offset(const struct replica_view *v)
+{
+	return !v->is_loading && v->has_backlog &&
+	       (v->role.is_master || v->applied_offset == v->role.offset);
 }
 
 bool replica_view_has_user(const struct replica_view *v, const char *process)

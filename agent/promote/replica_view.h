@@ -64,6 +64,8 @@ struct replica_view {
 	/* second_repl_offset: below this offset, the instance has all writes that were made under
 	 * the previous replication id */
 	uint64_t offset_before;
+	uint64_t applied_offset; /* slave_repl_offset */
+	bool has_backlog;
 	char master_host[COPY_ADDRESS_SIZE];
 	uint64_t master_port, tcp_port;
 	uint64_t key_count, expiring_count; /* keys, and keys with a TTL, in all databases */
@@ -136,6 +138,9 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply);
 /* True if the instance is cut: as a replica of port 0, it gets no writes from clients or from a
  * primary. */
 bool replica_view_is_cut(const struct replica_view *v);
+/* True if the data is at the instance's replication id and offset. After a failed full sync, an
+ * instance is empty, but can still report both. */
+bool replica_view_is_at_offset(const struct replica_view *v);
 bool replica_view_has_user(const struct replica_view *v, const char *process);
 /* Returns the connection of the replica with the run_id `process`, or NULL. If that replica has two
  * connections, returns the older one. */

@@ -17,9 +17,13 @@ const struct copy *restart_obstacle(const struct server_case *c, const struct co
 		if (!copy->is_listed && !primary_record_follower(&c->record, copy->address) &&
 		    copy != case_primary(c))
 			continue;
-		const bool can_be_asked = copy->is_answering && !copy->view.is_loading;
-		if (can_be_asked ? !progress_contains(c, leader, copy)
-				 : !progress_covers(c, leader, copy))
+		/* Keys without a label may be newer than the leader's. */
+		const bool has_only_keys = !copy->view.has_label && !progress_has_data(c, copy) &&
+					   replica_view_has_data(&copy->view);
+		const bool can_be_compared =
+		    copy->is_answering && !copy->view.is_loading && !has_only_keys;
+		if (can_be_compared ? !progress_contains(c, leader, copy)
+				    : !progress_covers(c, leader, copy))
 			return copy;
 	}
 	return NULL;

@@ -44,13 +44,13 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 	return false;
 }
 
-/* True if the primary may just be running a slow command. Such a primary gets more time to answer,
- * because a promotion would lose that command. If an operator has asked for a promotion, the
- * primary gets no extra time. */
-static bool may_run_slow_command(const struct server_case *c, const struct copy *copy)
+/* How long to wait for a primary that may just be running a slow command, or 0. A promotion would
+ * lose that command. If an operator has asked for a promotion, the primary gets no extra time. */
+static uint64_t slow_command_ms(const struct server_case *c, const struct copy *copy)
 {
-	const bool is_busy = copy->is_stalled || copy_refusal(copy) == FAULT_BUSY;
-	return is_busy && c->settings.waits_for_busy && !c->has_wish && copy == case_primary(c);
+	if (!c->settings.waits_for_busy || c->has_wish || copy != case_primary(c)) return 0;
+	if (copy_refusal(copy) == FAULT_BUSY) return SCRIPT_PRIMARY_MS;
+	return copy->is_stalled ? BUSY_PRIMARY_MS : 0;
 }
 
 /* True if something besides this coordinator's probes shows that `copy` has failed. For the
@@ -74,7 +74,7 @@ bool case_has_failed(const struct server_case *c, const struct copy *copy)
 	if (ms < s->timeout_ms) ms = s->timeout_ms;
 	/* A new coordinator need not wait for its own probes if others already see the failure. */
 	if (!copy->was_heard && others_miss(c, copy)) ms = 0;
-	if (ms < BUSY_PRIMARY_MS && may_run_slow_command(c, copy)) ms = BUSY_PRIMARY_MS;
+	if (ms < slow_command_ms(c, copy)) ms = slow_command_ms(c, copy);
 	return copy->failing_us != 0 && !copy->is_in_handshake &&
 	       c->now_us >= copy->failing_us + ms * 1000;
 }

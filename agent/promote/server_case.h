@@ -329,7 +329,7 @@ bool case_follows_as(const struct server_case *c, const struct copy *copy,
 /* True if the instance's port refuses connections, or if enough probes in a row have failed. The
  * option `health.fall` (settings.fall) says how many. There are two special cases:
  * - If `waits_for_busy` is set, a primary that may be running a slow command counts as failed only
- *   after BUSY_PRIMARY_MS.
+ *   after BUSY_PRIMARY_MS, or SCRIPT_PRIMARY_MS if it answers -BUSY.
  * - If the instance has never answered this coordinator, and there is a second sign of the failure,
  *   one failed probe is enough. For a primary, that sign is the nannies' vote against the primary.
  *   For a replica, the sign is that the primary gets acknowledgements from no replica at all. */

@@ -32,7 +32,7 @@ enum {
 static bool has_all_of_sick_primary(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);
-	return replica_view_refuses_writes(&primary->view) && progress_is_known(c, copy) &&
+	return replica_view_refuses_writes(&primary->view) && progress_has_data(c, copy) &&
 	       !primary_record_is_damaged(&c->record, copy->address) &&
 	       progress_contains(c, copy, primary);
 }
@@ -197,7 +197,7 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 	const bool has_every_write =
 	    h->is_exact &&
 	    (h->is_cut_in_time || target->view.role.offset >= primary->view.role.offset);
-	if (!progress_is_known(c, target) ||
+	if (!progress_has_data(c, target) ||
 	    (!has_every_write && !has_all_of_sick_primary(c, target)))
 		return undo(c, primary, "is missing writes that came after the pause", out);
 	const struct primary_record next = record_of(c, target, has_every_write);

@@ -90,13 +90,8 @@ static void ask_replicas(struct replica_wait *w)
 static void on_copies(void *ctx, const struct server_answer *a)
 {
 	struct replica_wait *w = ctx;
-	if (is_answered(w, "GET " REDIS_COPIES_KEY, a)) {
-		const struct slice copies = resp_text(a->bytes);
-		w->alone = slice_eq(copies, SLICE("1"));
-		if (!copies.p)
-			note_failure(w, FAILURE_OTHER, REDIS_COPIES_KEY,
-				     SLICE("the key is missing"));
-	}
+	if (is_answered(w, "GET " REDIS_COPIES_KEY, a))
+		w->alone = slice_eq(resp_text(a->bytes), SLICE("1"));
 	if (w->why[0] || (w->alone && w->way == PROGRESS_NOT_COUNTED)) finish(w);
 	else ask_replicas(w);
 }

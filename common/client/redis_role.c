@@ -55,3 +55,10 @@ bool redis_role_is_labelled_primary(const struct redis_role *role, const struct 
 	return role->is_master && label->term > 0 && label->process[0] != '\0' &&
 	       strcmp(label->process, role->process) == 0;
 }
+
+bool redis_role_stays_master(const struct redis_role *role, const char *process,
+			     const char *history)
+{
+	return role->is_master && process[0] != '\0' && strcmp(role->process, process) == 0 &&
+	       strcmp(role->history, history) == 0;
+}

@@ -30,5 +30,9 @@ void redis_role_read(struct redis_role *role, struct slice info);
  * which the coordinator records which process is the primary. The coordinator writes the label for
  * pools with `promoted_by: agent` or `operator`. */
 bool redis_role_is_labelled_primary(const struct redis_role *role, const struct label *label);
+/* True if this is the master that had this run_id and replication id. It has not been a replica
+ * since, because each promotion gives a new replication id. */
+bool redis_role_stays_master(const struct redis_role *role, const char *process,
+			     const char *history);
 
 #endif

@@ -37,6 +37,7 @@ static void on_label(void *ctx, const struct server_answer *a)
 	if (a->why != NULL) return;
 	if (resp_is_error(a->bytes)) note_refusal(probe, "GET " REDIS_LABEL_KEY, a->bytes);
 	const struct slice text = resp_text(a->bytes);
+	probe->is_label_missing = resp_is_nil(a->bytes);
 	if (text.n == 0 || !label_parse(text, &probe->coming.label))
 		probe->coming.label = (struct label){ 0 };
 }
@@ -55,6 +56,10 @@ static void on_replication(void *ctx, const struct server_answer *a)
 	/* If a long script blocks the server, the answer has no role. Keep the old facts in that
 	 * case. A server that is loading its data does report its role. */
 	if (has_role || !probe->is_busy) {
+		const struct redis_role *was = &probe->facts.role;
+		if (probe->is_label_missing && was->is_master &&
+		    redis_role_stays_master(role, was->process, was->history))
+			probe->coming.label = probe->facts.label;
 		probe->facts = probe->coming;
 		probe->facts_us = probe->asked_us;
 		probe->is_answering = has_role;

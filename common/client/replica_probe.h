@@ -16,7 +16,10 @@ enum { PROBE_WHY_MAX = 160 };
 
 struct replica_facts {
 	struct redis_role role;
-	struct label label; /* zeroed if the instance has none, or `reads_label` is false */
+	/* Zeroed if the instance has none, or `reads_label` is false. But if a script or an
+	 * eviction deletes a master's label, the last one stays here while it remains the master.
+	 */
+	struct label label;
 };
 
 struct replica_probe {
@@ -33,6 +36,7 @@ struct replica_probe {
 	uint64_t asked_us; /* 0: no query is in flight */
 	uint32_t timeout_ms;
 	bool reads_label;
+	bool is_label_missing; /* in this round */
 	bool is_reconnecting;
 	bool is_busy; /* an answer of this round was -BUSY or -LOADING */
 	void (*on_news)(void *ctx, bool has_lost_connection);

@@ -27,6 +27,13 @@
  * term: it may be cut off with an old primary. It acknowledges the write when `copies` is 1, or when
  * a replica that is connected to that master has it.
  *
+ * With WIPES, the application may delete the label, `copies` and the counter. Proxies go on writing
+ * to a master that they have verified, and take a missing `copies` for 2. The record also has the
+ * primary's replication id. A follower without a label counts only if it is *on the stream*: it is
+ * the recorded process, has that id and an active backlog, and its two offsets agree. It is compared
+ * by offset, and only with another such follower. A failed full sync keeps the id and the offset;
+ * the model assumes that it ends the backlog, or the agreement, or both.
+ *
  * Checked:
  *   LOSS       a copy that serves with the highest term has every acknowledged write, except those
  *              that a restarted primary has given up with a gap
@@ -41,6 +48,7 @@
  * SAVES        one copy saves a snapshot at any time, and may restart from it later
  * STALLS       one replica stalls: it receives the stream at one time, and applies it at another
  * FLUSHES      one replica empties itself for a full copy that fails
+ * WIPES        once, a script or an eviction deletes our keys at a primary
  * HOLD, GO_ON  the coordinator has these actions
  * SUCCESSOR    a second coordinator takes over at any step. The first may die, or go on
  * BACKUP       with SUCCESSOR: the second one finds an older tree, from a backup
@@ -75,6 +83,10 @@ typedef Data {
 	unsigned progress : 2; /* twinring:progress */
 	unsigned copies : 2;   /* twinring:copies; 0: missing */
 	unsigned term : 2;     /* of the label; 0: missing */
+#ifdef WIPES
+	unsigned history : 3;  /* master_replid; 0: none that another instance has */
+	unsigned offset : 3;
+#endif
 	unsigned owner : 2;    /* the label's process: of this copy ... */
 	unsigned owner_process : 2
 };
@@ -84,6 +96,10 @@ typedef Copy {
 	unsigned master : 3;   /* itself: it is a master */
 	bool linked;           /* it has synchronised with that master, and is connected */
 	bool paused;           /* CLIENT PAUSE WRITE: it loads a full copy, but applies no stream */
+#ifdef WIPES
+	unsigned verified : 2; /* the term in which proxies last saw its label; 0: it is not wiped */
+	bool lacks_backlog, offsets_differ;
+#endif
 	unsigned users : 3     /* the copies that may log in to replicate from it */
 };
 
@@ -98,6 +114,9 @@ typedef Record {
 	unsigned cutoff : 5;
 	unsigned gap_from : 4;  /* a position */
 	unsigned gap_until : 2; /* a term; 0: there is no gap */
+#ifdef WIPES
+	unsigned history : 3;   /* 0: not recorded */
+#endif
 	byte follower_process[COPIES];
 	bool alone
 };
@@ -106,7 +125,7 @@ Copy node[COPIES];
 Data data[COPIES];
 Data saved, received;
 byte saved_at = NOBODY, stalled = NOBODY;
-bool has_stalled, has_flushed;
+bool has_stalled, has_flushed, has_wiped;
 Record tree, backup;
 byte leader;          /* the coordinator whose compare-and-set succeeds */
 byte old_connections; /* the copies where the first coordinator's connection is open */
@@ -126,7 +145,14 @@ byte pending, pending_at, pending_copies;
 #endif
 #define SERVES(n) (IS_MASTER(n) && HAS_OWN_LABEL(n))
 #define FOLLOWS(r, n) ((r) != (n) && node[r].master == (n) && node[r].linked)
-#define POSITION(n) (4 * data[n].term + data[n].progress)
+#define IS_LABELLED(n) (data[n].term > 0)
+/* A counter that is started anew lies above all earlier ones, so the model keeps counting. */
+#define POSITION(n) (IS_LABELLED(n) -> 4 * data[n].term + data[n].progress : 0)
+#ifdef WIPES
+#define SERVING_TERM(n) (SERVES(n) -> data[n].term : node[n].verified)
+#else
+#define SERVING_TERM(n) (SERVES(n) -> data[n].term : 0)
+#endif
 #define LAST (COPIES - 1)
 #define ANY(test) (test(0) || test(1) || test(LAST))
 
@@ -134,17 +160,30 @@ inline choose(n) { if :: n = 0 :: n = 1 :: n = LAST fi }
 
 inline copy_data(to, from)
 {
+#ifdef WIPES
+	to.history = from.history; to.offset = from.offset;
+#endif
 	to.writes = from.writes; to.progress = from.progress; to.copies = from.copies;
 	to.term = from.term; to.owner = from.owner; to.owner_process = from.owner_process
 }
 
+inline clear_own_keys(to) { to.copies = 0; to.term = 0; to.owner = 0; to.owner_process = 0 }
+
+inline clear_keys(to) { to.writes = 0; to.progress = 0; clear_own_keys(to) }
+
 inline clear_data(to)
 {
-	to.writes = 0; to.progress = 0; to.copies = 0; to.term = 0; to.owner = 0; to.owner_process = 0
+#ifdef WIPES
+	to.history = 0; to.offset = 0;
+#endif
+	clear_keys(to)
 }
 
 inline copy_record(to, from)
 {
+#ifdef WIPES
+	to.history = from.history;
+#endif
 	to.term = from.term; to.since = from.since; to.primary = from.primary; to.process = from.process;
 	to.followers = from.followers; to.alone = from.alone;
 	to.held = from.held; to.disconnected = from.disconnected; to.cutoff = from.cutoff;
@@ -166,6 +205,9 @@ inline set_master(n, to)
 	:: node[n].master == to
 	:: else ->
 		node[n].master = to; node[n].linked = false;
+#ifdef WIPES
+		node[n].verified = 0;
+#endif
 		unlink_from(n, 0); unlink_from(n, 1); unlink_from(n, LAST);
 		if :: pending_at == n -> end_wait() :: else fi;
 		if :: stalled == n -> stalled = NOBODY; clear_data(received) :: else fi
@@ -185,18 +227,33 @@ inline set_master(n, to)
 #else
 #define MAY_SYNC(r, m) (node[m].users & BIT(r))
 #endif
-#define HAS_LOST(n) (SERVES(n) && data[n].term == highest_term && \
-		     (acknowledged & ~given_up & ~data[n].writes))
+#ifdef BUG_MISSING_MEANS_ONE
+#define MISSING_COPIES 1
+#else
+#define MISSING_COPIES 2
+#endif
+#define HAS_LOST(n) (SERVING_TERM(n) == highest_term && (acknowledged & ~given_up & ~data[n].writes))
 
 inline write_at(n)
 {
-	begun < WRITES && SERVES(n);
-	pending = BIT(begun); pending_at = n; pending_copies = data[n].copies;
+	begun < WRITES && SERVING_TERM(n) > 0;
+	pending = BIT(begun); pending_at = n;
+	pending_copies = (data[n].copies > 0 -> data[n].copies : MISSING_COPIES);
 	begun++;
+#ifdef WIPES
+	data[n].offset++;
+#endif
 	data[n].writes = data[n].writes | pending;
 #ifndef BUG_NOCOUNT
 	data[n].progress++
 #endif
+}
+
+inline wipe(n)
+{
+	!has_wiped && SERVES(n);
+	has_wiped = true; node[n].verified = data[n].term;
+	clear_own_keys(data[n]); data[n].offset++
 }
 
 #define UP(r) data[node[r].master]
@@ -215,6 +272,9 @@ inline replicate(r)
 	CAN_SYNC(r) && stalled != r;
 	check_overwrite(r, UP(r));
 	node[r].linked = true;
+#ifdef WIPES
+	node[r].lacks_backlog = false; node[r].offsets_differ = false;
+#endif
 	copy_data(data[r], UP(r))
 }
 
@@ -230,7 +290,20 @@ inline flush(r)
 	!has_flushed && CAN_SYNC(r) && stalled != r;
 	check_overwrite(r, UP(r));
 	has_flushed = true; node[r].linked = false;
-	clear_data(data[r])
+	clear_keys(data[r])
+}
+
+inline fail_sync(r)
+{
+	d_step { flush(r) }
+#ifdef WIPES
+	;
+	if
+	:: node[r].lacks_backlog = true
+	:: node[r].offsets_differ = true
+	:: node[r].lacks_backlog = true; node[r].offsets_differ = true
+	fi
+#endif
 }
 
 inline save(n) { saved_at == NOBODY; saved_at = n; copy_data(saved, data[n]) }
@@ -273,9 +346,14 @@ proctype world()
 	}
 #endif
 #ifdef FLUSHES
-	:: d_step { flush(0) }
-	:: d_step { flush(1) }
-	:: d_step { flush(LAST) }
+	:: atomic { fail_sync(0) }
+	:: atomic { fail_sync(1) }
+	:: atomic { fail_sync(LAST) }
+#endif
+#ifdef WIPES
+	:: d_step { wipe(0) }
+	:: d_step { wipe(1) }
+	:: d_step { wipe(LAST) }
 #endif
 #ifdef SAVES
 	:: d_step { save(0) }
@@ -335,7 +413,8 @@ inline raise_cutoff(position)
 #endif
 }
 
-#define IS_IN_GAP(n) (POSITION(n) > my.gap_from && data[n].term < my.gap_until)
+#define HAS_ONLY_KEYS(n) (!IS_LABELLED(n) && data[n].writes != 0)
+#define IS_IN_GAP(n) ((POSITION(n) > my.gap_from || HAS_ONLY_KEYS(n)) && data[n].term < my.gap_until)
 
 inline follow(n)
 {
@@ -464,10 +543,36 @@ inline follow_again(n)
 #else
 #define IS_SAME(n) IS_RECORDED(n)
 #endif
+#ifdef BUG_WIPED_ANY_HISTORY
+#define HAS_RECORDED_ID(n) true
+#else
+#define HAS_RECORDED_ID(n) (my.history > 0 && data[n].history == my.history)
+#endif
+#ifdef BUG_WIPED_NO_BACKLOG
+#define HAS_BACKLOG(n) true
+#else
+#define HAS_BACKLOG(n) !node[n].lacks_backlog
+#endif
+#ifdef BUG_WIPED_ANY_OFFSETS
+#define OFFSETS_AGREE(n) true
+#else
+#define OFFSETS_AGREE(n) !node[n].offsets_differ
+#endif
+#ifdef BUG_WIPED_ANY_PROCESS
+#undef IS_SAME
+#define IS_SAME(n) (IS_RECORDED(n) || !IS_LABELLED(n))
+#endif
+#ifdef WIPES
+#define IS_ON_STREAM(n) ((my.followers & BIT(n)) && IS_SAME(n) && HAS_RECORDED_ID(n) && \
+			 HAS_BACKLOG(n) && OFFSETS_AGREE(n))
+#else
+#define IS_ON_STREAM(n) false
+#endif
+#define IS_WIPED(n) (!IS_LABELLED(n) && IS_ON_STREAM(n))
 #ifdef BUG_EMPTIED_FOLLOWER
 #define HAS_DATA(n) true
 #else
-#define HAS_DATA(n) (data[n].term > 0)
+#define HAS_DATA(n) (IS_LABELLED(n) || IS_ON_STREAM(n))
 #endif
 #define MAY_HAVE_CONFIRMED(n) (my.followers & ~my.held & BIT(n))
 
@@ -498,16 +603,43 @@ inline record_primary(n)
 	my.since = my.term; my.primary = n; my.process = best_process;
 	my.followers = kept & ~BIT(n); my.held = 0; my.disconnected = 0;
 	my.alone = my.followers == 0;
+#ifdef WIPES
+	my.history = 0;
+#endif
 	my.follower_process[0] = (my.followers & 1 -> my.follower_process[0] : 0);
 	my.follower_process[1] = (my.followers & 2 -> my.follower_process[1] : 0);
 	my.follower_process[LAST] = (my.followers & BIT(LAST) -> my.follower_process[LAST] : 0);
-#ifdef GO_ON
+#if defined(GO_ON) && defined(WIPES)
+	my.cutoff = (mark > 0 -> mark : 4 * my.term);
+#elif defined(GO_ON)
 	my.cutoff = mark;
 #endif
 	commit()
 }
 
 inline end_attempt() { d_step { n = 0; mark = 0; kept = 0; best_process = 0; had = 0; more = 0 } }
+
+#ifdef WIPES
+/* Positions and offsets have no common order, so instances are compared in pairs. */
+#define HAS_OFFSET_OF(a, b) (IS_ON_STREAM(a) && IS_ON_STREAM(b) && data[a].offset >= data[b].offset)
+#if defined(BUG_WIPED_LABEL_WINS)
+#define BEATS_WIPED(a, b) ((IS_LABELLED(a) && IS_ON_STREAM(a)) || HAS_OFFSET_OF(a, b))
+#elif defined(BUG_WIPED_RESTART_WINS)
+#define BEATS_WIPED(a, b) ((IS_LABELLED(a) && a == my.primary) || HAS_OFFSET_OF(a, b))
+#else
+#define BEATS_WIPED(a, b) HAS_OFFSET_OF(a, b)
+#endif
+#define CONTAINS(a, b) (IS_WIPED(b) -> BEATS_WIPED(a, b) : \
+			(IS_WIPED(a) -> data[b].term < my.since || HAS_OFFSET_OF(a, b) : \
+			 POSITION(a) >= POSITION(b)))
+#define HAS_WRITES_OF(a, r) (!MAY_HAVE_CONFIRMED(r) || (IS_SAME(r) && HAS_DATA(r) && CONTAINS(a, r)))
+#define HAS_PROOF(a) (HAS_DATA(a) && HAS_WRITES_OF(a, 0) && HAS_WRITES_OF(a, 1) && \
+		      HAS_WRITES_OF(a, LAST))
+#define MAY_SUCCEED(n) (kept != 0 && HAS_PROOF(n))
+#define STAYS(r) (MAY_HAVE_CONFIRMED(r) && HAS_PROOF(r) -> BIT(r) : 0)
+#else
+#define MAY_SUCCEED(n) (mark > 0 && RANK(n) >= mark)
+#endif
 
 inline promote()
 {
@@ -520,7 +652,10 @@ inline promote()
 	if
 	:: atomic {
 		choose(n);
-		REACHES(n) && mark > 0 && RANK(n) >= mark && !(n == my.primary && IS_PRIMARY);
+		REACHES(n) && MAY_SUCCEED(n) && !(n == my.primary && IS_PRIMARY);
+#ifdef WIPES
+		kept = STAYS(0) | STAYS(1) | STAYS(LAST);
+#endif
 		fence(n); set_master(n, NOBODY);
 		best_process = node[n].process; mark = POSITION(n);
 #ifdef BUG_KEEP_BEHIND
@@ -541,10 +676,12 @@ inline promote()
 #else
 #define NEED_NOT_ANSWER(r) (!IS_CONNECTED(r) && my.cutoff <= mark)
 #endif
-#ifdef BUG_GO_ON_BEHIND
+#if defined(BUG_GO_ON_BEHIND)
 #define HAS_NO_MORE(r) true
+#elif defined(BUG_GO_ON_PAST_WIPED)
+#define HAS_NO_MORE(r) (POSITION(r) <= mark && !IS_WIPED(r))
 #else
-#define HAS_NO_MORE(r) (POSITION(r) <= mark)
+#define HAS_NO_MORE(r) (POSITION(r) <= mark && !IS_WIPED(r) && !HAS_ONLY_KEYS(r))
 #endif
 /* `had` and `more` are for the check alone. */
 #define WRITES_AT(r) (data[r].writes | (stalled == r -> received.writes : 0))
@@ -601,14 +738,23 @@ inline go_on()
 
 inline install()
 {
-	d_step { AT_PRIMARY -> fence(my.primary); set_master(my.primary, my.primary); P.paused = false };
+	d_step {
+		AT_PRIMARY -> fence(my.primary); set_master(my.primary, my.primary);
+#ifdef WIPES
+		D.history = my.since + 1;
+#endif
+		P.paused = false
+	};
 #ifdef BUG_KEPT_ONE_COPY
 	atomic { AT_PRIMARY -> if :: D.copies = 1 :: D.copies = 2 fi };
 #else
-	atomic { AT_PRIMARY -> if :: my.alone && !SERVES(my.primary) -> D.copies = 1 :: D.copies = 2 fi };
+	atomic { AT_PRIMARY -> if :: my.alone && !SERVING_TERM(my.primary) -> D.copies = 1 :: D.copies = 2 fi };
 #endif
 	d_step {
 		AT_PRIMARY;
+#ifdef WIPES
+		D.offset = D.offset + (D.term != my.term); P.verified = 0;
+#endif
 		D.term = my.term; D.owner = my.primary; D.owner_process = my.process;
 		highest_term = (my.term > highest_term -> my.term : highest_term)
 	}
@@ -696,6 +842,12 @@ proctype coordinator(byte me)
 	:: d_step { MAY_ACT && !IS_PRIMARY && my.term < TERMS -> acts++ }; go_on()
 #endif
 	:: LEADS && IS_PRIMARY && !IS_IN_OFFICE -> install()
+#ifdef WIPES
+	:: d_step {
+		LEADS && AT_PRIMARY && IS_IN_OFFICE && my.history != D.history;
+		my.history = D.history; commit()
+	}
+#endif
 	od
 }
 
@@ -705,6 +857,9 @@ init
 	atomic {
 		for (n : 0 .. LAST) {
 			node[n].linked = n > 0; data[n].copies = 2; data[n].term = 1
+#ifdef WIPES
+			; data[n].history = 1; tree.history = 1
+#endif
 		};
 		node[0].users = BIT(COPIES) - 2;
 		tree.term = 1; tree.followers = node[0].users;

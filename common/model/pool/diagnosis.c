@@ -294,7 +294,10 @@ static void help_fault(struct patient *p, json_t *fault)
 	case FAULT_WRONGPASS: help_password(p); break;
 	case FAULT_LOADING: advise(p, ADVICE_SEE_LOADING); break;
 	case FAULT_MASTERDOWN: advise(p, ADVICE_SEE_ROLE); break;
-	case FAULT_BUSY: advise(p, ADVICE_KILL_SCRIPT); break;
+	case FAULT_BUSY:
+		advise(p, ADVICE_KILL_SCRIPT);
+		if (may_add_replica(p)) advise(p, ADVICE_PROMOTE_PAST_SCRIPT);
+		break;
 	case FAULT_CLUSTER: help_cluster(p); break;
 	case FAULT_MAXCLIENTS:
 		if (p->is_redis) advise(p, ADVICE_MORE_CLIENTS);

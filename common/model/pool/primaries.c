@@ -77,6 +77,8 @@ static void parse_proof(const json_t *doc, struct primary_record *out)
 	if (take_text(json_string_value(json_object_get(doc, "heir_of")), out->heir_of,
 		      sizeof(out->heir_of)))
 		out->heir_since = number_of(json_object_get(doc, "heir_since"));
+	take_text(json_string_value(json_object_get(doc, "replid")), out->history,
+		  sizeof(out->history));
 	parse_traits(json_object_get(doc, "traits"), &out->traits);
 	if (number_at(cutoff, 0) > 0)
 		out->cutoff = (struct data_position){ number_at(cutoff, 0), number_at(cutoff, 1) };
@@ -192,6 +194,7 @@ static void print_proof(const struct primary_record *r, json_t *doc)
 		json_object_set_new(doc, "heir_of", json_string(r->heir_of));
 		json_object_set_new(doc, "heir_since", json_integer((json_int_t)r->heir_since));
 	}
+	if (r->history[0]) json_object_set_new(doc, "replid", json_string(r->history));
 	if (r->traits.version > 0) json_object_set_new(doc, "traits", traits_to_json(&r->traits));
 	if (r->cutoff.term > 0)
 		json_object_set_new(doc, "cutoff",

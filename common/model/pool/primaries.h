@@ -118,6 +118,8 @@ struct primary_record {
 	 * fields are copied into the label. */
 	char heir_of[COPY_PROCESS_SIZE];
 	uint64_t heir_since;
+	/* The primary's master_replid; "": not known. It identifies followers without a label. */
+	char history[COPY_PROCESS_SIZE];
 	/* The primary's traits. A replica can take over only if its traits are at least as good. */
 	struct copy_traits traits;
 	/* A replica that was disconnected or removed gets no more writes, so its position stops

@@ -29,6 +29,8 @@ enum { COPIES_MAX = REPLICAS_MAX + 1 };
 
 /* How long a slow command may block a primary before the coordinator replaces that primary. */
 enum { BUSY_PRIMARY_MS = 15000 };
+/* The same for a primary that answers -BUSY, and so is known to run a script. */
+enum { SCRIPT_PRIMARY_MS = 120000 };
 
 /* The effective values of these options, with defaults applied. `write_copies_min` and `reads` need
  * no such function: read their fields directly. */

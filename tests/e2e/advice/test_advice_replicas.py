@@ -64,6 +64,21 @@ def test_a_replica_with_another_password_is_not_given_up(world):
     assert site.missing() == set()
 
 
+@pytest.mark.slow
+@enters("PROMOTE_PAST_SCRIPT")
+def test_an_endless_script_that_has_written(world):
+    site, (old, new) = replicated(world, nanny=True, health={})
+    assert old.call("CONFIG", "SET", "lua-time-limit", 100) == b"+OK\r\n"
+    world.add(old.raw()).send(b"EVAL \"redis.call('SET', 'half', 1) while true do end\" 0\r\n")
+    site.write()
+    site.wait_text("a script blocks it, since", "script kill")
+    site.follow("PROMOTE_PAST_SCRIPT")
+    wait_for(lambda: report(site)["primary"] == new.text, 60, "the promotion", every=0.1)
+    assert new.call("EXISTS", "half") == b":0\r\n"
+    old.kill()
+    assert site.missing() == set()
+
+
 @enters("PROMOTE")
 def test_after_a_promotion_the_old_primary_is_shown_nowhere(world):
     site, (old, new) = replicated(world, promoted_by="operator", timeout_ms=1000, nanny=True)

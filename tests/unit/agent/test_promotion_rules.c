@@ -71,7 +71,8 @@ static void make_copy(struct copy *copy, const char *name)
 	SET(v->role.history, "history");
 	SET(v->master_host, "a");
 	v->master_port = 1;
-	v->role.offset = 100;
+	v->role.offset = v->applied_offset = 100;
+	v->has_backlog = true;
 	v->role.is_master = copy == a;
 	v->role.is_replica = v->role.is_linked = copy != a;
 	v->has_label = v->has_copies = v->knows_keys = true;
@@ -106,6 +107,7 @@ static void set_up(void)
 					      .followers = { { "b:1", "b", FOLLOWER_ACTIVE },
 							     { "d:1", "d", FOLLOWER_ACTIVE } },
 					      .follower_count = 2,
+					      .history = "history",
 					      .traits = { .version = 7000, .persists = true },
 					      .cutoff = { 1, 0 } },
 				  .now_us = SECOND_US };
@@ -164,6 +166,90 @@ START_TEST(test_an_offset_of_another_history_does_not_count)
 	b->view.progress--;
 	for (int i = 0; i < 3; i++) next();
 	expect_promotion(d);
+}
+END_TEST
+
+/* The application has deleted our keys, and the instance has applied that and later writes. */
+static void wipe(struct copy *copy, uint64_t offset)
+{
+	struct replica_view *v = &copy->view;
+	v->has_label = v->has_copies = v->has_progress_key = false;
+	v->label = (struct label){ 0 };
+	v->progress = v->copies = 0;
+	v->role.offset = v->applied_offset = offset;
+}
+
+static void restart_primary_from_snapshot(void)
+{
+	SET(a->view.role.process, "restarted");
+	SET(a->view.history_before, "history");
+	SET(a->view.role.history, "new");
+	a->view.offset_before = 1000;
+	a->view.progress += 1000;
+}
+
+/* 0: d lags, and still has its label. 1: d lags without it. 2: the primary is back with its
+ * label. */
+START_TEST(test_a_follower_without_a_label_wins_by_its_offset)
+{
+	if (_i == 2) restart_primary_from_snapshot();
+	else fail_primary();
+	wipe(b, 200);
+	if (_i == 1) wipe(d, 150);
+	for (int i = 0; i < 3; i++) next();
+	expect_promotion(b);
+	ck_assert(c.record.alone && c.record.history[0] == '\0' && c.record.intact_since == 0);
+}
+END_TEST
+
+START_TEST(test_a_follower_that_has_its_label_again_wins_by_its_offset)
+{
+	fail_primary();
+	wipe(b, 50);
+	for (int i = 0; i < 3; i++) next();
+	expect_promotion(d);
+}
+END_TEST
+
+/* 6: it is in a full sync, but may have confirmed the writes of its snapshot. */
+START_TEST(test_a_follower_without_a_label_needs_every_sign_of_its_data)
+{
+	fail_primary();
+	wipe(b, 200);
+	if (_i == 0) SET(b->view.role.process, "restarted");
+	if (_i == 1 || _i == 6) SET(b->view.role.history, "other");
+	if (_i == 2) c.record.history[0] = '\0';
+	if (_i == 3) b->view.has_backlog = false;
+	if (_i == 4) b->view.applied_offset = 1;
+	if (_i == 5) c.record.alone = true;
+	if (_i == 6) c.record.followers[0].state = FOLLOWER_JOINING;
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+}
+END_TEST
+
+/* 0: the follower is on the primary's stream. 1: it has restarted with its AOF. */
+START_TEST(test_a_restarted_primary_does_not_go_on_past_keys_without_a_label)
+{
+	c.record.alone = true;
+	restart_primary_from_snapshot();
+	wipe(b, 200);
+	if (_i == 1) SET(b->view.role.process, "restarted too");
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+}
+END_TEST
+
+/* 1: the primary has restarted from older data since. */
+START_TEST(test_a_former_primary_without_a_label_joins)
+{
+	char why[REPORT_WHY_SIZE];
+	wipe(d, 200);
+	d->view.role = (struct redis_role){ .process = "d", .history = "old", .is_master = true };
+	ck_assert(!admission_may_join(&c, a, d, why));
+	SET(a->view.history_before, "old");
+	if (_i == 1) primary_record_add_gap(&c.record, (struct data_gap){ { 1, 1 }, 2 });
+	ck_assert(admission_may_join(&c, a, d, why) == (_i == 0));
 }
 END_TEST
 
@@ -442,7 +528,7 @@ START_TEST(test_a_busy_primary_gets_more_time)
 	if (_i == 1) SET(a->why, "BUSY Redis is busy running a script");
 	fail_primary();
 	if (_i < 2) {
-		pass(12 * SECOND_US);
+		pass((_i == 1 ? 117 : 12) * SECOND_US);
 		ck_assert_int_eq(next(), STEP_NONE);
 		pass(SECOND_US);
 	}
@@ -510,7 +596,7 @@ END_TEST
 START_TEST(test_a_follower_that_has_lost_its_data_is_no_proof)
 {
 	fail_primary();
-	b->view.has_label = false;
+	b->view.has_label = b->view.has_backlog = false;
 	b->view.key_count = 0;
 	ck_assert_int_eq(next(), STEP_NONE);
 	ck_assert_ptr_nonnull(strstr(c.why, "b:1 has lost its data"));
@@ -748,7 +834,7 @@ END_TEST
 
 START_TEST(test_a_follower_that_has_never_connected_blocks_no_promotion)
 {
-	d->view.has_label = d->view.role.is_linked = false;
+	d->view.has_label = d->view.has_backlog = d->view.role.is_linked = false;
 	d->view.key_count = d->view.progress = 0;
 	expect(STEP_HOLD, d);
 	for (int i = 0; i < 20 && next() != STEP_NONE; i++) continue;
@@ -840,6 +926,12 @@ int main(void)
 	tcase_add_checked_fixture(tc, set_up, NULL);
 	tcase_add_test(tc, test_all_followers_are_cut_before_the_furthest_is_chosen);
 	tcase_add_test(tc, test_an_offset_of_another_history_does_not_count);
+	tcase_add_loop_test(tc, test_a_follower_without_a_label_wins_by_its_offset, 0, 3);
+	tcase_add_test(tc, test_a_follower_that_has_its_label_again_wins_by_its_offset);
+	tcase_add_loop_test(tc, test_a_follower_without_a_label_needs_every_sign_of_its_data, 0, 7);
+	tcase_add_loop_test(tc, test_a_restarted_primary_does_not_go_on_past_keys_without_a_label,
+			    0, 2);
+	tcase_add_loop_test(tc, test_a_former_primary_without_a_label_joins, 0, 2);
 	tcase_add_loop_test(tc, test_nobody_is_promoted_if_writes_could_be_lost, 0, 4);
 	tcase_add_test(tc, test_followers_that_were_cut_in_vain_follow_again);
 	tcase_add_test(tc, test_a_follower_leaves_when_another_one_has_all);
