@@ -74,7 +74,7 @@
 	X(ERR_UNCONFIRMED_TIMEOUT, "the request timed out, and may have run")    \
 	X(ERR_UNCONFIRMED_LOST,    "the connection was lost, and the request may have run") \
 	X(ERR_UNCONFIRMED_SCRIPT,  "the server refused a write of the script, which may have run in part") \
-	X(ERR_UNCONFIRMED_PUT_BACK,"the pop has run, but its client has closed, so it is undone") \
+	X(ERR_UNCONFIRMED_PUT_BACK,"the pop has run, but too late for its client, so it is undone") \
 	X(ERR_UNCONFIRMED_PART,    "the request may have run in part")
 /* clang-format on */
 

@@ -46,6 +46,7 @@ struct server_copy {
 	bool is_lost; /* no copy answers and no failover is coming, so requests fail at once */
 	/* Only of the primary: */
 	uint64_t term;
+	uint32_t tenure;		 /* from search_state */
 	char history[LABEL_PROCESS_MAX]; /* its master_replid */
 	struct pool_server *replicas;	 /* [replica_count]: those that may be read */
 	uint32_t replica_count;

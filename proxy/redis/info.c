@@ -133,7 +133,8 @@ static void section_stats(struct info *i)
 
 static void section_replication(struct info *i)
 {
-	scratch_puts(&i->text, SLICE("role:master\r\nconnected_slaves:0\r\n"));
+	scratch_printf(&i->text, "role:%s\r\nconnected_slaves:0\r\n",
+		       i->env->pool_fails ? "none" : "master");
 }
 
 static void put_seconds(struct info *i, const char *name, uint64_t us)

@@ -280,18 +280,37 @@ static void put_commands(const struct server_infos *servers, struct scratch *out
 	scratch_fini(&lines);
 }
 
+/* Appends the sums of the counts that newer servers give after `avg_ttl`, such as `subexpiry`. */
+static void put_further_counts(const struct server_infos *servers, struct slice database,
+			       struct slice first_value, struct scratch *out)
+{
+	char *text = xstrndup(first_value.p, first_value.n), *rest = strstr(text, "avg_ttl=");
+	strsep(&rest, ",");
+	for (char *pair = NULL; (pair = strsep(&rest, ",")) != NULL;) {
+		const char *name = strsep(&pair, "=");
+		uint64_t sum = 0;
+		for (uint32_t i = 0; i < servers->count; i++)
+			sum += redis_info_part(redis_info_field(servers->at[i].section, database),
+					       name);
+		scratch_printf(out, ",%s=%llu", name, (ull)sum);
+	}
+	free(text);
+}
+
 static void put_database(const struct server_infos *servers, uint32_t number, struct scratch *out)
 {
 	char name[NUMBER_CHARS_MAX];
 	snprintf(name, sizeof(name), "db%u", number);
 	uint64_t keys = 0, expires = 0;
 	double ttl_ms = 0;
+	struct slice first_value = { 0 };
 	for (uint32_t i = 0; i < servers->count; i++) {
 		struct server_info *server = &servers->at[i];
 		struct info_line line;
 		struct info_database db;
 		if (!find_field(server, slice_of(name), &line) || !redis_info_database(&line, &db))
 			continue;
+		if (first_value.p == NULL) first_value = line.value;
 		if (server->keys >= 0) db.keys = (uint64_t)server->keys;
 		if (db.expires > db.keys) db.expires = db.keys;
 		keys += db.keys;
@@ -299,8 +318,10 @@ static void put_database(const struct server_infos *servers, uint32_t number, st
 		ttl_ms += (double)db.avg_ttl_ms * (double)db.expires;
 	}
 	if (keys == 0) return;
-	scratch_printf(out, "db0:keys=%llu,expires=%llu,avg_ttl=%.0f\r\n", (ull)keys, (ull)expires,
+	scratch_printf(out, "db0:keys=%llu,expires=%llu,avg_ttl=%.0f", (ull)keys, (ull)expires,
 		       expires > 0 ? ttl_ms / (double)expires : 0);
+	put_further_counts(servers, slice_of(name), first_value, out);
+	scratch_puts(out, SLICE("\r\n"));
 }
 
 static void put_keyspace(const struct server_infos *servers, struct scratch *out)

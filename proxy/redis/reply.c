@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/base/clock.h"
+
 void put_error(struct local_reply *a, const char *format, ...)
 {
 	char text[RESP_ERROR_MAX];
@@ -84,4 +86,16 @@ bool arg_integer(struct slice s, int64_t *value_out)
 		return false;
 	*value_out = (int64_t)(negative ? 0 - v : v);
 	return true;
+}
+
+const char *arg_timeout_error(long double ms)
+{
+	const uint64_t now_ms = clock_wall_us() / 1000;
+	if (ms < 0) return "-ERR timeout is negative\r\n";
+	return ms > (long double)(INT64_MAX - now_ms) ? "-ERR timeout is out of range\r\n" : NULL;
+}
+
+uint64_t arg_timeout_us(long double ms)
+{
+	return ms * 1000 < (long double)INT64_MAX / 2 ? (uint64_t)(ms * 1000) : 0;
 }

@@ -45,5 +45,9 @@ static inline struct slice arg(const struct local_reply *a, uint32_t i)
 
 /* -?[0-9]+ within 64 bits, nothing else. */
 bool arg_integer(struct slice s, int64_t *value_out);
+/* Returns Redis' error for a timeout that is out of range, or NULL. */
+const char *arg_timeout_error(long double ms);
+/* Converts a valid timeout. Returns 0, which means none, also for one of many thousand years. */
+uint64_t arg_timeout_us(long double ms);
 
 #endif

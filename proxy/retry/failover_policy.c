@@ -176,27 +176,6 @@ static enum err entry_route_error(const struct failover_entry *e)
 	return ring_lacks_lease(q->base.core, e->ring) ? ERR_FENCED : ERR_NONE;
 }
 
-void failover_delay_polls(const struct dest *was)
-{
-	const struct server_copy *copy = was->server->copy;
-	const bool has_had_primary = was->server->addr.len > 0 || was->retries.polls_from_us != 0;
-	if (was->last_snapshot == NULL || copy == NULL || !has_had_primary) return;
-	struct dest *d = NULL;
-	for (uint32_t place = 0; (d = view_next_dest(was->core->view, &place)) != NULL;)
-		if (is_primary_of(d, copy->search))
-			d->retries.polls_from_us = core_now(d->core) + POLL_DELAY_US;
-}
-
-/* True if the request is a poll that has to wait for POLL_DELAY_US after a failover. During that
- * time the poll is not sent. If the old primary has already answered the poll, that reply is held
- * back too. */
-static bool entry_is_early_poll(const struct failover_entry *e)
-{
-	const struct failover_queue *q = queue_of(e);
-	return e->base.req != NULL && e->base.req->via.is_poll &&
-	       core_now(q->base.core) < q->primary->retries.polls_from_us;
-}
-
 /* True if `e` must fail because its queue has a long-delayed pop, which must not run on a new
  * primary. This applies to pools with `on_error: close`. A client of such a pool may time out on
  * its pop but keep its connection open, so the proxy cannot see that the client has stopped
@@ -233,9 +212,6 @@ static struct dest *locate(struct retry_entry *base, enum err *why_out)
 	} else if (*why_out == ERR_NONE && server->copy != NULL && server->addr.len == 0) {
 		*why_out = ERR_NO_PRIMARY;
 		base->is_over = server->copy->is_lost;
-	} else if (*why_out == ERR_NONE && entry_is_early_poll(e)) {
-		*why_out = ERR_NO_PRIMARY;
-		retry_queue_pause(&q->base);
 	} else if (*why_out == ERR_NONE && entry_precedes_late_pop(e)) {
 		*why_out = ERR_NO_PRIMARY;
 		base->is_over = true;
@@ -333,10 +309,8 @@ static void entry_on_doubt(struct failover_entry *e, struct request *try, const 
 	const bool may_undo = try->retry_mode != RETRY_MODE_NONE;
 	const bool may_go_on = may_undo && !base->queue->core->retry.is_closing;
 	const bool is_plain_pop = e->is_pop && !try->via.is_poll;
-	const bool may_be_disproved =
-	    base->reply.position.marker != 0 && base->req != NULL && may_go_on && is_coordinated;
-	if (!may_be_disproved) retry_entry_note_run(base);
-	if (may_be_disproved || (base->reply.buf != NULL && may_go_on && is_coordinated)) {
+	retry_entry_note_run(base);
+	if (base->reply.buf != NULL && may_go_on && is_coordinated) {
 		retry_entry_set_state(base, base->req != NULL ? RETRY_HELD : RETRY_STRAY);
 		base->err = a->err;
 		retry_queue_wake(base->queue);
@@ -396,7 +370,6 @@ static void entry_end_in_doubt(struct failover_entry *e)
 	const struct request *req = e->base.req;
 	struct answer a = retry_entry_failure(&e->base, e->base.err);
 	if (!e->base.reply.has_not_written) a.in_doubt = e->base.req;
-	retry_entry_note_run(&e->base);
 	/* For a poll, the blocking command reports the lost elements itself. */
 	if (entry_has_elements(e) && !(req != NULL && req->via.is_poll))
 		entry_give_up_pop(e, STRAY_IN_DOUBT, e->base.reply.bytes);
@@ -406,17 +379,7 @@ static void entry_end_in_doubt(struct failover_entry *e)
 static void entry_on_findings(struct failover_entry *e, const struct write_findings *found)
 {
 	struct retry_entry *base = &e->base;
-	const struct write_position at = base->reply.position;
-	if (write_check_disproves(found, &e->origin, at)) {
-		retry_entry_again(base, ERR_UNREACHABLE, RETRY_AFTER_PAUSE);
-		return;
-	}
-	if (base->reply.buf == NULL) {
-		entry_end_in_doubt(e);
-		return;
-	}
-	const bool is_proven =
-	    write_check_proves(found, &e->origin) || write_check_has_passed(found, at);
+	const bool is_proven = write_check_proves(found, &e->origin);
 	if (is_proven || entry_has_last_copy(e)) {
 		const struct answer kept = retry_entry_early_answer(base);
 		metric_add(&queue_of(e)->primary->stats->m[SERVER_confirmed_later], is_proven);
@@ -466,13 +429,10 @@ static void tend(struct retry_queue *base)
 	struct failover_queue *q = (struct failover_queue *)base;
 	struct retry_entry *e = NULL, *next = NULL;
 	const bool has_server = queue_follow(q);
-	uint64_t connection = 0;
 	TAILQ_FOREACH_SAFE (e, &base->entries, link, next) {
 		const bool is_due = e->state == RETRY_HELD && e->until_us <= core_now(base->core);
 		if (entry_needs_proof(e) && (is_due || !has_server))
 			entry_expire(entry_of(e), has_server);
-		else if (entry_needs_proof(e) && entry_is_early_poll(entry_of(e)))
-			retry_queue_pause(base);
 	}
 	if (!has_server || q->primary->server->addr.len == 0 || base->is_busy ||
 	    retry_queue_is_paused(base))
@@ -480,10 +440,8 @@ static void tend(struct retry_queue *base)
 	TAILQ_FOREACH (e, &base->entries, link) {
 		entry_of(e)->is_in_check = entry_needs_proof(e);
 		base->is_busy |= entry_of(e)->is_in_check;
-		if (entry_of(e)->is_in_check && connection == 0)
-			connection = e->reply.position.connection;
 	}
-	if (base->is_busy) write_check_begin(&q->check, q->primary, base->key.client, connection);
+	if (base->is_busy) write_check_begin(&q->check, q->primary, base->key.client);
 }
 
 const struct retry_policy failover_policy = { .queue_size = sizeof(struct failover_queue),

@@ -19,10 +19,6 @@
  * - As an exception, a pop needs no proof if the primary died right after answering it. A primary
  *   sends the pop to its replicas at the same time as it sends the reply, so the next primary has
  *   almost certainly run the pop too.
- * - On some connections, the proxy also writes markers to the server (server/conn/conn_position.h).
- *   The markers show which of the connection's writes have run. A write on such a connection is
- *   held even if no reply has come. If the next primary proves that it does not have the write, the
- *   write is sent again.
  *
  * Threads:   the worker's own.
  * Ownership: as in queue.h. A waiting request keeps its snapshot in use. A ring change cannot
@@ -58,17 +54,6 @@ struct stray_pop {
 	uint16_t database; /* the Redis database in which the pop ran */
 	struct slice command, reply;
 };
-
-/* With `distribution: single`, polls wait this long after a failover. The delay is for Celery. A
- * failover closes the connections of subscribers. When Celery notices the closed connection, it
- * closes all its other connections too, and loses any element that one of them has just received.
- * So the proxy must deliver elements only after Celery has noticed. Celery might notice only when
- * its requests in flight at the old primary have ended, which takes up to DEPOSED_US. */
-enum { POLL_DELAY_US = DEPOSED_US + 500000 };
-/* Call it when the worker has a new view. This function is for pools with `distribution: single`.
- * `was` is the pool's primary in the previous view. If that primary has been replaced, polls to its
- * successor wait for POLL_DELAY_US. */
-void failover_delay_polls(const struct dest *was);
 
 extern const struct retry_policy failover_policy;
 

@@ -205,7 +205,6 @@ void retry_adopt(struct core *core, const struct snapshot_view *old)
 	 * those direct requests into queues. */
 	for (uint32_t i = 0; i < old->pool_count; i++) {
 		const struct server_pool *pool = old->pools[i];
-		if (pool_is_single(pool->spec)) failover_delay_polls(old->dests[pool->dest_base]);
 		if (pool->slots == NULL || slot_pool_now(core, pool) == pool) continue;
 		for (uint32_t k = 0; k < pool->spec->server_count; k++)
 			dest_on_trouble(old->dests[pool->dest_base + k]);

@@ -1,7 +1,6 @@
 #include "proxy/retry/write_check.h"
 
 #include "common/proto/redis/codec_resp.h"
-#include "common/proto/redis/redis_import.h"
 #include "common/proto/redis/redis_replies.h"
 
 struct write_origin write_origin_of(const struct server_copy *primary)
@@ -26,21 +25,11 @@ static void on_replication(struct frame *f, struct request *req, const struct an
 	request_drop(core, req);
 }
 
-static void on_position(struct frame *f, struct request *req, const struct answer *a)
-{
-	struct write_check *q = f->owner;
-	if (is_text(a) && q->is_open && slice_number(resp_text(a->bytes), &q->reached.offset))
-		q->reached.connection = q->connection;
-	request_drop(req->view->core, req);
-}
-
 static void on_label(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct write_check *q = f->owner;
 	struct buf *replication = q->replication;
-	struct write_findings found = { .replication = q->text,
-					.has_run_id = q->asks_run_id,
-					.reached = q->reached };
+	struct write_findings found = { .replication = q->text, .has_run_id = q->asks_run_id };
 	const bool has_found =
 	    replication != NULL && is_text(a) && label_parse(resp_text(a->bytes), &found.label);
 	q->replication = NULL;
@@ -65,32 +54,18 @@ static bool ask(struct dest *d, uint32_t lane, struct frame bottom, struct slice
 	return req->err == ERR_NONE;
 }
 
-static void ask_position(struct write_check *q, struct dest *d, uint32_t lane)
-{
-	struct scratch get = { 0 };
-	resp_put_head(&get, '*', 3);
-	resp_put_bulk(&get, SLICE("HGET"));
-	resp_put_bulk(&get, SLICE(REDIS_POSITIONS_KEY));
-	redis_import_put_number(&get, (int64_t)q->connection);
-	ask(d, lane, (struct frame){ .reply = on_position, .owner = q }, scratch_slice(&get));
-	scratch_fini(&get);
-}
-
 /* GET of the label is sent last. Replies come in order, so its reply ends the write check. */
-void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uint64_t connection)
+void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane)
 {
 	const struct frame last = { .reply = on_label, .owner = q };
 	struct scratch get = { 0 };
 	q->is_open = true;
 	q->asks_run_id = d->server->copy == NULL;
-	q->connection = connection;
-	q->reached = (struct write_position){ 0 };
 	resp_put_get_label(&get);
-	const bool has_room = dest_has_room(d, lane, connection != 0 ? 3 : 2);
+	const bool has_room = dest_has_room(d, lane, 2);
 	if (has_room &&
 	    ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
 		q->asks_run_id ? SLICE(RESP_REQUEST_INFO) : SLICE(RESP_REQUEST_INFO_REPLICATION))) {
-		if (connection != 0) ask_position(q, d, lane);
 		ask(d, lane, last, scratch_slice(&get));
 	} else {
 		struct request *req = request_new_own(d->core, &resp_command_at(RESP_LABEL)->op,
@@ -124,25 +99,4 @@ bool write_check_proves(const struct write_findings *found, const struct write_o
 		return false;
 	if (strcmp(label->process, write->process) == 0) return has_stayed_primary(found, write);
 	return strcmp(label->heir_of, write->process) == 0 && label->heir_since <= write->term;
-}
-
-static bool knows(const struct write_findings *found, struct write_position at)
-{
-	return at.connection != 0 && at.connection == found->reached.connection;
-}
-
-bool write_check_has_passed(const struct write_findings *found, struct write_position at)
-{
-	return knows(found, at) && found->reached.offset > at.offset;
-}
-
-/* A write is known to be lost only after another process has been promoted. Before that, the
- * process that got the write may still run it, and its replicas may still receive it. */
-bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,
-			   struct write_position at)
-{
-	return knows(found, at) && found->reached.offset < at.marker && write->process[0] != '\0' &&
-	       found->label.term > write->term &&
-	       strcmp(found->label.process, write->process) != 0 &&
-	       redis_info_is(found->replication, "role", "master");
 }

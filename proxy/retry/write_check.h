@@ -12,12 +12,6 @@
  *   since then.
  * - The primary has replaced the process that ran the write, and did so in a planned promotion.
  *
- * With `distribution: single`, there is a second method, which works after any kind of promotion.
- * Each connection stores its *position* on the server: how much of the connection's byte stream the
- * server has run (server/conn/conn_position.h). The write check reads the position of the
- * connection that sent the write. If that position is past the write's offset in the stream, the
- * primary has the write.
- *
  * Write checks are used only in pools with a coordinator.
  *
  * After a server's last replica was removed, the run_id in its label can be outdated, for example
@@ -46,8 +40,6 @@ struct write_findings {
 	struct label label;
 	struct slice replication; /* the text of the reply to INFO */
 	bool has_run_id;	  /* `replication` includes the run_id */
-	/* The position that this primary has stored for the write's connection. */
-	struct write_position reached;
 };
 
 struct write_check {
@@ -56,21 +48,13 @@ struct write_check {
 	bool is_open, asks_run_id;
 	struct buf *replication; /* the buffer with the reply to INFO; or NULL */
 	struct slice text;	 /* the reply to INFO */
-	uint64_t connection;	 /* the id of the connection whose position is read; 0: none */
-	struct write_position reached;
 };
 
 struct write_origin write_origin_of(const struct server_copy *primary);
 
 /* `d` is a primary in the worker's newest snapshot. `on_end` is called later, once. */
-void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane, uint64_t connection);
+void write_check_begin(struct write_check *q, struct dest *d, uint32_t lane);
 /* True if the primary has the write. The write must have run before the write check began. */
 bool write_check_proves(const struct write_findings *found, const struct write_origin *write);
-/* Like write_check_proves(), but uses the write's position instead of the label. Call it only for a
- * write that has had a reply. */
-bool write_check_has_passed(const struct write_findings *found, struct write_position at);
-/* True if the primary does not have the write, and can never get it. */
-bool write_check_disproves(const struct write_findings *found, const struct write_origin *write,
-			   struct write_position at);
 
 #endif

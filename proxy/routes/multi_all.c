@@ -375,6 +375,8 @@ static void put_flush(const struct server_pool *pool, enum resp_id id, struct sl
 	 * pools always have `failover: error`. All other pools get a plain flush, so that their
 	 * servers need not allow scripts. */
 	if (all_has_own_keys(pool) && pool->spec->failover == FAILOVER_ERROR) {
+		/* In a script, a synchronous flush stops the clients of all other databases. */
+		if (pool_is_single(pool->spec)) mode = SLICE("ASYNC");
 		resp_put_head(out, '*', mode.n > 0 ? 5 : 4);
 		resp_put_bulk(out, SLICE("EVAL"));
 		resp_put_bulk(out, slice_of(is_all ? lua_flush_databases : lua_flush_store));

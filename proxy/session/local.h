@@ -45,6 +45,7 @@ struct local_env {
 	uint64_t connected_s; /* how long this client has been connected      */
 	uint64_t idle_s;      /* since it has sent or taken anything          */
 	bool waits;	      /* for an element                               */
+	bool pool_fails;      /* for INFO: all requests fail at once          */
 	void (*figures)(void *ctx, struct local_figures *out);
 	/* `stats GROUP` of a program that is called mcrouter; else NULL. */
 	void (*put_stats)(void *ctx, struct slice group, struct scratch *out);

@@ -432,15 +432,30 @@ void client_push_text(struct client_conn *c, const struct op_info *info, struct 
 	client_mark_dirty(c);
 }
 
-/* Where a message goes with RESP3, which may come between any two replies, but not in front of the
- * one that confirms the subscription. */
+/* True if the request is not answered yet, and may have published a message. */
+static bool may_be_publishing(const struct request *req)
+{
+	return !(req->flags & REQ_DONE) && (req->info->scripts || req->info->id == RESP_EXEC ||
+					    req->info->local == LOCAL_PUBLISH);
+}
+
+/* Where a message goes with RESP3, which may come between any two replies. But it never comes
+ * before the reply that confirms the subscription, nor before the reply to the request that
+ * published it. */
 static struct outq *client_message_queue(struct client_conn *c)
 {
-	struct outq *q = &c->out;
-	struct request *req = client_oldest(c);
+	struct request *before = NULL, *req = client_oldest(c);
 	for (; req; req = req == c->last ? NULL : req->client_next)
-		if (req->info->local == LOCAL_SUBSCRIBE) q = &req->out;
-	return q;
+		if (req->info->local == LOCAL_SUBSCRIBE || may_be_publishing(req)) before = req;
+	if (!before) return &c->out;
+	if (before->info->local == LOCAL_SUBSCRIBE) return &before->out;
+	req = request_new(&c->worker->core, &resp_command_at(RESP_SUBSCRIBE)->op);
+	req->flags |= REQ_DONE;
+	req->client_next = before->client_next;
+	before->client_next = req;
+	if (c->last == before) c->last = req;
+	c->held += sizeof(*req);
+	return &req->out;
 }
 
 static void client_put_message(struct client_conn *c, struct outq *q, struct slice message,

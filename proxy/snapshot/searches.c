@@ -98,6 +98,7 @@ static void log_primary(struct server_search *e)
 	}
 	const bool is_other = !net_addr_equal(&e->last_primary, &result->primary->addr);
 	if (!is_other && !lacked) return;
+	e->state.tenure++;
 	e->state.changes += is_other && e->last_primary.len > 0;
 	e->last_primary = result->primary->addr;
 	net_addr_name(&e->last_primary, address);

@@ -25,6 +25,9 @@ struct searches;
 struct search_state {
 	uint64_t id;	  /* identifies the search in searches_recheck(); never reused */
 	uint64_t changes; /* how often the primary's address has changed */
+	/* Counts the primaries that were found. One that is found again after a time without a
+	 * primary counts anew. */
+	uint32_t tenure;
 	const struct search_result *result;
 };
 

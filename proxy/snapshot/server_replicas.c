@@ -21,6 +21,7 @@ void server_replicas_set_primary(struct pool_server *server, const struct search
 {
 	set_copy(server, state->result->primary, state->id);
 	server->copy->term = state->result->term;
+	server->copy->tenure = state->tenure;
 	server->copy->is_lost = state->result->is_lost;
 }
 

@@ -24,7 +24,7 @@
 #include "proxy/session/guesses.h"
 #include "proxy/session/local.h"
 #include "proxy/session/replies.h"
-#include "proxy/worker/own_store.h"
+#include "proxy/worker/health_check.h"
 
 /* Channels belong to all databases, so they are those of the pool that the client came to. */
 static void answer_channels(struct client_conn *c, const struct command *cmd)
@@ -75,6 +75,7 @@ static enum local_result ask_local_redis(struct client_conn *c, const struct rou
 {
 	struct local_env env = client_begin_local(c, entry);
 	env.catalog = catalog_of(c);
+	if (cmd->info->local == LOCAL_INFO) env.pool_fails = health_check_fails(c, entry);
 	if (cmd->info->local == LOCAL_HELLO) env.redis_version = client_hello_version(c);
 	return local_redis(&env, cmd, &c->worker->core.text);
 }
@@ -105,7 +106,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 		if (tracking_answer(c, entry, cmd)) return;
 		break;
 	case LOCAL_PING:
-		if (own_store_ping(c, entry, cmd)) return;
+		if (health_check_send_ping(c, entry, cmd)) return;
 		break;
 	case LOCAL_AUTH: entry = client_home(c, entry); break;
 	case LOCAL_HELLO:

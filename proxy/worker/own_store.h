@@ -1,20 +1,19 @@
-/* own_store.h - makes PING and /readyz fail while the proxy's local server is unreachable.
+/* own_store.h - makes /readyz fail while the proxy's local server is unreachable.
  *
  * This applies when the proxy runs as a Dynomite node. The *local server* is the one Redis or
  * memcached that the node is in front of; the code calls it the "own store".
  *
  * Threads:   the worker's own. The main thread may call own_store_is_away().
  * Ownership: the state is worker.own_store.
- * Errors:    if the local server fails, the client's PING gets that error.
+ * Errors:    none.
  */
 #ifndef TWINRING_PROXY_WORKER_OWN_STORE_H
 #define TWINRING_PROXY_WORKER_OWN_STORE_H
 
 #include "proxy/session/client_state.h"
 
-/* Call it for a client's PING. Returns true if the PING was passed to the local server; the client
- * then gets the reply later. */
-bool own_store_ping(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* Returns the route to the local server, or NULL if the proxy has none. */
+const struct route *own_store_route(const struct worker *w);
 /* Call it once a second. The first worker probes the local server, so that even an idle node knows
  * whether that server is up. */
 void own_store_probe(struct worker *w);

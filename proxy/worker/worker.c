@@ -47,6 +47,7 @@
 #include "proxy/session/replies.h"
 #include "proxy/spool/spool.h"
 #include "proxy/worker/client.h"
+#include "proxy/worker/failover_clients.h"
 #include "proxy/worker/handover.h"
 #include "proxy/worker/healing.h"
 #include "proxy/worker/login.h"
@@ -132,6 +133,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		trackers_adopt(&w->trackers, w->core.view);
 		flows_adopt(&w->core);
 		pubsub_adopt(w);
+		failover_clients_close(w, old);
 		waits_adopt(w);
 		guards_adopt(w);
 		slots_waits_adopt(w);

@@ -285,9 +285,8 @@ END_TEST
 
 START_TEST(a_bad_number_of_copies_confirms_nothing)
 {
-	static const char *const bad[] = { "$-1\r\n",	    "$1\r\n0\r\n", "$0\r\n\r\n",
-					   "$2\r\n1x\r\n",  ":1\r\n",	   "*0\r\n",
-					   "-NOPERM no\r\n" };
+	static const char *const bad[] = { "$1\r\n0\r\n", "$0\r\n\r\n", "$2\r\n1x\r\n",
+					   ":1\r\n",	  "*0\r\n",	"-NOPERM no\r\n" };
 	struct sock *c = start_coordinated("");
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		sim_send(c, "SET k 1\r\n");
@@ -296,6 +295,21 @@ START_TEST(a_bad_number_of_copies_confirms_nothing)
 		sim_send(PRIMARY, "%s:1\r\n", bad[i]);
 		ck_assert_msg(took(c, "-UNCONFIRMED the request has run"), "%s", bad[i]);
 	}
+	stop();
+}
+END_TEST
+
+START_TEST(a_missing_number_of_copies_means_two)
+{
+	struct sock *c = start_coordinated("");
+	sim_send(c, "SET k 1\r\n");
+	sim_send(PRIMARY, "+OK\r\n");
+	asked(PRIMARY, "SET k 1|" COPIES "|" INCR);
+	sim_send(PRIMARY, "$-1\r\n:1\r\n");
+	silent(c);
+	ck_assert(took(PRIMARY, "WAIT"));
+	sim_send(PRIMARY, "$-1\r\n" NOT_COUNTED);
+	sim_expect(c, UNCONFIRMED);
 	stop();
 }
 END_TEST
@@ -596,6 +610,7 @@ int main(void)
 	tcase_add_test(t, writes_that_need_one_copy_are_counted_but_do_not_wait);
 	tcase_add_loop_test(t, a_blocking_pop_is_counted_when_it_finds_an_element, 0, 2);
 	tcase_add_test(t, a_bad_number_of_copies_confirms_nothing);
+	tcase_add_test(t, a_missing_number_of_copies_means_two);
 	tcase_add_test(t, write_copies_min_beats_the_primary);
 	tcase_add_test(t, a_lost_connection_leaves_writes_unconfirmed);
 	tcase_add_test(t, a_write_that_never_left_may_be_sent_again);

@@ -35,6 +35,11 @@ bool client_unblock(struct client_conn *c, bool with_error)
 	return true;
 }
 
+void client_disconnect_waiter(struct client_conn *c)
+{
+	if (c->waiter) waiter_disconnect(c->waiter);
+}
+
 void waits_adopt(struct worker *w)
 {
 	waiters_adopt(w);

@@ -167,7 +167,7 @@ static void put_back_ask_proof(struct put_back *b)
 	}
 	w->waits.takes++; /* keeps the worker from exiting until the check has a result */
 	b->check.on_end = put_back_on_write_check;
-	if (d->server->addr.len > 0) write_check_begin(&b->check, d, b->by.lane, 0);
+	if (d->server->addr.len > 0) write_check_begin(&b->check, d, b->by.lane);
 	else io_timer_set(&b->timer, WRITE_CHECK_US);
 }
 

@@ -1,10 +1,12 @@
 #include "proxy/redis/blocking/wait_command.h"
 
+#include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/redis/reply.h"
 
 enum {
 	TIMEOUT_TEXT_MAX = 64,
@@ -28,26 +30,25 @@ static const struct wait_kind kinds[] = {
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-/* Parses a timeout in seconds, where 0 means no timeout. Returns NULL on success, or else the error
+/* These two parse a timeout, where 0 means none. They return NULL on success, or else the error
  * reply for the client. */
-static const char *read_seconds(struct slice s, double *seconds_out)
+static const char *read_seconds(struct slice s, long double *ms_out)
 {
 	char text[TIMEOUT_TEXT_MAX] = "", *end;
 	if (s.n > 0 && s.n < sizeof(text)) memcpy(text, s.p, s.n);
-	*seconds_out = strtod(text, &end);
-	if (s.n == 0 || end != text + s.n || resp_is_blank(text[0]) || isnan(*seconds_out))
+	errno = 0;
+	*ms_out = ceill(strtold(text, &end) * 1000);
+	if (s.n == 0 || end != text + s.n || resp_is_blank(text[0]) || isnan(*ms_out) ||
+	    errno == ERANGE)
 		return "-ERR timeout is not a float or out of range\r\n";
 	return NULL;
 }
 
-static const char *read_milliseconds(struct slice s, double *seconds_out)
+static const char *read_milliseconds(struct slice s, long double *ms_out)
 {
-	bool negative = s.n > 1 && s.p[0] == '-';
-	uint64_t ms;
-	if (negative) s = (struct slice){ s.p + 1, s.n - 1 };
-	if (!resp_count(s, INT64_MAX, &ms))
-		return "-ERR timeout is not an integer or out of range\r\n";
-	*seconds_out = negative ? -1 : (double)ms / 1000;
+	int64_t ms = 0;
+	if (!arg_integer(s, &ms)) return "-ERR timeout is not an integer or out of range\r\n";
+	*ms_out = ms;
 	return NULL;
 }
 
@@ -85,15 +86,14 @@ struct wait_command *wait_command_new(const struct command *cmd, const char **er
 	while (kind->id != cmd->info->id) kind++;
 	const bool streams = kind->form == WAIT_STREAMS;
 	const uint32_t at = find_timeout(kind, cmd);
-	double seconds = 0;
-	*error_out = streams ? read_milliseconds(cmd->argv[at + 1], &seconds)
-			     : read_seconds(cmd->argv[at], &seconds);
-	if (!*error_out && (seconds < 0 || seconds * 1e6 > (double)INT64_MAX / 2))
-		*error_out = "-ERR timeout is negative\r\n";
+	long double ms = 0;
+	*error_out =
+	    streams ? read_milliseconds(cmd->argv[at + 1], &ms) : read_seconds(cmd->argv[at], &ms);
+	if (!*error_out) *error_out = arg_timeout_error(ms);
 	if (*error_out) return NULL;
 	struct wait_command *c = copy_arguments(cmd, at, streams ? 2 : 1);
 	c->kind = kind;
-	c->timeout_us = seconds > 0 ? (uint64_t)(seconds * 1e6) + 1 : 0;
+	c->timeout_us = arg_timeout_us(ms);
 	return c;
 }
 

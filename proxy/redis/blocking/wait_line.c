@@ -103,7 +103,6 @@ void wait_line_on_element(struct wait_line *l, uint64_t sent_at)
 {
 	line_on_change(l, sent_at);
 	l->has_served = true;
-	l->delayed_us = 0;
 	l->poll_us = POLL_MIN_US;
 	if (!wait_line_may_have(l)) return;
 	l->last_pop_hit = true;
@@ -165,9 +164,7 @@ void wait_line_on_nothing(struct wait_line *l, uint64_t sent_at, const struct re
 	 * reviewed. Setting `has_new_failure` triggers that review, even if nothing has failed. */
 	l->has_new_failure |= l->is_large && !is_large;
 	l->is_large = is_large;
-	if (!must_try_again(a)) l->delayed_us = 0;
 	if (must_try_again(a)) {
-		if (l->delayed_us == 0) l->delayed_us = core_now(core_of(l));
 		l->finding = LINE_DELAYED;
 		l->err = err_is_not_run(a->err) || a->err == ERR_QUEUE_FULL ? a->err : ERR_MOVING;
 		if (is_busy(a)) l->err = ERR_NO_ANSWER;

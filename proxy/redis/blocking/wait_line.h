@@ -64,10 +64,7 @@ struct wait_line {
 	uint64_t checked_at;	   /* when the key was last found without an element */
 	enum line_finding finding; /* why that check found no element */
 	enum err err;		   /* the error, for LINE_DELAYED and LINE_FAILED */
-	/* When the current series of LINE_DELAYED results began; 0 if the last result was not
-	 * LINE_DELAYED. */
-	uint64_t delayed_us;
-	char *server;	      /* the name of the server that failed, or NULL */
+	char *server;		   /* the name of the server that failed, or NULL */
 	bool has_new_failure; /* a request has failed, so the line's clients must be reviewed */
 	/* The key is large, and a transition (a ring change) is still moving it to another server.
 	 * The key has elements, but they cannot be popped until the move has finished. */

@@ -8,7 +8,6 @@
 #include "proxy/core/departures.h"
 #include "proxy/redis/blocking/put_back.h"
 #include "proxy/redis/prefix.h"
-#include "proxy/retry/queue.h"
 #include "proxy/session/replies.h"
 #include "proxy/shared/owed_pops.h"
 
@@ -164,39 +163,27 @@ static void waiter_give(struct waiter *x, const struct request *by, const struct
 	outq_clear(&core->bufs, &reply);
 }
 
-/* --- timeouts during a failover ------------------------------------------------------------ */
+/* --- failovers ----------------------------------------------------------------------------- */
 
-/* Returns the waiter's pool if it has `distribution: single` and can fail over, or else NULL. The
- * clients of such a pool expect a blocking command to end at its timeout, whatever happens. */
-static const struct server_pool *waiter_single_pool(const struct waiter *x)
-{
-	const struct route *entry = worker_entry(x->sender.worker, x->sender.listener);
-	const bool is_single = entry && pool_is_single(entry->pool->spec);
-	return is_single && entry->pool->has_replicas ? entry->pool : NULL;
-}
-
-/* Call it when the waiter has timed out, and the server of the line `delayed` could not be asked.
- * Returns true if the client should get nil, as after a normal timeout. Returns false if the client
- * should get an error. Nil requires all of these:
- * - The pool has `distribution: single`.
- * - A failover is expected.
- * - The line has been delayed for less than the pool's `timeout_ms`. */
-static bool waiter_hides_delay(const struct waiter *x, const struct wait_line *delayed)
-{
-	const struct server_pool *pool = waiter_single_pool(x);
-	const struct server_copy *primary = pool ? pool->servers[0].copy : NULL;
-	return primary && !primary->is_lost &&
-	       core_now(&x->sender.worker->core) < delayed->delayed_us + retry_wait_us(pool);
-}
-
-/* True if the command's timeout passed so long ago that the client may have stopped waiting, and
- * would discard an element. Always false for a stream: its entries are delivered however late,
- * because they cannot be put back. */
+/* True if a replica's confirmation has come so long after the command's timeout that the client may
+ * have stopped waiting, and would discard an element. Always false for a stream: its entries are
+ * delivered however late, because they cannot be put back. */
 static bool waiter_is_too_late(const struct waiter *x)
 {
-	return x->client && x->until_us && x->command->kind->form != WAIT_STREAMS &&
-	       core_now(&x->sender.worker->core) > x->until_us + TOO_LATE_US &&
-	       waiter_single_pool(x);
+	if (!x->client || !x->until_us || x->command->kind->form == WAIT_STREAMS ||
+	    core_now(&x->sender.worker->core) <= x->until_us + TOO_LATE_US)
+		return false;
+	const struct route *entry = worker_entry(x->sender.worker, x->sender.listener);
+	return entry && pool_is_single(entry->pool->spec) && entry->pool->has_replicas;
+}
+
+void waiter_disconnect(struct waiter *x)
+{
+	struct client_conn *c = x->client;
+	x->disconnects = x->under_way > 0 && x->command->kind->takes == RESP_XREADGROUP;
+	if (x->disconnects) return;
+	client_depart(c);
+	client_stop_reading(c);
 }
 
 /* --- which key comes next ------------------------------------------------------------------ */
@@ -415,9 +402,11 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 	} else if (a->kind == REPLY_ERROR) {
 		pop_on_error_reply(pop, req, a);
 	} else {
-		if (waiter_is_too_late(x)) waiter_give_up(x);
+		if (waiter_is_too_late(x))
+			waiter_tell(x, &(struct answer){ .err = ERR_UNCONFIRMED_PUT_BACK });
 		pop_on_element(pop, req, a);
 	}
+	if (x->client && x->disconnects) waiter_disconnect(x);
 	if (x->client) waiter_set_pending(x, true);
 	wait_request_drop(x->sender.worker, req);
 	waiter_request_free(pop);
@@ -525,7 +514,6 @@ static void waiter_settle(struct waiter *x)
 		if (l->finding == LINE_FAILED) failed = l;
 		failed_count += l->finding == LINE_FAILED;
 	}
-	if (x->is_overdue && delayed && waiter_hides_delay(x, delayed)) delayed = NULL;
 	/* Nil would say that all keys are empty, also those that could not be asked. */
 	if (failed && (failed_count == x->place_count || x->is_overdue)) {
 		waiter_tell(x, &(struct answer){ .err = failed->err, .server = failed->server });

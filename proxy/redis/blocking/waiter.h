@@ -68,6 +68,7 @@ struct waiter {
 	 * during a failover. The waiter sends one last pop for each such key. Unlike other pops,
 	 * these may wait for a new primary. */
 	bool is_at_last_try;
+	bool disconnects;      /* waiter_disconnect() waits for the pop in flight */
 	bool follows_requests; /* the client had earlier requests in flight when it began to wait */
 	uint32_t place_count;  /* 0 until the waiter has joined its lines */
 	struct wait_place places[];
@@ -81,6 +82,10 @@ void waiter_new(struct client_conn *c, const struct route *entry, const struct c
 void waiter_tell(struct waiter *x, const struct answer *a);
 /* Like waiter_tell(), with nil. */
 void waiter_give_up(struct waiter *x);
+/* Ends the wait without an answer, and closes the client after its earlier replies. An element that
+ * a pop in flight returns is put back. Stream entries cannot be put back, so an XREADGROUP in
+ * flight ends first. If it returns entries, the client gets them, and stays connected. */
+void waiter_disconnect(struct waiter *x);
 /* Like waiter_tell(), but without an answer. The caller must drop x->req. */
 void waiter_end(struct waiter *x);
 

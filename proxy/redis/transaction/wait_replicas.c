@@ -94,8 +94,17 @@ static void replicas_tell(struct request *req, struct replica_counts counts)
 	scratch_fini(&text);
 }
 
+/* A client that waits for no replica asks how many there are. They need a moment to confirm the
+ * lane's own change, so the server must wait for them all the same. */
+static int64_t replicas_to_await(const struct request *req, const struct dest *d)
+{
+	const int64_t wanted = wait_replicas_state_of(req)->wanted.replicas;
+	return wanted > 0 || req->info->id == RESP_WAITAOF ? wanted
+							   : d->server->spec->replicas.count;
+}
+
 /* The request of the current step. */
-static void replicas_put_step(const struct request *req, struct scratch *out)
+static void replicas_put_step(const struct request *req, const struct dest *d, struct scratch *out)
 {
 	/* The dump of no functions: RDB version 10, and its checksum. */
 	const struct slice dump = SLICE("\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda");
@@ -112,7 +121,8 @@ static void replicas_put_step(const struct request *req, struct scratch *out)
 		if (req->info->id == RESP_WAITAOF)
 			scratch_printf(out, "WAITAOF %lld ", (long long)r->wanted.local);
 		else scratch_puts(out, SLICE("WAIT "));
-		scratch_printf(out, "%lld %u\r\n", (long long)r->wanted.replicas, r->step_ms);
+		scratch_printf(out, "%lld %u\r\n", (long long)replicas_to_await(req, d),
+			       r->step_ms);
 		break;
 	}
 }
@@ -148,7 +158,7 @@ static void replicas_ask(struct request *req)
 	/* A new connection would wait for nothing. */
 	if (r->step == STEP_WAIT && !dest_own_conn(d, g->via)) r->step = STEP_VERSION;
 	scratch_clear(&core->text);
-	replicas_put_step(req, &core->text);
+	replicas_put_step(req, d, &core->text);
 	req->top = &req->bottom;
 	req->deadline_us = 0;
 	req->head = scratch_slice(&core->text);
@@ -245,9 +255,9 @@ static const char *replicas_arguments(const struct command *cmd, struct replica_
 	if (wanted->local < 0 || wanted->local > 1)
 		return "-ERR value is out of range, value must between 0 and 1\r\n";
 	if (both && wanted->replicas < 0) return "-ERR value is out of range, must be positive\r\n";
-	if (!arg_integer(cmd->argv[2 + both], ms) || *ms > INT32_MAX)
+	if (!arg_integer(cmd->argv[2 + both], ms))
 		return "-ERR timeout is not an integer or out of range\r\n";
-	return *ms < 0 ? "-ERR timeout is negative\r\n" : NULL;
+	return arg_timeout_error((long double)*ms);
 }
 
 void client_await_replicas(struct client_conn *c, const struct route *entry,
@@ -266,7 +276,8 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 	}
 	if (timeout_ms && timeout_ms / 2 < r.step_ms) r.step_ms = 1 + timeout_ms / 2;
 	if (ms > 0 && ms < r.step_ms) r.step_ms = (uint32_t)ms;
-	if (ms > 0) r.until_us = core_now(core) + (uint64_t)ms * 1000;
+	const uint64_t timeout_us = arg_timeout_us((long double)ms);
+	if (timeout_us > 0) r.until_us = core_now(core) + timeout_us;
 	if (guard_of(c)->lane == NO_LANE && !r.watches) {
 		client_end_guard(c);
 		client_say(c, cmd->info, guard_denied);

@@ -107,10 +107,7 @@ struct dest {
 		TAILQ_HEAD(, retry_queue) gated; /* wait for the end of a WAIT: retry/queue.h */
 		bool is_refusing;		 /* its last word was -CLUSTERDOWN or -LOADING */
 		bool has_had_try;		 /* a retry queue has sent it a request */
-		/* After a failover, this primary gets no pops of blocking commands until this time.
-		 * 0: it is the first primary since the proxy's start. */
-		uint64_t polls_from_us;
-	} retries; /* private: proxy/retry retry_hooks */
+	} retries;				 /* private: proxy/retry retry_hooks */
 	struct {
 		uint16_t *numbers; /* of the database that has each group of lanes */
 		uint32_t count;

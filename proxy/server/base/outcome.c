@@ -61,22 +61,6 @@ enum effect outcome_effect(const struct request *req)
 	return strongest;
 }
 
-static bool is_simple(const struct resp_command *row)
-{
-	if (row == NULL || row->op.id == RESP_LEARNT) return false;
-	const enum resp_id id = row->op.id;
-	return (row->flags & RESP_FAST) || row->group == GROUP_TRANSACTIONS || id == RESP_SET ||
-	       id == RESP_SETEX || id == RESP_PSETEX || id == RESP_MSET || id == RESP_DEL;
-}
-
-bool outcome_is_simple(const struct request *req)
-{
-	if (!is_transaction(req->info)) return is_simple(resp_command_of(req->info));
-	for (struct slice rest = req->sent.n > 0 ? req->sent : req->head; rest.n > 0;)
-		if (!is_simple(command_of_text(resp_next_value(&rest)))) return false;
-	return true;
-}
-
 bool outcome_is_pop(const struct op_info *info)
 {
 	static const enum resp_id pops[] = { RESP_LPOP,	 RESP_RPOP,    RESP_LMPOP,

@@ -27,11 +27,6 @@ enum effect {
  * before and just after the request is queued on a connection. */
 enum effect outcome_effect(const struct request *req);
 
-/* True if the time and memory that the request needs are roughly bounded by the request's own size.
- * Such a "simple" request is unlikely to have crashed a server. Scripts, commands of modules and
- * SETBIT are examples of requests that are not simple. */
-bool outcome_is_simple(const struct request *req);
-
 /* True for a command that removes elements from a key, and returns them in its reply. */
 bool outcome_is_pop(const struct op_info *info);
 /* True if outcome_is_pop() is true for the request's command, or for any command in its

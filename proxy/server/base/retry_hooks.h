@@ -16,25 +16,11 @@
 
 struct conn;
 
-/* After a failover, the proxy needs to know whether the new primary has a certain write. So a
- * connection may send *markers* between its writes. A request's *offset* is the number of bytes
- * that its connection has queued before it; this is not Redis's replication offset. A marker is a
- * script that stores its own offset in Redis, which replicates that value like any other. If the
- * stored value on the new primary is greater than `offset`, a marker after the write has arrived,
- * so that primary has the write. If the value is less than `marker`, even the marker before the
- * write is missing, so the write is missing too (conn/conn_position.h). */
-struct write_position {
-	uint64_t connection; /* the connection's id; 0: not known */
-	uint64_t offset;     /* the write's offset; 0: the write has got no reply */
-	uint64_t marker;     /* the offset of the last marker before the write; 0: not known */
-};
-
 /* A reply that has arrived, but cannot be delivered until WAIT has confirmed that a replica has the
  * data (conn/conn_confirm.h). */
 struct early_reply {
 	struct slice bytes;
 	struct buf *buf; /* the buffer that contains `bytes`; NULL: there is no reply */
-	struct write_position position;
 	enum reply_kind kind;
 	uint32_t hits;
 	uint16_t tag;
@@ -67,9 +53,7 @@ struct retry_hooks {
 	struct request *(*on_refusal)(struct conn *c, struct request *req);
 	/* Called when the WAIT on a connection to `d` enters the state WAIT_REACHED, or ends. */
 	void (*on_wait)(struct dest *d, enum wait_progress progress);
-	/* The reply to a try has arrived, and is held until it is confirmed. This hook is also
-	 * called if the connection is lost before the reply arrives; only `reply->position` is then
-	 * set. */
+	/* The reply to a try has arrived, and is held until it is confirmed. */
 	void (*on_held)(const struct request *try, const struct early_reply *reply);
 };
 

@@ -80,6 +80,16 @@ static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 	sent_reader_fini(&reader);
 }
 
+/* True if the server has hung up on a further connection, as at `maxclients`, but keeps others. */
+static bool conn_is_one_too_many(const struct conn *c, enum err e)
+{
+	const struct dest *d = c->dest;
+	if (e != ERR_CLOSED || c->state != CONN_GREETING || c->gutter) return false;
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i] && d->lanes[i]->state == CONN_READY) return true;
+	return false;
+}
+
 /* Does the end of this connection count as a failure of the server? */
 static bool conn_end_is_failure(const struct conn *c, enum err e)
 {
@@ -93,6 +103,7 @@ static bool conn_end_is_failure(const struct conn *c, enum err e)
 	/* Our topology is at fault. */
 	if (e == ERR_OLD_RING || e == ERR_STALE || e == ERR_NO_PRIMARY) return false;
 	if (e == ERR_CONNECT && c->state == CONN_GREETING && conn_dialect(c) == 3) return false;
+	if (dest_state(d) == DEST_READY && conn_is_one_too_many(c, e)) return false;
 	/* Once a server is marked down, only its probe can add to its failures. */
 	return dest_state(d) == DEST_READY || d->probe == c;
 }
@@ -129,15 +140,13 @@ void conn_close(struct conn *c, enum err e)
 	conn_on_trouble(c);
 	abandoned_add(c);
 	const bool has_lost_write = late_writes_on_close(c, e);
-	const bool is_host_silent =
-	    c->confirm && c->head && e != ERR_CLOSED && io_awaits_ack(conn_fd(c));
 	conn_set_state(c, CONN_CLOSED);
 	if (quarantined) LIST_REMOVE(c, quarantine);
 	conn_disconnect(c);
 	metric_sub(&d->stats->m[SERVER_server_connections], 1);
 	metric_sub(&d->stats->m[SERVER_in_queue], c->unsent);
 	metric_sub(&d->stats->m[SERVER_out_queue], c->count - c->unsent);
-	if (c->confirm) conn_confirm_end(c, e, is_host_silent);
+	if (c->confirm) conn_confirm_end(c, e);
 	open_writes_free(&c->writes);
 	struct request *orphans = c->head;
 	c->head = c->cursor = NULL;

@@ -14,7 +14,6 @@
 #include "proxy/server/base/outcome.h"
 #include "proxy/server/base/progress.h"
 #include "proxy/server/conn/conn_own.h"
-#include "proxy/server/conn/conn_position.h"
 #include "proxy/server/conn/conn_queue.h"
 #include "proxy/server/conn/conn_scripts.h"
 #include "proxy/stats/faults.h"
@@ -38,7 +37,6 @@ struct held_reply {
 	struct slice bytes;
 	struct buf *buf; /* the buffer that contains `bytes`; NULL: the bytes were dropped */
 	struct reply reply;
-	struct write_position position;
 	/* The error that the request gets instead of the reply, or ERR_NONE. */
 	enum err err;
 	bool needs_check; /* the reply must be held until a check has succeeded */
@@ -87,8 +85,6 @@ struct conn_confirm {
 	 * proves nothing. Held replies may depend on the changes of other connections, and without
 	 * the count the WAIT may not cover those changes. */
 	bool check_is_void;
-
-	struct conn_position position;
 };
 
 void conn_confirm_begin(struct conn *c, conn_deliver_fn *deliver)
@@ -146,7 +142,6 @@ static void share_reply(const struct conn *c, const struct request *req, const s
 	if (!req->is_retry || !(req->flags & REQ_AWAITED) || h->err != ERR_NONE) return;
 	const struct early_reply early = { .bytes = h->bytes,
 					   .buf = h->buf,
-					   .position = h->position,
 					   .kind = h->reply.kind,
 					   .hits = h->reply.hits,
 					   .has_not_written = h->has_not_written,
@@ -177,12 +172,11 @@ static void note_missing_replica(const struct conn *c)
 	conn_confirm_share_held(c);
 }
 
-void conn_confirm_end(struct conn *c, enum err why, bool is_host_silent)
+void conn_confirm_end(struct conn *c, enum err why)
 {
 	uint32_t count = 0;
 	const bool has_crashed = why == ERR_CLOSED && c->head && !is_overdue(c, c->head);
 	if (c->is_responsive && !has_crashed) note_missing_replica(c);
-	conn_position_share(c, &c->confirm->position, conn_confirm_next(c), is_host_silent);
 	struct held_reply *held = take_held(c->confirm, &count);
 	set_lagging(c, false);
 	for (uint32_t i = 0; i < count; i++)
@@ -238,20 +232,6 @@ static bool request_is_counted(const struct dest *d, const struct request *req)
 	       progress_is_kept(d);
 }
 
-/* True for a poll that does not remove its result from the server. For example, LMOVE puts the
- * popped element into another list. Suppose that a failover happens while the reply to such a poll
- * is held. Before the proxy delivers the reply, it must prove that the new primary has the poll's
- * change. A marker gives that proof. A marker is a write that records how many bytes of this
- * connection the server has processed (conn_position.h). The marker must be sent right after the
- * poll. If the proxy waited for the poll's reply first, the primary might begin to shut down
- * meanwhile, and would not accept the marker. */
-static bool needs_marker(const struct dest *d, const struct request *poll)
-{
-	const enum resp_id id = poll->info->id;
-	return pool_is_single(d->pool->spec) &&
-	       (id == RESP_XREADGROUP || id == RESP_LMOVE || id == RESP_RPOPLPUSH);
-}
-
 void conn_confirm_on_queue(struct conn *c, const struct request *req)
 {
 	struct conn_confirm *state = c->confirm;
@@ -259,15 +239,14 @@ void conn_confirm_on_queue(struct conn *c, const struct request *req)
 		state->has_work_behind_wait = true;
 	/* Most polls find nothing, and then need no check. So decide about the check only when the
 	 * reply has come. */
-	if (req->via.is_poll && !needs_marker(c->dest, req)) return;
+	if (req->via.is_poll) return;
 	if (state->has_unchecked_queue &&
 	    (state->has_uncounted_queue || !progress_is_kept(c->dest)))
 		return;
 	if (conn_confirm_needs_check(c->dest, req)) {
 		state->has_unchecked_queue = true;
-		if (state->has_uncounted_queue || !request_is_counted(c->dest, req)) return;
-		state->has_uncounted_queue = true;
-		conn_position_mark(c, &state->position);
+		if (!state->has_uncounted_queue)
+			state->has_uncounted_queue = request_is_counted(c->dest, req);
 	} else if (!state->has_uncounted_loose) {
 		state->has_uncounted_loose = request_is_counted(c->dest, req);
 	}
@@ -377,7 +356,6 @@ static bool queue_check_count(struct conn *c)
 	if (!state->has_uncounted_held && (!state->has_uncounted_queue || state->is_failing))
 		return false;
 	state->has_uncounted_queue = state->has_uncounted_loose = false;
-	conn_position_mark(c, &state->position);
 	state->check_cannot_count = !queue_count(c, (struct frame){ .reply = on_check_answer });
 	state->check_replies += !state->check_cannot_count;
 	return !state->check_cannot_count;
@@ -514,10 +492,10 @@ static void check_succeed(struct conn *c)
 static void check_on_copies(struct conn *c, struct slice reply)
 {
 	struct conn_confirm *state = c->confirm;
-	const struct slice text = resp_text(reply);
+	/* A script or an eviction may have deleted the key. */
+	const struct slice text = resp_is_nil(reply) ? SLICE("2") : resp_text(reply);
 	if (!slice_eq(text, SLICE("1")) && !slice_eq(text, SLICE("2"))) {
-		check_on_refusal(c, "GET " REDIS_COPIES_KEY,
-				 resp_is_nil(reply) ? SLICE("nil\r\n") : reply);
+		check_on_refusal(c, "GET " REDIS_COPIES_KEY, reply);
 		return;
 	}
 	state->copies = (text.p[0] == '2' || c->dest->pool->spec->write_copies_min > 1) ? 2 : 1;
@@ -674,7 +652,6 @@ static void hold(struct conn *c, struct request *req, struct held_reply *h)
 {
 	struct conn_confirm *state = c->confirm;
 	keep_bytes(c, req, h);
-	h->position = conn_position_of(&state->position, req);
 	/* If the reply came late, the primary has stalled, and may have lost its replicas
 	 * meanwhile. */
 	h->lacks_copy = is_overdue(c, req);
@@ -696,7 +673,6 @@ void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
 	if (req->bottom.reply == on_check_answer) check_on_reply(c, req->info->id, bytes);
 	else if (req->bottom.reply == on_loose_count_answer)
 		loose_count_on_reply(c, req->info->id, bytes);
-	else if (conn_position_is_marker(req)) conn_position_on_reply(&state->position, req, bytes);
 	else if (is_awaited(req)) judge(c, req, &h);
 	if (c->state == CONN_CLOSED) return;
 	if (h.needs_check) hold(c, req, &h);

@@ -63,8 +63,8 @@ typedef void conn_deliver_fn(struct conn *c, struct request **link, struct slice
  * otherwise, the other functions require c->confirm. */
 void conn_confirm_begin(struct conn *c, conn_deliver_fn *deliver);
 /* Call it when the connection is closed. Drops the held replies. The caller frees c->confirm later.
- * `is_host_silent` means that the server's kernel has stopped acknowledging packets. */
-void conn_confirm_end(struct conn *c, enum err why, bool is_host_silent);
+ */
+void conn_confirm_end(struct conn *c, enum err why);
 
 /* Call it just before `req` is queued. */
 void conn_confirm_on_queue(struct conn *c, const struct request *req);

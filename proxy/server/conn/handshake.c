@@ -82,7 +82,8 @@ bool handshake_pauses(const struct conn *c)
 /* The process behind an address may have been restarted or demoted since the search last asked. So
  * the last question of the greeting is INFO. A replica must be the same process. A primary must be
  * a master. In a pool with a coordinator its label, which the connection has just read, must also
- * name this process and a term that is not older than ours.
+ * name this process and a term that is not older than ours. If the label is missing, the process
+ * must be the master that the search has verified.
  *
  * A node of a Redis Cluster must have its id. Another Cluster's node, or a plain Redis, may have
  * got its address, and would take the writes. */
@@ -112,8 +113,8 @@ static bool is_expected(const struct dest *d, struct slice reply)
 	if (!pool_is_coordinated(d->pool->spec))
 		return role.is_master || slice_begins(reply, SLICE("-BUSY "));
 	const struct label *label = dest_label(d);
-	return label != NULL && label->term >= copy->term &&
-	       redis_role_is_labelled_primary(&role, label);
+	if (label == NULL) return redis_role_stays_master(&role, copy->process, copy->history);
+	return label->term >= copy->term && redis_role_is_labelled_primary(&role, label);
 }
 
 static enum err conn_role_answer(struct dest *d, struct slice reply)

@@ -323,7 +323,7 @@ def test_a_single_pool_opens_with_all_databases_and_fails_over(world, own_networ
     wait_for(lambda: site.records()["s0"]["primary"] != copy_address("s0b"), 40, "the promotion")
     wait_for(site.has_all_values, 20, "all keys")
     site.write()
-    assert positions.items() < site.positions().items(), "an older proxy may need its markers"
+    assert not site.positions(), "the coordinator deletes the markers of 0.6.0"
 
 
 @pytest.mark.slow

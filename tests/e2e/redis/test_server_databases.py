@@ -3,6 +3,7 @@ databases they select. Each test runs on all programs in SERVERS."""
 
 import random
 import re
+import time
 
 import pytest
 
@@ -10,6 +11,7 @@ from harness.checkers.diff import Target, same
 from harness.clients.tracking import reload
 from harness.clients.wire import bulk, command, decode
 from harness.env import patience, wait_for
+from harness.faults.relay import ChaosRelay
 from harness.processes.pairs import PROGRAMS, AnyRedis
 from harness.processes.proxy import pool
 from harness.processes.successor import reaper, take_over  # noqa: F401
@@ -336,6 +338,40 @@ def test_the_proxy_describes_all_databases(site):
     assert b" db=2 " in c.resp("CLIENT", "INFO")
     assert sorted(decode(c.resp("SCAN", 0))[1]) == [b"a", b"b"]
     assert c.resp("SWAPDB", 0, 2).startswith(b"-ERR 'swapdb' is not supported")
+
+
+def test_info_keyspace_has_the_servers_fields(site):
+    request = cmds("MSET a 1 b 2\nSELECT 2\nSET a 1\nINFO keyspace")
+    assert b"db0:keys=2" in same(site.targets, request)
+
+
+def test_timeouts_have_the_servers_range(site):
+    """Redis 7.0 lets a timeout overflow, and then calls it negative."""
+    timeouts = ["-1", "-0.0001", "1e15", "9e15", "1e5000", "-inf", "0x10", "1e-9999", "1e-7"]
+    milliseconds = [-1, 3000000000, 9000000000000000000, "1.5"]
+    if b"redis_version:7.0." not in site.real.call("INFO", "server"):
+        timeouts += ["9.223372036e15", "1e16", "1e300", "inf"]
+        milliseconds.append(2**63 - 1)
+    request = command("XADD", "s", "1-1", "f", "v")
+    for timeout in timeouts:
+        request += command("RPUSH", "q", "job") + command("BLPOP", "q", timeout)
+    for ms in milliseconds:
+        request += command("XREAD", "BLOCK", ms, "STREAMS", "s", 0) + command("WAIT", 0, ms)
+    same(site.targets, request)
+
+
+@pytest.mark.parametrize("requests", [
+    [("PUBLISH", "news", "mine")], [("MULTI",), ("PUBLISH", "news", "mine"), ("EXEC",)],
+    [("EVAL", "return redis.call('PUBLISH', 'news', 'mine')", 0)]], ids=lambda r: r[-1][0])
+def test_a_client_gets_its_own_message_after_the_reply(site, requests):
+    """The relay delays the replies, as a replica's confirmation does, but not the messages."""
+    relay = site.world.add(ChaosRelay(site.server.addr))
+    relay.down.mutate = lambda data: time.sleep(0.2 * (b":1\r\n" in data[-4:])) or data
+    site.reload(single(relay))
+    c = site.client(0, resp=3)
+    assert b"subscribe" in c.resp("SUBSCRIBE", "news")
+    assert c.resp_all(requests)[-1].endswith(b":1\r\n")
+    assert c.resp_raw() == b">" + command("message", "news", "mine")[1:]
 
 
 def test_modules_commands_pass(world, search_module):

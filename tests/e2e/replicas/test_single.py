@@ -2,7 +2,6 @@
 failover. Our own keys stay in database 0."""
 
 import re
-from datetime import datetime
 
 import pytest
 
@@ -104,23 +103,35 @@ def test_requests_wait_for_the_next_primary_in_their_databases(world, plane):
         [[], [b"k", b"q"], [], [b"k"]]
 
 
-def test_subscribers_are_closed_well_before_a_new_primary_gets_blocking_pops(world, plane):
+@pytest.mark.parametrize("fault", ["kill", "planned"])
+def test_blocked_clients_and_subscribers_are_closed_with_the_primary(world, plane, fault):
     """Celery drops all its connections with its subscription, and a job that is on its way."""
-    fleet = start(world, plane, timeout_ms=int(scaled(20000)))
-    worker, old, [new] = client(fleet, 1), fleet.primary(), fleet.replicas()
-    assert worker.resp("RPUSH", "q", "job") == b":1\r\n"
-    monitor = world.add(new.raw())
-    assert monitor.resp("MONITOR") == OK
-    fleet.agents[0].pause()
-    old.kill()
-    wait_for(lambda: fleet.proxy.stats()["p"]["s0"]["no_primary"], patience(10), "the loss")
-    worker.send(command("BRPOP", "q", 0))
-    assert worker.silent(0.1)
-    fleet.agents[0].resume()
-    assert decode(worker.resp_raw()) == [b"q", b"job"]
-    popped = next(line for line in iter(monitor.line, None) if b'"rpop"' in line)
-    [found] = re.findall(rf"\[(.+?)\] .* the primary of server s0 is {new.text}", fleet.proxy.log())
-    assert float(popped[1:].split()[0]) >= datetime.fromisoformat(found).timestamp() + 0.24
+    fleet = start(world, plane, timeout_ms=int(scaled(20000)), on_error="close")
+    idle, old = client(fleet, 1), fleet.primary()
+    assert idle.resp("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM") == OK
+    closed = []
+
+    def arrive():
+        for words in (("BRPOP", "q", 0), ("BLMOVE", "q", "to", "LEFT", "LEFT", 0),
+                      ("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">"),
+                      ("SUBSCRIBE", "news")):
+            closed.append(client(fleet, 1).send(command(*words)))
+    arrive()
+    assert b"subscribe" in closed[-1].resp_raw()
+    wait_for(lambda: b"blocked_clients:3" in idle.resp("INFO", "clients"), 10, "the waits")
+    if fault == "planned":
+        assert fleet.promote()["outcome"] == "done"
+    else:
+        fleet.agents[0].pause()
+        old.kill()
+        wait_for(lambda: fleet.proxy.stats()["p"]["s0"]["no_primary"], patience(10), "the loss")
+        arrive()
+        assert closed[-1].silent(0.1)
+        fleet.agents[0].resume()
+    assert idle.resp("RPUSH", "q", "first", "second") == b":2\r\n"
+    assert [c.to_eof() for c in closed] == [b""] * len(closed)
+    replies = client(fleet, 1).resp_all([("BLPOP", "q", "0.1"), ("LPOP", "q")])
+    assert list(map(decode, replies)) == [[b"q", b"first"], b"second"]
 
 
 def test_replicas_answer_reads_of_the_clients_database(world, plane):
@@ -219,3 +230,38 @@ def test_a_subscriber_may_fall_as_far_behind_as_at_one_redis(world, plane):
     for _ in range(250):
         assert publisher.resp("PUBLISH", "c", message) == b":1\r\n"
     assert all(decode(subscriber.resp_raw())[2] == message for _ in range(250))
+
+
+@pytest.mark.parametrize("copies", [2, 3])
+def test_wait_for_no_replica_counts_them(world, plane, copies):
+    fleet = start(world, plane, copies=copies, timeout_ms=int(scaled(20000)))
+    c = client(fleet, 1)
+    assert c.resp("SET", "k", 1) == OK
+    answers = [decode(c.resp("WAIT", 0, 0)) for _ in range(20)]
+    assert answers.count(copies - 1) > 10, "a slow machine may count too few at times"
+
+
+@pytest.mark.parametrize("words", [("FLUSHDB",), ("FLUSHDB", "SYNC"), ("FLUSHALL",)], ids=" ".join)
+def test_a_flush_frees_its_keys_in_the_background(world, plane, words):
+    fleet = start(world, plane)
+    c = client(fleet, 1)
+    assert c.resp("MSET", *range(2000)) == OK
+    assert c.resp(*words) == OK and c.resp("DBSIZE") == b":0\r\n"
+    for copy in fleet.copies["s0"]:
+        wait_for(lambda copy=copy: int(info(copy, "memory")["lazyfreed_objects"]) >= 1000, 10,
+                 "the background thread")
+
+
+def test_a_refused_connection_fails_only_those_who_need_it(world, plane):
+    fleet = start(world, plane, {"threads": 1}, timeout_ms=int(scaled(20000)))
+    counter, mover, primary = client(fleet, 0), client(fleet, 0), fleet.primary()
+    with primary.raw() as direct:
+        assert direct.resp("CONFIG", "SET", "maxclients", 1) == OK
+        mover.send(command("SELECT", 3) + command("SET", "k", 1))
+        for n in range(1, 100000):
+            assert counter.resp("INCR", "n") == b":%d\r\n" % n
+            if int(re.search(rb"rejected_connections:(\d+)", direct.resp("INFO", "stats"))[1]) > 9:
+                break
+        assert "marked down" not in fleet.proxy.log()
+        assert direct.resp("CONFIG", "SET", "maxclients", 1000) == OK
+    assert [mover.resp_raw(), mover.resp_raw()] == [OK, OK]

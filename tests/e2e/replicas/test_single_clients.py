@@ -13,7 +13,6 @@ from harness.pools.promotions import OK, Fleet
 from harness.processes.agent import spec
 from harness.processes.successor import reaper, take_over  # noqa: F401
 
-NIL = b"*-1\r\n"
 CREDIT = "return redis.call('incr', KEYS[1])"
 DIGEST = hashlib.sha1(CREDIT.encode(), usedforsecurity=False).hexdigest()
 CALM = {"interval_ms": int(scaled(5000)), "timeout_ms": int(scaled(5000))}
@@ -40,12 +39,15 @@ def lose_primary(fleet):
 @pytest.mark.parametrize("pop", [("BLPOP", "q", "0.05"), ("BLMPOP", "0.05", 1, "q", "LEFT"),
                                  ("BLMOVE", "q", "taken", "LEFT", "LEFT", "0.05")],
                          ids=lambda words: words[0])
-def test_a_blocking_pop_ends_at_its_timeout_while_there_is_no_primary(world, plane, pop):
-    fleet, c = start(world, plane)
+@pytest.mark.parametrize("on_error", ["error", "close"])
+def test_a_blocking_pop_gets_no_nil_while_there_is_no_primary(world, plane, pop, on_error):
+    fleet, c = start(world, plane, on_error=on_error)
+    other = world.add(fleet.proxy.raw(timeout=scaled(60)))
     lose_primary(fleet)
-    assert c.resp(*pop) == NIL
+    assert c.send(command(*pop)).silent(0.6)
     fleet.agents[0].resume()
-    assert decode(c.resp("BLPOP", "q", 0)) == [b"q", b"job"]
+    assert c.to_eof() == b"" if on_error == "close" else c.resp_raw().startswith(b"-UNCONFIRMED")
+    assert decode(other.resp("BLPOP", "q", 0)) == [b"q", b"job"]
 
 
 @pytest.mark.short_timeouts
@@ -60,7 +62,7 @@ def test_each_blocking_pop_gets_an_error_when_no_instance_answers(world, plane):
     fleet, c = start(world, plane, timeout_ms=3600000)
     for instance in [*fleet.replicas(), fleet.primary()]:
         instance.kill()
-    wait_for(lambda: c.resp("BLPOP", "q", "0.05") != NIL, patience(30), "an error")
+    assert c.resp("BLPOP", "q", "0.05").startswith(b"-TRYAGAIN")
     assert c.resp("BLPOP", "another", "0.05").startswith(b"-TRYAGAIN")
 
 
@@ -75,31 +77,34 @@ def test_an_element_that_comes_long_after_the_timeout_goes_back(world, plane, po
     wait_for(lambda: primary.call("LLEN", "q") == b":0\r\n", patience(10), "the pop")
     time.sleep(0.6)
     replica.resume()
-    assert c.resp_raw() == NIL
+    assert c.resp_raw().startswith(b"-UNCONFIRMED the pop has run, but too late")
     assert decode(c.resp("BLPOP", "q", 0)) == [b"q", b"job"]
     assert c.resp("EXISTS", "q", "to") == b":0\r\n"
 
 
-def test_an_upgrade_does_not_delay_blocking_pops(world, plane, reaper):  # noqa: F811
-    fleet, c = start(world, plane)
+def test_an_upgrade_closes_no_blocked_client(world, plane, reaper):  # noqa: F811
+    fleet, c = start(world, plane, on_error="close")
+    waiter = world.add(fleet.proxy.raw(timeout=scaled(60))).send(command("BLPOP", "empty", 0))
+    wait_for(lambda: b"blocked_clients:1" in c.resp("INFO", "clients"), 10, "the wait")
     take_over(world, fleet.proxy)
-    assert c.resp("LLEN", "q") == b":1\r\n"
-    assert decode(c.resp("BLPOP", "q", "0.9")) == [b"q", b"job"]
+    assert c.resp("RPUSH", "empty", "job") == b":1\r\n"
+    assert decode(waiter.resp_raw()) == [b"empty", b"job"]
 
 
-def test_a_failover_delays_no_blocking_pop_of_another_pool(world, plane):
-    fleet, _ = start(world, plane)
-    other = Fleet(world, plane, distribution="single", health=CALM)
+def test_a_failover_closes_no_blocked_client_of_another_pool(world, plane):
+    fleet, _ = start(world, plane, on_error="close")
+    other = Fleet(world, plane, distribution="single", health=CALM, on_error="close")
     plane.set_spec({**spec("redis", []), **other.options, "servers": [other.entry("s0")]}, "q")
     wait_for(lambda: plane.status("q").get("state") == "ok", patience(20), "the second pool")
     proxy = plane.proxy(fleet.agents[0], ("p", "q"))
     failing, healthy = (world.add(proxy.raw(name, timeout=scaled(60))) for name in "pq")
     wait_for(lambda: healthy.resp("SET", "k", 1) == OK, patience(20), "a confirmed write")
-    assert healthy.resp("RPUSH", "q", "other job") == b":1\r\n"
+    waiter = world.add(proxy.raw("q", timeout=scaled(60))).send(command("BLPOP", "q", 0))
     assert failing.resp("LLEN", "q") == b":1\r\n"
     fleet.primary().kill()
     assert failing.resp("LLEN", "q") == b":1\r\n"
-    assert decode(healthy.resp("BLPOP", "q", "0.9")) == [b"q", b"other job"]
+    assert healthy.resp("RPUSH", "q", "other job") == b":1\r\n"
+    assert decode(waiter.resp_raw()) == [b"q", b"other job"]
 
 
 @pytest.mark.parametrize("requests", [[("LPOP", "q")], [("MULTI",), ("LPOP", "q"), ("EXEC",)],

@@ -27,7 +27,6 @@ extern const char lua_survey_names[], lua_try_commands[], lua_label_put[], lua_e
 
 /* Primaries */
 extern const char lua_primary_count[], lua_primary_mark[], lua_progress_incr[];
-extern const char lua_position_mark[];
 
 /* Clients' commands */
 extern const char lua_flush_store[], lua_flush_databases[], lua_get_in_database[];
