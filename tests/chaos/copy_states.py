@@ -118,3 +118,43 @@ def allow_eviction(copy, seconds):
     yield from configure(copy, "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
     yield seconds
     yield from configure(copy, "maxmemory", 0, "maxmemory-policy", "noeviction")
+
+
+OWN_KEYS = ("twinring:label", "twinring:copies", "twinring:progress")
+BALLAST_DATABASE, BALLAST_KEYS, BALLAST_KEY_BYTES = 15, 8000, 1000
+# Makes the keys look unused for ARGV[1] seconds.
+AGE = """local function age(key)
+    local dump = redis.call('DUMP', key)
+    if dump then redis.call('RESTORE', key, 0, dump, 'REPLACE', 'IDLETIME', ARGV[1]) end
+end
+"""
+AGE_KEYS = AGE + "for _, key in ipairs(KEYS) do age(key) end"
+ADD_BALLAST = AGE + f"""redis.call('SELECT', {BALLAST_DATABASE})
+for key = 1, {BALLAST_KEYS} do
+    redis.call('SET', key, string.rep('.', {BALLAST_KEY_BYTES}))
+    age(key)
+end"""
+
+
+def delete_own_keys(copy):
+    """As a script's FLUSHDB does, but the clients' keys stay."""
+    copy.redis().eval("return redis.call('DEL', unpack(KEYS))", len(OWN_KEYS), *OWN_KEYS)
+
+
+def evict_own_keys(copy):
+    """Redis evicts our keys and a part of some ballast, since no key of a client is as old."""
+    server = copy.redis()
+    server.eval(ADD_BALLAST, 0, 100_000)
+    limit = server.info("memory")["used_memory"] - BALLAST_KEYS * BALLAST_KEY_BYTES // 2
+    limit -= server.info("memory")["mem_not_counted_for_evict"]
+    batch = server.pipeline(transaction=False)
+    batch.eval(AGE_KEYS, len(OWN_KEYS), *OWN_KEYS, 1_000_000)
+    batch.execute_command("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", limit,
+                          "maxmemory-samples", 64, "maxmemory-eviction-tenacity", 100)
+    batch.execute_command("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")
+    batch.eval(f"redis.call('SELECT', {BALLAST_DATABASE}) redis.call('FLUSHDB')", 0)
+    batch.execute()
+
+
+def has_label(copy):
+    return copy.redis().exists(OWN_KEYS[0])

@@ -3,9 +3,11 @@
 One action at a time meets the copies of a server. The next comes when the server is protected
 again, or a minute later. No action destroys the last copy of a write, so nothing may be lost."""
 
+import contextlib
 import time
 
 import copy_states
+import redis
 from faults import ACTIONS as FAULTS
 from faults import Faults
 from operator_actions import ACTIONS as OPERATIONS
@@ -276,6 +278,25 @@ class ReplicaFaults(Faults):
             yield from copy_states.keep_busy([c for c in copies if c is not primary], seconds + 1)
         yield from self._copy_fails("primary", run)
 
+    def _own_keys_vanish(self, remove):
+        """Mostly the primary fails before the coordinator has restored them."""
+        def lose_them(primary, seconds):
+            with contextlib.suppress(redis.RedisError):
+                remove(primary)
+                self.say(f"{primary.program.name}: {remove.__name__}, "
+                         f"labels left: {copy_states.has_label(primary)}")
+            yield self.random.choice([0, 0, 0.1, 0.3])
+            faults = [self._stalled, self._cut_off]
+            faults += [self._emptied] * 2 * (self.run.write_copies_min == 2)
+            yield from self.random.choice(faults)(primary, seconds)
+        yield from self._copy_fails("primary", lose_them)
+
+    def flushing_script(self):
+        yield from self._own_keys_vanish(copy_states.delete_own_keys)
+
+    def eviction(self):
+        yield from self._own_keys_vanish(copy_states.evict_own_keys)
+
     def primary_while_keys_move(self):
         yield from ReplicaOperator(self.run, self.random).wait_for_ring_change(STORE, 25)
         yield self.random.uniform(0, 5)
@@ -300,4 +321,5 @@ FAULT_ACTIONS = table(
     [(30, ReplicaFaults.primary), (20, ReplicaFaults.replica), (20, ReplicaFaults.sick_replica),
      (15, ReplicaFaults.primary_beside_sick_replica), (5, ReplicaFaults.all_copies),
      (15, ReplicaFaults.power_cut), (15, ReplicaFaults.slow_command),
+     (15, ReplicaFaults.flushing_script), (15, ReplicaFaults.eviction),
      (20, ReplicaFaults.primary_while_keys_move), (10, ReplicaFaults.primary_and_coordinator)])

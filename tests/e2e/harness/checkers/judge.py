@@ -7,6 +7,7 @@ FRESH   a read begun after a mutation w was acknowledged returns no value whose 
         before w began (Redis in storage mode: nor nothing, unless a delete explains that)
 MONO    the same, with "some read returned w's value" in place of "w was acknowledged"
 ORDER   what one connection pipelined took effect in the order of that connection
+OWN     a connection reads no less from a counter than its own earlier increment returned
 LOCK    an add begun after an acknowledged add, no delete since, is not stored
 CAS     a stored cas was on the newest value (it is a read of the value that its token is of)
 COUNT   two increments do not give the same number; at the end acknowledged <= sum <= asked
@@ -225,6 +226,17 @@ class _Strings:
                   self.terms.binds(op)):
                 last[op.conn] = op.begin
 
+    def _own_increments(self):
+        reached = {}  # (connection, the value that the counter was last set to) -> its number
+        for op in self.ops:
+            if op.result != OK or not op.value or not self.terms.binds(op):
+                continue
+            mine = op.conn, op.value >> BASE_SHIFT
+            if op.op == "INCR":
+                reached[mine] = op.value
+            elif op.op in ("GET", "GETS") and op.value < reached.get(mine, 0):
+                self.bad("OWN", f"{op.value}, after its own increment to {reached[mine]}", op)
+
     def _lock(self):
         stored = [o for o in self.ops if o.op == "ADD" and o.result == OK and
                   self.terms.binds(o)]
@@ -241,6 +253,8 @@ class _Strings:
         self._known()
         self._fresh()
         self._order()
+        if self.kind in COUNTERS and self.terms.storage and not self.terms.losses:
+            self._own_increments()
         if self.kind == "LOCK":
             self._lock()
         return self.found
