@@ -8,7 +8,7 @@ import pytest
 
 from harness.env import wait_for
 from kubelab.network import NODES
-from release import CHART, NAME, Release
+from release import NAME, Release
 
 pytestmark = pytest.mark.lab(dns_ttl=2)
 SHOP, PASSWORD = f"{NAME}-shop", "-- a $(secret) 'word' \u00e4"
@@ -60,15 +60,6 @@ def test_an_upgrade_gives_the_store_a_password(release):
         assert redis(release, "-a", PASSWORD, "GET", "order", host=host) == "paid"
     assert PASSWORD not in release.ctl("pool", "show", "--secrets", "shop")
     release.ctl("replica", "protected", "--wait", "shop")
-
-
-def test_redis_keeps_its_password_if_the_spec_loses_only_our_login(release):
-    script = (CHART / "files/passwords.sh").read_text() + """
-        twinringctl() { command twinringctl "$@" | grep -v auth; }
-        follow_open_spec shop"""
-    for pod in release.servers(SHOP):
-        release.lab.exec(pod.name, "sh", "-c", script, container="role")
-        assert redis(release, "GET", "order", host=pod.address).startswith("NOAUTH")
 
 
 def set_passwords(lab, **keys):

@@ -137,7 +137,7 @@ jobs:
   podLabels: {}
   podAnnotations: {}
 
-# The init containers, and the container beside each Redis.
+# The containers before and beside each Redis.
 sidecars:
   resources:
     requests: {cpu: 10m, memory: 32Mi}

@@ -17,16 +17,9 @@ client_hashes() {
   done
 }
 
-# Logs in at the Redis on a host, and prints the reply. Then it sends a command, if there is one.
+# Logs in at the Redis on a host, and prints the reply.
 ask_redis() {
   # shellcheck disable=SC2016
-  printf 'AUTH default %s\r\n%s\r\nQUIT\r\n' "$(server_password)" "${2:-}" |
+  printf 'AUTH default %s\r\nQUIT\r\n' "$(server_password)" |
     timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/6379" && cat >&3 && cat <&3' "$1" 2>/dev/null
-}
-
-# A rollback to the chart of 0.5.0 takes every login out of the spec. Its rollout needs the primary.
-# Redis keeps its passwords as long as the proxies ask their clients for one.
-follow_open_spec() {
-  spec=$(twinringctl --timeout 2 pool show "$1") || return
-  case $spec in *auth* | *redis_users*) ;; *) ask_redis 127.0.0.1 "ACL SETUSER default nopass" ;; esac
 }

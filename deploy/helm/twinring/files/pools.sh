@@ -90,9 +90,9 @@ has_no_store() {
 }
 
 # True if the upgrade restarts the pods of this StatefulSet. The arguments are COMPONENT=CHECKSUM,
-# and its Service. The chart of 0.5.0 has left no checksums.
+# and its Service.
 restarts() {
-  case ${RUNNING_PODS:- ${1%=*}=} in
+  case ${RUNNING_PODS:-} in
   *" $1 "*) return 1 ;;
   *" ${1%=*}="*) has_pods "$NAME-$2" ;;
   *) return 1 ;;

@@ -33,12 +33,11 @@ backoffLimit: {{ get (dict "apply" 6 "finish" (include "twinring.isPlainText" $ 
 podFailurePolicy:                   # a pod that is evicted has not failed
   rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}]
 template:
-  metadata: {{- include "twinring.podMetadata" (list $ "pools" $.Values.jobs dict) | nindent 4 }}
+  metadata: {{- include "twinring.podMetadata" (list $ "pools" $.Values.jobs (dict "annotations" (include "twinring.tree.annotations" $ | fromYaml))) | nindent 4 }}
   spec:
     restartPolicy: Never
     {{- include "twinring.pod" (list $ 800) | nindent 4 }}
     {{- include "twinring.nodes" (list $.Values.jobs dict) | nindent 4 }}
-    {{- include "twinring.tree.init" $ | nindent 4 }}
     containers:
       - name: pools
         {{- include "twinring.image" $ | nindent 8 }}

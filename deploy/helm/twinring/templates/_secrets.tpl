@@ -1,22 +1,10 @@
 {{/* What Twinring's containers need to use the tree and the servers. */}}
 
-{{/* twinringctl finds the digest by the agent's file. The digest is copied, because the programs of
-     0.5.0 refuse a file that their group may read. */}}
-{{- define "twinring.tree.init" -}}
+{{/* twinringctl finds the digest by the agent's file. An annotation provides that file, because the
+     first hooks run before the release has a ConfigMap. */}}
+{{- define "twinring.tree.annotations" -}}
 {{- if include "twinring.hasAgents" . -}}
-initContainers:
-  - name: digest
-    {{- include "twinring.image" . | nindent 4 }}
-    command:
-      - sh
-      - -ec
-      - |
-        echo 'digest_file: /etc/twinring/digest' >/etc/twinring/agent.yml
-        [ ! -e /secret/digest ] || install -m 0400 /secret/digest /etc/twinring/digest
-    {{- include "twinring.smallResources" (list . "sidecars") | nindent 4 }}
-    volumeMounts:
-      - {name: secret, mountPath: /secret, readOnly: true}
-      - {name: digest, mountPath: /etc/twinring}
+twinring/agent-file: "digest_file: /etc/twinring/digest"
 {{- end }}
 {{- end }}
 
@@ -43,12 +31,16 @@ initContainers:
 {{/* Takes (list ROOT SECRET_MAY_BE_MISSING). */}}
 {{- define "twinring.tree.volumes" -}}
 {{- if include "twinring.hasAgents" (first .) -}}
-- name: secret
-  secret:
-    secretName: {{ include "twinring.secret" (first .) | quote }}
-    items: [{key: digest, path: digest}]
-    optional: {{ last . }}
-- {name: digest, emptyDir: {medium: Memory}}
+- name: digest
+  projected:
+    defaultMode: 288
+    sources:
+      - secret:
+          name: {{ include "twinring.secret" (first .) | quote }}
+          items: [{key: digest, path: digest}]
+          optional: {{ last . }}
+      - downwardAPI:
+          items: [{path: agent.yml, fieldRef: {fieldPath: "metadata.annotations['twinring/agent-file']"}}]
 {{ end -}}
 - {name: temporary, emptyDir: {}}
 {{- range (first .).Values.volumes }}

@@ -18,13 +18,12 @@ spec:
     type: RollingUpdate
     rollingUpdate: {{ .Values.proxy.rollingUpdate | default (dict "maxSurge" 1 "maxUnavailable" 0) | toJson }}
   template:
-    metadata: {{- include "twinring.podMetadata" (list . "proxy" .Values.proxy (dict "annotations" (dict "checksum/files" (toJson $files | sha256sum)))) | nindent 6 }}
+    metadata: {{- include "twinring.podMetadata" (list . "proxy" .Values.proxy (dict "annotations" (set (include "twinring.tree.annotations" . | fromYaml) "checksum/files" (toJson $files | sha256sum)))) | nindent 6 }}
     spec:
       terminationGracePeriodSeconds: {{ add (div (include "twinring.leaveMs" .) 1000) 5 }}
       {{- include "twinring.pod" (list . 800) | nindent 6 }}
       {{- include "twinring.nodes" (list .Values.proxy dict) | nindent 6 }}
       {{- include "twinring.priority" . | nindent 6 }}
-      {{- include "twinring.tree.init" . | nindent 6 }}
       containers:
         {{- if $hasAgents }}
         # The first container is the one that `kubectl exec` takes, and this one has the digest.

@@ -8,13 +8,13 @@
 {{- if $values.passwordSecret }}
 {{- $words = concat (list "sh" "-ec" "hashes=`cat /var/tmp/hashes`; exec \"$@\" --user default on $hashes '~*' '&*' +@all" "redis") $words }}
 {{- end -}}
-metadata: {{- include "twinring.podMetadata" (list $ $component $values (dict "labels" (dict "twinring/store" $pool))) | nindent 2 }}
+metadata: {{- include "twinring.podMetadata" (list $ $component $values (dict "labels" (dict "twinring/store" $pool) "annotations" (include "twinring.tree.annotations" $ | fromYaml))) | nindent 2 }}
 spec:
   terminationGracePeriodSeconds: 120
   {{- include "twinring.pod" (list $ 999) | nindent 2 }}
   {{- include "twinring.serverPlacement" (list $ $component $values) | nindent 2 }}
-  {{- include "twinring.tree.init" $ | nindent 2 }}
-    {{- if $values.passwordSecret }}
+  {{- if $values.passwordSecret }}
+  initContainers:
     - name: passwords
       {{- include "twinring.image" $ | nindent 6 }}
       command:
@@ -27,7 +27,7 @@ spec:
       volumeMounts:
         {{- include "twinring.tree.mounts" $ | nindent 8 }}
         {{- include "twinring.passwords.mount" $own | nindent 8 }}
-    {{- end }}
+  {{- end }}
   containers:
     - name: redis
       image: {{ quote $values.image }}
@@ -55,12 +55,7 @@ spec:
             - sh
             - -c
             - |
-              twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379" && exit
-              {{- if $values.passwordSecret }}
-              {{- $.Files.Get "files/passwords.sh" | trim | nindent 14 }}
-              follow_open_spec {{ $pool }}
-              {{- end }}
-              exit 1
+              twinringctl --timeout 2 replica ready {{ $pool }} "$(hostname).{{ $service }}:6379"
         periodSeconds: 3
         timeoutSeconds: 8
       lifecycle:

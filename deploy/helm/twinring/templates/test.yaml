@@ -3,7 +3,7 @@
 {{- $pools := include "twinring.pools" . | fromYaml }}
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" "kubectl.kubernetes.io/default-container" "test" }}
 {{- $metadata := include "twinring.metadata" (list . (print $name "-test") "test") | fromYaml }}
-{{- $_ := merge $metadata (include "twinring.podMetadata" (list . "test" .Values.jobs (dict "annotations" $hook)) | fromYaml) }}
+{{- $_ := merge $metadata (include "twinring.podMetadata" (list . "test" .Values.jobs (dict "annotations" (merge $hook (include "twinring.tree.annotations" . | fromYaml)))) | fromYaml) }}
 apiVersion: v1
 kind: Pod
 metadata: {{- toYaml $metadata | nindent 2 }}
@@ -11,7 +11,6 @@ spec:
   restartPolicy: Never
   {{- include "twinring.pod" (list . 800) | nindent 2 }}
   {{- include "twinring.nodes" (list .Values.proxy dict) | nindent 2 }}
-  {{- include "twinring.tree.init" . | nindent 2 }}
   containers:
     - name: test
       {{- include "twinring.image" . | nindent 6 }}
