@@ -4,20 +4,20 @@
 #include "proxy/session/replies.h"
 #include "proxy/worker/own_store.h"
 
-enum witness { THIS_WORKER, ANY_WORKER };
+enum whose_view { THIS_WORKER, ANY_WORKER };
 
-static bool server_fails(const struct dest *d, enum witness witness)
+static bool server_fails(const struct dest *d, enum whose_view whose)
 {
 	const struct pool_server *server = d->server;
 	if (server->spec->ejected) return true;
 	if (server->copy != NULL) return server->copy->is_lost;
-	if (witness == THIS_WORKER) return dest_state(d) == DEST_TKO;
+	if (whose == THIS_WORKER) return dest_state(d) == DEST_TKO;
 	return stats_server_sum(server->stats, SERVER_tko_workers) > 0;
 }
 
 /* Routes may lead to other pools. With twemproxy's files, PING always succeeds, as it does there.
  */
-static bool pool_fails(const struct worker *w, const struct route *entry, enum witness witness)
+static bool pool_fails(const struct worker *w, const struct route *entry, enum whose_view whose)
 {
 	const struct server_pool *pool = entry->pool;
 	const struct snapshot_view *view = w->core.view;
@@ -25,7 +25,7 @@ static bool pool_fails(const struct worker *w, const struct route *entry, enum w
 	    view->snapshot->dialect.failures_say_err)
 		return false;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++)
-		if (!server_fails(view->dests[pool->dest_base + i], witness)) return false;
+		if (!server_fails(view->dests[pool->dest_base + i], whose)) return false;
 	return pool->spec->server_count > 0;
 }
 

@@ -880,7 +880,7 @@ static const struct setting health_items[] = {
 	  .help = "a nanny votes against a server after this many consecutive failed probes. Where "
 		"the default of 11 applies, a success cancels only one failure, and three refused "
 		"connections within 0.3 s also trigger the vote. With replicas, setting `fall` "
-		"replaces the [15 s wait for a busy primary](replicas.md#a-busy-primary). "
+		"replaces the [wait for a busy primary](replicas.md#a-busy-primary). "
 		"Unless you set `fall`, a storage pool's silent server is not ejected before the "
 		"pool's `timeout_ms`" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
