@@ -10,6 +10,7 @@
 #include "proxy/server/conn/conn_expiry.h"
 #include "proxy/server/conn/conn_progress.h"
 #include "proxy/server/conn/handshake.h"
+#include "proxy/server/conn/late_writes.h"
 #include "proxy/stats/faults.h"
 
 struct conn_gutter {
@@ -194,6 +195,18 @@ static bool is_given_up(const struct conn *c)
 	for (const struct request *req = c->head; req; req = req->dest_next)
 		if (req->view && departure_is_listed(c->core, req->lane)) return true;
 	return false;
+}
+
+bool conn_awaits_stall(const struct conn *c, uint64_t now_us)
+{
+	const struct dest *d = c->dest;
+	if (!c->gutter || !d->server->outage || c->state != CONN_QUARANTINE ||
+	    dest_state(d) != DEST_TKO || !conn_has_late_write(c) ||
+	    pool_server_down_us(d->server, now_us) >= d->pool->spec->gutter_ms * UINT64_C(1000))
+		return false;
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (req->view && req->view != c->core->view) return false;
+	return true;
 }
 
 bool conn_is_silent(const struct conn *c, uint64_t now_us)

@@ -65,6 +65,9 @@ void conn_note_late(const struct conn *c, const struct request *req, struct slic
 /* Call it when the server is unavailable. Gives back each unanswered request that can be served in
  * another way. */
 void conn_give_back_open(struct conn *c);
+/* True if the connection must stay open for the late replies to its writes, because its server may
+ * only be stalled. That ends with a new configuration, which its requests must not hold up. */
+bool conn_awaits_stall(const struct conn *c, uint64_t now_us);
 /* True if this connection is waiting for a reply, and the server has sent nothing for too long. */
 bool conn_is_silent(const struct conn *c, uint64_t now_us);
 

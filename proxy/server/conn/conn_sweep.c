@@ -144,7 +144,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (conn_is_too_late(c, now_us) || late_writes_are_overdue(c, now_us)) conn_give_up(c);
 	if (c->state == CONN_CLOSED) return;
 	conn_outlast_outages(c);
-	if (c->deadline_us && c->deadline_us <= now_us) {
+	if (c->deadline_us && c->deadline_us <= now_us && !conn_awaits_stall(c, now_us)) {
 		if (c->state == CONN_RESOLVING) conn_go_on(c);
 		else if (c->state == CONN_GREETING && handshake_pauses(c)) handshake_resume(c);
 		else if (c->state != CONN_QUARANTINE) conn_on_connect_error(c, ERR_CONNECT_TIMEOUT);

@@ -1,6 +1,8 @@
 """A silent server may only be stalled, and still hold its locks. So the gutter grants none
 until the server counts as dead."""
 
+import time
+
 import pytest
 
 from harness.clients.wire import command
@@ -63,13 +65,16 @@ def test_a_held_lock_outlasts_a_stall(world, protocol, is_known):
 
 
 @both
-@pytest.mark.parametrize("form", range(3))
-def test_a_lock_that_is_taken_after_its_error_is_released(world, protocol, form):
+@pytest.mark.parametrize("form, seconds", [(0, 0), (1, 0), (2, 0),
+                                           pytest.param(0, 13, marks=pytest.mark.slow)])
+def test_a_lock_that_is_taken_after_its_error_is_released(world, protocol, form, seconds):
+    """Other connections that owe replies are closed after 10 s."""
     site, client, _, free = locked(world, protocol)
     request = lock_requests(protocol, free)[form]
-    stall(site, 0)
+    site.servers[0].pause()
     assert is_error(ask(client, request))
-    stall(site, 0, False)
+    time.sleep(seconds)
+    site.servers[0].resume()
     wait_for(lambda: ask(client, request) in GRANTED, 30, "the lock")
     site.wait_calm()
     assert site.direct(0).get(free) == b"rival"
