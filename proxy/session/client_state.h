@@ -69,6 +69,7 @@ struct client_conn {
 	uint32_t active_s;     /* monotonic: when it last sent or took bytes         */
 	uint32_t in_flight;    /* requests not answered yet                         */
 	uint32_t cork_us;      /* CORKED: low bits of the time until when            */
+	uint32_t no_wait_s;    /* monotonic: until then, a blocking command closes it */
 	uint16_t listener;     /* whose pool gets its requests; SELECT may change it */
 	uint16_t home;	       /* the listener that it came by                       */
 	uint8_t flags;	       /* enum client_flag */
@@ -79,6 +80,7 @@ struct client_conn {
 	bool is_monitor : 1;   /* it has sent MONITOR */
 	bool gets_results : 1; /* of EXEC, one by one, until HOLD_STEPS ends */
 	bool has_left : 1;     /* its stream has ended, and it has a record: core/departures.h */
+	bool has_waited : 1;   /* it has sent a blocking command */
 	uint8_t lane_turn : 2; /* enum lane_turn */
 };
 

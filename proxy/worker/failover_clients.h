@@ -3,7 +3,8 @@
  *
  * Subscribers must be closed, because they may have missed messages. Celery then drops all its
  * connections, and with them any job that it has not read yet. So its blocked connection must be
- * closed before the new primary can give it a job.
+ * closed before the new primary can give it a job. That includes a connection that is between two
+ * pops, because Celery sends its next pop before it looks at its subscription.
  *
  * Threads:   the worker's own.
  * Ownership: `old` is borrowed.

@@ -4,8 +4,15 @@
 #include "proxy/redis/blocking/waiter.h"
 #include "proxy/session/replies.h"
 
+enum { NO_WAIT_S = 3 }; /* in whole seconds of the clock, so at least 2 s */
+
 void client_wait(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
+	if (client_now_s(c) < c->no_wait_s) {
+		client_stop_reading(c);
+		return;
+	}
+	c->has_waited = true;
 	const char *wrong = NULL;
 	struct wait_command *command = wait_command_new(cmd, &wrong);
 	if (command) waiter_new(c, entry, cmd, command);
@@ -37,6 +44,7 @@ bool client_unblock(struct client_conn *c, bool with_error)
 
 void client_disconnect_waiter(struct client_conn *c)
 {
+	if (c->has_waited) c->no_wait_s = client_now_s(c) + NO_WAIT_S;
 	if (c->waiter) waiter_disconnect(c->waiter);
 }
 

@@ -35,7 +35,8 @@ void client_end_wait(struct client_conn *c);
 /* For CLIENT UNBLOCK: ends the client's wait as if it had timed out, or with an error. Returns
  * false if the client is not waiting. */
 bool client_unblock(struct client_conn *c, bool with_error);
-/* If the client is waiting, it gets the end of its connection in place of an answer. */
+/* If the client is waiting, it gets the end of its connection in place of an answer. So does a
+ * client that is between two waits, if it begins the next one within about 2 s. */
 void client_disconnect_waiter(struct client_conn *c);
 /* Call it when the worker has a new version of the configuration (a view), before the old version
  * is freed. */

@@ -82,6 +82,20 @@ def test_an_element_that_comes_long_after_the_timeout_goes_back(world, plane, po
     assert c.resp("EXISTS", "q", "to") == b":0\r\n"
 
 
+def test_a_client_between_two_pops_gets_no_job_right_after_a_failover(world, plane):
+    fleet, c = start(world, plane, on_error="close")
+    soon, later = (world.add(fleet.proxy.raw(timeout=scaled(60))) for _ in range(2))
+    for worker in soon, later:
+        assert decode(worker.resp("BLPOP", "empty", "0.01")) is None
+    lose_primary(fleet)
+    soon.send(command("LLEN", "q"))
+    fleet.agents[0].resume()
+    assert soon.resp_raw() == b":1\r\n"
+    assert soon.send(command("BLPOP", "q", 0)).to_eof() == b""
+    assert c.resp("LLEN", "q") == b":1\r\n" and later.silent(3.1)
+    assert decode(later.resp("BLPOP", "q", 0)) == [b"q", b"job"]
+
+
 def test_an_upgrade_closes_no_blocked_client(world, plane, reaper):  # noqa: F811
     fleet, c = start(world, plane, on_error="close")
     waiter = world.add(fleet.proxy.raw(timeout=scaled(60))).send(command("BLPOP", "empty", 0))

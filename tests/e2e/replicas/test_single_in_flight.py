@@ -89,7 +89,7 @@ def test_a_write_whose_reply_was_lost_does_not_run_again(own_plane, world, datab
 
 
 @pytest.mark.parametrize("is_copied", [True, False], ids=["copied", "not copied"])
-def test_a_write_with_an_unconfirmed_reply_does_not_run_again(own_plane, world, database, is_copied):
+def test_an_unconfirmed_write_does_not_run_again(own_plane, world, database, is_copied):
     fleet, c = start(world, own_plane, database)
     primary, replicas = fleet.primary(), fleet.replicas()
     links = peers(primary, rb"flags=S")
