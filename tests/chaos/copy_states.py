@@ -148,9 +148,11 @@ def evict_own_keys(copy):
     limit = server.info("memory")["used_memory"] - BALLAST_KEYS * BALLAST_KEY_BYTES // 2
     limit -= server.info("memory")["mem_not_counted_for_evict"]
     batch = server.pipeline(transaction=False)
-    batch.eval(AGE_KEYS, len(OWN_KEYS), *OWN_KEYS, 1_000_000)
-    batch.execute_command("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", limit,
+    # Without a limit, keys with the same small integer share one object, and with it their age.
+    batch.execute_command("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "100gb",
                           "maxmemory-samples", 64, "maxmemory-eviction-tenacity", 100)
+    batch.eval(AGE_KEYS, len(OWN_KEYS), *OWN_KEYS, 1_000_000)
+    batch.execute_command("CONFIG", "SET", "maxmemory", limit)
     batch.execute_command("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")
     batch.eval(f"redis.call('SELECT', {BALLAST_DATABASE}) redis.call('FLUSHDB')", 0)
     batch.execute()
