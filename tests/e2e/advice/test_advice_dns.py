@@ -28,6 +28,18 @@ def test_a_dead_server_on_each_screen(world):
         assert "twinringctl replace" not in site.wait_text(OUT_OF_DNS, read=screen)
 
 
+@pytest.mark.slow
+@pytest.mark.short_timeouts
+def test_a_silent_server_of_a_cache_with_a_gutter(world):
+    """The advice comes with the ejection, after gutter_ms."""
+    site = HeadlessSite(world, Headless(world), nanny=True, gutter_ms=10000, health={})
+    site.wait_well()
+    site.pods.servers[1].pause()
+    keep_reading(world, site.proxy)
+    said = site.wait_text(OUT_OF_DNS, read=lambda: site.here("top", "--once"))
+    assert "twinringctl replace" not in said
+
+
 def test_a_pool_with_a_list_of_servers_is_still_advised_to_replace(world):
     servers = world.memcached(2)
     site = Site(world, servers, "memcached").fill()

@@ -25,7 +25,8 @@ def pool_that_has_seen(world, commands, **options):
 
 
 def wait_for_report(pool):
-    pool.wait(lambda: "concatenating_scripts" in (pool.tree / "agents" / pool.agent.name).read_text(),
+    registration = pool.tree / "agents" / pool.agent.name
+    pool.wait(lambda: "concatenating_scripts" in registration.read_text(),
               "the host's report")
 
 
