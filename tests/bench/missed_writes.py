@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from multiprocessing.sharedctypes import RawValue
 from pathlib import Path
 
+from confirmed_cpu import cpu_us
 from procs import rss_kib
 from queues_clients import encode
 from resharding_systems import Server, wait_until
@@ -22,6 +23,14 @@ KEY_BYTES = 20
 def batches(tag: bytes, count: int) -> Iterator[list[bytes]]:
     for first in range(0, count, BATCH):
         yield [tag + b"%0*d" % (KEY_BYTES - len(tag), i) for i in range(first, first + BATCH)]
+
+
+def write_all(proxy: Proxy, tag: bytes, count: int) -> float:
+    """Returns the proxy's CPU time per write, in microseconds."""
+    before = cpu_us([proxy.pid])
+    for keys in batches(tag, count):
+        proxy.write(keys)
+    return (cpu_us([proxy.pid]) - before) / count
 
 
 def tag_of(proxy: Proxy, server: Server, name: bytes) -> bytes:
@@ -57,19 +66,18 @@ def measure(build: Path, protocol: str, count: int) -> str:
         away, *others = servers = [Server(procs, protocol) for _ in range(3)]
         proxy = Proxy(procs, build, {
             "protocol": protocol, "servers": [f"{s.address}:1" for s in servers],
-            "hash_tag": "{}", "gutter_ms": 60000})
+            "hash_tag": "{}", "gutter_ms": 60000},
+            saved_topology=f"{procs.workdir}/topology.json")  # the pending deletes go beside it
         tag, healthy = tag_of(proxy, away, b"a"), tag_of(proxy, others[0], b"b")
         unchanged = away.keys()
-        for keys in batches(tag, count):
-            proxy.write(keys)
+        healthy_us = write_all(proxy, tag, count)
         longest = RawValue(ctypes.c_double, 0.0)
         reader = multiprocessing.Process(target=bystander, args=(proxy, healthy, longest))
         reader.start()
         before_kib = rss_kib(proxy.pid)
         os.kill(away.pid, signal.SIGSTOP)
         try:
-            for keys in batches(tag, count):
-                proxy.write(keys)
+            outage_us = write_all(proxy, tag, count)
             grown_mib = (rss_kib(proxy.pid) - before_kib) / 1024
             os.kill(away.pid, signal.SIGCONT)
             returned = time.monotonic()
@@ -84,7 +92,7 @@ def measure(build: Path, protocol: str, count: int) -> str:
             reader.terminate()
             reader.join()
         return (f"| {protocol} | {grown_mib:.0f} | {serves_s:.2f} | {deleted_s:.2f} "
-                f"| {longest.value * 1000:.0f} |")
+                f"| {longest.value * 1000:.0f} | {healthy_us:.1f} | {outage_us:.1f} |")
 
 
 def main() -> None:
@@ -93,8 +101,9 @@ def main() -> None:
     parser.add_argument("--writes", type=int, default=500_000)
     args = parser.parse_args()
     print("| protocol | more memory in the proxy, MiB | the server serves after, s "
-          "| all deletes are done after, s | longest wait of another client, ms |\n"
-          "|---|---|---|---|---|")
+          "| all deletes are done after, s | longest wait of another client, ms "
+          "| CPU per write before the outage, µs | during it, µs |\n"
+          "|---|---|---|---|---|---|---|")
     for protocol in ("memcached", "redis"):
         print(measure(args.build, protocol, args.writes), flush=True)
 

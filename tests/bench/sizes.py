@@ -37,13 +37,15 @@ def processes() -> Iterator[Procs]:
 class Proxy:
     """One pool, and one client at a time."""
 
-    def __init__(self, procs: Procs, build: Path, pool: dict[str, Any], threads: int = 1) -> None:
+    def __init__(self, procs: Procs, build: Path, pool: dict[str, Any], threads: int = 1,
+                 **options: str) -> None:
         self.is_redis, self.metrics_port = pool["protocol"] == "redis", free_port()
         path = Path(procs.workdir) / "proxy.json"
 
         def argv(port: int) -> list[str]:
             path.write_text(json.dumps({
-                "proxy": {"threads": threads, "metrics": f"127.0.0.1:{self.metrics_port}"},
+                "proxy": {"threads": threads, "metrics": f"127.0.0.1:{self.metrics_port}",
+                          **options},
                 "listeners": [{"listen": f"127.0.0.1:{port}", "pool": "p"}],
                 "pools": {"p": {"hash": "md5", "timeout_ms": 10000, **pool}}}))
             return [str(build / "twinring-proxy"), "-c", str(path)]
