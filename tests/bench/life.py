@@ -22,7 +22,7 @@ from harness.processes.last_release import programs_of  # noqa: E402
 from life_application import WORKLOADS, ConcurrentApplication  # noqa: E402
 from life_report import Results, report  # noqa: E402
 from life_result import Result, Row, count, load, save  # noqa: E402
-from life_sessions import ActiveUsers, IdleUsers  # noqa: E402
+from life_sessions import ActiveUsers, IdleUsers, LockSeekers  # noqa: E402
 from life_stories import STORIES, Story, with_deaths  # noqa: E402
 from life_systems import OURS, RELEASE, SYSTEMS  # noqa: E402
 
@@ -58,12 +58,13 @@ def play(args: argparse.Namespace, folder: Path, cpu: int, row: Row, system: str
                        args.set if system in OURS else [])
             application = ConcurrentApplication(site, row.workload, plot, args.seed)
             active, idle = ActiveUsers(site, plot.seconds, args.seed), IdleUsers(site)
+            seekers = LockSeekers(site, plot.seconds, args.seed)
         story = Story(site, plot.is_silent)
-        application.start()
-        active.start()
+        for clients in (application, active, seekers):
+            clients.start()
         plot.act(story)
-        application.finish()
-        active.finish()
+        for clients in (application, active, seekers):
+            clients.finish()
         failures = story.counted_failures()
         idle.start()
         idle.finish()
@@ -77,7 +78,10 @@ def play(args: argparse.Namespace, folder: Path, cpu: int, row: Row, system: str
     (site.logs / "lost-sessions").write_text("".join(
         describe(enumerate(users.history[key]), story.journal)
         for users in (active, idle) for key in sorted(users.lost)))
-    return count(application, active, idle, story, failures, args.seed)
+    (site.logs / "granted-locks").write_text("".join(
+        describe(enumerate(seekers.history[key]), story.journal)
+        for key in sorted(seekers.granted)))
+    return count(application, active, idle, seekers, story, failures, args.seed)
 
 
 def run(args: argparse.Namespace, scratch: Path, row: Row, system: str) -> None:

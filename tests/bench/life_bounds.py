@@ -22,12 +22,13 @@ class Bound(NamedTuple):
 
 
 def with_gutter(row: Row, we: Result, peers: dict[str, Result]) -> Iterator[Bound]:
-    nutcracker, release = peers.get("nutcracker"), peers.get(RELEASE)
+    nutcracker, plain, release = peers.get("nutcracker"), peers.get("plain"), peers.get(RELEASE)
     plot = STORIES[row.story]
-    if not plot.has_deploy:  # `failed` includes the connections that a restart closes
-        yield Bound("failed", we.failed, nutcracker.failed if nutcracker else None)
-    yield Bound("all failed", we.all_failed(), nutcracker.all_failed() if nutcracker else None)
+    # nutcracker fails fewer requests than plain servers, but grants locks twice and reads stale.
+    yield Bound("all failed", we.all_failed(),
+                max(nutcracker.all_failed(), plain.all_failed()) if nutcracker and plain else None)
     if plot.hosts_disagree:
+        yield Bound("stale when cut off", we.stale_when_cut_off, 0)
         yield Bound("stale", we.stale, max(STALE_MAX, release.stale) if release else None)
     else:
         yield Bound("stale", we.stale - we.stale_while_down, STALE_MAX)
@@ -36,7 +37,9 @@ def with_gutter(row: Row, we: Result, peers: dict[str, Result]) -> Iterator[Boun
     yield Bound("database", we.database, limit)
     if plot.is_short:
         yield Bound("kept lost", we.kept_lost, 0)
-    if plot.is_patient and row.protocol == "redis":  # a memcached gets only 0.7 s
+        yield Bound("granted twice", we.granted_twice, 0)
+    # A memcached client that hangs up starts the gutter for all clients of its proxy.
+    if plot.is_stall and (plot.is_patient or row.protocol == "redis"):
         yield Bound("active lost", we.active_lost, 0)
 
 

@@ -37,12 +37,13 @@ def print_figures(results: Results) -> None:
 
 
 def print_sessions(results: Results) -> None:
-    print_head("Sessions and restarts", "system", "active lost", "idle lost", "kept lost",
-               "all failed", "closed", "stale while down")
+    print_head("Sessions, locks and restarts", "system", "active lost", "idle lost", "kept lost",
+               "granted twice", "all failed", "closed", "stale while down", "stale when cut off")
     for row, systems in results.items():
         for system, r in systems.items():
             print_cells(*row, system, r.active_lost, r.idle_lost, f"{r.kept_lost} of {r.kept}",
-                        r.all_failed(), r.closed + r.session_closed, r.stale_while_down)
+                        r.granted_twice, r.all_failed(), r.closed + r.session_closed,
+                        r.stale_while_down, r.stale_when_cut_off)
 
 
 def describe(bound: Bound | None) -> str:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from cache_application import Application, Command
 from cache_site import Break, Host
 from life_application import closed_by_restart
-from life_sessions import ActiveUsers, IdleUsers
+from life_sessions import ActiveUsers, IdleUsers, LockSeekers
 from life_stories import Story
 
 # With more lag the agents are slow too, and a fleet fails more requests than on an idle machine.
@@ -45,6 +45,8 @@ class Result(NamedTuple):
     idle_lost: int
     kept: int  # idle sessions whose server has kept its keys
     kept_lost: int
+    granted_twice: int  # held locks whose server has kept its keys
+    stale_when_cut_off: int  # of `stale`
 
     def all_failed(self) -> int:
         """Of look-aside clients and sessions, apart from connections that a restart has closed."""
@@ -91,12 +93,19 @@ def count_failed(commands: list[Command], hidden: int) -> int:
     return sum(c.failed for c in commands if c.verb != "fill") + max(hidden, fills)
 
 
-def count(application: Application, active: ActiveUsers, idle: IdleUsers, story: Story,
-          counted_failures: int, seed: int) -> Result:
+def is_due_to_cut_host(story: Story, read: Command, changes: list[Command]) -> bool:
+    """True if that host made the stale read, or acknowledged a change that the read has missed."""
+    return any(c.host is story.cut_host and c.began >= story.verdict_due and not c.failed
+               for c in (read, *changes))
+
+
+def count(application: Application, active: ActiveUsers, idle: IdleUsers, seekers: LockSeekers,
+          story: Story, counted_failures: int, seed: int) -> Result:
     """counted_failures: by the proxies' metrics, before the idle users have returned."""
     commands = application.commands()
     requests = [c for c in commands if c.verb != "fill"]
-    seen = sum(c.outcome in ("error", "timeout") for c in commands + active.commands())
+    seen = sum(c.outcome in ("error", "timeout")
+               for c in commands + active.commands() + seekers.commands())
     hidden = max(0, counted_failures - seen)
     failed = count_failed(commands, hidden)
     stale = [(read, changes) for read, store, changes
@@ -120,4 +129,6 @@ def count(application: Application, active: ActiveUsers, idle: IdleUsers, story:
         session_failed=sum(c.failed for c in active.commands()),
         session_closed=sum(map(closed_by_restart, active.commands())),
         active_lost=len(active.lost), idle_lost=len(idle.lost),
-        kept=len(kept), kept_lost=len(kept & idle.lost))
+        kept=len(kept), kept_lost=len(kept & idle.lost),
+        granted_twice=sum(seekers.servers[key] not in story.killed for key in seekers.granted),
+        stale_when_cut_off=sum(is_due_to_cut_host(story, *pair) for pair in stale))

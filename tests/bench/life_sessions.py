@@ -1,4 +1,4 @@
-"""The users of life.py, whose sessions exist only in the cache.
+"""The users of life.py, whose sessions and locks exist only in the cache.
 
 They have keys and connections of their own, apart from those of the look-aside application."""
 
@@ -12,6 +12,7 @@ from life_application import LONG_PATIENCE_S, ClosingApplication, Request
 
 ACTIVE_USERS, PAGE_INTERVAL_S = 96, 4
 IDLE_USERS = 600
+LOCKS, LOCK_TRIES_PER_S = 48, 16
 
 
 class ActiveUsers(ClosingApplication):
@@ -70,6 +71,14 @@ def keys_at(server: Server, protocol: str, keys: list[str]) -> list[str]:
     return found
 
 
+def servers_of(site: Site, keys: list[str]) -> dict[str, Server]:
+    servers = {key: server for server in site.ring.values()
+               for key in keys_at(server, site.protocol, keys)}
+    if len(servers) != len(keys):
+        raise RuntimeError(f"the servers have {len(servers)} of {len(keys)} keys")
+    return servers
+
+
 class IdleUsers(ClosingApplication):
     """The constructor writes their sessions. The thread reads each session once."""
 
@@ -77,13 +86,31 @@ class IdleUsers(ClosingApplication):
         keys = key_names(IDLE_USERS, "idle")
         super().__init__(site, keys, (("get", key, i % HOSTS) for i, key in enumerate(keys)),
                          LONG_PATIENCE_S)
-        self.servers = {key: server for server in site.ring.values()
-                        for key in keys_at(server, site.protocol, keys)}
-        if len(self.servers) != len(keys):
-            raise RuntimeError(f"the servers have {len(self.servers)} of {len(keys)} idle sessions")
+        self.servers = servers_of(site, keys)
         self.lost: set[str] = set()
 
     def go_on(self, command: Command) -> None:
         del self.queues[command.key]
         if command.outcome != "hit":
             self.lost.add(command.key)
+
+
+class LockSeekers(ClosingApplication):
+    """The constructor takes locks that are never released. The thread keeps asking for them."""
+    rate = LOCK_TRIES_PER_S
+
+    def __init__(self, site: Site, seconds: int, seed: int) -> None:
+        keys, r = key_names(LOCKS, "lock"), random.Random(seed)
+        tries = [("lock", key, r.randrange(HOSTS))
+                 for key in itertools.islice(itertools.cycle(keys), self.rate * seconds)]
+        super().__init__(site, keys, iter(tries), LONG_PATIENCE_S)
+        self.servers = servers_of(site, keys)
+        self.granted: set[str] = set()
+
+    def admit(self, batch: list[Request]) -> None:
+        super().admit([request for request in batch if request[1] not in self.queues])
+
+    def go_on(self, command: Command) -> None:
+        del self.queues[command.key]
+        if command.outcome == "done":
+            self.granted.add(command.key)

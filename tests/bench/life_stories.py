@@ -1,18 +1,21 @@
 """What happens to a cache in each story of life.py, and at which second."""
 
+import math
 import threading
 import time
 from collections.abc import Callable
 from typing import NamedTuple
 
 from cache_application import TICKS_PER_S
-from cache_site import Break, Host, Server
-from life_systems import System
+from cache_site import POOL, Break, Host, Server
+from life_systems import Fleet, System
 from steps import Journal
 
 # Events fall between two batches of requests. Else chance would decide which batch meets them.
 FIRST_EVENT_S = 15 + 0.5 / TICKS_PER_S
 SHORT_OUTAGE_S = 20
+STALL_S = 3
+VERDICT_WITHIN_S = 3  # of the start of the gutter at a host that is cut off alone
 
 
 class Story:
@@ -23,6 +26,8 @@ class Story:
         self.failures = -sum(map(site.failures, site.hosts))
         self.breaks: list[Break] = []
         self.killed: set[Server] = set()  # all other servers have kept their keys
+        self.cut_host: Host | None = None
+        self.verdict_due = math.inf  # by the monotonic clock
         self.journal = Journal(site.logs / "journal")
 
     def at(self, second: float, event: str) -> None:
@@ -109,7 +114,19 @@ class Story:
         host = self.site.hosts[-1]
         self.begin_break(0, "s1", f"is cut off from {host.name}")
         self.site.ring["s1"].cut_from(host)
+        self.cut_host, self.verdict_due = host, self.gutter_start(host) + VERDICT_WITHIN_S
         self.bring_back(60, "s1")
+
+    def gutter_start(self, host: Host) -> float:
+        """Waits for it, and errs on the early side. Without a gutter, it is the present time."""
+        began = unused_at = time.monotonic()
+        while isinstance(self.site, Fleet) and unused_at < began + 10:
+            asked = time.monotonic()
+            if self.site.stats(host)[POOL].get("gutter_requests"):
+                return unused_at
+            unused_at = asked
+            time.sleep(0.05)
+        return began
 
     def lossy(self) -> None:
         self.begin_break(0, "s1", "loses a fifth of its packets")
@@ -132,7 +149,7 @@ class Story:
         # A timer, because a proxy that is slow to exit must not prolong the outage.
         outage = threading.Timer(SHORT_OUTAGE_S, self.bring_back, (SHORT_OUTAGE_S, "s1"))
         outage.start()
-        for i, host in enumerate(self.site.hosts):
+        for i, host in enumerate(h for h in self.site.hosts if h.programs):
             self.stop_proxy(6 + 4 * i, host)
             self.start_proxy(6 + 4 * i + down_s, host)
         outage.join()
@@ -146,6 +163,7 @@ class Plot(NamedTuple):
     has_margin: bool = False      # without a gutter, we must stay close to nutcracker
     is_short: bool = False        # no outage lasts longer than SHORT_OUTAGE_S
     is_patient: bool = False      # the look-aside clients wait as long as those of sessions
+    is_stall: bool = False        # the outage ends before a gutter starts by itself
     has_deploy: bool = False
 
 
@@ -174,8 +192,10 @@ STORIES: dict[str, Plot] = {
     "no-zookeeper": Plot(Story.no_zookeeper, 100),
     "one-host-cut": Plot(Story.one_host_cut, 100, hosts_disagree=True),
     "lossy": Plot(Story.lossy, 100, hosts_disagree=True),
-    "stall": Plot(lambda story: story.pause(2), 60, is_silent=False, is_short=True,
-                  is_patient=True),
+    "stall": Plot(lambda story: story.pause(STALL_S), 40, is_silent=False, is_short=True,
+                  is_patient=True, is_stall=True),
+    "stall-impatient": Plot(lambda story: story.pause(STALL_S), 40, is_silent=False,
+                            is_short=True, is_stall=True),
     "deploy": Plot(lambda story: story.deploy(down_s=0), 100, is_short=True, has_deploy=True),
     "slow-deploy": Plot(lambda story: story.deploy(down_s=3.5), 100, is_short=True,
                         has_deploy=True),

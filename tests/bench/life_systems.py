@@ -1,6 +1,11 @@
 """The contenders of life.py, and what an operator does to change their servers."""
 
+import bisect
+import functools
+import hashlib
 import signal
+import socket
+import struct
 from pathlib import Path
 from typing import Any
 
@@ -62,7 +67,7 @@ class OwnFiles(Site):
 
 
 class Alone(OwnFiles):
-    """twinring-proxy, with the options that a fleet's cache has by default."""
+    """twinring-proxy, with the gutter that a fleet's cache has by default."""
 
     def start(self, build: Path, pool_options: list[str]) -> None:
         self.pool: dict[str, Any] = {"protocol": self.protocol}
@@ -116,8 +121,46 @@ class Nutcracker(OwnFiles):
         return 0
 
 
-System = Fleet | Alone | Nutcracker
+@functools.cache
+def ketama_points(names: tuple[str, ...]) -> list[tuple[int, str]]:
+    return sorted((point, name) for name in names for i in range(40)
+                  for point in struct.unpack("<4I", hashlib.md5(f"{name}-{i}".encode()).digest()))
+
+
+def fnv1a_64(key: str) -> int:
+    """The lower 32 bits, as in twemproxy."""
+    value = 0x84222325
+    for byte in key.encode():
+        value = (value ^ byte) * 0x1b3 & 0xffffffff
+    return value
+
+
+class Plain(OwnFiles):
+    """No proxy. Clients place the keys as the proxies would, and never fail over."""
+
+    def start(self, _build: Path, _pool_options: list[str]) -> None:
+        pass
+
+    def reconfigure(self, _host: Host) -> None:
+        pass
+
+    def address_of(self, _host: Host, key: str) -> tuple[str, int]:
+        points = ketama_points(tuple(self.ring))
+        _, name = points[bisect.bisect_left(points, (fnv1a_64(key), "")) % len(points)]
+        return self.ring[name].addr
+
+    def client_socket(self, host: Host) -> socket.socket:
+        s = socket.socket()
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, host.group)
+        return s
+
+    def failures(self, _host: Host) -> int:
+        return 0
+
+
+System = Fleet | Alone | Nutcracker | Plain
 RELEASE = "0.4.0"  # the last one without a gutter
 OURS = ("default", "no-gutter", "alone")  # these run the programs and options under test
 SYSTEMS: dict[str, type[System]] = {"default": Fleet, "no-gutter": FleetWithoutGutter,
-                                    "alone": Alone, RELEASE: Fleet, "nutcracker": Nutcracker}
+                                    "alone": Alone, RELEASE: Fleet, "nutcracker": Nutcracker,
+                                    "plain": Plain}

@@ -3,9 +3,10 @@
 Requests leave at a fixed rate, whatever happens to earlier ones. Each has a connection to itself.
 Only requests for the same key wait for each other, so the application causes no old value."""
 
+import errno
 import hashlib
+import os
 import select
-import socket
 import threading
 import time
 from collections import defaultdict, deque
@@ -21,6 +22,8 @@ OUTCOMES = {"get": {b"END": "miss", b"$-1": "miss"},
             "set": {b"STORED": "done", b"+OK": "done"},
             "delete": dict.fromkeys((b"DELETED", b"NOT_FOUND", b":0", b":1"), "done")}
 OUTCOMES["fill"] = OUTCOMES["set"]
+OUTCOMES["lock"] = {**OUTCOMES["set"], b"NOT_STORED": "held", b"$-1": "held"}
+ANSWERS = ("hit", "miss", "done", "held")
 
 
 def key_names(count, prefix="k"):
@@ -34,11 +37,12 @@ def value_of(key, place):
 
 
 def encode(protocol, verb, key, place=0):
-    value = value_of(key, place) if verb in ("set", "fill") else None
+    value = value_of(key, place) if verb in ("set", "fill", "lock") else None
     if protocol == "memcached":
-        text = f"set {key} 0 0 {len(value)}\r\n{value}\r\n" if value else f"{verb} {key}\r\n"
+        store = "add" if verb == "lock" else "set"
+        text = f"{store} {key} 0 0 {len(value)}\r\n{value}\r\n" if value else f"{verb} {key}\r\n"
     else:
-        words = ("set", key, value) if value else (verb[:3], key)
+        words = ("set", key, value, *["nx"] * (verb == "lock")) if value else (verb[:3], key)
         text = f"*{len(words)}\r\n" + "".join(f"${len(w)}\r\n{w}\r\n" for w in words)
     return text.encode()
 
@@ -60,15 +64,22 @@ def decode(verb, data):
     return "error" if line.startswith((b"-", b"SERVER_ERROR")) else "garbage", repr(data)
 
 
-def store_all(protocol, host, keys):
-    """True if the host's proxy has acknowledged each key."""
-    with socket.socket(socket.AF_UNIX) as s, s.makefile("rb") as replies:
+def store_all(site, host, keys):
+    """True if each key was acknowledged to a client on this host."""
+    groups = defaultdict(list)
+    for key in keys:
+        groups[site.address_of(host, key)].append(key)
+    return all(store_at(site, host, address, group) for address, group in groups.items())
+
+
+def store_at(site, host, address, keys):
+    with site.client_socket(host) as s, s.makefile("rb") as replies:
         s.settimeout(30)
-        s.connect(host.listen)
+        s.connect(address)
         stored = 0
         for first in range(0, len(keys), 200):
             batch = keys[first:first + 200]
-            s.sendall(b"".join(encode(protocol, "set", key) for key in batch))
+            s.sendall(b"".join(encode(site.protocol, "set", key) for key in batch))
             stored += sum(replies.readline().strip() in OUTCOMES["set"] for _ in batch)
     return stored == len(keys)
 
@@ -82,14 +93,14 @@ class Command:
     host_starts: int
     began: float
     ended: float = 0
-    outcome: str = ""  # hit, miss, done; error, closed, timeout, garbage
+    outcome: str = ""  # one of ANSWERS, or error, closed, timeout, garbage
     text: str = ""
     late: str = ""     # the outcome that came after a timeout
     late_at: float = 0
 
     @property
     def failed(self):
-        return self.outcome not in ("hit", "miss", "done")
+        return self.outcome not in ANSWERS
 
 
 class Application(threading.Thread):
@@ -101,11 +112,12 @@ class Application(threading.Thread):
         self.site, self.requests, self.patience_s = site, requests, patience_s
         self.poll, self.sockets, self.idle = select.epoll(), {}, defaultdict(list)
         self.open, self.queues = {}, {}  # descriptor: (command, bytes so far); key: requests
+        self.unsent = {}  # descriptor: the request that waits for its connection
         self.lag_s, self.is_complete = 0, False
         for host in site.hosts:
-            wait_until(lambda: store_all(site.protocol, host, keys[:50]), 60, host.name)
+            wait_until(lambda: store_all(site, host, keys[:50]), 60, host.name)
             host.has_clients = True
-        wait_until(lambda: store_all(site.protocol, host, keys), 60, "a warm cache")
+        wait_until(lambda: store_all(site, host, keys), 60, "a warm cache")
         now = time.monotonic()
         self.history = {key: [Command("set", key, host, host.starts, now, now, "done")]
                         for key in keys}
@@ -158,28 +170,43 @@ class Application(threading.Thread):
         host = next(h for h in hosts[number:] + hosts if h.has_clients)
         command = Command(verb, key, host, host.starts, time.monotonic())
         self.history[key].append(command)
-        s = self.idle[host].pop() if self.idle[host] else socket.socket(socket.AF_UNIX)
+        request = encode(self.site.protocol, verb, key, len(self.history[key]) - 1)
+        path = host, self.site.address_of(host, key)
+        s = self.idle[path].pop() if self.idle[path] else self.site.client_socket(host)
         try:
-            if s.fileno() not in self.sockets:
-                self.sockets[s.fileno()] = s, host
-                s.setblocking(False)
-                s.connect(host.listen)
-                self.poll.register(s, select.EPOLLIN)
-            s.sendall(encode(self.site.protocol, verb, key, len(self.history[key]) - 1))
+            if s.fileno() in self.sockets or self.connect(s, path):
+                s.sendall(request)
+            else:
+                self.unsent[s.fileno()] = request
             self.open[s.fileno()] = command, b""
         except OSError as e:
             self.close(s.fileno())
             self.end(command, "closed", str(e))
 
+    def connect(self, s, path):
+        """path: a host and an address. False while a TCP connection is not yet made."""
+        self.sockets[s.fileno()] = s, path
+        s.setblocking(False)
+        error = s.connect_ex(path[1])
+        if error not in (0, errno.EINPROGRESS):
+            raise OSError(error, os.strerror(error))
+        self.poll.register(s, select.EPOLLOUT if error else select.EPOLLIN)
+        return not error
+
     def close(self, descriptor):
-        s, host = self.sockets.pop(descriptor)
-        if s in self.idle[host]:
-            self.idle[host].remove(s)
+        s, path = self.sockets.pop(descriptor)
+        self.unsent.pop(descriptor, None)
+        if s in self.idle[path]:
+            self.idle[path].remove(s)
         s.close()
 
     def receive(self, descriptor):
         try:
-            s, host = self.sockets[descriptor]
+            s, path = self.sockets[descriptor]
+            if descriptor in self.unsent:
+                s.sendall(self.unsent[descriptor])
+                del self.unsent[descriptor]
+                self.poll.modify(s, select.EPOLLIN)
             data = s.recv(4096)
         except (KeyError, BlockingIOError):  # send() has closed the socket of this event
             return
@@ -192,8 +219,8 @@ class Application(threading.Thread):
         if not reply:
             self.open[descriptor] = command, before + data
             return
-        if reply[0] in ("hit", "miss", "done"):
-            self.idle[host].append(s)
+        if reply[0] in ANSWERS:
+            self.idle[path].append(s)
         else:
             self.close(descriptor)
         if command.outcome:

@@ -93,8 +93,9 @@ class Server:
 
     def cut_from(self, host):
         """Only this host's packets. A mark on the connection outlasts the socket's owner."""
-        run("iptables", "-w", "-A", "OUTPUT", "-d", self.ip, "-m", "owner",
-            "--gid-owner", host.group, "-j", "CONNMARK", "--set-mark", host.group)
+        for sender in (["owner", "--gid-owner"], ["mark", "--mark"]):  # its programs; its clients
+            run("iptables", "-w", "-A", "OUTPUT", "-d", self.ip, "-m", *sender, host.group,
+                "-j", "CONNMARK", "--set-mark", host.group)
         self.drop(f"-m connmark --mark {host.group}")
 
     def lose_packets(self, share):
@@ -178,6 +179,13 @@ class Site:
         number = len(self.servers)
         self.servers.append(Server(self, number, name or f"s{number}"))
         return self.servers[-1]
+
+    def address_of(self, host, _key):
+        """Where a client on this host sends the key."""
+        return host.listen
+
+    def client_socket(self, _host):
+        return socket.socket(socket.AF_UNIX)
 
     def programs(self):
         return [*(p for host in self.hosts for p in host.programs.values()),

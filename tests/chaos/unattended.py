@@ -106,7 +106,7 @@ class Unattended:
                 time.sleep(1)
                 with suppress(OSError):
                     host = next(h for h in self.site.hosts if h.has_clients)
-                    store_all(self.site.protocol, host, BALLAST[first:first + 2000])
+                    store_all(self.site, host, BALLAST[first:first + 2000])
 
     def summary(self):
         p = self.pool
@@ -136,7 +136,7 @@ class Unattended:
         for host in self.site.hosts:
             keys = key_names(300, f"last{time.monotonic_ns()}")
             try:
-                if not store_all(self.site.protocol, host, keys):
+                if not store_all(self.site, host, keys):
                     return f"writes fail at {host.name}"
                 used = {str(s) for s in self.site.servers if any(self.keys_at(s, keys))}
             except OSError as e:
@@ -182,7 +182,7 @@ class Unattended:
         site = self.site = TwinringSite(Path(self.folder), PROTOCOLS[a.seed % 2])
         site.start(a.build, self.pool_options())
         application = self.application_class()(site, HOT + COLD, self.requests(), self.patience_s())
-        wait_until(lambda: store_all(site.protocol, site.hosts[0], BALLAST), 120, "a full cache")
+        wait_until(lambda: store_all(site, site.hosts[0], BALLAST), 120, "a full cache")
         self.take_status(site.status()["pools"][0])
         self.journal = Journal(site.logs / "journal")
         self.journal.write(f"{site.protocol}; the clock says {time.strftime('%T')}"
