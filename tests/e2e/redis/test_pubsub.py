@@ -127,7 +127,7 @@ def test_no_server_at_all(world):
     server.kill()
     with proxy.raw() as c:
         assert c.resp("SUBSCRIBE", "a") == b"-ERR no server of pool 'p' can be reached\r\n"
-        assert c.resp("PING") == b"+PONG\r\n", "it is not subscribed"
+        assert c.resp("ECHO", "a") == b"$1\r\na\r\n", "it is not subscribed"
 
 
 def test_a_server_that_does_not_allow_it(world):
