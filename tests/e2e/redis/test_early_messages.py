@@ -83,12 +83,16 @@ def test_a_notification_is_kept_too(world):
 
 def test_a_refused_channel_gets_no_message_and_errors_keep_their_order(world):
     site = SlowShard(world)
-    site.slow.call("ACL", "SETUSER", "default", "resetchannels", "&old", "&good")
+    site.slow.call("ACL", "SETUSER", "default", "resetchannels", "&old", "&good", "&mark")
+    other = world.add(site.proxy.raw(timeout=30))
+    assert decode(other.resp("SUBSCRIBE", "mark")) == [b"subscribe", b"mark", 1]
     site.way.down.stall()
     site.client.send(command("SUBSCRIBE", "bad") + command("SUBSCRIBE", "good")
                      + command("SUBSCRIBE") + command("GET", "k"))
     publish(site.fast, "bad", "1")
     publish(site.fast, "good", "2")
+    publish(site.fast, "mark", "3")  # once this arrives, the proxy has read the other two
+    assert decode(other.resp_raw()) == [b"message", b"mark", b"3"]
     site.way.down.flow()
     assert site.client.resp_raw().startswith(b"-NOPERM")
     assert site.read(2) == [[b"subscribe", b"good", 2], [b"message", b"good", b"2"]]
