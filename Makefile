@@ -249,13 +249,16 @@ chaos-mutations: check-build-chaos ## does that test notice when a rule is switc
 
 .PHONY: bench bench-tools
 bench-tools: $(BENCH_TOOLS)
-bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick; a cache's servers die: BENCH=life; with Sentinel: BENCH=failover; with one Redis: BENCH=queues; from 3 to 24 nodes: BENCH=racks; with Redis Cluster: BENCH=resharding; large fleets: BENCH=fleet; the local cache: BENCH=local-cache; memory and large dumps: BENCH=sizes; idle proxies: BENCH=server-load; the gutter's notes: BENCH=missed-writes
+bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick; each feature: BENCH=features; a cache's servers die: BENCH=life; with Sentinel: BENCH=failover; with one Redis: BENCH=queues; from 3 to 24 nodes: BENCH=racks; with Redis Cluster: BENCH=resharding; large fleets: BENCH=fleet; the local cache: BENCH=local-cache; memory and large dumps: BENCH=sizes; idle proxies: BENCH=server-load; the gutter's notes: BENCH=missed-writes
 ifeq ($(firstword $(BENCH)),failover)
 	@$(MAKE) --no-print-directory all
 	@/usr/bin/python3 -B tests/bench/failover.py --build $(B) $(wordlist 2,99,$(BENCH))
 else ifeq ($(firstword $(BENCH)),resharding)
 	@$(MAKE) --no-print-directory all
 	@/usr/bin/python3 -B tests/bench/resharding.py --build $(B) $(wordlist 2,99,$(BENCH))
+else ifeq ($(firstword $(BENCH)),features)
+	@$(MAKE) --no-print-directory all
+	@/usr/bin/python3 -B tests/bench/features.py --build $(B) $(wordlist 2,99,$(BENCH))
 else ifeq ($(firstword $(BENCH)),life)
 	@$(MAKE) --no-print-directory all
 	@/usr/bin/python3 -B tests/bench/life.py --build $(B) $(wordlist 2,99,$(BENCH))

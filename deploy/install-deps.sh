@@ -43,7 +43,7 @@ long="chromium chromium-driver python3-celery python3-rq python3-django-redis ph
 	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev $clang
 	rspamd python3-channels-redis"
 bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace
-	python3-redis zookeeper libzookeeper-java iproute2"
+	python3-redis zookeeper libzookeeper-java iproute2 haproxy openssl"
 alerts="prometheus"
 deb="build-essential debhelper"
 check_deb="$deb debootstrap iproute2 lintian"

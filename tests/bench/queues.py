@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import delay_relay
 from procs import ANY_CPU, Procs, StartError
 from queues_clients import BenchError, Client, Script, Words, run_scripts
 
@@ -73,10 +74,8 @@ class Rig:
         return [str(self.args.build / "twinring-proxy"), "-c", str(path)]
 
     def behind_relay(self, server_port: int) -> int:
-        script = str(Path(__file__).resolve().with_name("delay_relay.py"))
-        return int(self.procs.serve(lambda port: [sys.executable, script, str(port),
-                                                  str(server_port), str(self.args.rtt_ms)],
-                                    ANY_CPU)[1])
+        return int(self.procs.serve(
+            lambda port: delay_relay.argv(port, server_port, self.args.rtt_ms), ANY_CPU)[1])
 
     @contextlib.contextmanager
     def sides(self, is_far: bool = False) -> Iterator[tuple[Side, Side]]:
