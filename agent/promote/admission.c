@@ -71,13 +71,16 @@ static bool is_ahead(const struct server_case *c, const struct copy *primary,
 	       data_position_compare(own, theirs) > 0;
 }
 
-/* True if the instance has no label, and has the data from which the primary has gone on. It is the
- * former primary, or a replica of it. */
+/* True if the instance has no label, and is a former primary or a replica of one. It then has the
+ * replication id from which the primary has gone on. A restart from an AOF loses that id. So it is
+ * also enough that an instance of the ring in force has a progress counter. */
 static bool is_unlabelled_ancestor(const struct server_case *c, const struct copy *primary,
-				   const struct replica_view *v)
+				   const struct copy *copy)
 {
+	const struct replica_view *v = &copy->view;
 	return c->has_record && !c->record.is_doubted && !v->has_label &&
-	       strcmp(v->role.history, primary->view.history_before) == 0;
+	       (strcmp(v->role.history, primary->view.history_before) == 0 ||
+		(copy->is_listed && v->has_progress_key));
 }
 
 bool admission_may_join(const struct server_case *c, const struct copy *primary,
@@ -92,7 +95,7 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 	 * record. The coordinator lets no instance sync from that restarted primary, so no data is
 	 * at risk. And `copy` must join, so that it can be promoted. */
 	const bool leads = !c->has_record || copy_is(primary, c->record.primary.process);
-	const bool is_ancestor = is_unlabelled_ancestor(c, primary, v);
+	const bool is_ancestor = is_unlabelled_ancestor(c, primary, copy);
 	const bool may_be_in_gap =
 	    progress_is_in_gap(c, copy) ||
 	    (is_ancestor && c->record.gap_count > 0 && replica_view_has_data(v));

@@ -240,15 +240,19 @@ START_TEST(test_a_restarted_primary_does_not_go_on_past_keys_without_a_label)
 }
 END_TEST
 
-/* 1: the primary has restarted from older data since. */
+/* Bit 0: the primary has restarted from older data since. Bit 1: the former one, from its AOF. */
 START_TEST(test_a_former_primary_without_a_label_joins)
 {
 	char why[REPORT_WHY_SIZE];
 	wipe(d, 200);
 	d->view.role = (struct redis_role){ .process = "d", .history = "old", .is_master = true };
+	d->view.has_progress_key = false;
 	ck_assert(!admission_may_join(&c, a, d, why));
-	SET(a->view.history_before, "old");
-	if (_i == 1) primary_record_add_gap(&c.record, (struct data_gap){ { 1, 1 }, 2 });
+	if (_i & 2) d->view.has_progress_key = true;
+	else SET(a->view.history_before, "old");
+	if (_i & 1) primary_record_add_gap(&c.record, (struct data_gap){ { 1, 1 }, 2 });
+	ck_assert(admission_may_join(&c, a, d, why) == !(_i & 1));
+	d->is_listed = false;
 	ck_assert(admission_may_join(&c, a, d, why) == (_i == 0));
 }
 END_TEST
@@ -931,7 +935,7 @@ int main(void)
 	tcase_add_loop_test(tc, test_a_follower_without_a_label_needs_every_sign_of_its_data, 0, 7);
 	tcase_add_loop_test(tc, test_a_restarted_primary_does_not_go_on_past_keys_without_a_label,
 			    0, 2);
-	tcase_add_loop_test(tc, test_a_former_primary_without_a_label_joins, 0, 2);
+	tcase_add_loop_test(tc, test_a_former_primary_without_a_label_joins, 0, 4);
 	tcase_add_loop_test(tc, test_nobody_is_promoted_if_writes_could_be_lost, 0, 4);
 	tcase_add_test(tc, test_followers_that_were_cut_in_vain_follow_again);
 	tcase_add_test(tc, test_a_follower_leaves_when_another_one_has_all);
