@@ -24,8 +24,14 @@
  *
  * The coordinator may begin any of these at any time. That covers wrong suspicions, partitions and
  * planned promotions. A proxy writes to any master whose label names its own process, whatever the
- * term: it may be cut off with an old primary. It acknowledges the write when `copies` is 1, or when
- * a replica that is connected to that master has it.
+ * term: it may be cut off with an old primary. It acknowledges the write in one of three ways:
+ *
+ *   message  another process applies the write from its stream. That replica need not be connected
+ *            any more, and the master may have been demoted
+ *   WAIT     later, a connected replica has all that the same process has then
+ *   waiver   `copies` is 1, when the write runs or later
+ *
+ * What is asked later counts only if the process is a master, and has kept its history.
  *
  * With WIPES, the application may delete the label, `copies` and the counter. Proxies go on writing
  * to a master that they have verified, and take a missing `copies` for 2. The record also has the
@@ -47,6 +53,7 @@
  *              links are gone then
  * SAVES        one copy saves a snapshot at any time, and may restart from it later
  * STALLS       one replica stalls: it receives the stream at one time, and applies it at another
+ * CHAINS       once, an instance is made to follow a replica
  * FLUSHES      one replica empties itself for a full copy that fails
  * WIPES        once, a script or an eviction deletes our keys at a primary
  * HOLD, GO_ON  the coordinator has these actions
@@ -135,6 +142,7 @@ byte acknowledged, given_up, begun, restarts, acts;
 byte highest_term = 1;
 /* The write that waits for its copy. */
 byte pending, pending_at, pending_copies;
+bool has_lost_history, has_chained, was_alone;
 
 #define IS_MASTER(n) (node[n].master == (n))
 #ifdef BUG_NOPROCESS
@@ -195,10 +203,10 @@ inline copy_record(to, from)
 
 inline unlink_from(m, r) { node[r].linked = node[r].linked && node[r].master != m }
 
-inline end_wait() { pending = 0; pending_at = 0; pending_copies = 0 }
+inline end_wait() { pending = 0; pending_at = 0; pending_copies = 0; has_lost_history = false }
 
-/* REPLICAOF. The copy's own replicas lose their link, and WAIT ends there. What it has
- * received and not applied is gone. */
+/* REPLICAOF. The copy's own replicas lose their link. What it has received and not
+ * applied is gone. The proxies' connections stay. */
 inline set_master(n, to)
 {
 	if
@@ -209,19 +217,33 @@ inline set_master(n, to)
 		node[n].verified = 0;
 #endif
 		unlink_from(n, 0); unlink_from(n, 1); unlink_from(n, LAST);
-		if :: pending_at == n -> end_wait() :: else fi;
 		if :: stalled == n -> stalled = NOBODY; clear_data(received) :: else fi
 	fi
 }
 
 /* --- proxies and servers --------------------------------------------------------------------- */
 
-#define HAS_PENDING(r) (FOLLOWS(r, pending_at) && (data[r].writes & pending))
-#ifdef BUG_NOWAIT
-#define IS_CONFIRMED true
+#define IS_IN_STEP(r, n) (FOLLOWS(r, n) && data[r].writes == data[n].writes)
+#define HAS_REPLICA(n) (IS_MASTER(n) && (IS_IN_STEP(0, n) || IS_IN_STEP(1, n) || IS_IN_STEP(LAST, n)))
+#define IS_CONNECTED_HERE(r) FOLLOWS(r, pending_at)
+#if defined(BUG_NOWAIT) || defined(BUG_OWN_MESSAGE)
+#define IS_PROVED true
+#elif defined(BUG_WAIT_ANY_HISTORY) || defined(BUG_LATER_MESSAGE)
+#define IS_PROVED HAS_REPLICA(pending_at)
+#elif defined(BUG_WAIT_ANY_PROCESS)
+#define IS_PROVED (!has_lost_history && ANY(HAS_REPLICA))
+#elif defined(BUG_WAIT_SENT_FIRST) || defined(BUG_MESSAGE_BY_BUS)
+#define IS_PROVED (!has_lost_history && ANY(IS_CONNECTED_HERE))
 #else
-#define IS_CONFIRMED (pending_copies == 1 || (pending_copies == 2 && ANY(HAS_PENDING)))
+#define IS_PROVED (!has_lost_history && HAS_REPLICA(pending_at))
 #endif
+#ifdef BUG_WAIVER_ANY_HISTORY
+#define IS_WAIVED (pending_copies == 1 || data[pending_at].copies == 1)
+#else
+#define IS_WAIVED (pending_copies == 1 || \
+		   (!has_lost_history && IS_MASTER(pending_at) && data[pending_at].copies == 1))
+#endif
+#define IS_CONFIRMED (IS_WAIVED || IS_PROVED)
 #ifdef BUG_NOUSERS
 #define MAY_SYNC(r, m) true
 #else
@@ -237,8 +259,11 @@ inline set_master(n, to)
 inline write_at(n)
 {
 	begun < WRITES && SERVING_TERM(n) > 0;
-	pending = BIT(begun); pending_at = n;
+	pending = BIT(begun); pending_at = n; has_lost_history = false;
 	pending_copies = (data[n].copies > 0 -> data[n].copies : MISSING_COPIES);
+#ifdef BUG_WAIVER_READ_FIRST
+	pending_copies = (was_alone -> 1 : pending_copies);
+#endif
 	begun++;
 #ifdef WIPES
 	data[n].offset++;
@@ -266,6 +291,19 @@ inline check_overwrite(r, from)
 	assert(!overwritten)
 }
 
+/* A message is acknowledged as early as it can be. It stands for a later or a lost one, too, because
+ * an acknowledgement only adds to what must be kept. A paused replica delivers none. */
+inline take(r, from)
+{
+	if
+	:: r == pending_at -> has_lost_history = (pending != 0)
+	:: r != pending_at && !node[r].paused && (from.writes & ~data[r].writes & pending) ->
+		acknowledged = acknowledged | pending; end_wait()
+	:: else
+	fi;
+	copy_data(data[r], from)
+}
+
 /* A paused replica applies no stream, but its link may break, and a new full copy begin. */
 inline replicate(r)
 {
@@ -275,7 +313,15 @@ inline replicate(r)
 #ifdef WIPES
 	node[r].lacks_backlog = false; node[r].offsets_differ = false;
 #endif
-	copy_data(data[r], UP(r))
+	take(r, UP(r))
+}
+
+inline chain(r, m)
+{
+	!has_chained && r != m && !IS_MASTER(r) && !IS_MASTER(m) && node[m].linked &&
+	    node[r].master == node[m].master && !(data[r].writes & ~data[m].writes);
+	has_chained = true;
+	set_master(r, m); take(r, data[m])
 }
 
 inline stall(r)
@@ -290,6 +336,7 @@ inline flush(r)
 	!has_flushed && CAN_SYNC(r) && stalled != r;
 	check_overwrite(r, UP(r));
 	has_flushed = true; node[r].linked = false;
+	has_lost_history = has_lost_history || (pending != 0 && r == pending_at);
 	clear_keys(data[r])
 }
 
@@ -314,6 +361,7 @@ inline restart(n)
 		restarts < RESTARTS;
 		restarts++;
 		set_master(n, NOBODY); set_master(n, n);
+		if :: pending_at == n -> has_lost_history = (pending != 0) :: else fi;
 		node[n].process++; node[n].users = 0; node[n].paused = false;
 		old_connections = old_connections & ~BIT(n)
 	};
@@ -342,8 +390,19 @@ proctype world()
 	:: d_step { stall(LAST) }
 	:: d_step {
 		stalled != NOBODY && !node[stalled].paused;
-		copy_data(data[stalled], received); stalled = NOBODY; clear_data(received)
+		take(stalled, received); stalled = NOBODY; clear_data(received)
 	}
+#endif
+#ifdef CHAINS
+	:: d_step { chain(0, 1) }
+	:: d_step { chain(1, 0) }
+	:: d_step { chain(0, 2) }
+	:: d_step { chain(2, 0) }
+	:: d_step { chain(1, 2) }
+	:: d_step { chain(2, 1) }
+#endif
+#ifdef BUG_WAIVER_READ_FIRST
+	:: d_step { data[0].copies == 1 -> was_alone = true }
 #endif
 #ifdef FLUSHES
 	:: atomic { fail_sync(0) }
@@ -723,7 +782,7 @@ inline go_on()
 		assert(!passed_over);
 		if
 		:: my.alone || kept != 0 ->
-			given_up = given_up | (acknowledged & ~had);
+			given_up = given_up | ((acknowledged | pending) & ~had);
 #ifndef BUG_NOGAP
 			my.gap_from = (my.gap_until > 0 && my.gap_from < mark -> my.gap_from : mark);
 			my.gap_until = my.term
