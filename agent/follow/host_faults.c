@@ -47,12 +47,13 @@ static json_t *add_up(struct host_faults *h, uint64_t now_us)
 			json_object_del(h->heard, name);
 		else fault_reports_add(sum, json_object_get(value, "faults"), FAULTS_PER_POOL_MAX);
 	}
-	/* If there are too many pools, first drop those whose only problem is a low hit rate. Such
+	/* If there are too many pools, first drop those that have only a warning. Such
 	 * pools must not displace pools whose requests fail. */
 	json_object_foreach_safe(sum, next, name, value)
 	{
 		if (json_object_size(sum) > REPORTED_POOLS_MAX &&
-		    json_object_get(value, "hit_collapse") != NULL &&
+		    (json_object_get(value, "hit_collapse") != NULL ||
+		     json_object_get(value, "slow_confirmation") != NULL) &&
 		    json_array_size(json_object_get(value, "faults")) == 0)
 			json_object_del(sum, name);
 	}
@@ -111,7 +112,9 @@ static enum difference compare(const json_t *told, json_t *now)
 	if (json_object_size(told) != json_object_size(now)) return DIFFERENCE_FAULTS;
 	json_object_foreach (now, pool, is) {
 		const json_t *was = json_object_get(told, pool);
-		if (!json_equal(json_object_get(was, "faults"), json_object_get(is, "faults")))
+		if (!json_equal(json_object_get(was, "faults"), json_object_get(is, "faults")) ||
+		    out_integer(json_object_get(was, "slow_confirmation"), "since") !=
+			out_integer(json_object_get(is, "slow_confirmation"), "since"))
 			return DIFFERENCE_FAULTS;
 		const json_t *collapse = json_object_get(is, "hit_collapse");
 		if (out_integer(json_object_get(was, "hit_collapse"), "since") !=

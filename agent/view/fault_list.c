@@ -54,7 +54,7 @@ static void add_report(json_t *to, const json_t *report, size_t most)
 	if (percent > out_integer(to, "failed_percent"))
 		json_object_set_new(to, "failed_percent", json_integer(percent));
 	fault_rack_add(to, report);
-	fault_hits_add(to, report, NULL);
+	fault_warnings_add(to, report, NULL);
 	json_array_foreach (json_object_get(report, "faults"), i, fault)
 		if (json_array_size(list) < most) fault_list_add(list, fault);
 }

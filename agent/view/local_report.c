@@ -136,7 +136,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 	origins_add_to(origins, pool->name, out);
 	pool_gutter_add_local(pool, traffic, out);
 	fault_rack_add(out, report);
-	fault_hits_add(out, report, NULL);
+	fault_warnings_add(out, report, NULL);
 	pool_faults_diagnose(&scene, out);
 	json_decref(replicated);
 	json_object_set_new(out, "health", pool_health(out, 0));

@@ -560,6 +560,9 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 	enum parse_result r = PARSE_NEED;
 	if (in.n == 0) return r;
 	switch (asked_first(c)->kind) {
+	case SERVER_PUSHED:
+		if (in.p[0] == '>') c->in.p[c->parsed] = '*'; /* see conn_pass_pushes() */
+		[[fallthrough]];
 	case SERVER_RESP: r = resp_parse(c, in, &out->bytes.n); break;
 	case SERVER_META: r = meta_parse(c, in, &out->bytes.n); break;
 	case SERVER_BINARY: r = binary_parse(c, in, &out->bytes.n); break;
@@ -608,6 +611,7 @@ static bool conn_refused(struct server_conn *c, const struct server_answer *a)
  * connection has failed. */
 static bool conn_pass_pushes(struct server_conn *c)
 {
+	if (c->asked_count > 0 && asked_first(c)->kind == SERVER_PUSHED) return true;
 	while (c->on_push && c->parsed < c->in.n && (c->in_push || c->in.p[c->parsed] == '>')) {
 		struct slice in = { c->in.p + c->parsed, c->in.n - c->parsed }, message = in;
 		/* The codec refuses pushes, which have the form of arrays. */

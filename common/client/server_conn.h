@@ -83,6 +83,7 @@ struct server_peer {
 /* What an answer looks like. */
 enum server_answer_kind {
 	SERVER_RESP,   /* any Redis reply                                                   */
+	SERVER_PUSHED, /* Redis with `on_push`: a pushed message or an error, as for SUBSCRIBE */
 	SERVER_META,   /* memcached: one line, and behind "VA n" n bytes more               */
 	SERVER_LINES,  /* memcached: each line that is "OK", or begins with "key=" or
 			* "STAT ", by itself; then the first other line                     */

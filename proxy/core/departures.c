@@ -9,6 +9,7 @@ struct departed_client {
 	uint32_t client;
 	uint32_t refs;
 	uint64_t given_up_us; /* the client has given up from this time on */
+	bool was_at_once;
 	UT_hash_handle hh;
 };
 
@@ -31,6 +32,7 @@ void departure_begin(struct core *core, uint32_t client, uint64_t waited_us)
 	struct departed_client *d = xcalloc(1, sizeof(*d));
 	d->client = client;
 	d->refs = 1;
+	d->was_at_once = waited_us < AT_ONCE_US;
 	d->given_up_us = waited_us >= GAVE_UP_AFTER_US ? 0 : core_now(core) + HALF_CLOSED_US;
 	HASH_ADD(hh, core->departures, client, sizeof(d->client), d);
 }
@@ -56,7 +58,14 @@ void departure_note_progress(struct core *core, uint32_t client)
 
 void departure_give_up(struct core *core, uint32_t client)
 {
-	departure_get(core, client)->given_up_us = 0;
+	struct departed_client *d = departure_get(core, client);
+	d->given_up_us = 0;
+	d->was_at_once = false;
+}
+
+bool departure_was_at_once(const struct core *core, uint32_t client)
+{
+	return departure_get(core, client)->was_at_once;
 }
 
 bool departure_is_listed(const struct core *core, uint32_t client)

@@ -9,6 +9,9 @@
  * timeout, this client also counts as having given up. The timeout starts at the close, and
  * restarts when the proxy resumes reading the client's input.
  *
+ * A client that closes within AT_ONCE_US of sending has not timed out, and will not send its writes
+ * again. It has left *at once*.
+ *
  * In all functions, `client` is the client's id, which is request.lane.
  *
  * Threads:   the worker's own.
@@ -21,7 +24,7 @@
 
 #include "proxy/core/core.h"
 
-enum { GAVE_UP_AFTER_US = 200000, HALF_CLOSED_US = 1000000 };
+enum { AT_ONCE_US = 10000, GAVE_UP_AFTER_US = 200000, HALF_CLOSED_US = 1000000 };
 
 /* Creates the client's record, with one reference. `waited_us` is the age of the client's oldest
  * unanswered request. */
@@ -38,6 +41,8 @@ void departure_note_progress(struct core *core, uint32_t client);
 void departure_give_up(struct core *core, uint32_t client);
 
 bool departure_is_listed(const struct core *core, uint32_t client);
+/* False once departure_give_up() was called. */
+bool departure_was_at_once(const struct core *core, uint32_t client);
 bool departure_has_given_up(struct core *core, uint32_t client);
 
 static inline bool departure_exists(const struct core *core, uint32_t client)

@@ -97,10 +97,9 @@ enum lane_kind {
 	/* memcached: for requests that a server may need long for (op_info.slow). No other request
 	 * waits behind them, and they get SLOW_REQUEST_MS instead of the pool's `timeout_ms`. */
 	LANE_SLOW,
-	LANE_OWN,    /* Redis: for one client at a time */
-	LANE_BYPASS, /* Redis: past an open WAIT (retry/gate.h) */
-	LANE_LOOK,   /* Redis: for healing's dumps, which must not count as a use of their keys */
-	LANE_SITE,   /* for a rack of another site: server/site_link.h */
+	LANE_OWN,  /* Redis: for one client at a time */
+	LANE_LOOK, /* Redis: for healing's dumps, which must not count as a use of their keys */
+	LANE_SITE, /* for a rack of another site: server/site_link.h */
 };
 
 enum { SLOW_REQUEST_MS = 600000 };
@@ -109,12 +108,13 @@ enum { SLOW_REQUEST_MS = 600000 };
 struct lane_choice {
 	uint8_t dialect; /* of the reply: 2 or 3 */
 	uint8_t kind;	 /* enum lane_kind */
-	/* `distribution: single`: the server's database, for LANE_SHARED and LANE_BYPASS. */
+	/* `distribution: single`: the server's database, for LANE_SHARED. */
 	uint16_t database;
 	uint16_t own : 15; /* LANE_OWN: the number of the lane; LANE_SITE: of the write */
 	/* It looks for an element on behalf of a blocking command. If it takes one that no replica
 	 * confirms, the answer has the reply in `bytes` besides its `err`. */
 	uint16_t is_poll : 1;
+	bool expects_element; /* the poll will probably find one */
 } __attribute__((aligned(8)));
 
 static inline struct lane_choice lane_shared(uint8_t dialect)

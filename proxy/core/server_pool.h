@@ -36,6 +36,11 @@ struct snapshot_life {
 void snapshot_life_ref(struct snapshot_life *life);
 void snapshot_life_unref(struct snapshot_life *life);
 
+struct instance_address {
+	struct net_addr addr;
+	char *host; /* its certificate must have this name */
+};
+
 /* One copy of a server with replicas, as the search has found it: snapshot/searches.h. Or a node of
  * a Redis Cluster: snapshot/cluster_servers.h. */
 struct server_copy {
@@ -48,7 +53,9 @@ struct server_copy {
 	uint64_t term;
 	uint32_t tenure;		 /* from search_state */
 	char history[LABEL_PROCESS_MAX]; /* its master_replid */
-	struct pool_server *replicas;	 /* [replica_count]: those that may be read */
+	struct instance_address *others; /* [other_count]: all listed instances but this one */
+	uint32_t other_count;
+	struct pool_server *replicas; /* [replica_count]: those that may be read */
 	uint32_t replica_count;
 	uint32_t preferred_count;   /* reads try so many of them before the primary */
 	uint32_t replica_dest_base; /* replica i is destination replica_dest_base + i */
@@ -109,10 +116,9 @@ struct pool_server {
 	struct host_name *name; /* all its addresses, up to date; NULL: the host is numeric */
 	uint64_t id;		/* same id: same host and credentials; never reused          */
 	struct stats_server *stats;
-	uint32_t *alarms; /* atomic, the same while `id` is: enum server_alarm; or NULL */
-	uint32_t
-	    *lag_count; /* the same: connections whose WAIT is slow, server/conn/conn_confirm.h */
-	struct pending_list *notes;   /* one reference; NULL: its pool has no gutter */
+	uint32_t *alarms;	    /* atomic, the same while `id` is: enum server_alarm; or NULL */
+	uint32_t *lag_count;	    /* the same: connections that lag, server/conn/conn_confirm.h */
+	struct pending_list *notes; /* one reference; NULL: its pool has no gutter */
 	struct server_outage *outage; /* lives as long as `notes`; NULL without `notes` */
 	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
 	 * NULL. */

@@ -114,6 +114,9 @@ static void look_at_server(const struct server_pool *pool, const struct pool_ser
 	faults_look(state, now, look->now_us, look->wall_ms);
 	log_change(pool->spec->name, stats->name, was, state->fault);
 	if (look->history_us > 0) history_add(stats, look->history_us);
+	if (pool->has_replicas)
+		wait_watch_look(&stats->wait_watch, stats_server_sum(stats, SERVER_copy_messages),
+				stats_server_sum(stats, SERVER_copy_waits), look->wall_ms);
 }
 
 /* Updates the faults for requests that the proxy itself refuses. `is_new` means that the pool's
@@ -256,6 +259,20 @@ static void add_refusals(const struct refusals *refusals, json_t *faults)
 	}
 }
 
+/* Describes the first server whose writes take the slow path. Returns NULL if there is none. */
+static json_t *slow_path_json(const struct server_pool *pool)
+{
+	for (uint32_t i = 0; pool->has_replicas && i < pool->spec->server_count; i++) {
+		const struct stats_server *stats = pool->servers[i].stats;
+		const struct wait_watch *w = &stats->wait_watch;
+		if (w->cause != WAIT_WITHOUT_CAUSE)
+			return json_pack("{s:s, s:s, s:I}", "server", stats->name, "why",
+					 wait_cause_text(w->cause), "since",
+					 (json_int_t)w->since_ms);
+	}
+	return NULL;
+}
+
 json_t *fault_watch_pool(const struct config *config, const struct server_pool *pool)
 {
 	const struct fault_state *own = pool->stats->faults;
@@ -276,14 +293,14 @@ json_t *fault_watch_pool(const struct config *config, const struct server_pool *
 	add_refusals(pool->stats->refusals, faults);
 	const uint32_t percent = faults_percent(own);
 	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
-	json_t *rack = rack_report(config, pool);
+	json_t *rack = rack_report(config, pool), *slow_path = slow_path_json(pool);
 	const struct hit_watch *hits = pool->stats->hit_watch;
-	if (!fails && rack == NULL && !hits->is_collapsed) {
+	if (!fails && rack == NULL && slow_path == NULL && !hits->is_collapsed) {
 		json_decref(faults);
 		return NULL;
 	}
-	json_t *out =
-	    json_pack("{s:i, s:o}", "failed_percent", fails ? (int)percent : 0, "faults", faults);
+	json_t *out = json_pack("{s:i, s:o, s:o*}", "failed_percent", fails ? (int)percent : 0,
+				"faults", faults, "slow_confirmation", slow_path);
 	if (hits->is_collapsed)
 		json_object_set_new(out, "hit_collapse",
 				    json_pack("{s:I, s:i, s:i}", "since",

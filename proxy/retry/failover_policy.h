@@ -8,7 +8,7 @@
  * - A *poll* is a pop that the proxy sends on behalf of a blocking command, such as BLPOP.
  * - A *view* is a worker's snapshot of the topology, together with its connections.
  *
- * The reply to a write is normally delivered only after WAIT has confirmed that a replica has the
+ * The reply to a write is normally delivered only after a replica has confirmed that it has the
  * write too (server/conn/conn_confirm.h). If that confirmation fails:
  * - The request is *held*. The policy asks the current primary whether that primary has the write.
  *   This question is a *write check* (write_check.h). If the primary has the write, the client gets

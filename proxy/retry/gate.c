@@ -13,28 +13,14 @@ static bool is_exempt(const struct dest *d, const struct request *req)
 	       dest_write_extra_us(d) > 0;
 }
 
-struct gate gate_for(const struct dest *d, const struct request *req, bool writes,
-		     const struct conn *in_use)
+struct gate gate_for(const struct dest *d, const struct request *req, bool writes)
 {
 	struct gate gate = { .action = GATE_GO, .via = lane_like(req->via, LANE_SHARED) };
 	gate.conn = dest_conn(d, req->lane, gate.via);
-	if (is_exempt(d, req)) return gate;
-	enum wait_progress wait = conn_confirm_wait(gate.conn);
-	const bool is_on_bypass = in_use != NULL && dest_lane_is_bypass(d, in_use->lane);
-	const bool lags = dest_replica_lags(d);
-	const bool needs_check =
-	    (wait != WAIT_NONE || is_on_bypass || lags) && conn_confirm_needs_check(d, req);
-	if (!needs_check && (wait == WAIT_REACHED || is_on_bypass)) {
-		gate.via.kind = LANE_BYPASS;
-		gate.conn = dest_conn(d, req->lane, gate.via);
-		wait = WAIT_NONE;
-	}
 	const bool is_open = gate.conn != NULL && gate.conn->state == CONN_READY;
 	if (is_open ? !gate.conn->is_responsive : writes) gate.action = GATE_PING;
-	else if (needs_check && writes && (wait != WAIT_NONE || lags))
+	else if (writes && dest_replica_lags(d) && conn_confirm_needs_check(d, req))
 		gate.action = GATE_AWAIT_COPY;
-	else if (!needs_check && wait != WAIT_NONE) gate.action = GATE_AWAIT_REACH;
-	gate.is_stalled =
-	    gate.action == GATE_AWAIT_COPY && (lags || conn_confirm_is_slow(gate.conn));
+	if (gate.action != GATE_GO && is_exempt(d, req)) gate.action = GATE_GO;
 	return gate;
 }

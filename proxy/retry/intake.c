@@ -124,8 +124,8 @@ static bool primary_takes_direct(const struct dest *d, const struct request *req
 	 * - Any write in a pool whose replicas serve reads. The queue keeps later reads from
 	 *   overtaking the write. */
 	if (writes && (d->pool->reads_replicas || outcome_is_pop(req->info))) return false;
-	const struct gate gate = gate_for(d, req, writes, NULL);
-	return gate.action == GATE_GO && gate.conn != NULL && gate.via.kind == LANE_SHARED;
+	const struct gate gate = gate_for(d, req, writes);
+	return gate.action == GATE_GO && gate.conn != NULL;
 }
 
 /* True if the client has queued requests that wait for a primary. The local cache's own reads do
@@ -171,7 +171,6 @@ static struct request *adopt(const struct conn *c, struct request *req)
 static void on_trouble(struct conn *c)
 {
 	uint32_t count = 0;
-	retry_queues_on_wait(c->dest, WAIT_NONE);
 	if (!c->has_direct || c->head == NULL) return;
 	c->has_direct = false;
 	struct request ***links = xcalloc(c->count, sizeof(*links));
@@ -195,7 +194,6 @@ static struct request *on_refusal(struct conn *c, struct request *req)
 const struct retry_hooks retry_hooks = { .take = take,
 					 .on_trouble = on_trouble,
 					 .on_refusal = on_refusal,
-					 .on_wait = retry_queues_on_wait,
 					 .on_held = retry_try_on_held };
 
 void retry_adopt(struct core *core, const struct snapshot_view *old)

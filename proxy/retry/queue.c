@@ -15,8 +15,8 @@ enum {
 	PAUSE_MIN_US = 2000,
 	PAUSE_MAX_US = 50000,
 	/* How often a queue with waiting requests is reviewed. Polling is needed because a write
-	 * may be waiting for a write in another worker, and that worker does not signal when its
-	 * write ends. */
+	 * may be waiting for a write or a late confirmation in another worker, and that worker does
+	 * not signal when these end. */
 	REVIEW_US = 25000,
 };
 
@@ -94,22 +94,6 @@ void retry_queue_pause(struct retry_queue *q)
 	q->next_try_us = core_now(q->core) + q->pause_us;
 }
 
-static void queue_leave_gate(struct retry_queue *q)
-{
-	if (q->is_gated) TAILQ_REMOVE(&q->dest->retries.gated, q, at_gate);
-	q->is_gated = false;
-}
-
-void retry_queues_on_wait(struct dest *d, enum wait_progress progress)
-{
-	struct retry_queue *q = NULL, *next = NULL;
-	TAILQ_FOREACH_SAFE (q, &d->retries.gated, at_gate, next) {
-		if (progress == WAIT_REACHED && !q->awaits_reach) continue;
-		queue_leave_gate(q);
-		queue_mark_due(q);
-	}
-}
-
 /* --- queues -------------------------------------------------------------------------------- */
 
 struct retry_queue *retry_queue_find(const struct core *core, struct retry_key key)
@@ -143,7 +127,6 @@ static void queue_set_dest(struct retry_queue *q, struct dest *d)
 {
 	struct dest *was = q->dest;
 	if (d == was) return;
-	queue_leave_gate(q);
 	if (q->ping != NULL) q->ping->bottom = request_unheeded(q->core);
 	q->ping = NULL;
 	q->dest = d;
@@ -470,10 +453,14 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	/* The client has closed its connection. But that may be only a half-close, after which the
 	 * client still reads replies. So the proxy has to guess whether the client has timed out:
 	 * - If an outage has delayed the request, assume a timeout, and drop the request.
-	 * - If a slow WAIT has delayed a write, assume a timeout too, and drop the write.
+	 * - If the client left at once, keep its writes, as a stalled Redis would. Not its pops.
+	 * - If a slow replica has delayed a write, assume a timeout too, and drop the write.
 	 * - Keep any other read.
 	 * - Drop any other write only if departure_has_given_up() is true. That function guesses
 	 *   from how long the client has waited. */
+	if (!err_is_outage(e->err) && departure_was_at_once(core, req->lane) &&
+	    !outcome_has_pop(req))
+		return false;
 	if (!err_is_outage(e->err) && !(e->writes && e->queue->has_stalled))
 		return e->writes && departure_has_given_up(core, req->lane);
 	departure_give_up(core, req->lane);
@@ -718,25 +705,18 @@ static bool entry_advance(struct retry_entry *e, struct dest *d)
 		return false;
 	queue_set_dest(q, d);
 	if (q->ping != NULL || entry_follows_pending_write(e)) return false;
-	const bool is_in_use =
-	    has_open && q->conn != NULL &&
-	    q->conn == dest_conn(d, q->key.client, lane_like(e->req->via, LANE_BYPASS));
-	const struct gate gate = gate_for(d, e->req, e->writes, is_in_use ? q->conn : NULL);
+	const struct gate gate = gate_for(d, e->req, e->writes);
 	if (has_open && (gate.conn == NULL || gate.conn != q->conn)) return false;
 	if (q->has_early_reads) queue_forget_early_reads(q);
-	queue_leave_gate(q);
 	switch (gate.action) {
 	case GATE_GO: entry_send(e, gate.via); return true;
 	case GATE_PING:
 		if (!has_open) entry_send_ping(e, gate.via);
 		break;
-	case GATE_AWAIT_REACH:
 	case GATE_AWAIT_COPY:
-		q->awaits_reach = gate.action == GATE_AWAIT_REACH;
-		q->delay = q->awaits_reach ? ERR_NO_ANSWER : ERR_NO_COPY;
-		q->is_gated = true;
-		TAILQ_INSERT_TAIL(&d->retries.gated, q, at_gate);
-		q->has_stalled |= gate.is_stalled;
+		q->delay = ERR_NO_COPY;
+		q->has_stalled = true;
+		d->lagged_us = core_now(q->core);
 		break;
 	}
 	return false;

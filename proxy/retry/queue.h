@@ -8,9 +8,7 @@
  * - An *entry* is one request in a queue.
  * - A *try* is a copy of that request. The queue sends only tries, and keeps the original.
  * - A *policy* (struct retry_policy) chooses where a try goes, and interprets the try's answer.
- * - The *gate* (gate.h) holds a try back as long as the server could not run it at once. The usual
- *   cause is Redis's WAIT command, which the proxy sends after writes to confirm that a replica has
- *   them. Redis runs no later request of that connection until the WAIT ends.
+ * - The *gate* (gate.h) holds a try back as long as the server could not run it at once.
  * - A *review* checks all entries of a queue for timeouts, and for clients that have disconnected.
  * - A *view* is a worker's snapshot of the topology, together with its connections.
  *
@@ -105,12 +103,10 @@ struct retry_queue {
 	uint64_t served_us; /* when a request of this queue last succeeded */
 	uint64_t pause_us, next_try_us, next_end_us, timer_us;
 	struct io_timer timer;
-	/* Links the queue into dest.retries.gated, while `is_gated` is set. */
-	TAILQ_ENTRY(retry_queue) at_gate;
 	struct retry_queue *next_due;
-	bool is_gated, awaits_reach, is_due, needs_review, has_early_reads, counts_waits;
-	/* True if the gate has delayed this queue because replicas were slow to confirm writes
-	 * (gate.is_stalled). Cleared whenever `served_us` is set. */
+	bool is_due, needs_review, has_early_reads, counts_waits;
+	/* True if the gate has delayed this queue because replicas were slow to confirm writes.
+	 * Cleared whenever `served_us` is set. */
 	bool has_stalled;
 };
 
@@ -158,8 +154,7 @@ void retry_queue_join(const struct retry_policy *policy, struct retry_key key, s
  * request first. Returns a try, which the caller must put into the connection in place of `req`. */
 struct request *retry_queue_adopt(const struct retry_policy *policy, struct retry_key key,
 				  const struct conn *c, struct request *req);
-/* These implement retry_hooks.on_wait and retry_hooks.on_held. */
-void retry_queues_on_wait(struct dest *d, enum wait_progress progress);
+/* Implements retry_hooks.on_held. */
 void retry_try_on_held(const struct request *try, const struct early_reply *reply);
 
 /* --- for STAGE_CACHE and STAGE_REPLICAS, whose policies send the tries themselves --------- */

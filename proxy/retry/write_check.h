@@ -1,5 +1,5 @@
 /* write_check.h - finds out whether the current primary has a certain write. This is needed when
- * the WAIT that should confirm the write has failed (server/conn/conn_confirm.h).
+ * the write's confirmation has failed (server/conn/conn_confirm.h).
  *
  * A *write check* sends INFO replication and GET twinring:label. The *label* is a key in which the
  * coordinator records the primary's run_id and its *term*, a number that each promotion increments

@@ -119,7 +119,8 @@ void dest_send_direct(struct dest *d, struct request *req)
 		else dest_refuse(d, req);
 		return;
 	}
-	if (req->via.database != 0) database_lanes_reserve(d, req->via.database);
+	if (req->via.database != 0 && req->via.kind != LANE_OWN)
+		database_lanes_reserve(d, req->via.database);
 	uint32_t lane = dest_lane_of(d, req);
 	if (lane >= d->lane_count) dest_add_lanes(d, lane);
 	struct conn *c = d->lanes[lane];

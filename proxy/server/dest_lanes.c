@@ -125,8 +125,7 @@ uint32_t dest_choose_lane(const struct dest *d, uint32_t client, struct lane_cho
 	if (via.kind == LANE_OWN) return dest_own_lane(d, via);
 	if (via.database != 0) return database_lanes_find(d, client, via);
 	if (via.kind == LANE_SLOW) return d->pool->lanes - 1;
-	if (via.kind == LANE_BYPASS) return 2 * n + (via.dialect & 1);
-	if (via.kind == LANE_LOOK) return 2 * (n + 1) + (via.dialect & 1);
+	if (via.kind == LANE_LOOK) return 2 * n + (via.dialect & 1);
 	return client % n + (via.dialect == 3 ? n : 0);
 }
 

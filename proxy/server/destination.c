@@ -4,12 +4,14 @@
 
 #include "common/base/memory.h"
 #include "proxy/server/base/host_name.h"
+#include "proxy/server/base/outcome.h"
 #include "proxy/server/conn/conn.h"
 #include "proxy/server/conn/conn_abandoned.h"
 #include "proxy/server/conn/conn_login.h"
 #include "proxy/server/conn/conn_socket.h"
 #include "proxy/server/conn/late_writes.h"
 #include "proxy/server/site_link.h"
+#include "proxy/shared/pending_writes.h"
 
 static uint32_t no_alarms; /* for a server without any; stays 0 */
 
@@ -25,7 +27,6 @@ struct dest *dest_new(struct core *core, const struct server_pool *pool,
 	d->lanes = d->first_lanes;
 	d->lane_count = pool->lanes;
 	LIST_INIT(&d->quarantine);
-	retry_dest_init(d);
 	dest_health_init(d);
 	dest_update(d, pool, server);
 	return d;
@@ -97,6 +98,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->pool = pool;
 	d->server = server;
 	d->stats = stats;
+	conn_confirm_configure(d);
 	d->alarms = server->alarms ? server->alarms : &no_alarms;
 	d->sees_replies |= pool->counts_results;
 	d->fast_count_max = pool->spec->server_connections == 1 ? pool->spec->inflight_max : 0;
@@ -108,6 +110,9 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->detour = pool->reads_replicas && !is_replica ? DETOUR_READS : DETOUR_NONE;
 	if (d->detour || server->copy || pool->has_local_cache) d->fast_count_max = 0;
 	if (!d->detour && pool->slots) d->detour = DETOUR_SLOTS;
+	const bool is_primary = server->copy && !is_replica && !server->copy->is_lost;
+	d->primary_count_max =
+	    is_primary && !d->detour && !pool->has_local_cache ? pool->spec->inflight_max : 0;
 	if (server->name) dest_follow_name(d);
 	if (was)
 		dest_take_step(
@@ -123,6 +128,7 @@ void dest_retire(struct dest *d, struct snapshot_life *last_snapshot)
 {
 	snapshot_life_ref(last_snapshot);
 	d->last_snapshot = last_snapshot;
+	d->primary_count_max = 0;
 	/* New requests must not overtake these at the next primary. */
 	dest_on_trouble(d);
 }
@@ -134,7 +140,7 @@ void dest_depose(struct dest *d)
 	const uint64_t deadline_us = core_now(d->core) + (may_lie ? 0 : DEPOSED_US);
 	struct conn *c;
 	d->detour = DETOUR_DEPOSED;
-	d->fast_count_max = 0;
+	d->fast_count_max = d->primary_count_max = 0;
 	for (uint32_t i = 0; i < d->lane_count; i++) {
 		c = d->lanes[i];
 		if (c && c->state == CONN_READY && !may_lie) conn_retire(c, DEPOSED_US);
@@ -246,6 +252,23 @@ static __attribute__((noinline)) void dest_send_any(struct dest *d, struct reque
 	dest_send_direct(d, req);
 }
 
+/* While nothing is wrong at a primary, and no client of this worker waits or has left, the rules of
+ * retry/intake.h let all requests but pops go direct. */
+static __attribute__((noinline)) void dest_send_to_primary(struct dest *d, struct request *req)
+{
+	const struct core *core = d->core;
+	const bool is_plain = req->via.kind == LANE_SHARED && req->view && !req->is_retry &&
+			      req->unheard_bytes == 0 && !outcome_is_pop(req->info);
+	struct conn *c = !is_plain		  ? NULL
+			 : req->via.database == 0 ? dest_shared_conn(d, req)
+						  : dest_conn(d, req->lane, req->via);
+	if (c && c->is_responsive && c->count < d->primary_count_max &&
+	    dest_state(d) == DEST_READY && !core->retry.queues && !core->departures &&
+	    dest_alarms(d) == 0 && !dest_replica_lags(d) && !pending_writes_exist())
+		conn_queue_kept(c, req);
+	else dest_send_any(d, req);
+}
+
 /* The usual case needs no stack frame. That saves 1 % of the instructions at pipeline 16. */
 void dest_send(struct dest *d, struct request *req)
 {
@@ -254,5 +277,6 @@ void dest_send(struct dest *d, struct request *req)
 	    req->via.database == 0 && c && c->count < d->fast_count_max &&
 	    (req->unheard_bytes | dest_alarms(d)) == 0)
 		conn_queue(c, req);
+	else if (d->primary_count_max > 0) dest_send_to_primary(d, req);
 	else dest_send_any(d, req);
 }

@@ -110,13 +110,15 @@ static uint64_t primary_hash(const struct search_result *result)
 	const struct found_copy *primary = result->primary;
 	if (primary == NULL) return 0;
 	const struct redis_role *role = &primary->probe.facts.role;
-	const uint64_t seed = hash_text(hash_text(result->term, role->process), role->history);
+	uint64_t seed = hash_text(hash_text(result->term, role->process), role->history);
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		seed = XXH3_64bits_withSeed(&c->addr.ss, c->addr.len, seed);
 	return XXH3_64bits_withSeed(&primary->addr.ss, primary->addr.len, seed);
 }
 
 /* Called with a search's result. A new snapshot can abort a client's WATCH (guards_adopt()), so
- * normally only a change of the primary requests one. If the pool reads from replicas, any change
- * of the result does. */
+ * normally only a change of the primary or of the addresses requests one. If the pool reads from
+ * replicas, any change of the result does. */
 static void on_search(void *ctx, bool has_changed)
 {
 	struct server_search *e = ctx;

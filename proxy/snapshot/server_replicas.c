@@ -23,6 +23,14 @@ void server_replicas_set_primary(struct pool_server *server, const struct search
 	server->copy->term = state->result->term;
 	server->copy->tenure = state->tenure;
 	server->copy->is_lost = state->result->is_lost;
+	for (const struct found_copy *c = state->result->copies; c != NULL; c = c->next) {
+		struct server_copy *primary = server->copy;
+		if (c == state->result->primary) continue;
+		primary->others = xreallocarray(primary->others, primary->other_count + 1,
+						sizeof(*primary->others));
+		primary->others[primary->other_count++] =
+		    (struct instance_address){ c->addr, xstrdup(c->spec.endpoint.host) };
+	}
 }
 
 static bool is_in_rack(const struct found_copy *copy, const char *rack)
@@ -89,6 +97,8 @@ void server_replicas_fini(struct pool_server *server, struct identities *identit
 		free(copy->replicas[i].copy->host);
 		free(copy->replicas[i].copy);
 	}
+	for (uint32_t i = 0; i < copy->other_count; i++) free(copy->others[i].host);
+	free(copy->others);
 	free(copy->replicas);
 	free(copy->host);
 	free(copy);

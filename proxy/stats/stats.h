@@ -14,6 +14,7 @@
 #include "common/base/metric.h"
 #include "common/base/memory.h"
 #include "proxy/stats/mcrouter.h"
+#include "proxy/stats/wait_watch.h"
 
 /* clang-format off */
 enum pool_metric {
@@ -143,6 +144,7 @@ struct stats_server {
 	struct history *history; /* main only: history.h; NULL: no request yet */
 	struct recent *recent;	 /* main only: recent.h */
 	struct slowness slowness; /* main only */
+	struct wait_watch wait_watch;
 };
 
 struct stats {

@@ -6,29 +6,14 @@
 
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/fake_redis.h"
 
-#define READONLY    "-READONLY You can't write against a read only replica.\r\n"
-#define NOREPLICAS  "-NOREPLICAS Not enough good replicas to write.\r\n"
-#define UNBLOCKED   "-UNBLOCKED force unblock from blocking operation, instance state changed\r\n"
 #define UNCONFIRMED "-UNCONFIRMED written to 1 of 2 copies\r\n"
 #define TIMEOUT	    "    timeout_ms: 1000\n"
 #define NO_TIMEOUT  "    timeout_ms: 0\n"
 
-enum { NOBODY = -1, COMMANDS_MAX = 8 };
+enum { NOBODY = -1 };
 
-/* A Redis that answers the proxy's own commands by itself. A test answers those of clients. */
-struct copy {
-	const char *process, *history;
-	struct label label;
-	bool is_replica, lacks_replica, ends_wait;
-	bool holds_wait, is_alone, is_silent;
-	struct scratch log; /* the commands of clients, with '|' behind each */
-	const char *replies[COMMANDS_MAX];
-	uint32_t next_reply;
-};
-
-static struct copy copies[2];
 static int primary;
 static const char *options;
 static bool is_coordinated, is_lost;
@@ -52,110 +37,10 @@ static void edit_server(struct pool_server *server)
 		server->addr.len = 0;
 		return;
 	}
-	copy->term = copies[primary].label.term;
-	snprintf(copy->process, sizeof(copy->process), "%s", copies[primary].process);
-	snprintf(copy->history, sizeof(copy->history), "%s", copies[primary].history);
+	copy->term = instances[primary].label.term;
+	snprintf(copy->process, sizeof(copy->process), "%s", instances[primary].process);
+	snprintf(copy->history, sizeof(copy->history), "%s", instances[primary].history);
 }
-
-static void put_reply_to_info(const struct copy *c, struct scratch *out)
-{
-	struct scratch text = { 0 };
-	scratch_printf(&text, "run_id:%s\r\nrole:%s\r\nmaster_replid:%s\r\n", c->process,
-		       c->is_replica ? "slave" : "master", c->history);
-	resp_put_bulk(out, scratch_slice(&text));
-	scratch_fini(&text);
-}
-
-/* False: it is a client's command. */
-static bool put_own_reply(struct copy *c, const char *line, struct scratch *out)
-{
-	struct scratch text = { 0 };
-	if (strncmp(line, "INFO", 4) == 0) {
-		put_reply_to_info(c, out);
-	} else if (strcmp(line, "GET twinring:label") == 0) {
-		label_print(&c->label, &text);
-		resp_put_bulk(out, scratch_slice(&text));
-	} else if (strcmp(line, "GET twinring:copies") == 0) {
-		scratch_puts(out, slice_of(c->is_alone ? "$1\r\n1\r\n" : "$1\r\n2\r\n"));
-	} else if (strcmp(line, "INCR twinring:progress") == 0) {
-		scratch_puts(out, slice_of(c->is_replica ? READONLY : ":7\r\n"));
-	} else if (strncmp(line, "WAIT", 4) == 0) {
-		const char *count = c->lacks_replica ? ":0\r\n" : ":1\r\n";
-		if (c->is_replica) count = "-ERR WAIT cannot be used with replica instances.\r\n";
-		if (!c->holds_wait) scratch_puts(out, slice_of(c->ends_wait ? UNBLOCKED : count));
-	} else if (strncmp(line, "CLIENT", 6) == 0 || strncmp(line, "PUBLISH", 7) == 0) {
-		scratch_puts(out, SLICE(":1\r\n"));
-	} else if (strcmp(line, "PING") == 0) {
-		scratch_puts(out, SLICE("+PONG\r\n"));
-	} else {
-		return false;
-	}
-	scratch_fini(&text);
-	return true;
-}
-
-/* Answer what the connection has sent. It stops at a command for which no reply is ready. */
-static void serve_connection(struct copy *c, struct sock *s)
-{
-	while (!s->closed && !c->is_silent && s->out_n > 0) {
-		struct scratch line = { 0 }, reply = { 0 };
-		struct slice rest = { s->out, s->out_n };
-		const struct slice command = resp_next_value(&rest);
-		size_t head = 0;
-		uint64_t count = 0;
-		ck_assert(resp_array(command, &head, &count) && count > 0);
-		for (rest = (struct slice){ command.p + head, command.n - head }; count > 0;
-		     count--) {
-			scratch_puts(&line, resp_text(resp_next_value(&rest)));
-			scratch_put(&line, count > 1 ? " " : "", 1);
-		}
-		if (line.p == NULL) abort();
-		if (!put_own_reply(c, line.p, &reply) && c->replies[c->next_reply] != NULL) {
-			scratch_printf(&c->log, "%s|", line.p);
-			scratch_puts(&reply, slice_of(c->replies[c->next_reply++]));
-		}
-		/* A WAIT that fails takes time. */
-		const bool goes_on =
-		    reply.n > 0 && !((c->ends_wait || c->lacks_replica) && line.p[0] == 'W');
-		if (reply.n > 0) sock_take(s, command.n);
-		if (reply.n > 0) sim_send_bytes(s, reply.p, reply.n);
-		scratch_fini(&line);
-		scratch_fini(&reply);
-		if (!goes_on) return;
-	}
-}
-
-static void serve(uint32_t index)
-{
-	for (uint32_t n = 0; n < fake_connection_count(SIM_PORT + index); n++)
-		serve_connection(&copies[index], fake_connection(SIM_PORT + index, n));
-}
-
-static void pass_ms(uint32_t ms)
-{
-	for (uint32_t i = 0; i < ms; i++) {
-		sim_pass_ms(1);
-		serve(0);
-		serve(1);
-	}
-}
-
-/* The next commands of clients get these replies. */
-#define replies(index, ...) set_replies(index, (const char *[COMMANDS_MAX]){ __VA_ARGS__ })
-
-static void set_replies(uint32_t index, const char *const *list)
-{
-	memcpy((void *)copies[index].replies, (const void *)list, sizeof(copies[index].replies));
-	copies[index].next_reply = 0;
-}
-
-/* Since the last look, this copy has answered exactly these commands of clients. */
-#define answered(index, commands)                                \
-	do {                                                     \
-		scratch_put(&copies[index].log, "", 1);          \
-		ck_assert_str_eq(copies[index].log.p, commands); \
-		scratch_clear(&copies[index].log);               \
-	} while (0)
 
 static void find(int index)
 {
@@ -165,10 +50,10 @@ static void find(int index)
 
 static void set_label(uint32_t index, uint64_t term)
 {
-	struct label *l = &copies[index].label;
+	struct label *l = &instances[index].label;
 	*l = (struct label){ .pool = "p", .server = "s0", .term = term };
-	snprintf(l->process, sizeof(l->process), "%s", copies[index].process);
-	copies[index].is_replica = copies[index].lacks_replica = false;
+	snprintf(l->process, sizeof(l->process), "%s", instances[index].process);
+	instances[index].is_replica = instances[index].lacks_replica = false;
 }
 
 static void promote(void)
@@ -180,16 +65,15 @@ static void promote(void)
 static void promote_as_planned(uint64_t since)
 {
 	set_label(1, 7);
-	snprintf(copies[1].label.heir_of, LABEL_PROCESS_MAX, "old");
-	copies[1].label.heir_since = since;
+	snprintf(instances[1].label.heir_of, LABEL_PROCESS_MAX, "old");
+	instances[1].label.heir_since = since;
 	find(1);
 }
 
 /* The client has a working connection to the primary of term 5. */
 static struct sock *start_with(const char *pool_options, bool has_coordinator)
 {
-	copies[0] = (struct copy){ .process = "old", .history = "aaaa" };
-	copies[1] = (struct copy){ .process = "new", .history = "bbbb" };
+	fake_redis_start();
 	set_label(0, 5);
 	options = pool_options;
 	is_coordinated = has_coordinator;
@@ -216,8 +100,7 @@ static struct sock *start(const char *pool_options)
 static void stop_now(void)
 {
 	sim_stop();
-	scratch_fini(&copies[0].log);
-	scratch_fini(&copies[1].log);
+	fake_redis_stop();
 }
 
 static void stop(void)
@@ -243,13 +126,13 @@ static void end_stream(struct sock *client)
 	sim_send_bytes(client, "", 0);
 }
 
-/* `c` has written, and the replica does not confirm that. */
+/* `c` has written, and the replica has not confirmed that for 200 ms. */
 static void stall_replica(struct sock *c)
 {
-	copies[0].holds_wait = true;
+	instances[0].holds_wait = true;
 	replies(0, "+OK\r\n");
 	sim_send(c, "SET first 1\r\n");
-	pass_ms(1);
+	pass_ms(202);
 	answered(0, "SET first 1|");
 }
 
@@ -297,7 +180,7 @@ END_TEST
 START_TEST(a_read_behind_a_refused_write_runs_again)
 {
 	struct sock *c = start(NO_TIMEOUT);
-	copies[0].is_replica = true;
+	instances[0].is_replica = true;
 	replies(0, READONLY, "$3\r\nold\r\n");
 	sim_send(c, "SET k new\r\nGET k\r\n");
 	pass_ms(1);
@@ -331,7 +214,7 @@ START_TEST(a_new_request_does_not_overtake_one_at_the_old_primary)
 	replies(1, "+OK\r\n", "+OK\r\n");
 	pass_ms(100);
 	answered(1, "");
-	copies[0].is_replica = true;
+	instances[0].is_replica = true;
 	replies(0, READONLY);
 	pass_ms(20);
 	answered(1, "SET k 1|SET k 2|");
@@ -441,7 +324,7 @@ END_TEST
 START_TEST(the_worker_ends_while_requests_wait_and_are_held)
 {
 	struct sock *c = start(NO_TIMEOUT), *other = sim_client();
-	copies[0].lacks_replica = true;
+	instances[0].lacks_replica = true;
 	replies(0, "$3\r\njob\r\n", NOREPLICAS);
 	sim_send(c, "LPOP q\r\nSET k 1\r\n");
 	serve(0);
@@ -458,7 +341,7 @@ END_TEST
 static struct sock *start_unchecked(const char *command, const char *reply)
 {
 	struct sock *c = start(TIMEOUT);
-	copies[0].is_replica = true;
+	instances[0].is_replica = true;
 	replies(0, reply);
 	sim_send(c, "%s\r\n", command);
 	pass_ms(100);
@@ -471,16 +354,17 @@ START_TEST(the_heir_confirms_a_write_of_the_old_primary)
 {
 	struct sock *c = start(TIMEOUT);
 	sim_send(c, "INCR n\r\n");
-	sock_take(sim_server(0), sim_server(0)->out_n);
-	sim_send(sim_server(0), ":1\r\n");
-	if (_i == 0) sim_send(sim_server(0), "$1\r\n2\r\n" READONLY);
+	struct sock *shared = fake_connection(SIM_PORT, 0);
+	sock_take(shared, shared->out_n);
+	sim_send(shared, ":1\r\n");
+	if (_i == 0) sim_send(shared, READONLY);
 	kill_primary();
 	promote_as_planned(5);
-	copies[1].lacks_replica = true;
+	instances[1].lacks_replica = true;
 	replies(1, ":2\r\n");
 	pass_ms(100);
 	sim_expect(c, "%s", "");
-	copies[1].lacks_replica = false;
+	instances[1].lacks_replica = false;
 	pass_ms(100);
 	sim_expect(c, ":1\r\n");
 	answered(1, "");
@@ -497,7 +381,7 @@ START_TEST(another_primary_confirms_nothing_and_gets_no_element)
 	if (_i == 0) promote();
 	if (_i == 1) promote_as_planned(6);
 	if (_i == 2) {
-		copies[0].history = "cccc";
+		instances[0].history = "cccc";
 		set_label(0, 7);
 	}
 	answered(0, "LPOP q|");
@@ -521,12 +405,14 @@ START_TEST(a_pop_is_delivered_only_if_its_primary_died_right_after_the_reply)
 	const enum pop_story story = (enum pop_story)(_i / 4);
 	const bool blocks = _i & 1, is_delivered = story == CRASH || story == HOST_DIES;
 	struct sock *c = start_with("    timeout_ms: 5000\n", _i & 2);
-	copies[0].holds_wait = story != NO_REPLICA;
-	copies[0].lacks_replica = true;
+	instances[0].holds_wait = story != NO_REPLICA;
+	instances[0].lacks_replica = true;
 	sim_send(c, blocks ? "BLPOP q 0\r\n" : "LPOP q\r\n");
 	if (story == LATE_REPLY) pass_ms(3000);
 	replies(0, "$3\r\njob\r\n");
-	pass_ms(story == CRASH_AFTER_A_SLOW_WAIT ? 500 : story == HOST_DIES ? 3000 : 5);
+	pass_ms(story == CRASH_AFTER_A_SLOW_WAIT ? 500 : story == NO_REPLICA ? 250 : 5);
+	instances[0].is_silent = story == HOST_DIES;
+	if (story == HOST_DIES) pass_ms(3000);
 	if (story != HOST_DIES) kill_primary();
 	promote();
 	replies(1, ":1\r\n");
@@ -542,28 +428,10 @@ END_TEST
 START_TEST(a_switchover_that_is_undone_confirms_the_write)
 {
 	struct sock *c = start_unchecked("INCR n", ":1\r\n");
-	copies[0].history = "cccc\r\nmaster_replid2:aaaa";
+	instances[0].history = "cccc\r\nmaster_replid2:aaaa";
 	set_label(0, 7);
 	pass_ms(100);
 	sim_expect(c, ":1\r\n");
-	stop();
-}
-END_TEST
-
-START_TEST(a_write_behind_a_wait_that_the_demotion_ends_has_not_run)
-{
-	struct sock *c = start(NO_TIMEOUT);
-	replies(0, ":1\r\n");
-	copies[0].ends_wait = true;
-	sim_send(c, "INCR a\r\n");
-	sim_send(c, "INCR b\r\n");
-	serve(0);
-	kill_primary();
-	promote_as_planned(5);
-	replies(1, ":2\r\n");
-	pass_ms(20);
-	answered(1, "INCR b|");
-	sim_expect(c, ":1\r\n:2\r\n");
 	stop();
 }
 END_TEST
@@ -619,12 +487,12 @@ END_TEST
 START_TEST(a_pop_is_delivered_when_the_replica_is_back)
 {
 	struct sock *c = start(NO_TIMEOUT);
-	copies[0].lacks_replica = true;
+	instances[0].lacks_replica = true;
 	replies(0, "$3\r\njob\r\n", ":1\r\n");
 	sim_send(c, _i ? "BLPOP q 1\r\n" : "LPOP q\r\n");
 	pass_ms(3000);
 	sim_expect(c, "%s", "");
-	copies[0].lacks_replica = false;
+	instances[0].lacks_replica = false;
 	pass_ms(100);
 	sim_expect(c, "%s$3\r\njob\r\n", _i ? "*2\r\n$1\r\nq\r\n" : "");
 	ck_assert_uint_eq(sim_pool_metric(POOL_put_back), 0);
@@ -649,15 +517,15 @@ END_TEST
 START_TEST(without_a_coordinator_an_element_goes_back_to_the_same_primary_only)
 {
 	struct sock *c = start_with(TIMEOUT, false);
-	copies[0].lacks_replica = true;
+	instances[0].lacks_replica = true;
 	replies(0, "$3\r\njob\r\n", _i ? NOREPLICAS : ":1\r\n");
 	sim_send(c, "LPOP q\r\n");
-	pass_ms(20);
+	pass_ms(600);
 	sim_expect(c, UNCONFIRMED);
 	answered(0, "LPOP q|lpush q job|");
 	promote();
 	replies(1, ":1\r\n");
-	pass_ms(300);
+	pass_ms(1100);
 	answered(1, "");
 	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), (uint64_t)_i);
 	stop();
@@ -681,17 +549,16 @@ END_TEST
 
 /* --- the gate ------------------------------------------------------------------------------ */
 
-START_TEST(a_write_waits_in_the_proxy_while_a_wait_is_open)
+START_TEST(a_write_waits_in_the_proxy_while_a_confirmation_is_late)
 {
-	struct sock *c = start(TIMEOUT), *other = sim_client(), *shared = sim_server(0);
+	struct sock *c = start(TIMEOUT), *other = sim_client();
 	stall_replica(c);
-	const size_t sent = shared->out_n;
+	replies(0, "+OK\r\n", "+OK\r\n");
 	sim_send(other, "SET a 1\r\nSET b 1\r\n");
 	pass_ms(100);
-	ck_assert_uint_eq(shared->out_n, sent);
-	copies[0].holds_wait = false;
-	replies(0, "+OK\r\n", "+OK\r\n");
-	pass_ms(1);
+	answered(0, "");
+	instances[0].holds_wait = false;
+	pass_ms(30);
 	answered(0, "SET a 1|SET b 1|");
 	sim_expect(other, "+OK\r\n+OK\r\n");
 	ck_assert_uint_eq(sim_server_metric(0, SERVER_primary_waits), 0);
@@ -702,7 +569,7 @@ END_TEST
 START_TEST(reads_pass_the_wait_of_another_client)
 {
 	struct sock *c = start(TIMEOUT), *early = sim_client(), *late = sim_client();
-	copies[0].holds_wait = true;
+	instances[0].holds_wait = true;
 	replies(0, "+OK\r\n", ":1\r\n", ":2\r\n");
 	sim_feed(c, "SET k 1\r\n");
 	sim_send(early, "LLEN a\r\n");
@@ -713,23 +580,7 @@ START_TEST(reads_pass_the_wait_of_another_client)
 	answered(0, "SET k 1|LLEN a|LLEN b|");
 	sim_expect(late, ":2\r\n");
 	sim_expect(c, "%s", "");
-	copies[0].holds_wait = false;
-	stop();
-}
-END_TEST
-
-START_TEST(a_client_keeps_its_order_around_the_bypass)
-{
-	struct sock *c = start(TIMEOUT), *other = sim_client(), *shared = sim_server(0);
-	stall_replica(c);
-	sim_send(other, "LLEN a\r\nSET a 1\r\nSTRLEN a\r\n");
-	copies[0].holds_wait = false;
-	serve_connection(&copies[0], shared);
-	ck_assert_msg(shared->out_n == 0, "the write has passed the read");
-	replies(0, ":0\r\n", "+OK\r\n", ":1\r\n");
-	pass_ms(5);
-	answered(0, "LLEN a|SET a 1|STRLEN a|");
-	sim_expect(other, ":0\r\n+OK\r\n:1\r\n");
+	instances[0].holds_wait = false;
 	stop();
 }
 END_TEST
@@ -741,10 +592,9 @@ START_TEST(a_confirmed_read_does_not_pass_a_wait)
 	stall_replica(c);
 	replies(0, ":1\r\n");
 	sim_send(reader, "LLEN a\r\n");
-	sim_pass_ms(100);
-	ck_assert_uint_eq(fake_connection_count(SIM_PORT), 1);
+	pass_ms(100);
 	sim_expect(reader, "%s", "");
-	copies[0].holds_wait = false;
+	instances[0].holds_wait = false;
 	pass_ms(2);
 	sim_expect(reader, ":1\r\n");
 	stop();
@@ -754,15 +604,15 @@ END_TEST
 START_TEST(no_write_is_sent_until_a_silent_replica_is_given_up)
 {
 	struct sock *c = start(NO_TIMEOUT), *other = sim_client();
-	copies[0].lacks_replica = true;
+	instances[0].lacks_replica = true;
 	replies(0, ":1\r\n", ":2\r\n");
 	sim_send(c, "INCR a\r\n");
-	pass_ms(10);
+	pass_ms(210);
 	sim_send(other, "INCR b\r\n");
 	pass_ms(3000);
 	answered(0, "INCR a|");
-	copies[0].lacks_replica = false;
-	copies[0].is_alone = true;
+	instances[0].lacks_replica = false;
+	instances[0].is_alone = true;
 	pass_ms(100);
 	sim_expect(c, ":1\r\n");
 	sim_expect(other, ":2\r\n");
@@ -774,15 +624,15 @@ END_TEST
 START_TEST(no_write_is_sent_to_a_silent_primary)
 {
 	struct sock *c = start(NO_TIMEOUT), *writer = sim_client();
-	copies[0].is_silent = true;
-	if (_i == 1) end_stream(sim_server(0));
+	instances[0].is_silent = true;
+	if (_i == 1) end_stream(fake_connection(SIM_PORT, 0));
 	sim_send(c, "LLEN a\r\n");
 	pass_ms(300);
 	sim_send(writer, "INCR n\r\n");
 	pass_ms(300);
 	end_stream(writer);
 	sim_take_line(writer, "-TRYAGAIN");
-	copies[0].is_silent = false;
+	instances[0].is_silent = false;
 	replies(0, ":0\r\n", ":1\r\n");
 	pass_ms(100);
 	answered(0, "LLEN a|");
@@ -805,7 +655,7 @@ static const struct {
 START_TEST(a_read_that_may_run_long_does_not_follow_a_silent_primary)
 {
 	struct sock *c = start(NO_TIMEOUT);
-	copies[0].is_silent = true;
+	instances[0].is_silent = true;
 	sim_send(c, "%s\r\n", silent_reads[_i].read);
 	pass_ms(3000);
 	promote();
@@ -820,13 +670,13 @@ END_TEST
 START_TEST(a_read_that_has_silenced_two_primaries_fails)
 {
 	struct sock *c = start("    timeout_ms: 30000\n");
-	copies[0].is_silent = true;
+	instances[0].is_silent = true;
 	sim_send(c, "HGETALL h\r\n");
 	pass_ms(1000);
 	promote();
 	pass_ms(2000);
 	ck_assert_uint_gt(sim_server(1)->out_n, 0);
-	copies[0].is_silent = false;
+	instances[0].is_silent = false;
 	set_label(0, 9);
 	find(0);
 	replies(0, "*0\r\n");
@@ -841,11 +691,11 @@ END_TEST
 START_TEST(no_request_waits_for_a_server_that_is_lost)
 {
 	struct sock *c = start(NO_TIMEOUT);
-	copies[0].is_silent = is_lost = true;
+	instances[0].is_silent = is_lost = true;
 	find(_i ? NOBODY : 0);
 	sim_send(c, "GET k\r\nSET k 1\r\nWATCH k\r\n");
 	for (int i = 0; i < 3; i++) sim_take_line(c, "-TRYAGAIN");
-	copies[0].is_silent = is_lost = false;
+	instances[0].is_silent = is_lost = false;
 	find(0);
 	replies(0, "+OK\r\n");
 	sim_send(c, "SET k 2\r\n");
@@ -873,13 +723,33 @@ START_TEST(a_client_that_only_shuts_its_side_gets_all_answers)
 	feed_writes(nc, WRITES);
 	end_stream(nc);
 	pass_ms(100);
-	copies[0].holds_wait = false;
+	instances[0].holds_wait = false;
 	for (int i = 0; i < WRITES && !nc->shut && !nc->closed; i++) {
 		replies(0, ":1\r\n", ":1\r\n", ":1\r\n");
 		pass_ms(i % 2); /* longer than HALF_CLOSED_US in all */
 		serve(0);
 	}
 	ck_assert_uint_eq(nc->out_n, WRITES * strlen(":1\r\n"));
+	stop();
+}
+END_TEST
+
+/* _i: 0 the replica is slow, 1 the primary stalls. */
+START_TEST(a_client_that_sends_and_closes_has_its_write_run_after_a_stall)
+{
+	struct sock *c = start("    timeout_ms: 20000\n"), *gone = sim_client();
+	if (_i == 0) stall_replica(c);
+	else sim_send(c, "LLEN a\r\n");
+	instances[0].is_silent = _i == 1;
+	pass_ms(300);
+	replies(0, ":1\r\n", ":1\r\n");
+	sim_send(gone, "INCR n\r\n");
+	end_stream(gone);
+	pass_ms(3000);
+	answered(0, "");
+	instances[0].is_silent = instances[0].holds_wait = false;
+	pass_ms(50);
+	answered(0, _i == 0 ? "INCR n|" : "LLEN a|INCR n|");
 	stop();
 }
 END_TEST
@@ -904,13 +774,13 @@ END_TEST
 START_TEST(the_rest_of_an_abandoned_pipeline_does_not_run)
 {
 	struct sock *c = start(NO_TIMEOUT);
-	copies[0].is_silent = true;
+	instances[0].is_silent = true;
 	feed_writes(c, 30000);
 	pass_ms(300);
 	ck_assert_msg(c->in_at == c->in_n, "the end of the stream could not arrive");
 	const uint64_t sent = sim_server_metric(0, SERVER_request_bytes);
 	end_stream(c);
-	copies[0].is_silent = false;
+	instances[0].is_silent = false;
 	for (int i = 0; i < 100; i++) {
 		replies(0, ":1\r\n", ":1\r\n", ":1\r\n");
 		pass_ms(1);
@@ -928,7 +798,7 @@ START_TEST(a_blocking_command_takes_nothing_for_a_client_that_has_left)
 	sim_send(worker, _i ? "BLPOP q 0\r\n" : "XREADGROUP GROUP g c BLOCK 0 STREAMS s >\r\n");
 	pass_ms(10);
 	end_stream(worker);
-	copies[0].holds_wait = false;
+	instances[0].holds_wait = false;
 	replies(0, "*-1\r\n");
 	pass_ms(100);
 	answered(0, "");
@@ -940,13 +810,13 @@ END_TEST
 START_TEST(a_pop_is_put_back_if_its_client_gives_up)
 {
 	struct sock *c = start(NO_TIMEOUT);
-	copies[0].holds_wait = true;
+	instances[0].holds_wait = true;
 	replies(0, "$3\r\njob\r\n");
 	sim_send(c, "LPOP q\r\n");
 	pass_ms(_i == 0 ? 300 : 100);
 	end_stream(c);
 	pass_ms(_i == 0 ? 0 : 200);
-	copies[0].holds_wait = false;
+	instances[0].holds_wait = false;
 	replies(0, ":1\r\n");
 	pass_ms(10);
 	answered(0, "LPOP q|lpush q job|");
@@ -986,9 +856,9 @@ START_TEST(clients_that_write_one_key_and_close_do_not_wait_for_each_other)
 		pass_ms(1);
 	}
 	pass_ms(100);
-	copies[0].holds_wait = false;
+	instances[0].holds_wait = false;
 	replies(0, ":1\r\n", ":2\r\n", ":3\r\n", ":4\r\n", ":5\r\n", ":6\r\n");
-	pass_ms(10);
+	pass_ms(30);
 	answered(0, "INCR n|INCR n|INCR n|INCR n|INCR n|INCR n|");
 	stop();
 }
@@ -1001,23 +871,23 @@ START_TEST(a_write_waits_for_an_abandoned_one_at_a_silent_primary)
 	struct sock *gone = start(_i == 0 ? NO_TIMEOUT "    server_connections: 2\n"
 					  : TIMEOUT "    server_connections: 2\n");
 	struct sock *c = sim_client();
-	struct sock *first = sim_server(0);
+	struct sock *first = fake_connection(SIM_PORT, 0);
 	replies(0, "+OK\r\n");
 	sim_send(c, "SET other 1\r\n");
 	pass_ms(3);
 	answered(0, "SET other 1|");
 	struct sock *second = sim_server(0);
 	ck_assert_ptr_ne(first, second);
-	copies[0].is_silent = true;
+	instances[0].is_silent = true;
 	sim_send(gone, "SET k old\r\n");
 	pass_ms(_i == 0 ? 300 : 1100);
 	if (_i == 0) end_stream(gone);
 	else sim_take_line(gone, "-UNCONFIRMED");
 	sim_send(c, "SET k new\r\n");
 	pass_ms(300);
-	copies[0].is_silent = false;
+	instances[0].is_silent = false;
 	replies(0, "+OK\r\n", "+OK\r\n");
-	serve_connection(&copies[0], second);
+	serve_connection(&instances[0], second);
 	pass_ms(50);
 	answered(0, "SET k old|SET k new|");
 	stop();
@@ -1027,7 +897,7 @@ END_TEST
 START_TEST(a_late_write_holds_up_no_write_at_the_next_primary)
 {
 	struct sock *late = start(TIMEOUT), *c = sim_client();
-	copies[0].is_silent = true;
+	instances[0].is_silent = true;
 	sim_send(late, "SET k old\r\n");
 	pass_ms(1100);
 	sim_take_line(late, "-UNCONFIRMED");
@@ -1048,7 +918,7 @@ START_TEST(a_short_timeout_drops_a_write_that_waits_for_a_slow_replica)
 	pass_ms(100);
 	end_stream(gone);
 	pass_ms(300);
-	copies[0].holds_wait = false;
+	instances[0].holds_wait = false;
 	replies(0, "+OK\r\n");
 	pass_ms(50);
 	answered(0, "");
@@ -1091,7 +961,6 @@ int main(void)
 			    4 * POP_STORIES);
 	tcase_add_loop_test(t, another_primary_confirms_nothing_and_gets_no_element, 0, 3);
 	tcase_add_test(t, a_switchover_that_is_undone_confirms_the_write);
-	tcase_add_test(t, a_write_behind_a_wait_that_the_demotion_ends_has_not_run);
 	tcase_add_loop_test(t, a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir, 0,
 			    sizeof(pops) / sizeof(pops[0]));
 	tcase_add_test(t, an_element_waits_for_its_proof_for_an_hour);
@@ -1100,9 +969,8 @@ int main(void)
 	tcase_add_loop_test(t, without_a_coordinator_an_element_goes_back_to_the_same_primary_only,
 			    0, 2);
 	tcase_add_test(t, a_blocking_pop_whose_time_ends_in_a_promotion_gets_no_error);
-	tcase_add_test(t, a_write_waits_in_the_proxy_while_a_wait_is_open);
+	tcase_add_test(t, a_write_waits_in_the_proxy_while_a_confirmation_is_late);
 	tcase_add_test(t, reads_pass_the_wait_of_another_client);
-	tcase_add_test(t, a_client_keeps_its_order_around_the_bypass);
 	tcase_add_test(t, a_confirmed_read_does_not_pass_a_wait);
 	tcase_add_test(t, no_write_is_sent_until_a_silent_replica_is_given_up);
 	tcase_add_loop_test(t, no_write_is_sent_to_a_silent_primary, 0, 2);
@@ -1111,6 +979,8 @@ int main(void)
 	tcase_add_test(t, a_read_that_has_silenced_two_primaries_fails);
 	tcase_add_loop_test(t, no_request_waits_for_a_server_that_is_lost, 0, 2);
 	tcase_add_test(t, a_client_that_only_shuts_its_side_gets_all_answers);
+	tcase_add_loop_test(t, a_client_that_sends_and_closes_has_its_write_run_after_a_stall, 0,
+			    2);
 	tcase_add_test(t, the_end_of_a_stream_fails_what_waits_for_a_primary);
 	tcase_add_test(t, the_rest_of_an_abandoned_pipeline_does_not_run);
 	tcase_add_loop_test(t, a_blocking_command_takes_nothing_for_a_client_that_has_left, 0, 2);

@@ -501,6 +501,33 @@ START_TEST(damaged_reports_do_no_harm)
 }
 END_TEST
 
+/* _i 1: another proxy waits for the key too. It gets each report a moment later. */
+START_TEST(a_proxy_that_always_hears_first_lets_its_rival_take_turns)
+{
+	enum { JOBS = 200 };
+	uint32_t left_to_rival = 0;
+	start(1);
+	struct sock *c = wait_for("q");
+	for (uint32_t job = 0; job < JOBS; job++) {
+		run_ms(20);
+		const uint32_t pops = model.pops;
+		push("q", 1);
+		round_trip();
+		left_to_rival += model.pops == pops;
+		if (model.pops == pops && _i == 1) list_of(SLICE("q"))->first++;
+		run_ms(5);
+		ck_assert_uint_eq(list_of(SLICE("q"))->first, job + 1);
+		if (c->out_n == 0) continue;
+		sock_take(c, c->out_n);
+		sim_send(c, "BLPOP q 0\r\n");
+	}
+	if (_i == 1) ck_assert_uint_ge(left_to_rival, JOBS / 2);
+	else ck_assert_uint_le(left_to_rival, JOBS / 16);
+	come_to_rest();
+	sim_stop();
+}
+END_TEST
+
 int main(void)
 {
 	TCase *t = tcase_create("waits");
@@ -519,5 +546,6 @@ int main(void)
 	tcase_add_test(t, elements_of_clients_that_have_gone_return_in_their_order);
 	tcase_add_loop_test(t, no_schedule_loses_an_element_or_a_wakeup, 0, 10);
 	tcase_add_test(t, damaged_reports_do_no_harm);
+	tcase_add_loop_test(t, a_proxy_that_always_hears_first_lets_its_rival_take_turns, 0, 2);
 	return sim_run("waits", t);
 }

@@ -369,15 +369,34 @@ json_t *fault_hits_sentence(const json_t *report)
 	return out;
 }
 
-void fault_hits_add(json_t *sum, const json_t *report, const char *host)
+json_t *fault_slow_path_sentence(const json_t *report)
 {
-	const json_t *told = json_object_get(report, "hit_collapse");
+	const json_t *slow = json_object_get(report, "slow_confirmation");
+	struct scratch text = { 0 };
+	if (!json_is_object(slow)) return NULL;
+	scratch_printf(&text, "writes to %s are confirmed slowly, by WAIT, because %s",
+		       member_text(slow, "server"), member_text(slow, "why"));
+	fault_put_since(member_number(slow, "since"), &text);
+	json_t *out = json_stringn(text.p, text.n);
+	scratch_fini(&text);
+	return out;
+}
+
+static void add_warning(json_t *sum, const json_t *report, const char *name, const char *host)
+{
+	const json_t *told = json_object_get(report, name);
 	if (!json_is_object(told)) return;
-	if (json_object_get(sum, "hit_collapse") == NULL)
-		json_object_set_new(sum, "hit_collapse", json_deep_copy(told));
+	if (json_object_get(sum, name) == NULL)
+		json_object_set_new(sum, name, json_deep_copy(told));
 	if (host == NULL) return;
-	json_t *collapse = json_object_get(sum, "hit_collapse");
-	if (json_object_get(collapse, "hosts") == NULL)
-		json_object_set_new(collapse, "hosts", json_array());
-	json_array_append_new(json_object_get(collapse, "hosts"), json_string(host));
+	json_t *warning = json_object_get(sum, name);
+	if (json_object_get(warning, "hosts") == NULL)
+		json_object_set_new(warning, "hosts", json_array());
+	json_array_append_new(json_object_get(warning, "hosts"), json_string(host));
+}
+
+void fault_warnings_add(json_t *sum, const json_t *report, const char *host)
+{
+	add_warning(sum, report, "hit_collapse", host);
+	add_warning(sum, report, "slow_confirmation", host);
 }

@@ -138,8 +138,10 @@ void fault_rack_add(json_t *sum, const json_t *report);
 /* A sentence about a drop in the hit rate, from the member "hit_collapse" of a pool's report:
  * {"since", "usual_percent", "percent"}. NULL: the report has no such member. */
 json_t *fault_hits_sentence(const json_t *report);
-/* Copy "hit_collapse" from `report` to `sum`, unless `sum` has it already. If `host` is not NULL,
- * add it to the list "hosts" of that member. */
-void fault_hits_add(json_t *sum, const json_t *report, const char *host);
+/* The same for the member "slow_confirmation": {"server", "why", "since"}. */
+json_t *fault_slow_path_sentence(const json_t *report);
+/* Copy each of these two members from `report` to `sum`, unless `sum` has it already. If `host` is
+ * not NULL, add it to the list "hosts" of that member. */
+void fault_warnings_add(json_t *sum, const json_t *report, const char *host);
 
 #endif

@@ -287,13 +287,16 @@ static bool describe_rack(const struct proxy *p, const struct server_pool *pool,
 	return found;
 }
 
-static void describe_hits(const struct proxy *p, const struct server_pool *pool, json_t *lines)
+static void describe_warnings(const struct proxy *p, const struct server_pool *pool, json_t *lines)
 {
-	json_t *report = fault_watch_pool(proxy_pools_file(p), pool),
-	       *line = fault_hits_sentence(report);
-	if (line != NULL)
-		json_array_append_new(lines, json_sprintf("warning: %s", json_string_value(line)));
-	json_decref(line);
+	json_t *report = fault_watch_pool(proxy_pools_file(p), pool);
+	json_t *sentences[] = { fault_hits_sentence(report), fault_slow_path_sentence(report) };
+	for (size_t i = 0; i < sizeof(sentences) / sizeof(sentences[0]); i++) {
+		if (sentences[i] == NULL) continue;
+		json_array_append_new(lines,
+				      json_sprintf("warning: %s", json_string_value(sentences[i])));
+		json_decref(sentences[i]);
+	}
 	json_decref(report);
 }
 
@@ -348,7 +351,7 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 							  spec->server_count == 1 ? "" : "s"));
 	add_gutter_lines(gutter, GUTTER_WARNING, lines);
 	json_decref(gutter);
-	describe_hits(p, pool, lines);
+	describe_warnings(p, pool, lines);
 	describe_cluster(cluster, CLUSTER_WARNING, lines);
 	const char *color = rank > RANK_NOTE ? "red" : rank > RANK_OK ? "yellow" : "green";
 	return json_pack("{s:s, s:s, s:s, s:o, s:n, s:i}", "pool", spec->name, "word",

@@ -46,6 +46,7 @@ struct wait_question {
 	uint32_t argc, first_key, key_count;
 	/* The command removes elements from its first `popped_count` keys. */
 	uint32_t popped_count;
+	bool expects_element;  /* so its confirmation is sent together with it */
 	bool ends_with_client; /* drop the request if its client disconnects while it is queued */
 	uint8_t retry_mode;    /* enum retry_mode */
 };

@@ -2,6 +2,7 @@
 #include "proxy/redis/blocking/wait_line.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/memory.h"
 #include "proxy/routes/moving/dual_redis.h"
@@ -18,6 +19,9 @@ enum {
 	 * such keys a second, and polls the others. */
 	VAIN_STEP_US = 2000,
 	VAIN_BURST_US = 1000000,
+	YIELD_US = 2000,
+	YIELDS_MAX = 1023,
+	LONE_WINS = 16, /* a line without known rivals yields once in so many races */
 	UNUSED_US = 1000000,
 	UNUSED_MAX = 4096,
 	UNUSED_KEY_MAX_BYTES = 1024,
@@ -99,8 +103,30 @@ static void line_on_change_now(struct wait_line *l)
 	line_on_change(l, wait_lines_tick(l->all));
 }
 
+static void line_begin_race(struct wait_line *l)
+{
+	l->is_racing = true;
+	l->is_yielding = l->yields_left > 0;
+	if (l->is_yielding) io_timer_set(&l->poll, YIELD_US);
+}
+
+static void line_end_race(struct wait_line *l, bool has_won)
+{
+	if (!l->is_racing) return;
+	l->is_racing = l->is_yielding = false;
+	if (!has_won) {
+		l->yields_left -= l->yields_left > 0;
+		return;
+	}
+	if (l->yields_left > 0) l->yield_count /= 2;
+	else if (l->yield_count > 0 || ++l->lone_wins % LONE_WINS == 0)
+		l->yield_count = MIN(2 * l->yield_count + 1, YIELDS_MAX);
+	l->yields_left = l->yield_count;
+}
+
 void wait_line_on_element(struct wait_line *l, uint64_t sent_at)
 {
+	line_end_race(l, true);
 	line_on_change(l, sent_at);
 	l->has_served = true;
 	l->poll_us = POLL_MIN_US;
@@ -152,6 +178,7 @@ void wait_line_on_nothing(struct wait_line *l, uint64_t sent_at, const struct re
 	wait_line_mark_due(l);
 	if (sent_at < l->checked_at) return;
 	l->checked_at = sent_at;
+	if (!wait_line_may_have(l)) line_end_race(l, false);
 	l->backlog = 0;
 	l->last_pop_hit = false;
 	free(l->server);
@@ -267,6 +294,7 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 	case TRACK_CHANGED:
 		if (!TAILQ_EMPTY(&l->places)) line_add_metric(l, POOL_wait_wakeups);
 		l->was_woken = true;
+		if (l->kind->takes != RESP_XREAD && !wait_line_may_have(l)) line_begin_race(l);
 		line_on_change_now(l);
 		break;
 	case TRACK_LOST:
@@ -320,6 +348,8 @@ static void line_on_poll(int fd, short what, void *owner)
 {
 	struct wait_line *l = owner;
 	(void)fd, (void)what;
+	if (l->is_yielding) wait_line_mark_due(l);
+	l->is_yielding = false;
 	if (wait_line_may_have(l)) return;
 	l->poll_us = l->poll_us * 2 < POLL_MAX_US ? l->poll_us * 2 : POLL_MAX_US;
 	l->is_polled = l->key.state != TRACK_ON;

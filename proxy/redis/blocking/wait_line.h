@@ -20,6 +20,11 @@
  * every 5 to 100 ms. Quiet lines are polled too, slowly and round-robin, because servers do not
  * report some changes, such as SWAPDB.
  *
+ * Lines of several workers or proxies may wait for one key. They *race* for its element, and since
+ * the server sends its reports in a fixed order, the same line would always win. So a line that has
+ * won *yields* in the next races: it waits 2 ms before it pops. It yields for more races each time
+ * that its rivals have used them all, and for fewer if it wins nevertheless.
+ *
  * The fields *_at are values of a logical clock, wait_lines_tick(). If an answer sets such a field,
  * the value is the time at which the request was sent, not the time at which the answer arrived.
  *
@@ -71,6 +76,7 @@ struct wait_line {
 	bool is_large;
 	bool last_pop_hit;
 	bool is_polled;
+	bool is_racing; /* a report has come, and no answer since */
 
 	uint64_t backlog;      /* the estimated number of elements for which no pop has been sent */
 	uint32_t pops, counts; /* the numbers of pops and counts in flight */
@@ -88,6 +94,9 @@ struct wait_line {
 	uint64_t counted_at;
 	uint64_t unused_since_us;
 	bool is_due, can_count, needs_polls;
+	bool is_yielding;
+	uint16_t yield_count, yields_left; /* races after a win */
+	uint8_t lone_wins;
 	/* `was_woken` is set when a report comes, and `has_served` when a pop finds an element.
 	 * Both are cleared whenever the server is asked to track the key. */
 	bool was_woken, has_served;
@@ -145,6 +154,12 @@ void wait_line_mark_due(struct wait_line *l);
 static inline bool wait_line_may_have(const struct wait_line *l)
 {
 	return l->changed_at > l->checked_at;
+}
+
+/* True while the line must not pop. It becomes due again afterwards. */
+static inline bool wait_line_yields(struct wait_line *l)
+{
+	return l->is_yielding && io_timer_armed(&l->poll);
 }
 
 /* True if the key had no element, and the server will report its next change. */

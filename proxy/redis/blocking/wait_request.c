@@ -54,6 +54,7 @@ bool wait_request_send_to(const struct wait_sender *by, const struct route *entr
 	req->via.dialect = by->resp;
 	req->via.database = by->database;
 	req->via.is_poll = q->popped_count > 0;
+	req->via.expects_element = q->expects_element;
 	req->outlives_client = !req->via.is_poll && !q->ends_with_client;
 	request_keep_key(req);
 	by->worker->waits.takes++;

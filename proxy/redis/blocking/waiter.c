@@ -165,16 +165,20 @@ static void waiter_give(struct waiter *x, const struct request *by, const struct
 
 /* --- failovers ----------------------------------------------------------------------------- */
 
-/* True if a replica's confirmation has come so long after the command's timeout that the client may
- * have stopped waiting, and would discard an element. Always false for a stream: its entries are
- * delivered however late, because they cannot be put back. */
-static bool waiter_is_too_late(const struct waiter *x)
+/* True if a replica or a failover has delayed the element for so long after the command's timeout
+ * that the client may have stopped waiting, and would discard it. A slow primary does not count,
+ * because it answers as late without a proxy. Always false for a stream: its entries are delivered
+ * however late, because they cannot be put back. */
+static bool waiter_is_too_late(const struct waiter *x, const struct request *req,
+			       const struct answer *a)
 {
 	if (!x->client || !x->until_us || x->command->kind->form == WAIT_STREAMS ||
-	    core_now(&x->sender.worker->core) <= x->until_us + TOO_LATE_US)
+	    core_now(&x->sender.worker->core) <= x->until_us + TOO_LATE_US ||
+	    !pool_is_single(req->pool->spec) || !req->pool->has_replicas)
 		return false;
-	const struct route *entry = worker_entry(x->sender.worker, x->sender.listener);
-	return entry && pool_is_single(entry->pool->spec) && entry->pool->has_replicas;
+	const struct dest *d = wait_request_server(req, a);
+	return x->is_at_last_try || d == NULL || d->last_snapshot != NULL ||
+	       d->lagged_us >= x->until_us;
 }
 
 void waiter_disconnect(struct waiter *x)
@@ -402,7 +406,7 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 	} else if (a->kind == REPLY_ERROR) {
 		pop_on_error_reply(pop, req, a);
 	} else {
-		if (waiter_is_too_late(x))
+		if (waiter_is_too_late(x, req, a))
 			waiter_tell(x, &(struct answer){ .err = ERR_UNCONFIRMED_PUT_BACK });
 		pop_on_element(pop, req, a);
 	}
@@ -433,6 +437,7 @@ static void place_pop(struct wait_place *p)
 	/* Unless this is the last try, do not let the pop wait for a new primary. The line retries
 	 * by itself, and the waiter's other keys may get an element meanwhile. */
 	q.retry_mode = x->is_at_last_try ? RETRY_MODE_WAIT : RETRY_MODE_ONE_TRY;
+	q.expects_element = l->backlog > 0 || l->is_racing || l->last_pop_hit;
 	const bool is_sent = wait_request_send(
 	    &x->sender, &q, (struct frame){ .reply = pop_on_answer, .owner = pop });
 	scratch_fini(&room);
@@ -551,6 +556,7 @@ static void line_review(struct wait_line *l)
 			if (p->waiter->under_way == 0) waiter_set_pending(p->waiter, true);
 		wait_lines_schedule(l->all);
 	}
+	if (wait_line_yields(l)) return;
 	if (wait_line_may_have(l)) line_serve(l);
 	else if (!TAILQ_EMPTY(&l->places)) wait_line_rest(l);
 }

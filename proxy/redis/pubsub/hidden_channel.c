@@ -12,6 +12,7 @@ bool channel_is_hidden(struct slice name)
 {
 	return slice_eq(name, SLICE(REDIS_COPIES_CHANNEL)) ||
 	       slice_eq(name, SLICE(REDIS_QUIET_CHANNEL)) ||
+	       slice_begins(name, SLICE(REDIS_CONFIRM_PREFIX)) ||
 	       slice_begins(name, SLICE(MOVE_CHANNEL_PREFIX));
 }
 

@@ -1,9 +1,9 @@
 /* hidden_channel.h - hides Twinring's internal pub/sub traffic from subscribers.
  *
- * Twinring uses channels of its own. Proxies publish on "twinring:copies" before they send WAIT
- * (server/conn/conn_confirm.h, wait_replicas.c). Each script that moves keys between servers
- * announces its start and its end on "twinring:quiet" (REDIS_QUIET_CHANNEL). No client gets these
- * messages, and PUBSUB does not show the channels.
+ * Twinring uses channels of its own. Proxies publish on "twinring:confirm:ID" after writes, and
+ * on "twinring:copies" before they send WAIT (server/conn/proof.h, wait_replicas.c). Each script
+ * that moves keys between servers announces its start and its end on "twinring:quiet"
+ * (REDIS_QUIET_CHANNEL). No client gets these messages, and PUBSUB does not show the channels.
  *
  * Two kinds of keyspace notification are hidden too: those about Twinring's internal keys, and
  * those caused by the scripts that move keys.

@@ -4,6 +4,7 @@
 #include "proxy/retry/replica_readers.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi.h"
+#include "proxy/server/base/database_lanes.h"
 #include "proxy/server/base/redirection.h"
 #include "proxy/server/conn/conn_close.h"
 #include "proxy/session/replies.h"
@@ -19,7 +20,7 @@ void guard_leave(struct guard *g)
 		struct dest *d = g->servers[i].dest;
 		struct conn *conn = dest_own_conn(d, g->via);
 		scratch_fini(&g->servers[i].keys);
-		if (!conn || conn != g->servers[i].conn) continue;
+		if (!conn || conn != g->servers[i].conn || g->servers[i].has_ended) continue;
 		struct request *req =
 		    request_new_own(core, &resp_command_at(RESP_UNWATCH)->op,
 				    request_unheeded(core), SLICE(RESP_REQUEST_UNWATCH));
@@ -231,28 +232,45 @@ static void watch_at_owners(const struct route *entry, struct request *req,
 	multi_send(req->view->core, &owners.base, req, cmd);
 }
 
-/* The connection has stayed in another database, and watches the wrong keys. Its end tells the
- * guard. */
+/* After a refusal, the connection has stayed in another database, and watches the wrong keys. Its
+ * end tells the guard. */
 static void on_selected(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct dest *d = f->owner;
-	struct conn *conn = !a->err && a->kind == REPLY_ERROR ? dest_own_conn(d, req->via) : NULL;
+	struct conn *conn = !a->err ? dest_own_conn(d, req->via) : NULL;
+	/* Only the WATCH follows, so no later SELECT is in flight. */
+	if (conn && conn->count <= 1 && a->kind != REPLY_ERROR) conn->database = req->via.database;
 	request_drop(d->core, req);
-	if (conn) conn_retire(conn, CONN_OWED_US);
+	if (conn && a->kind == REPLY_ERROR) conn_retire(conn, CONN_OWED_US);
 	dest_unref(d);
 }
 
-/* `distribution: single`: an own lane is in the database of its last use. */
-static void select_on_own_lane(const struct guard *g, struct dest *d, uint16_t database)
+bool guard_must_select(const struct guard *g, const struct dest *d)
+{
+	const struct conn *conn = dest_own_conn(d, g->via);
+	return pool_is_single(d->pool->spec) &&
+	       (conn ? conn->database : 0) != g->client->session.server_database;
+}
+
+void guard_forget_database(const struct guard *g, const struct dest *d)
+{
+	struct conn *conn = dest_own_conn(d, g->via);
+	if (conn) conn->database = DATABASE_ANY;
+}
+
+static void select_on_own_lane(const struct guard *g, struct dest *d)
 {
 	struct scratch head = { 0 };
+	const uint16_t database = g->client->session.server_database;
 	const struct op_info *info = resp_put_select(&head, database);
 	struct request *req =
 	    request_new_own(d->core, info, (struct frame){ .reply = on_selected, .owner = d },
 			    scratch_slice(&head));
 	req->via = g->via;
+	req->via.database = database;
 	dest_ref(d);
 	dest_send(d, req);
+	guard_forget_database(g, d);
 	scratch_fini(&head);
 }
 
@@ -287,8 +305,8 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 		client_say(c, cmd->info, error.n > 0 ? error : SLICE("+OK\r\n"));
 		return;
 	}
-	if (pool_is_single(entry->pool->spec) && g->count > 0)
-		select_on_own_lane(g, g->servers[0].dest, c->session.server_database);
+	if (g->count > 0 && guard_must_select(g, g->servers[0].dest))
+		select_on_own_lane(g, g->servers[0].dest);
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = on_watching;
 	req->via = g->via;

@@ -29,6 +29,7 @@ struct guarded_server {
 	/* Redis Cluster: if the keys' slot is migrating to `dest`, and the keys have already
 	 * arrived, this is 1 + the slot, as in request.slot. Otherwise it is 0. */
 	uint16_t asked_slot;
+	bool has_ended; /* the server has run EXEC, so it needs no UNWATCH */
 };
 
 /* The requests that move keys to their new server before a WATCH or EXEC (watch_fetch.h). */
@@ -78,6 +79,10 @@ struct guarded_server *guard_find(const struct guard *g, const struct route *lea
 void guard_add(struct guard *g, const struct route *leaf, struct dest *dest);
 /* Send a request on the guard's connection to the server `s`. */
 void guard_send(const struct guarded_server *s, struct request *req);
+/* `distribution: single`: a lane's connection stays in the database of its last use. True if that
+ * may not be the client's database. Whoever sends SELECT must call guard_forget_database(). */
+bool guard_must_select(const struct guard *g, const struct dest *d);
+void guard_forget_database(const struct guard *g, const struct dest *d);
 /* True if the connection to this server was lost. */
 bool guard_has_lost(const struct guard *g, const struct guarded_server *s);
 /* True if a watched key may have changed in a way that the servers would not detect at EXEC. */

@@ -55,9 +55,10 @@ static uint32_t exec_find_part(struct guarded_exec *x, const struct route *leaf)
 		resp_put_bulk(&p->text, SLICE("EXISTS"));
 		scratch_puts(&p->text, scratch_slice(&s->keys));
 	}
-	/* An own lane is in the database of its last use. */
-	if (pool_is_single(leaf->pool->spec))
+	if (s && guard_must_select(x->guard, s->dest)) {
 		resp_put_select(&p->text, x->guard->client->session.server_database);
+		guard_forget_database(x->guard, s->dest);
+	}
 	p->has_preface = p->text.n > resp_multi.n;
 	return x->part_count++;
 }
@@ -211,6 +212,8 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 		if (p->has_preface) resp_next(&values);
 		scratch_puts(&p->reply, values.bytes);
 		x->has_run |= p->commands > 0;
+		if (p->watched && x->guard->count > 0)
+			guard_find(x->guard, p->leaf)->has_ended = true;
 	} else {
 		over = exec_fail(x, result);
 	}

@@ -4,11 +4,10 @@
 
 #include "common/base/memory.h"
 
-/* A group has a pair of lanes (RESP2 and RESP3) for each shared connection, and one more pair for
- * the bypass. */
+/* A group has a pair of lanes (RESP2 and RESP3) for each shared connection. */
 static uint32_t pairs_in_group(const struct dest *d)
 {
-	return d->pool->spec->server_connections + 1;
+	return d->pool->spec->server_connections;
 }
 
 static uint32_t first_of_pair(const struct dest *d, uint32_t group, uint32_t pair)
@@ -48,14 +47,12 @@ uint32_t database_lanes_find(const struct dest *d, uint32_t client, struct lane_
 {
 	const uint32_t group = group_of(d, via.database), n = d->pool->spec->server_connections;
 	if (group == d->databases.count) return UINT32_MAX;
-	return first_of_pair(d, group, via.kind == LANE_BYPASS ? n : client % n) +
-	       (via.dialect & 1);
+	return first_of_pair(d, group, client % n) + (via.dialect & 1);
 }
 
 int32_t database_of_lane(const struct dest *d, uint32_t lane)
 {
-	if (lane < dest_first_own_lane(d)) return 0;
-	if (dest_lane_is_own(d, lane)) return pool_is_single(d->pool->spec) ? DATABASE_ANY : 0;
+	if (lane < dest_first_own_lane(d) || dest_lane_is_own(d, lane)) return 0;
 	return d->databases.numbers[(lane - dest_first_own_lane(d)) / 4 / pairs_in_group(d)];
 }
 

@@ -7,11 +7,10 @@
  * and would then run the requests pipelined behind it in the wrong database.
  *
  * So each database in use has its own *group* of lanes. A group has the lanes of the shared
- * connections, and one more lane called the *bypass*. Reads use the bypass while a WAIT blocks
- * their shared connection (retry/gate.h). Each of these lanes exists once for RESP2 and once for
- * RESP3. When a group has no connections, it can be reused for another database. A connection is
- * closed if the server refuses its SELECT, so the group of an invalid database soon becomes
- * reusable. Clients therefore cannot use up memory by selecting many invalid databases.
+ * connections, once for RESP2 and once for RESP3. When a group has no connections, it can be reused
+ * for another database. A connection is closed if the server refuses its SELECT, so the group of an
+ * invalid database soon becomes reusable. Clients therefore cannot use up memory by selecting many
+ * invalid databases.
  *
  * Threads:   its worker's own.
  * Ownership: the state is dest.databases.
@@ -22,8 +21,8 @@
 
 #include "proxy/server/base/dest.h"
 
-/* Some connections are reserved for one client, which may have sent SELECT on them. Their database
- * is therefore unknown, and is reported as DATABASE_ANY. */
+/* A connection that is reserved for one client may send SELECT. Until the server has accepted that,
+ * conn.database is DATABASE_ANY. */
 enum { DATABASE_ANY = -1 };
 
 /* Gives the database a group, if it has none. The caller must open a connection in that group at
@@ -32,7 +31,7 @@ void database_lanes_reserve(struct dest *d, uint16_t database);
 /* Returns the lane for a request of `client`. `via` gives the request's database, RESP version and
  * kind of lane. Returns UINT32_MAX if via.database has no group. */
 uint32_t database_lanes_find(const struct dest *d, uint32_t client, struct lane_choice via);
-/* The database of the connection on this lane, or DATABASE_ANY. */
+/* The database in which a connection on this lane begins. */
 int32_t database_of_lane(const struct dest *d, uint32_t lane);
 void database_lanes_fini(struct dest *d);
 

@@ -55,9 +55,10 @@ struct dest {
 	struct conn **lanes;  /* [lane_count]; NULL: not connected */
 	uint32_t lane_count;
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */
-	uint32_t *alarms;	 /* dest_alarms() */
-	struct dest_cache *cache; /* or NULL */
-	struct conn *probe;	  /* a connection that is being tried */
+	uint32_t primary_count_max; /* the same for a primary with replicas */
+	uint32_t *alarms;	    /* dest_alarms() */
+	struct dest_cache *cache;   /* or NULL */
+	struct conn *probe;	    /* a connection that is being tried */
 	struct io_timer probe_timer;
 	LIST_HEAD(, conn) quarantine;
 	uint32_t lost_write_wait_us; /* probes must be good for so long; 0: no write is lost */
@@ -69,7 +70,14 @@ struct dest {
 	uint32_t address_skip;	 /* for dial_next() */
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
 	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
-	uint64_t doubted_us;	 /* when it last sent MAIN_DOUBT */
+	struct {
+		bool writes, reads, moves;   /* their replies wait for a replica */
+		bool counts;		     /* progress_is_kept() */
+	} confirms;			     /* private: conn_confirm */
+	struct prover *prover;		     /* conn/proof.h; or NULL */
+	uint8_t copies;			     /* twinring:copies, as last read; 0: not known */
+	uint64_t lagged_us;		     /* when this worker last saw late confirmations */
+	uint64_t doubted_us;		     /* when it last sent MAIN_DOUBT */
 	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
 	struct {
 		struct label *label; /* what the server said last; NULL: it has none, or ... */
@@ -104,10 +112,9 @@ struct dest {
 		bool gives_texts;	  /* as a source: its last key was a short string */
 	} imports;			  /* private: proxy/routes/moving */
 	struct {
-		TAILQ_HEAD(, retry_queue) gated; /* wait for the end of a WAIT: retry/queue.h */
-		bool is_refusing;		 /* its last word was -CLUSTERDOWN or -LOADING */
-		bool has_had_try;		 /* a retry queue has sent it a request */
-	} retries;				 /* private: proxy/retry retry_hooks */
+		bool is_refusing; /* its last word was -CLUSTERDOWN or -LOADING */
+		bool has_had_try; /* a retry queue has sent it a request */
+	} retries;		  /* private: proxy/retry retry_hooks */
 	struct {
 		uint16_t *numbers; /* of the database that has each group of lanes */
 		uint32_t count;
@@ -137,7 +144,7 @@ static inline void dest_ref(struct dest *d)
 	d->refs++;
 }
 
-/* True while a WAIT of any worker at this server is slow: conn_confirm.h. */
+/* True while confirmations of this server are late, in any worker: conn_confirm.h. */
 static inline bool dest_replica_lags(const struct dest *d)
 {
 	const uint32_t *count = d->server->lag_count;
@@ -163,7 +170,7 @@ static inline uint64_t dest_write_extra_us(const struct dest *d)
 }
 
 /* Lanes are numbered so: those that clients share, the same for RESP3, and then pairs of both
- * kinds: for the bypass, for looks, and in turn for an own lane and for database_lanes.h. An own
+ * kinds: for looks, and in turn for an own lane and for database_lanes.h. An own
  * lane is for one client at a time, whose server has to remember something of it (WATCH). Requests
  * with via = dest_own_choice() go there, and to no other connection if that one is closed before
  * they are sent. redis/transaction/own_lanes.h lends them. */
@@ -175,7 +182,7 @@ static inline struct lane_choice dest_own_choice(uint32_t own, uint8_t dialect)
 /* The first lane of own lane 0. */
 static inline uint32_t dest_first_own_lane(const struct dest *d)
 {
-	return 2 * (d->pool->spec->server_connections + 2);
+	return 2 * (d->pool->spec->server_connections + 1);
 }
 
 static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
@@ -185,14 +192,7 @@ static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
 
 static inline bool dest_lane_is_for_looks(const struct dest *d, uint32_t lane)
 {
-	return lane / 2 == d->pool->spec->server_connections + 1;
-}
-
-static inline bool dest_lane_is_bypass(const struct dest *d, uint32_t lane)
-{
-	const uint32_t n = d->pool->spec->server_connections;
-	if (lane < dest_first_own_lane(d) || dest_lane_is_own(d, lane)) return lane / 2 == n;
-	return (lane - dest_first_own_lane(d)) / 4 % (n + 1) == n;
+	return lane / 2 == d->pool->spec->server_connections;
 }
 
 static inline uint8_t dest_lane_dialect(const struct dest *d, uint32_t lane)

@@ -48,7 +48,7 @@ static enum effect effect_of_text(struct slice request)
 	return row ? effect_of_command(&row->op) : EFFECT_WRITE;
 }
 
-enum effect outcome_effect(const struct request *req)
+enum effect outcome_effect_in_full(const struct request *req)
 {
 	if (req->slot != 0 && req->info->id == RESP_DBSIZE) return EFFECT_NONE;
 	if (!is_transaction(req->info)) return effect_of_command(req->info);
@@ -59,16 +59,6 @@ enum effect outcome_effect(const struct request *req)
 		if (effect > strongest) strongest = effect;
 	}
 	return strongest;
-}
-
-bool outcome_is_pop(const struct op_info *info)
-{
-	static const enum resp_id pops[] = { RESP_LPOP,	 RESP_RPOP,    RESP_LMPOP,
-					     RESP_SPOP,	 RESP_ZPOPMIN, RESP_ZPOPMAX,
-					     RESP_ZMPOP, RESP_LMOVE,   RESP_RPOPLPUSH };
-	for (size_t i = 0; i < sizeof(pops) / sizeof(pops[0]); i++)
-		if (info->id == pops[i]) return true;
-	return false;
 }
 
 bool outcome_has_pop(const struct request *req)
@@ -205,9 +195,9 @@ static enum err refusal_of_transaction(const struct request *req, struct slice r
 	return err_is_not_run(e) ? e : ERR_NONE;
 }
 
-bool outcome_may_be_refusal(const struct request *req, struct slice reply, enum reply_kind kind)
+bool outcome_has_error(struct slice reply)
 {
-	return kind == REPLY_ERROR || (is_transaction(req->info) && contains(reply, "\n-"));
+	return contains(reply, "\n-");
 }
 
 enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts)

@@ -12,6 +12,7 @@
 #ifndef TWINRING_PROXY_SERVER_BASE_OUTCOME_H
 #define TWINRING_PROXY_SERVER_BASE_OUTCOME_H
 
+#include "common/proto/redis/resp_commands.h"
 #include "proxy/core/request.h"
 
 struct scripts;
@@ -22,13 +23,36 @@ enum effect {
 	EFFECT_WRITE, /* it may change data */
 };
 
+/* Only for the inline functions below. */
+enum effect outcome_effect_in_full(const struct request *req);
+bool outcome_has_error(struct slice reply);
+
 /* Returns what the request can change. A transaction has the strongest effect of its commands. This
  * function reads the request's bytes, so call it only while they are valid. They are valid just
  * before and just after the request is queued on a connection. */
-enum effect outcome_effect(const struct request *req);
+static inline enum effect outcome_effect(const struct request *req)
+{
+	const bool is_write = req->info->access == OP_WRITE && req->info->shape != REPLY_T_EXEC;
+	return is_write ? EFFECT_WRITE : outcome_effect_in_full(req);
+}
 
 /* True for a command that removes elements from a key, and returns them in its reply. */
-bool outcome_is_pop(const struct op_info *info);
+static inline bool outcome_is_pop(const struct op_info *info)
+{
+	switch (info->id) {
+	case RESP_LPOP:
+	case RESP_RPOP:
+	case RESP_LMPOP:
+	case RESP_SPOP:
+	case RESP_ZPOPMIN:
+	case RESP_ZPOPMAX:
+	case RESP_ZMPOP:
+	case RESP_LMOVE:
+	case RESP_RPOPLPUSH: return true;
+	default: return false;
+	}
+}
+
 /* True if outcome_is_pop() is true for the request's command, or for any command in its
  * transaction. */
 bool outcome_has_pop(const struct request *req);
@@ -41,7 +65,13 @@ enum err outcome_of_unanswered(const struct request *req, enum err cause);
 
 /* A cheap test to make before outcome_of_refusal(). If it returns false, outcome_of_refusal() would
  * return ERR_NONE. */
-bool outcome_may_be_refusal(const struct request *req, struct slice reply, enum reply_kind kind);
+static inline bool outcome_may_be_refusal(const struct request *req, struct slice reply,
+					  enum reply_kind kind)
+{
+	return kind == REPLY_ERROR ||
+	       (req->info->shape == REPLY_T_EXEC && outcome_has_error(reply));
+}
+
 /* If the server has refused the request because of its role or state (READONLY, NOREPLICAS,
  * LOADING, MASTERDOWN), returns the error that replaces `reply`. Returns ERR_NONE for any other
  * reply. */

@@ -16,7 +16,7 @@
 
 struct conn;
 
-/* A reply that has arrived, but cannot be delivered until WAIT has confirmed that a replica has the
+/* A reply that has arrived, but cannot be delivered until a replica has confirmed the
  * data (conn/conn_confirm.h). */
 struct early_reply {
 	struct slice bytes;
@@ -33,13 +33,6 @@ struct early_reply {
 	bool lacks_copy;
 };
 
-/* The state of the WAIT with which a connection confirms writes: conn/conn_confirm.h. */
-enum wait_progress {
-	WAIT_NONE,    /* no WAIT is in flight */
-	WAIT_SENT,    /* a WAIT is in flight, and some clients' requests may not have run yet */
-	WAIT_REACHED, /* the server has run all clients' requests, and only the WAIT is left */
-};
-
 struct retry_hooks {
 	/* `req` is about to be sent to `d`. Returns true if the hook takes the request, which is
 	 * then answered later. */
@@ -51,23 +44,9 @@ struct retry_hooks {
 	 * Returns the request that the caller must give the reply to: either `req`, or a try that
 	 * replaces it. */
 	struct request *(*on_refusal)(struct conn *c, struct request *req);
-	/* Called when the WAIT on a connection to `d` enters the state WAIT_REACHED, or ends. */
-	void (*on_wait)(struct dest *d, enum wait_progress progress);
 	/* The reply to a try has arrived, and is held until it is confirmed. */
 	void (*on_held)(const struct request *try, const struct early_reply *reply);
 };
-
-static inline void retry_dest_init(struct dest *d)
-{
-	TAILQ_INIT(&d->retries.gated);
-}
-
-/* True if a retry queue is blocked by a WAIT on this server, and needs the `on_wait` hook to be
- * called. */
-static inline bool retry_has_gated(const struct dest *d)
-{
-	return !TAILQ_EMPTY(&d->retries.gated);
-}
 
 /* True if a retry queue has ever sent a request to `d`. */
 static inline bool retry_has_tried(const struct dest *d)

@@ -8,6 +8,7 @@
 #include "common/net/net.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
+#include "proxy/server/base/database_lanes.h"
 #include "proxy/server/base/dest_facts.h"
 #include "proxy/server/base/dest_signals.h"
 #include "proxy/server/base/host_name.h"
@@ -150,6 +151,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 	c->core = d->core;
 	conn_socket_init(c);
 	c->lane = lane;
+	c->database = database_of_lane(d, lane);
 	c->tail = &c->head;
 	c->inspects_requests = d->pool->has_local_cache || d->pool->slots;
 	c->handshake = handshake_new();
@@ -201,12 +203,7 @@ static bool conn_move_queue(struct conn *c)
 	fresh->sent_bytes = c->sent_bytes;
 	fresh->writes = c->writes;
 	c->writes = NULL;
-	if (c->confirm) { /* it knows which checks are in the queue */
-		free(fresh->confirm);
-		fresh->confirm = c->confirm;
-		fresh->inspects_requests = true;
-		c->confirm = NULL;
-	}
+	if (c->confirm) conn_confirm_move(c, fresh);
 	c->out = (struct outq){ 0 };
 	c->head = c->cursor = NULL;
 	c->tail = &c->head;
@@ -220,6 +217,8 @@ static bool conn_move_queue(struct conn *c)
 static void conn_break(struct conn *c, bool eof)
 {
 	const bool has_hung_up = eof || errno == ECONNRESET || errno == EPIPE;
+	if (c->confirm) conn_confirm_settle(c);
+	if (c->state == CONN_CLOSED) return;
 	const bool was_dead =
 	    !eof && c->state == CONN_READY && c->head && !c->in && c->read_us <= c->head->start_us;
 	if (was_dead) dest_on_dead_conn(c->dest);
@@ -278,10 +277,25 @@ static __attribute__((cold, noinline)) void conn_trace_flush(const struct conn *
 	}
 }
 
+static void conn_close_if_drained(struct conn *c)
+{
+	if (c->state != CONN_QUARANTINE || c->count > 0) return;
+	abandoned_remove(c->dest, conn_server_id(c));
+	conn_close(c, ERR_NONE);
+	conn_report(c, CONN_HAS_DRAINED);
+}
+
+static __attribute__((noinline)) void conn_flush_confirmations(struct conn *c)
+{
+	conn_confirm_settle(c);
+	conn_close_if_drained(c);
+	if (c->state != CONN_CLOSED) conn_confirm_on_flush(c);
+}
+
 static void conn_flush(struct conn *c)
 {
+	if (c->confirm && c->state != CONN_CLOSED) conn_flush_confirmations(c);
 	if (c->state == CONN_CLOSED) return;
-	if (c->confirm) conn_confirm_on_flush(c);
 	if (c->core->inspection.traces && c->state == CONN_READY) conn_trace_flush(c);
 	if (c->state != CONN_READY && c->state != CONN_QUARANTINE) {
 		const bool is_greeting = c->state == CONN_GREETING;
@@ -461,7 +475,7 @@ static inline __attribute__((always_inline)) size_t
 conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool confirms)
 {
 	bool greeting = c->state == CONN_GREETING;
-	struct request *req = confirms ? conn_confirm_next(c) : c->head;
+	struct request *req = confirms ? conn_next_answered(c) : c->head;
 	const struct op_info *info = greeting ? handshake_awaited(c) : req ? req->info : NULL;
 	/* A reply cannot come before its request was sent. */
 	if (!info || (!greeting && req->queued_at >= c->sent_bytes)) {
@@ -500,7 +514,7 @@ conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool c
 	reply_resume_reset(&c->resume);
 	struct slice bytes = { data, reply.n };
 	if (!greeting) {
-		if (confirms) conn_confirm_on_reply(c, bytes, b, &reply);
+		if (confirms) conn_confirm_on_reply(c, req, bytes, b, &reply);
 		else conn_deliver(c, bytes, b, &reply);
 		if (reply.close) conn_close(c, c->count > 0 ? ERR_CLOSED : ERR_NONE);
 	} else {
@@ -580,11 +594,7 @@ void conn_on_read(struct conn *c)
 	do sum += got = conn_read(c, &full);
 	while (got > 0 && full && c->count > 0 && sum < TURN_BYTES);
 	if (got > 0 && full && c->count > 0) c->core->turn.left_some = true;
-	if (c->state == CONN_QUARANTINE && c->count == 0) {
-		abandoned_remove(c->dest, conn_server_id(c));
-		conn_close(c, ERR_NONE);
-		conn_report(c, CONN_HAS_DRAINED);
-	}
+	conn_close_if_drained(c);
 }
 
 static void conn_on_event(int fd, short what, void *owner)

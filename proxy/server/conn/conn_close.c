@@ -22,7 +22,7 @@ void conn_free(struct garbage *g)
 	free(c->handshake);
 	free(c->gutter);
 	free(c->scripts);
-	free(c->confirm);
+	conn_confirm_free(c->confirm);
 	dial_fini(&c->dial);
 	free(c);
 }
@@ -45,8 +45,7 @@ void conn_fail(const struct conn *c, struct request *req, enum err e)
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(c->dest->server->stats, c->core->index, e);
 	/* An open connection still sends a request that has timed out. */
-	const bool is_dismissed = c->confirm && conn_confirm_is_dismissed(c);
-	const bool in_doubt = (was_sent && !is_dismissed) || c->state != CONN_CLOSED;
+	const bool in_doubt = was_sent || c->state != CONN_CLOSED;
 	if (pool_tells_outcome(c->dest->pool) && req->view) {
 		e = in_doubt ? outcome_of_unanswered(req, e) : outcome_of_unsent(e);
 		/* A request that wants its late reply was counted when it timed out. */

@@ -1,159 +1,173 @@
-/* Confirms writes with WAIT. conn_confirm.h explains "check", "count" and "lag". Two more terms:
- * - A "loose" count belongs to no check. It follows writes whose replies are not held.
- * - A "poll" is a pop that the proxy sends on behalf of a blocking command, such as BLPOP. */
+/* conn_confirm.h and conn_check.h explain the terms. One more: a "poll" is a pop that the proxy
+ * sends on behalf of a blocking command, such as BLPOP. */
 #include "proxy/server/conn/conn_confirm.h"
 
 #include <stdlib.h>
 
-#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
-#include "common/proto/redis/redis_import.h"
 #include "proxy/server/base/dest_signals.h"
 #include "proxy/server/base/outcome.h"
 #include "proxy/server/base/progress.h"
-#include "proxy/server/conn/conn_own.h"
+#include "proxy/server/conn/conn_check.h"
 #include "proxy/server/conn/conn_queue.h"
-#include "proxy/server/conn/conn_scripts.h"
 #include "proxy/stats/faults.h"
 
 enum {
-	WAIT_DEFAULT_MS = 1000, /* the timeout of WAIT in a pool without `timeout_ms` */
-	/* A longer wait is split into several WAITs of this length. Between them the proxy rereads
-	 * twinring:copies, because one instance may have become enough. */
-	WAIT_PART_MS = 1000,
-	WAIT_LAGGING_MS = 100, /* replaces WAIT_PART_MS while the connection lags */
-	/* The longest time that a connection lags after a failed WAIT. If the replica is dead, a
-	 * working coordinator sets twinring:copies to 1 much sooner. */
-	RECHECK_US = 10000000,
+	LATE_US = 50000, /* a confirmation is late after this time, or an eighth of `timeout_ms` */
+	UNTIMED_US = 1000000, /* how long a reply is held in a pool without `timeout_ms` */
+	/* The longest time that a connection lags after its held requests have failed. If the
+	 * replica is dead, a working coordinator sets twinring:copies to 1 much sooner. */
+	AFTERMATH_US = 10000000,
+	KEPT_ROOM = 256,	  /* an idle connection keeps room for so many held replies */
 	LARGE_REPLY_BYTES = 8192, /* smaller replies are held even when memory is short */
 	ALL_QUARTERS = 4,	  /* for core_is_short(): all four quarters of `memory_max` */
-	REFUSAL_LOG_US = 10000000,
-	REFUSAL_SHOWN_BYTES = 160,
 };
 
 struct held_reply {
 	struct slice bytes;
-	struct buf *buf; /* the buffer that contains `bytes`; NULL: the bytes were dropped */
+	struct buf *buf; /* the buffer that contains `bytes`; NULL: they are constant, or dropped */
 	struct reply reply;
 	/* The error that the request gets instead of the reply, or ERR_NONE. */
 	enum err err;
-	bool needs_check; /* the reply must be held until a check has succeeded */
+	bool is_decided; /* it only waits for the replies before it */
 	/* The request wrote nothing. Its reply is held only because of `reads: confirmed`. */
 	bool has_not_written;
 	/* The primary may never have sent the write to a replica: see early_reply.lacks_copy. */
 	bool lacks_copy;
 };
 
-struct conn_confirm {
-	conn_deliver_fn *deliver;
-	/* The held replies. They belong to the oldest requests of the queue, in order. */
-	struct held_reply *held;
-	uint32_t held_count, held_cap;
-	struct request *last_held; /* the request of the last held reply; NULL: none is held */
-
-	uint32_t copies; /* how many instances must have a write, as of the last check */
-	/* How many replies to the check in flight are outstanding; 0: no check is in flight. */
-	uint32_t check_replies;
-	const struct request *wait; /* the WAIT in flight; or NULL */
-	uint64_t wait_ms;	    /* the timeout of that WAIT */
-	bool has_work_behind_wait;  /* a client's request was queued after that WAIT */
-	bool is_lagging;	    /* this connection is counted in pool_server.lag_count */
-	uint64_t recheck_until_us;  /* after a failed WAIT, the connection lags until this time */
-	/* How much waiting time is left for further WAITs, if the current one finds no replica. */
-	uint64_t wait_left_ms;
-	/* The next WAIT is a further part of a long wait (see WAIT_PART_MS), so its timeout comes
-	 * from `wait_left_ms`. */
-	bool waits_again;
-	/* A request that needs a check was queued after the last check. */
-	bool has_unchecked_queue;
-	/* The last check has failed, or the server refuses writes. Another WAIT would probably
-	 * block the connection for a long time. So the next check is not sent together with the
-	 * writes, but only after a reply that needs confirmation has arrived. */
-	bool is_failing;
-	bool is_dismissed; /* see conn_confirm_is_dismissed() */
-
-	/* The next three members say whether a count (an INCR of twinring:progress) is needed. */
-	bool has_uncounted_queue; /* a write that needs a check was queued since the last count */
-	bool has_uncounted_held;  /* a held write has not been followed by a successful count yet */
-	bool has_uncounted_loose; /* a write that needs no check was queued since the last count */
-	/* The check in flight has no count, because the server refuses every way of incrementing
-	 * the counter. */
-	bool check_cannot_count;
-	/* The server has refused the count of the check in flight. The check's WAIT therefore
-	 * proves nothing. Held replies may depend on the changes of other connections, and without
-	 * the count the WAIT may not cover those changes. */
-	bool check_is_void;
+/* A check, and the replies that it covers. */
+struct batch {
+	struct check check;
+	TAILQ_ENTRY(batch) link;
+	uint64_t queued_at;  /* it covers no request that was queued before this position */
+	uint64_t first, end; /* the numbers of the held replies that it covers */
+	uint64_t answered_us;
+	bool is_judged;
 };
 
-void conn_confirm_begin(struct conn *c, conn_deliver_fn *deliver)
+struct conn_confirm {
+	struct conn *conn;
+	conn_deliver_fn *deliver;
+	struct prover *prover; /* NULL until the first check */
+	struct io_timer timer; /* runs while replies are held, or the connection lags */
+
+	/* The held replies belong to the oldest requests of the queue, in order. They are numbered,
+	 * and reply n is held[n % held_room]; that is a power of two. */
+	struct held_reply *held;
+	uint64_t held_first, held_end, held_room;
+
+	TAILQ_HEAD(, batch) batches; /* oldest first */
+	struct batch *unanswered;    /* the oldest of those that are not answered */
+	uint64_t flushed_at;	     /* conn.queued_bytes at the last flush */
+	bool awaits_recheck;
+
+	/* Since the last flush, these have been queued: a request that needs a check; such a write;
+	 * a write that needs only a loose count. */
+	bool owes_check, owes_count, owes_loose_count;
+	bool owes_recheck;
+	uint64_t uncounted_end; /* held replies below this number may still need a count */
+
+	bool is_lagging;       /* this connection is counted in pool_server.lag_count */
+	uint64_t lag_until_us; /* see AFTERMATH_US */
+};
+
+static struct held_reply *held_at(const struct conn_confirm *state, uint64_t number)
 {
-	if (c->confirm || !c->dest->pool->has_replicas) return;
-	c->confirm = xcalloc(1, sizeof(*c->confirm));
-	c->confirm->deliver = deliver;
-	c->confirm->copies = 1;
-	c->inspects_requests = true;
+	return &state->held[number & (state->held_room - 1)];
 }
+
+static bool has_held(const struct conn_confirm *state)
+{
+	return state->held_first < state->held_end;
+}
+
+/* --- slow replicas and lost connections ---------------------------------------------------- */
 
 static void set_lagging(const struct conn *c, bool lags)
 {
 	uint32_t *count = c->dest->server->lag_count;
 	lags &= c->state == CONN_READY && dest_can_fail_over(c->dest) && count != NULL;
+	if (lags) c->dest->lagged_us = core_now(c->core);
 	if (c->confirm->is_lagging == lags) return;
 	c->confirm->is_lagging = lags;
 	if (lags) __atomic_add_fetch(count, 1, __ATOMIC_RELAXED);
 	else __atomic_sub_fetch(count, 1, __ATOMIC_RELAXED);
 }
 
-/* Takes the held replies away from the connection. The caller frees the array. */
-static struct held_reply *take_held(struct conn_confirm *state, uint32_t *count_out)
+/* Returns how long the oldest held reply has waited for a replica, or 0. */
+static uint64_t held_for_us(const struct conn *c)
 {
-	struct held_reply *held = state->held;
-	*count_out = state->held_count;
-	state->held = NULL;
-	state->has_uncounted_held = false;
-	state->held_count = state->held_cap = 0;
-	state->last_held = NULL;
-	return held;
+	const struct conn_confirm *state = c->confirm;
+	const struct batch *b = TAILQ_FIRST(&state->batches);
+	while (b != state->unanswered && b->end <= state->held_first) b = TAILQ_NEXT(b, link);
+	return b != state->unanswered ? core_now(c->core) - b->answered_us : 0;
 }
 
-void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in)
+static void review_lag(const struct conn *c)
 {
-	if (c->confirm->last_held == req) c->confirm->last_held = stand_in;
+	set_lagging(c, held_for_us(c) >= RETRY_SILENCE_US ||
+			   core_now(c->core) < c->confirm->lag_until_us);
 }
 
-struct request *conn_confirm_next(const struct conn *c)
+static uint64_t late_us(const struct conn *c)
 {
-	return c->confirm->last_held ? c->confirm->last_held->dest_next : c->head;
+	const uint64_t share_us = c->dest->pool->spec->timeout_ms * UINT64_C(1000) / 8;
+	return share_us > 0 && share_us < LATE_US ? share_us : LATE_US;
 }
 
-enum wait_progress conn_confirm_wait(const struct conn *c)
+static void on_timer(int fd, short what, void *owner)
 {
-	if (c == NULL || c->confirm == NULL || c->confirm->wait == NULL) return WAIT_NONE;
-	const bool is_reached = conn_confirm_next(c) == c->confirm->wait;
-	return is_reached && !c->confirm->has_work_behind_wait ? WAIT_REACHED : WAIT_SENT;
+	(void)fd, (void)what;
+	struct conn_confirm *state = owner;
+	struct conn *c = state->conn;
+	review_lag(c);
+	if (!has_held(state) && state->held_room > KEPT_ROOM) {
+		free(state->held);
+		state->held = NULL;
+		state->held_room = 0;
+	}
+	const uint64_t held_us = held_for_us(c);
+	const bool is_late = held_us >= late_us(c) || state->is_lagging;
+	if (is_late || has_held(state))
+		io_timer_set(&state->timer, is_late ? late_us(c) : late_us(c) - held_us);
+	if (!is_late) return;
+	prover_on_late(state->prover, c);
+	state->owes_recheck = true;
+	conn_mark_dirty(c);
 }
 
-/* --- slow replicas and lost connections ---------------------------------------------------- */
+/* True if the held requests must fail, because half of the time that the oldest one had left is
+ * over. Otherwise it would time out, and that would count as a failure of the healthy primary. */
+static bool has_waited_enough(const struct conn *c)
+{
+	const uint64_t timeout_us = c->dest->pool->spec->timeout_ms * UINT64_C(1000);
+	const uint64_t held_us = held_for_us(c);
+	if (timeout_us == 0) return held_us >= UNTIMED_US;
+	return held_us >= timeout_us / 8 && c->cursor != NULL &&
+	       core_now(c->core) + held_us >= c->cursor->deadline_us;
+}
 
 static void share_reply(const struct conn *c, const struct request *req, const struct held_reply *h)
 {
 	if (!req->is_retry || !(req->flags & REQ_AWAITED) || h->err != ERR_NONE) return;
-	const struct early_reply early = { .bytes = h->bytes,
-					   .buf = h->buf,
-					   .kind = h->reply.kind,
-					   .hits = h->reply.hits,
-					   .has_not_written = h->has_not_written,
-					   .lacks_copy = h->lacks_copy };
+	struct early_reply early = { .kind = h->reply.kind,
+				     .hits = h->reply.hits,
+				     .has_not_written = h->has_not_written,
+				     .lacks_copy = h->lacks_copy };
+	if (h->bytes.n > 0) early.buf = buf_hold(&c->core->bufs, h->buf, h->bytes, &early.bytes);
 	c->core->retry.hooks->on_held(req, &early);
+	if (early.buf) buf_unref(early.buf);
 }
 
 void conn_confirm_share_held(const struct conn *c)
 {
+	const struct conn_confirm *state = c->confirm;
 	const struct request *req = c->head;
-	for (uint32_t i = 0; i < c->confirm->held_count; i++, req = req->dest_next)
-		share_reply(c, req, &c->confirm->held[i]);
+	for (uint64_t n = state->held_first; n < state->held_end; n++, req = req->dest_next)
+		share_reply(c, req, held_at(state, n));
 }
 
 static bool is_overdue(const struct conn *c, const struct request *req)
@@ -161,40 +175,78 @@ static bool is_overdue(const struct conn *c, const struct request *req)
 	return core_now(c->core) >= req->start_us + RETRY_SILENCE_US;
 }
 
-bool conn_confirm_is_slow(const struct conn *c)
-{
-	return conn_confirm_wait(c) != WAIT_NONE && is_overdue(c, c->confirm->wait);
-}
-
 static void note_missing_replica(const struct conn *c)
 {
-	for (uint32_t i = 0; i < c->confirm->held_count; i++) c->confirm->held[i].lacks_copy = true;
+	const struct conn_confirm *state = c->confirm;
+	for (uint64_t n = state->held_first; n < state->held_end; n++)
+		held_at(state, n)->lacks_copy = true;
 	conn_confirm_share_held(c);
+}
+
+/* --- beginning and end --------------------------------------------------------------------- */
+
+void conn_confirm_configure(struct dest *d)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	const bool is_replicated =
+	    d->pool->has_replicas && server_is_replicated(spec, d->server->spec);
+	d->confirms.writes = is_replicated && pool_write_copies(spec) > 1;
+	d->confirms.reads = is_replicated && spec->reads == READS_CONFIRMED;
+	d->confirms.moves = is_replicated && server_moves_wait_for_replica(spec, d->server->spec);
+	d->confirms.counts = progress_is_kept(d);
+}
+
+void conn_confirm_begin(struct conn *c, conn_deliver_fn *deliver)
+{
+	if (c->confirm || !c->dest->pool->has_replicas) return;
+	struct conn_confirm *state = c->confirm = xcalloc(1, sizeof(*state));
+	state->conn = c;
+	state->deliver = deliver;
+	state->flushed_at = c->queued_bytes;
+	io_timer_init(&state->timer, &c->core->loop, on_timer, state);
+	TAILQ_INIT(&state->batches);
+	c->inspects_requests = true;
+}
+
+void conn_confirm_free(struct conn_confirm *state)
+{
+	if (state) free(state->held);
+	free(state);
+}
+
+void conn_confirm_move(struct conn *from, struct conn *to)
+{
+	struct batch *b = NULL;
+	set_lagging(from, false);
+	free(to->confirm);
+	to->confirm = from->confirm;
+	to->confirm->conn = to;
+	to->inspects_requests = true;
+	from->confirm = NULL;
+	TAILQ_FOREACH (b, &to->confirm->batches, link) b->check.proof.conn = to;
+}
+
+static void batch_free(struct conn_confirm *state, struct batch *b)
+{
+	proof_end(state->prover, &b->check.proof);
+	TAILQ_REMOVE(&state->batches, b, link);
+	free(b);
 }
 
 void conn_confirm_end(struct conn *c, enum err why)
 {
-	uint32_t count = 0;
+	struct conn_confirm *state = c->confirm;
+	struct batch *b = NULL, *next = NULL;
 	const bool has_crashed = why == ERR_CLOSED && c->head && !is_overdue(c, c->head);
 	if (c->is_responsive && !has_crashed) note_missing_replica(c);
-	struct held_reply *held = take_held(c->confirm, &count);
 	set_lagging(c, false);
-	for (uint32_t i = 0; i < count; i++)
-		if (held[i].buf) buf_unref(held[i].buf);
-	free(held);
-}
-
-uint64_t conn_confirm_on_slow(struct conn *c)
-{
-	const struct conn_confirm *state = c->confirm;
-	if (conn_confirm_next(c) != state->wait) return 0;
-	if (state->held_count > 0) set_lagging(c, true);
-	return state->wait_ms * 1000;
-}
-
-bool conn_confirm_is_dismissed(const struct conn *c)
-{
-	return c->confirm->is_dismissed;
+	io_timer_stop(&state->timer);
+	for (; has_held(state); state->held_first++)
+		if (held_at(state, state->held_first)->buf)
+			buf_unref(held_at(state, state->held_first)->buf);
+	c->last_held = NULL;
+	TAILQ_FOREACH_SAFE (b, &state->batches, link, next) batch_free(state, b);
+	if (state->prover) prover_unref(state->prover);
 }
 
 /* --- which requests need a check ----------------------------------------------------------- */
@@ -209,191 +261,73 @@ static bool is_import(const struct op_info *info)
 	return (resp_command_of(info)->flags & RESP_IMPORTS) != 0;
 }
 
-static bool confirms_reads(const struct dest *d)
-{
-	return d->pool->spec->reads == READS_CONFIRMED;
-}
-
 /* A request without a `view` was created by the connection itself: for example, a probe or a
  * command of a check. Such a request needs no check. */
+static inline bool needs_check(const struct dest *d, const struct request *req)
+{
+	if (!req->view) return false;
+	if (is_import(req->info)) return d->confirms.moves;
+	if (req->info->id == RESP_LABEL)
+		return req->is_write_check && d->server->spec->replicas.count > 0;
+	if (d->confirms.reads) return req->info->access != OP_ADMIN || req->info->id == RESP_LEARNT;
+	return d->confirms.writes && outcome_effect(req) == EFFECT_WRITE;
+}
+
 bool conn_confirm_needs_check(const struct dest *d, const struct request *req)
 {
-	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
-	if (is_import(req->info))
-		return server_moves_wait_for_replica(d->pool->spec, d->server->spec);
-	if (req->info->id == RESP_LABEL) return req->is_write_check;
-	if (confirms_reads(d)) return req->info->access != OP_ADMIN || req->info->id == RESP_LEARNT;
-	return pool_write_copies(d->pool->spec) > 1 && outcome_effect(req) == EFFECT_WRITE;
+	return needs_check(d, req);
 }
 
 static bool request_is_counted(const struct dest *d, const struct request *req)
 {
 	return req->view && (is_import(req->info) || outcome_effect(req) == EFFECT_WRITE) &&
-	       progress_is_kept(d);
+	       d->confirms.counts;
 }
 
 void conn_confirm_on_queue(struct conn *c, const struct request *req)
 {
 	struct conn_confirm *state = c->confirm;
-	if (state->wait && req->view && !req->is_write_check && req->info->id != RESP_PING)
-		state->has_work_behind_wait = true;
-	/* Most polls find nothing, and then need no check. So decide about the check only when the
-	 * reply has come. */
-	if (req->via.is_poll) return;
-	if (state->has_unchecked_queue &&
-	    (state->has_uncounted_queue || !progress_is_kept(c->dest)))
+	/* A poll that finds nothing needs no check. If that is likely, wait for its reply. */
+	if (state->owes_count || (state->owes_check && !c->dest->confirms.counts) ||
+	    (req->via.is_poll && !req->via.expects_element))
 		return;
-	if (conn_confirm_needs_check(c->dest, req)) {
-		state->has_unchecked_queue = true;
-		if (!state->has_uncounted_queue)
-			state->has_uncounted_queue = request_is_counted(c->dest, req);
-	} else if (!state->has_uncounted_loose) {
-		state->has_uncounted_loose = request_is_counted(c->dest, req);
+	if (needs_check(c->dest, req)) {
+		state->owes_check = true;
+		state->owes_count = request_is_counted(c->dest, req);
+	} else if (!state->owes_loose_count) {
+		state->owes_loose_count = request_is_counted(c->dest, req);
 	}
 }
 
-/* --- sending a check ----------------------------------------------------------------------- */
+/* --- sending checks ------------------------------------------------------------------------ */
 
-/* The callback of each request in a check. It has nothing to do, because conn_confirm_on_reply()
- * has already handled the reply. That function recognizes these requests by the address of this
- * callback. */
-static void on_check_answer(struct frame *f, struct request *req, const struct answer *a)
-{
-	(void)a;
-	request_drop(f->owner, req);
-}
-
-/* The callback of a loose count. It is a separate function only so that its address differs from
- * that of on_check_answer(). */
-static void on_loose_count_answer(struct frame *f, struct request *req, const struct answer *a)
-{
-	on_check_answer(f, req, a);
-}
-
-static struct request *queue_own_request(struct conn *c, struct frame bottom, enum resp_id id,
-					 struct slice head)
-{
-	bottom.owner = c->core;
-	struct request *req = conn_queue_own(c, &resp_command_at(id)->op, bottom, head, 0);
-	if (req->info->scripts) conn_look_for_scripts(c, req);
-	return req;
-}
-
-static struct request *queue_check_request(struct conn *c, enum resp_id id, struct slice head)
-{
-	c->confirm->check_replies++;
-	return queue_own_request(c, (struct frame){ .reply = on_check_answer }, id, head);
-}
-
-/* Queue a count. Returns false if the server refuses every way of incrementing the counter. */
-static bool queue_count(struct conn *c, struct frame bottom)
-{
-	const enum progress_way way = progress_way_now(c->dest);
-	if (way == PROGRESS_NOT_COUNTED) return false;
-	if (conn_needs_script_for_own_keys(c))
-		queue_own_request(c, bottom, RESP_EVAL, redis_progress_request_in_database_0());
-	else
-		queue_own_request(c, bottom, way == PROGRESS_BY_INCR ? RESP_INCR : RESP_EVAL,
-				  redis_progress_request(way));
-	return true;
-}
-
-static void queue_get_copies(struct conn *c)
-{
-	struct scratch head = { 0 };
-	if (conn_needs_script_for_own_keys(c))
-		resp_put_get_in_database(&head, SLICE(REDIS_COPIES_KEY), 0);
-	queue_check_request(c, RESP_GET,
-			    head.n > 0 ? scratch_slice(&head) : SLICE(RESP_REQUEST_GET_COPIES));
-	scratch_fini(&head);
-}
-
-/* Returns how long a WAIT may block: half of the time that the oldest request has left until its
- * deadline. If no replica answers, the WAIT must return before that deadline. Otherwise the request
- * would time out, and the proxy would count that as a failure of the healthy primary. Simply using
- * half of `timeout_ms` would not be safe, because the request may already have waited for an
- * earlier WAIT. */
-static uint64_t wait_ms(const struct conn *c)
-{
-	const uint64_t timeout_ms = c->dest->pool->spec->timeout_ms;
-	const uint64_t now_us = core_now(c->core);
-	if (timeout_ms == 0) return WAIT_DEFAULT_MS;
-	uint64_t left_ms = timeout_ms;
-	if (c->cursor && c->cursor->deadline_us > now_us)
-		left_ms = (c->cursor->deadline_us - now_us) / 1000;
-	if (left_ms < timeout_ms / 4) left_ms = timeout_ms / 4;
-	return left_ms < 2 ? 1 : left_ms / 2; /* a timeout of 0 would wait for ever */
-}
-
-static void queue_wait(struct conn *c)
+static void send_check(struct conn *c, bool is_recheck, bool counts)
 {
 	struct conn_confirm *state = c->confirm;
-	struct scratch head = { 0 };
-	const uint64_t left_ms = state->waits_again ? state->wait_left_ms : wait_ms(c);
-	const uint64_t part_ms = state->is_lagging ? WAIT_LAGGING_MS : WAIT_PART_MS;
-	const bool is_split = left_ms > part_ms && pool_is_coordinated(c->dest->pool->spec);
-	const uint64_t ms = is_split ? part_ms : left_ms;
-	state->waits_again = false;
-	state->wait_left_ms = left_ms - ms;
-	resp_put_head(&head, '*', 3);
-	resp_put_bulk(&head, SLICE("WAIT"));
-	resp_put_bulk(&head, SLICE("1"));
-	redis_import_put_number(&head, (int64_t)ms);
-	state->wait = queue_check_request(c, RESP_WAIT, scratch_slice(&head));
-	state->wait_ms = ms;
-	state->has_work_behind_wait = false;
-	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
-	scratch_fini(&head);
-}
-
-/* Queue the check's count if the check needs one. Returns true if a count was queued. A check that
- * confirms only reads has no count. The reason is that reads must be confirmed even on a server
- * that refuses writes, and such a server would refuse the count. */
-static bool queue_check_count(struct conn *c)
-{
-	struct conn_confirm *state = c->confirm;
-	state->check_cannot_count = false;
-	if (!state->has_uncounted_held && (!state->has_uncounted_queue || state->is_failing))
-		return false;
-	state->has_uncounted_queue = state->has_uncounted_loose = false;
-	state->check_cannot_count = !queue_count(c, (struct frame){ .reply = on_check_answer });
-	state->check_replies += !state->check_cannot_count;
-	return !state->check_cannot_count;
-}
-
-static void queue_check(struct conn *c)
-{
-	struct conn_confirm *state = c->confirm;
-	const bool asks_key = pool_is_coordinated(c->dest->pool->spec);
-	state->has_unchecked_queue = state->check_is_void = false;
-	if (asks_key) queue_get_copies(c);
-	const bool counts = queue_check_count(c);
-	if (asks_key && state->copies == 1) return;
-	if (!counts) queue_check_request(c, RESP_PUBLISH, SLICE(RESP_REQUEST_PUBLISH_COPIES));
-	queue_wait(c);
-}
-
-/* Queue a count for the writes that need no check. No reply waits for this count. */
-static void queue_loose_count(struct conn *c)
-{
-	c->confirm->has_uncounted_loose = false;
-	queue_count(c, (struct frame){ .reply = on_loose_count_answer });
-}
-
-static bool check_is_due(const struct conn_confirm *state)
-{
-	if (state->check_replies > 0) return false;
-	return state->held_count > 0 || state->is_lagging ||
-	       (state->has_unchecked_queue && !state->is_failing);
+	struct batch *b = xmalloc(sizeof(*b));
+	*b = (struct batch){ .check = { .is_recheck = is_recheck, .counts = counts },
+			     .queued_at = state->flushed_at };
+	if (!state->prover) state->prover = prover_ref(c);
+	TAILQ_INSERT_TAIL(&state->batches, b, link);
+	if (!state->unanswered) state->unanswered = b;
+	check_send(c, state->prover, &b->check);
+	state->awaits_recheck |= is_recheck;
+	state->owes_recheck &= !is_recheck;
+	state->owes_check = state->owes_count = false;
+	state->owes_loose_count &= !counts;
 }
 
 void conn_confirm_on_flush(struct conn *c)
 {
-	const bool is_open = c->state == CONN_READY || c->state == CONN_QUARANTINE;
-	if (c->state != CONN_READY) set_lagging(c, false);
-	if (is_open && (c->count > 0 || c->confirm->is_lagging) && check_is_due(c->confirm))
-		queue_check(c);
-	if (is_open && c->confirm->has_uncounted_loose) queue_loose_count(c);
+	struct conn_confirm *state = c->confirm;
+	if (c->state != CONN_READY && c->state != CONN_QUARANTINE) return;
+	state->owes_recheck &= has_held(state) || state->is_lagging;
+	if (state->owes_recheck && !state->awaits_recheck)
+		send_check(c, true, state->owes_count || state->uncounted_end > state->held_first);
+	else if (state->owes_check) send_check(c, false, state->owes_count);
+	if (state->owes_loose_count) check_send_loose_count(c);
+	state->owes_loose_count = false;
+	state->flushed_at = c->queued_bytes;
 }
 
 /* --- delivering ---------------------------------------------------------------------------- */
@@ -416,16 +350,12 @@ static void replace_answer(struct frame *f, struct request *req, const struct an
 	request_reply(req, &failure);
 }
 
-/* Give the reply `h` to its request. In the queue, that request directly follows those whose
- * replies are still held. */
-static void deliver(struct conn *c, struct held_reply *h)
+static __attribute__((cold, noinline)) void deliver_error(struct conn *c, struct request **link,
+							  struct held_reply *h)
 {
-	if (h->err) conn_on_trouble(c);
-	struct request *last_held = c->confirm->last_held;
-	struct request **link = last_held ? &last_held->dest_next : &c->head;
 	struct request *req = *link;
 	struct frame frame = { .next = req->top, .reply = replace_answer, .owner = &h->err };
-	if (h->err && is_awaited(req)) {
+	if (is_awaited(req)) {
 		req->top = &frame;
 		if (req->view && fault_of_error(h->err) == FAULT_UNCONFIRMED)
 			faults_count_server(c->dest->server->stats, c->core->index,
@@ -439,151 +369,105 @@ static void deliver(struct conn *c, struct held_reply *h)
 	c->confirm->deliver(c, link, h->bytes, h->buf, &h->reply);
 }
 
-/* Stop holding the replies. If `e` is ERR_NONE, they are all delivered; otherwise their requests
- * fail with `e`. */
-static void release(struct conn *c, enum err e)
+/* Give the reply `h` to the request at `link`. If it is an error, the caller must have called
+ * conn_on_trouble(). */
+static inline void deliver(struct conn *c, struct request **link, struct held_reply *h)
 {
-	uint32_t count = 0;
-	if (e && c->confirm->held_count > 0) conn_on_trouble(c);
-	struct held_reply *held = take_held(c->confirm, &count);
-	for (struct held_reply *h = held; h < held + count; h++) {
-		if (e) h->err = h->has_not_written ? ERR_UNCONFIRMED_READ : e;
-		if (c->state != CONN_CLOSED) deliver(c, h);
-		if (h->buf) buf_unref(h->buf);
+	if (h->err) deliver_error(c, link, h);
+	else c->confirm->deliver(c, link, h->bytes, h->buf, &h->reply);
+}
+
+/* If `e` is ERR_NONE, the replies that `b` covers are confirmed. Otherwise they fail with `e`. */
+static void batch_decide(struct conn *c, const struct batch *b, enum err e)
+{
+	struct conn_confirm *state = c->confirm;
+	const uint64_t first = MAX(b->first, state->held_first);
+	if (e == ERR_NONE) {
+		state->lag_until_us = 0;
+	} else if (first < b->end) {
+		dest_doubt_address(c->dest);
+		note_missing_replica(c);
+		conn_on_trouble(c);
 	}
-	free(held);
+	for (uint64_t n = first; n < b->end; n++) {
+		struct held_reply *h = held_at(state, n);
+		if (e && !h->is_decided) h->err = h->has_not_written ? ERR_UNCONFIRMED_READ : e;
+		h->is_decided = true;
+	}
+}
+
+/* `b` is answered. */
+static void batch_judge(struct conn *c, struct batch *b)
+{
+	struct conn_confirm *state = c->confirm;
+	const enum check_result result = check_result(&b->check);
+	if (result == CHECK_OPEN) return;
+	b->is_judged = true;
+	proof_end(state->prover, &b->check.proof);
+	if (result == CHECK_VOID) {
+		state->uncounted_end = MAX(state->uncounted_end, b->end);
+		state->owes_recheck = true;
+	} else {
+		if (result == CHECK_REFUSED) state->lag_until_us = 0;
+		batch_decide(c, b, result == CHECK_PASSED ? ERR_NONE : ERR_UNCONFIRMED_REFUSED);
+	}
+}
+
+void conn_confirm_settle(struct conn *c)
+{
+	struct conn_confirm *state = c->confirm;
+	struct batch *b = NULL, *next = NULL;
+	for (b = TAILQ_FIRST(&state->batches); b != state->unanswered; b = TAILQ_NEXT(b, link))
+		if (!b->is_judged) batch_judge(c, b);
+	while (has_held(state) && held_at(state, state->held_first)->is_decided) {
+		struct held_reply *h = held_at(state, state->held_first++);
+		struct buf *buf = h->buf;
+		if (!has_held(state)) c->last_held = NULL;
+		deliver(c, &c->head, h);
+		if (buf) buf_unref(buf);
+		if (c->state == CONN_CLOSED) return;
+	}
+	/* After a failure, a check without replies can still show that a replica is back. */
+	for (b = TAILQ_FIRST(&state->batches); b != state->unanswered; b = next) {
+		next = TAILQ_NEXT(b, link);
+		const bool has_replies = b->first < b->end && state->held_first < b->end;
+		if (!has_replies && (b->is_judged || core_now(c->core) >= state->lag_until_us))
+			batch_free(state, b);
+	}
+	if (state->is_lagging) review_lag(c);
 }
 
 /* --- the replies to a check ---------------------------------------------------------------- */
 
-static void check_fail(struct conn *c, enum err e)
+/* The primary has answered a recheck, so it is up, but no replica has confirmed. */
+static void recheck_on_open(struct conn *c, const struct batch *b)
 {
-	c->confirm->is_failing = true;
-	if (e != ERR_UNCONFIRMED) set_lagging(c, false);
-	dest_doubt_address(c->dest);
-	note_missing_replica(c);
-	release(c, e);
-}
-
-static void check_on_refusal(struct conn *c, const char *command, struct slice reply)
-{
-	struct dest *d = c->dest;
-	const size_t shown = reply.n - 2 < REFUSAL_SHOWN_BYTES ? reply.n - 2 : REFUSAL_SHOWN_BYTES;
-	if (c->confirm->held_count > 0 && core_now(c->core) >= d->confirm_log_us) {
-		d->confirm_log_us = core_now(c->core) + REFUSAL_LOG_US;
-		log_warn("pool %s: server %s cannot confirm writes: it answers %s with %.*s",
-			 d->pool->spec->name, d->server->spec->ring_name, command, (int)shown,
-			 reply.p);
-	}
-	check_fail(c, ERR_UNCONFIRMED_REFUSED);
-}
-
-/* Enough instances have the held writes, so deliver their replies. But if one of these writes has
- * not been followed by a successful count yet, all replies stay held until the next check, which
- * will have a count. */
-static void check_succeed(struct conn *c)
-{
-	c->confirm->is_failing = false;
-	c->confirm->recheck_until_us = 0;
-	set_lagging(c, false);
-	if (!c->confirm->has_uncounted_held) release(c, ERR_NONE);
-}
-
-static void check_on_copies(struct conn *c, struct slice reply)
-{
-	struct conn_confirm *state = c->confirm;
-	/* A script or an eviction may have deleted the key. */
-	const struct slice text = resp_is_nil(reply) ? SLICE("2") : resp_text(reply);
-	if (!slice_eq(text, SLICE("1")) && !slice_eq(text, SLICE("2"))) {
-		check_on_refusal(c, "GET " REDIS_COPIES_KEY, reply);
-		return;
-	}
-	state->copies = (text.p[0] == '2' || c->dest->pool->spec->write_copies_min > 1) ? 2 : 1;
-	if (state->check_cannot_count) state->has_uncounted_held = false;
-	/* If two instances are needed, the replies stay held until a WAIT confirms them, in this
-	 * check or in the next one. */
-	if (state->copies == 1) check_succeed(c);
-}
-
-static enum progress_result count_result(struct conn *c, enum resp_id id, struct slice reply)
-{
-	return progress_on_reply(c->dest, id == RESP_INCR ? PROGRESS_BY_INCR : PROGRESS_BY_SCRIPT,
-				 reply);
-}
-
-static void check_on_count(struct conn *c, enum resp_id id, struct slice reply)
-{
-	struct conn_confirm *state = c->confirm;
-	const enum progress_result result = count_result(c, id, reply);
-	state->check_is_void = result != PROGRESS_RAISED;
-	switch (result) {
-	case PROGRESS_RAISED:
-		state->has_uncounted_held = false;
-		if (state->copies == 1) release(c, ERR_NONE);
-		break;
-	case PROGRESS_NO_WRITES:
-		state->is_failing = true;
-		if (state->has_uncounted_held)
-			check_on_refusal(c, "INCR " REDIS_PROGRESS_KEY, reply);
-		break;
-	case PROGRESS_TRY_NEXT: break; /* the replies stay held for the next check */
-	}
-}
-
-/* WAIT has returned 0: no replica has the writes yet. There may be no held replies left: if the
- * check's GET has shown that one instance is enough, the replies were already delivered. */
-static void check_on_no_replica(struct conn *c)
-{
-	struct conn_confirm *state = c->confirm;
 	const struct dest *d = c->dest;
-	const bool has_held = state->held_count > 0;
-	state->waits_again = has_held && state->wait_left_ms > 0;
-	const bool fails = has_held && !state->waits_again;
-	if (fails && pool_is_coordinated(d->pool->spec) && !dest_lane_is_own(d, c->lane))
-		state->recheck_until_us = core_now(c->core) + RECHECK_US;
-	set_lagging(c, state->waits_again || core_now(c->core) < state->recheck_until_us);
-	if (fails) check_fail(c, ERR_UNCONFIRMED);
-	else note_missing_replica(c);
+	if (held_for_us(c) >= RETRY_SILENCE_US) note_missing_replica(c);
+	if (!has_waited_enough(c)) return;
+	batch_decide(c, b, ERR_UNCONFIRMED);
+	if (pool_is_coordinated(d->pool->spec) && !dest_lane_is_own(d, c->lane))
+		c->confirm->lag_until_us = core_now(c->core) + AFTERMATH_US;
+	review_lag(c);
 }
 
-static void check_on_wait(struct conn *c, struct slice reply)
+static void batch_on_answered(struct conn *c, struct batch *b)
 {
-	int64_t replicas = 0;
-	const bool is_number = resp_integer(reply, &replicas);
-	c->confirm->wait = NULL;
-	if (is_number && replicas < 1) {
-		check_on_no_replica(c);
-		return;
+	struct conn_confirm *state = c->confirm;
+	state->unanswered = TAILQ_NEXT(b, link);
+	b->answered_us = core_now(c->core);
+	if (b->check.is_recheck) {
+		state->awaits_recheck = false;
+		b->first = state->held_first;
+		b->end = state->held_end;
+		if (b->check.counts && !b->check.is_uncounted) state->uncounted_end = 0;
 	}
-	set_lagging(c, false);
-	if (!is_number) {
-		/* A primary that becomes a replica ends a WAIT with this error, and then closes the
-		 * connection. */
-		c->confirm->is_dismissed |= slice_begins(
-		    reply,
-		    SLICE("-UNBLOCKED force unblock from blocking operation, instance state"));
-		check_on_refusal(c, "WAIT", reply);
-	} else if (!c->confirm->check_is_void) {
-		check_succeed(c);
-	}
-}
-
-/* Handle the reply to one command of a check. If this reply makes the check fail, all held requests
- * fail at once. The server still answers the check's remaining commands, but those answers affect
- * no client, because no request is held any more. Nor can another request become held before the
- * check ends: no client's request is queued between the commands of a check. */
-static void check_on_reply(struct conn *c, enum resp_id id, struct slice reply)
-{
-	c->confirm->check_replies--;
-	if (id == RESP_GET) check_on_copies(c, reply);
-	else if (id == RESP_WAIT) check_on_wait(c, reply);
-	else if (id != RESP_PUBLISH) check_on_count(c, id, reply);
-	else if (resp_is_error(reply)) check_on_refusal(c, "PUBLISH " REDIS_COPIES_CHANNEL, reply);
-}
-
-static void loose_count_on_reply(struct conn *c, enum resp_id id, struct slice reply)
-{
-	if (count_result(c, id, reply) == PROGRESS_TRY_NEXT) c->confirm->has_uncounted_loose = true;
+	batch_judge(c, b);
+	if (!b->is_judged && b->check.is_recheck) recheck_on_open(c, b);
+	if (!b->is_judged && (b->first < b->end || state->is_lagging))
+		proof_on_answered(state->prover, &b->check.proof);
+	if (!io_timer_armed(&state->timer)) io_timer_set(&state->timer, late_us(c));
+	conn_mark_dirty(c);
 }
 
 /* --- the replies to other requests --------------------------------------------------------- */
@@ -596,38 +480,40 @@ static bool may_have_changed(const struct dest *d, const struct request *req, en
 {
 	const bool may = req->info->id == RESP_PFCOUNT || (req->info->id == RESP_XREADGROUP &&
 							   req->via.is_poll && kind == REPLY_MISS);
-	return may && req->view && progress_is_kept(d) && d->server->copy &&
+	return may && req->view && d->confirms.counts && d->server->copy &&
 	       !d->server->copy->is_replica;
 }
 
-static void judge(struct conn *c, const struct request *req, struct held_reply *h)
+/* Returns true if the reply must be held. */
+static bool judge(struct conn *c, const struct request *req, struct held_reply *h)
 {
 	const struct dest *d = c->dest;
 	const enum reply_kind kind = h->reply.kind;
 	if (outcome_may_be_refusal(req, h->bytes, kind) && req->view && d->pool->has_replicas)
 		h->err = outcome_of_refusal(req, h->bytes, c->core->scripts);
 	if (h->err) {
-		c->confirm->is_failing = true;
 		dest_doubt_address(c->dest);
-		return;
+		conn_on_trouble(c);
+		return false;
 	}
-	if (may_have_changed(d, req, kind)) c->confirm->has_uncounted_loose = true;
-	if (!conn_confirm_needs_check(d, req)) {
-		if (req->via.is_poll && kind == REPLY_HIT && request_is_counted(d, req))
-			c->confirm->has_uncounted_loose = true;
-		return;
+	const bool is_checked = needs_check(d, req);
+	if (may_have_changed(d, req, kind) ||
+	    (!is_checked && req->via.is_poll && !req->via.expects_element && kind == REPLY_HIT &&
+	     request_is_counted(d, req))) {
+		c->confirm->owes_loose_count = true;
+		conn_mark_dirty(c);
 	}
+	if (!is_checked) return false;
 	h->has_not_written = (req->via.is_poll && kind == REPLY_MISS && !is_import(req->info)) ||
-			     outcome_is_unchanged(req, h->bytes, kind);
-	h->needs_check = !h->has_not_written || confirms_reads(d);
+			     ((kind == REPLY_ERROR || req->info->shape == REPLY_T_EXEC) &&
+			      outcome_is_unchanged(req, h->bytes, kind));
+	if (!d->confirms.reads) return !h->has_not_written;
 	/* `is_write_check` marks a query with which a retry queue asks whether the primary has some
 	 * earlier, unconfirmed writes (retry/write_check.h). Like a client's request, that query is
 	 * confirmed by a check. The query only reads, but is treated as a write here, because those
 	 * earlier writes still need a count. */
-	h->has_not_written |=
-	    confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE && !req->is_write_check;
-	if (!h->has_not_written && !c->confirm->has_uncounted_held)
-		c->confirm->has_uncounted_held = progress_is_kept(d);
+	h->has_not_written |= outcome_effect(req) != EFFECT_WRITE && !req->is_write_check;
+	return true;
 }
 
 /* Keep the bytes of a reply that has to wait. When memory is short, the large reply to a read is
@@ -648,39 +534,83 @@ static void keep_bytes(struct conn *c, const struct request *req, struct held_re
 	h->buf = buf_hold(&c->core->bufs, h->buf, h->bytes, &h->bytes);
 }
 
-static void hold(struct conn *c, struct request *req, struct held_reply *h)
+static __attribute__((noinline)) void grow_held(struct conn_confirm *state)
 {
-	struct conn_confirm *state = c->confirm;
-	keep_bytes(c, req, h);
-	/* If the reply came late, the primary has stalled, and may have lost its replicas
-	 * meanwhile. */
-	h->lacks_copy = is_overdue(c, req);
-	if (state->held_count == state->held_cap) {
-		state->held_cap = state->held_cap ? 2 * state->held_cap : 16;
-		state->held = xreallocarray(state->held, state->held_cap, sizeof(*state->held));
-	}
-	state->held[state->held_count++] = *h;
-	state->last_held = req;
-	share_reply(c, req, h);
+	const uint64_t room = state->held ? 2 * state->held_room : 16;
+	struct held_reply *held = xreallocarray(NULL, room, sizeof(*held));
+	for (uint64_t n = state->held_first; n < state->held_end; n++)
+		held[n % room] = *held_at(state, n);
+	free(state->held);
+	state->held = held;
+	state->held_room = room;
 }
 
-void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
-			   const struct reply *reply)
+/* Give the newest held reply to the check that follows its request. If there is none, or it lacks a
+ * count that the reply needs, the reply gets a recheck. */
+static inline void cover(struct conn *c, const struct request *req, bool needs_count)
 {
 	struct conn_confirm *state = c->confirm;
-	struct request *req = conn_confirm_next(c);
+	struct batch *b = state->unanswered;
+	if (b && (b->check.is_recheck || req->queued_at >= b->queued_at) &&
+	    (b->check.counts || !needs_count)) {
+		if (b->end == 0) b->first = state->held_end - 1;
+		b->end = state->held_end;
+		b->check.has_writes |= needs_count;
+		return;
+	}
+	/* What a check covers has no gaps, so the recheck takes its earlier replies too. */
+	if (b) b->first = b->end = 0;
+	if (needs_count) state->uncounted_end = state->held_end;
+	state->owes_recheck = true;
+	conn_mark_dirty(c);
+}
+
+/* Returns the place for the reply to `req`, which the caller fills in. */
+static inline struct held_reply *hold(struct conn *c, struct request *req, bool has_written)
+{
+	struct conn_confirm *state = c->confirm;
+	if (state->held_end - state->held_first >= state->held_room) grow_held(state);
+	struct held_reply *h = held_at(state, state->held_end++);
+	c->last_held = req;
+	cover(c, req, has_written && c->dest->confirms.counts);
+	return h;
+}
+
+static __attribute__((noinline)) void on_any_reply(struct conn *c, struct request *req,
+						   struct slice bytes, struct buf *buf,
+						   const struct reply *reply)
+{
+	struct conn_confirm *state = c->confirm;
 	struct held_reply h = { .bytes = bytes, .buf = buf, .reply = *reply };
-	if (req->bottom.reply == on_check_answer) check_on_reply(c, req->info->id, bytes);
-	else if (req->bottom.reply == on_loose_count_answer)
-		loose_count_on_reply(c, req->info->id, bytes);
-	else if (is_awaited(req)) judge(c, req, &h);
-	if (c->state == CONN_CLOSED) return;
-	if (h.needs_check) hold(c, req, &h);
-	else deliver(c, &h);
-	if (c->state == CONN_CLOSED) return;
-	if (check_is_due(state) || state->has_uncounted_loose) conn_mark_dirty(c);
-	const enum wait_progress progress = conn_confirm_wait(c);
-	if (progress != WAIT_SENT && retry_has_gated(c->dest) &&
-	    (progress == WAIT_REACHED || state->check_replies == 0))
-		c->core->retry.hooks->on_wait(c->dest, progress);
+	if (req->bottom.reply == check_on_answer) {
+		struct batch *b = state->unanswered;
+		b->check.has_writes |=
+		    b->check.is_recheck && state->uncounted_end > state->held_first;
+		check_on_reply(c, state->prover, &b->check, req->info->id, bytes);
+		if (b->check.replies_left == 0) batch_on_answered(c, b);
+	} else if (req->bottom.reply == check_on_loose_answer) {
+		state->owes_loose_count |= check_on_loose_reply(c, req->info->id, bytes);
+		if (state->owes_loose_count) conn_mark_dirty(c);
+	} else if (is_awaited(req) && judge(c, req, &h)) {
+		keep_bytes(c, req, &h);
+		/* If the reply came late, the primary has stalled, and may have lost its replicas
+		 * meanwhile. */
+		h.lacks_copy = is_overdue(c, req);
+		*hold(c, req, !h.has_not_written) = h;
+		share_reply(c, req, &h);
+		return;
+	}
+	deliver(c, c->last_held ? &c->last_held->dest_next : &c->head, &h);
+}
+
+/* The usual reply to a write, +OK, needs no judgement and no copy. */
+void conn_confirm_on_reply(struct conn *c, struct request *req, struct slice bytes, struct buf *buf,
+			   const struct reply *reply)
+{
+	if (!slice_eq(bytes, SLICE("+OK\r\n")) || req->info->access != OP_WRITE || req->is_retry ||
+	    !conn_is_awaited(req) || !needs_check(c->dest, req)) {
+		on_any_reply(c, req, bytes, buf, reply);
+		return;
+	}
+	*hold(c, req, true) = (struct held_reply){ .bytes = SLICE("+OK\r\n"), .reply = *reply };
 }

@@ -1,6 +1,5 @@
 #include "proxy/server/conn/conn_expiry.h"
 
-#include "proxy/server/conn/conn_confirm.h"
 #include "proxy/server/conn/late_writes.h"
 
 void conn_time_out(struct conn *c, struct request *req)
@@ -25,5 +24,5 @@ void conn_replace(struct conn *c, struct request **link, struct request *other)
 	*link = other;
 	if (c->cursor == req) c->cursor = other;
 	if (c->tail == &req->dest_next) c->tail = &other->dest_next;
-	if (c->confirm) conn_confirm_on_stand_in(c, req, other);
+	if (c->last_held == req) c->last_held = other;
 }

@@ -41,10 +41,12 @@ void conn_queue_inspected(struct conn *c, struct request *req)
 void conn_queue_kept(struct conn *c, struct request *req)
 {
 	c->has_direct = true;
-	if (c->owes_login || c->dest->pool->has_local_cache || req->sent_buf || req->body.n > 0) {
+	if (c->owes_login || c->label_due_us || c->dest->pool->has_local_cache || req->sent_buf ||
+	    req->body.n > 0) {
 		conn_queue_inspected(c, req);
 		return;
 	}
+	if (c->confirm) conn_confirm_on_queue(c, req);
 	if (req->info->scripts) conn_look_for_scripts(c, req);
 	conn_queue_as_it_is(c, req, true);
 }

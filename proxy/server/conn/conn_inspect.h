@@ -25,7 +25,8 @@ static inline void conn_queue(struct conn *c, struct request *req)
 	else conn_queue_plain(c, req);
 }
 
-/* Use this instead of conn_queue() when a request is sent to a Redis Cluster for the first time. It
+/* Use this instead of conn_queue() when a request is sent to a Redis Cluster, or to a
+ * primary with replicas, for the first time. It
  * keeps the request's bytes in req->sent, for a retry. */
 void conn_queue_kept(struct conn *c, struct request *req);
 

@@ -1,7 +1,6 @@
 #include "proxy/server/conn/conn_own.h"
 
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/server/base/database_lanes.h"
 #include "proxy/server/base/dest_facts.h"
 #include "proxy/server/base/open_writes.h"
 #include "proxy/server/conn/conn_queue.h"
@@ -25,7 +24,7 @@ struct request *conn_queue_own(struct conn *c, const struct op_info *info, struc
 
 bool conn_needs_script_for_own_keys(const struct conn *c)
 {
-	return database_of_lane(c->dest, c->lane) != 0;
+	return c->database != 0;
 }
 
 static void on_label_reread(struct frame *f, struct request *req, const struct answer *a)

@@ -9,6 +9,7 @@
 
 #include "proxy/server/base/dest.h"
 #include "proxy/server/base/dial.h"
+#include "proxy/server/base/redis_identity.h"
 
 enum conn_state {
 	CONN_RESOLVING,	 /* waits for a lookup of the name: dial.h */
@@ -51,9 +52,11 @@ struct conn {
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
 	uint32_t lane;
+	int32_t database; /* that it has selected: database_lanes.h */
 
 	struct request *head, **tail;	   /* unanswered, oldest first                  */
 	struct request *cursor;		   /* the oldest that has not timed out         */
+	struct request *last_held;	   /* the newest whose reply is held: conn_confirm.h */
 	uint32_t count;			   /* in the queue                              */
 	uint32_t unsent;		   /* of these, not wholly handed to the kernel */
 	uint64_t queued_bytes, sent_bytes; /* of requests, since it was opened */
@@ -64,6 +67,7 @@ struct conn {
 	struct buf *in; /* an incomplete reply */
 	struct reply_resume resume;
 	struct dial dial;
+	struct redis_identity identity; /* of a server with replicas; zeros: not known */
 	struct garbage garbage;
 
 	/* Only their modules know these types. */

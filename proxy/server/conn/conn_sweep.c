@@ -60,15 +60,12 @@ static void conn_look_for_silence(struct conn *c, uint64_t now_us)
 				    c->state == CONN_READY ? ERR_TIMEOUT : ERR_CONNECT_TIMEOUT, 1);
 }
 
-/* The server does not owe the reply to a WAIT before that has run out. */
 static void conn_check_responsive(struct conn *c, uint64_t now_us)
 {
 	const struct request *req = conn_next_answered(c);
 	if (!req) return;
 	const uint64_t since_us = req->start_us > c->read_us ? req->start_us : c->read_us;
 	if (now_us < since_us + RETRY_SILENCE_US) return;
-	const uint64_t allowed_us = c->confirm ? conn_confirm_on_slow(c) : 0;
-	if (now_us < since_us + allowed_us + RETRY_SILENCE_US) return;
 	c->is_responsive = false;
 	conn_on_trouble(c);
 }

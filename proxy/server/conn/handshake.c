@@ -9,7 +9,6 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_commands.h"
-#include "proxy/server/base/database_lanes.h"
 #include "proxy/server/base/dest_facts.h"
 #include "proxy/server/base/dest_signals.h"
 #include "proxy/server/conn/conn_abandoned.h"
@@ -279,7 +278,9 @@ static enum err conn_redis_answer(struct conn *c, struct slice bytes, const stru
 		break;
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);
 	case CONN_ASKS_NODE: return conn_role_answer_node(c->dest, bytes);
-	case CONN_ASKS_ROLE: return conn_role_answer(c->dest, bytes);
+	case CONN_ASKS_ROLE:
+		c->identity = redis_identity_of(bytes);
+		return conn_role_answer(c->dest, bytes);
 	case CONN_ASKS_NOTHING:
 	case CONN_ASKS_VERSION:
 	case CONN_ASKS_NO_TOUCH: /* Redis before 7.2 refuses it */
@@ -336,9 +337,8 @@ static void conn_greet(struct conn *c)
 				       &c->dest->quirks.handshake, core->client_name,
 				       conn_dialect(c), &h->step, &core->aside);
 	if (!h->info) h->info = conn_ask(c, &core->aside);
-	const int32_t database = database_of_lane(c->dest, c->lane);
-	h->is_selecting = !h->info && database > 0;
-	if (h->is_selecting) h->info = resp_put_select(&core->aside, (uint32_t)database);
+	h->is_selecting = !h->info && c->database > 0;
+	if (h->is_selecting) h->info = resp_put_select(&core->aside, (uint32_t)c->database);
 	if (!h->info) {
 		conn_begin_carrying(c);
 		return;

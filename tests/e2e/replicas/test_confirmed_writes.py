@@ -68,7 +68,7 @@ def test_no_write_is_acknowledged_while_the_replica_stands_still(world, path):
         wait_for(lambda: c.resp("SADD", "set", 1) == b":0\r\n", patience(10), "a confirmed write")
         assert pair.replica.call("SCARD", "set") == b":500\r\n"
     stats = proxy.stats()["p"]["s0"]
-    assert stats["unconfirmed"] >= 1001 and 50 < stats["copy_waits"] < 200
+    assert stats["unconfirmed"] >= 1001 and stats["copy_messages"] > 0 < stats["copy_waits"]
 
 
 @each_program

@@ -47,6 +47,7 @@ def test_a_blocking_pop_gets_no_nil_while_there_is_no_primary(world, plane, pop,
     assert c.send(command(*pop)).silent(0.6)
     fleet.agents[0].resume()
     assert c.to_eof() == b"" if on_error == "close" else c.resp_raw().startswith(b"-UNCONFIRMED")
+    assert other.resp("LLEN", "q") == b":1\r\n"  # so its thread has found the primary too
     assert decode(other.resp("BLPOP", "q", 0)) == [b"q", b"job"]
 
 
@@ -80,6 +81,15 @@ def test_an_element_that_comes_long_after_the_timeout_goes_back(world, plane, po
     assert c.resp_raw().startswith(b"-UNCONFIRMED the pop has run, but too late")
     assert decode(c.resp("BLPOP", "q", 0)) == [b"q", b"job"]
     assert c.resp("EXISTS", "q", "to") == b":0\r\n"
+
+
+def test_an_element_that_a_stalled_primary_delays_is_delivered(world, plane):
+    fleet, c = start(world, plane, health=CALM)
+    primary = fleet.primary()
+    primary.pause()
+    assert c.send(command("BLPOP", "q", "0.05")).silent(0.8)
+    primary.resume()
+    assert decode(c.resp_raw()) == [b"q", b"job"]
 
 
 def test_a_client_between_two_pops_gets_no_job_right_after_a_failover(world, plane):

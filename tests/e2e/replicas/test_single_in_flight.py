@@ -52,10 +52,21 @@ def drop(sources, targets):
                             "--dport", str(target), "-j", "DROP"], check=True)
 
 
+def proxy_ports(server):
+    return peers(server, rb"name=twinring-\d")
+
+
+def hide_confirmations(primary, replicas):
+    """The replicas go on, but neither the primary nor the proxy hears from them."""
+    drop(peers(primary, rb"flags=S"), [primary.port])
+    for replica in replicas:
+        drop([replica.port], wait_for(lambda r=replica: peers(r, rb"flags=P"), 10, "a subscriber"))
+
+
 def stall_with(fleet, c, requests):
     """Returns the primary, which has received the requests and does not run them."""
     primary = fleet.primary()
-    ports = set(peers(primary, rb"cmd=wait"))
+    ports = set(proxy_ports(primary))
     assert primary.call("CLIENT", "PAUSE", 60000, "WRITE") == OK
     c.send(requests)
     wait_for(lambda: ports & set(peers(primary, rb"flags=b ")), 10, "the requests")
@@ -81,7 +92,7 @@ def test_a_write_costs_no_marker(world, plane, database):
 def test_a_write_whose_reply_was_lost_does_not_run_again(own_plane, world, database):
     fleet, c = start(world, own_plane, database)
     primary, replicas = fleet.primary(), fleet.replicas()
-    drop([primary.port], peers(primary, rb"cmd=wait"))
+    drop([primary.port], proxy_ports(primary))
     c.send(INCREMENT)
     wait_for(lambda: all(count(r, database) == 2 for r in replicas), patience(10), "the copies")
     primary.kill()
@@ -92,8 +103,10 @@ def test_a_write_whose_reply_was_lost_does_not_run_again(own_plane, world, datab
 def test_an_unconfirmed_write_does_not_run_again(own_plane, world, database, is_copied):
     fleet, c = start(world, own_plane, database)
     primary, replicas = fleet.primary(), fleet.replicas()
-    links = peers(primary, rb"flags=S")
-    drop(*((links, [primary.port]) if is_copied else ([primary.port], links)))
+    if is_copied:
+        hide_confirmations(primary, replicas)
+    else:
+        drop([primary.port], peers(primary, rb"flags=S"))
     requests = [("INCR", "n"), ("MULTI",), ("INCRBY", "n", 10), ("EXEC",),
                 ("EVAL", "return redis.call('INCRBY', 'n', 100)", 0)]
     c.send(b"".join(command(*words) for words in requests))
@@ -108,10 +121,10 @@ def test_an_unconfirmed_write_does_not_run_again(own_plane, world, database, is_
 
 
 def pop_without_confirmation(fleet, c, *pop):
-    """The replicas have run the pop, and the primary has not heard of that. Returns the primary."""
+    """The replicas have run the pop, and nobody has heard of that. Returns the primary."""
     assert c.resp("RPUSH", "q", "first", "second") == b":2\r\n"
     primary, replicas = fleet.primary(), fleet.replicas()
-    drop(peers(primary, rb"flags=S"), [primary.port])
+    hide_confirmations(primary, replicas)
     c.send(command(*pop))
     wait_for(lambda: peers(primary, rb"flags=b .*cmd=wait")
              and all(b"cmdstat_lpop" in r.call("INFO", "commandstats") for r in replicas),

@@ -28,12 +28,13 @@ def start(world, threads=1, **options):
 
 
 def stall(world, primary, replica, proxy):
-    """Returns a client whose write has run, and waits for the replica."""
+    """Returns a client whose write has run, and has waited for the replica for over 200 ms."""
     c = world.add(proxy.raw())
     assert c.resp("SET", "up", 1) == OK
     replica.pause()
+    before = proxy.stats()["p"]["s0"]["copy_waits"]
     c.send(command("INCR", "first"))
-    wait_for(lambda: info(primary, "clients")["blocked_clients"] == "1", 20, "the WAIT")
+    wait_for(lambda: proxy.stats()["p"]["s0"]["copy_waits"] >= before + 4, 20, "three WAITs")
     return c
 
 
@@ -72,7 +73,7 @@ def test_a_client_that_shuts_its_sending_side_gets_all_answers(world):
 
 
 def test_clients_that_retry_while_the_replica_is_silent_write_once(world):
-    """In every thread, although only one has the WAIT."""
+    """In every thread, although only one has the late write."""
     primary, replica, proxy = start(world, threads=4)
     first = stall(world, primary, replica, proxy)
     assert first.silent(GIVE_UP_S)
@@ -102,10 +103,10 @@ def test_reads_and_watched_transactions_while_the_replica_is_silent(world):
 def test_info_holds_no_read_up_while_the_replica_is_silent(world):
     """ioredis sends INFO on each new connection."""
     primary, replica, proxy = start(world)
-    stall(world, primary, replica, proxy)
+    first = stall(world, primary, replica, proxy)
     with proxy.raw() as c:
         assert b"redis_version" in c.resp("INFO") and c.resp("GET", "up") == b"$1\r\n1\r\n"
-    assert info(primary, "clients")["blocked_clients"] == "1"
+    assert first.silent(0.01)
 
 
 @pytest.mark.parametrize("watches", [False, True])

@@ -6,6 +6,10 @@ local database = ARGV[1] -- of the counter; nil: that of the connection
 
 if database then
 	redis.call('SELECT', database)
+	local count = redis.pcall('INCRBY', counter, 1)
+	if type(count) == 'number' then
+		return count
+	end
 end
 write_even_if_full()
 return redis.call('INCRBY', counter, 1) -- a ring change needs this command anyway

@@ -1,0 +1,36 @@
+#include "proxy/stats/wait_watch.h"
+
+#include "common/model/pool/own_names.h"
+
+enum { LONG_MS = 10000, IDLE_MS = 60000 };
+
+void wait_watch_look(struct wait_watch *w, uint64_t messages, uint64_t waits, uint64_t wall_ms)
+{
+	const enum wait_cause noted =
+	    __atomic_exchange_n(&w->noted, WAIT_WITHOUT_CAUSE, __ATOMIC_RELAXED);
+	const bool has_messages = messages - w->messages > waits - w->waits;
+	w->messages = messages;
+	w->waits = waits;
+	if (has_messages || (noted == WAIT_WITHOUT_CAUSE && wall_ms >= w->noted_ms + IDLE_MS)) {
+		w->since_ms = 0;
+		w->cause = WAIT_WITHOUT_CAUSE;
+	} else if (noted != WAIT_WITHOUT_CAUSE) {
+		w->noted_ms = wall_ms;
+		if (w->since_ms == 0) w->since_ms = wall_ms;
+		if (wall_ms >= w->since_ms + LONG_MS) w->cause = noted;
+	}
+}
+
+const char *wait_cause_text(enum wait_cause cause)
+{
+	switch (cause) {
+	case WAIT_WITHOUT_CAUSE:
+	case WAIT_FOR_LATE_MESSAGES: break;
+	case WAIT_WITHOUT_REPLICA: return "the pool lists no replica of it";
+	case WAIT_WITHOUT_CONTACT: return "the proxy cannot connect to a replica";
+	case WAIT_IN_CLUSTER: return "its replicas have cluster-enabled";
+	case WAIT_FOR_LACK_OF_RIGHTS:
+		return "the pool's Redis user lacks +subscribe +publish &" REDIS_CONFIRM_PREFIX "*";
+	}
+	return "the replicas that the proxy reaches are slow, or do not follow the primary";
+}
