@@ -85,6 +85,26 @@ class Network:
             run("iptables", "-w", "-A", *rule)
         return rules
 
+    def hide(self, host, ip, port):
+        """This host does not reach the server. Returns what mend() needs."""
+        rule = ["INPUT", "-s", host_ip(host), "-d", ip, "-p", "tcp", "--dport", port, "-j", "DROP"]
+        back = ["OUTPUT", "-d", host_ip(host), "-s", ip, "-p", "tcp", "--sport", port, "-j", "DROP"]
+        for each in rule, back:
+            run("iptables", "-w", "-A", *each)
+        return [rule, back]
+
+    def alias(self, host, ip, port, target):
+        """This host's new connections to the server lead to `target`. Returns what mend() needs."""
+        rule = ["PREROUTING", "-t", "nat", "-s", host_ip(host), "-d", ip, "-p", "tcp",
+                "--dport", port, "-j", "DNAT", "--to-destination", target]
+        run("iptables", "-w", "-A", *rule)
+        return [rule]
+
+    @staticmethod
+    def end_aliased(namespace, ip, port):
+        """Connections keep their target when an alias ends. This closes those of one host."""
+        run("nsenter", "-t", namespace, "-n", "ss", "--kill", "dst", f"{ip}:{port}")
+
     @staticmethod
     def mend(rules):
         for rule in rules:

@@ -143,9 +143,9 @@ class ReplicaFaults(Faults):
     def _killed_or_paused(self, copy, seconds):
         yield from self._away(copy.program, self.random.choice(["kill", "pause"]), seconds)
 
-    def _cut_off(self, copy, seconds):
+    def _cut_off(self, copy, seconds, host=None):
         """Only one host still reaches it."""
-        host = self.host()
+        host = host or self.host()
         self.say(f"{copy.program.name}: cut off with {host.id}, {seconds + 3} s")
         rules = self.system.network.isolate(copy.ip, copy.port, host.number)
         yield seconds + 3
@@ -297,6 +297,39 @@ class ReplicaFaults(Faults):
     def eviction(self):
         yield from self._own_keys_vanish(copy_states.evict_own_keys)
 
+    def host_without_replicas(self):
+        """One host reaches only the primary, which then may fail."""
+        def hide(primary, seconds):
+            host, network = self.host(), self.system.network
+            self.say(f"{host.id}: reaches no replica of {primary.address}, {seconds + 5} s")
+            rules = [rule for copy in self.system.box_at(primary.address).copies
+                     if copy is not primary for rule in network.hide(host.number, copy.ip, copy.port)]
+            yield seconds + 5
+            if self.random.randrange(2):
+                yield from self._any_fault()(primary, 1)
+            network.mend(rules)
+            self.journal.write(f"{host.id}: reaches the replicas again")
+        yield from self._copy_fails("primary", hide)
+
+    def two_addresses(self):
+        """For one host's subscriptions, each replica's address leads to the primary. Then the two
+        are cut off together."""
+        def mislead(primary, seconds):
+            host, network, rules = self.host(), self.system.network, []
+            self.say(f"{host.id}: all addresses of {primary.address} lead to the primary")
+            for copy in self.system.box_at(primary.address).copies:
+                if copy is not primary:
+                    rules += network.alias(host.number, copy.ip, copy.port, primary.address)
+                    with contextlib.suppress(redis.RedisError):
+                        copy.redis().client_kill_filter(_type="pubsub")
+            yield 3
+            yield from self._cut_off(primary, seconds, host)
+            network.mend(rules)
+            for copy in self.system.box_at(primary.address).copies:
+                if copy is not primary:
+                    network.end_aliased(host.machine.popen.pid, copy.ip, copy.port)
+        yield from self._copy_fails("primary", mislead)
+
     def primary_while_keys_move(self):
         yield from ReplicaOperator(self.run, self.random).wait_for_ring_change(STORE, 25)
         yield self.random.uniform(0, 5)
@@ -322,4 +355,5 @@ FAULT_ACTIONS = table(
      (15, ReplicaFaults.primary_beside_sick_replica), (5, ReplicaFaults.all_copies),
      (15, ReplicaFaults.power_cut), (15, ReplicaFaults.slow_command),
      (15, ReplicaFaults.flushing_script), (15, ReplicaFaults.eviction),
+     (20, ReplicaFaults.host_without_replicas), (20, ReplicaFaults.two_addresses),
      (20, ReplicaFaults.primary_while_keys_move), (10, ReplicaFaults.primary_and_coordinator)])
