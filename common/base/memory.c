@@ -6,6 +6,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <xxhash.h>
+
+unsigned table_hash(const void *key, size_t bytes)
+{
+	return (unsigned)XXH3_64bits(key, bytes);
+}
 
 /* `p`, or the end: log.c writes the message when it sees ENOMEM. */
 static void *memory_check(void *p)

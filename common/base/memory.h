@@ -13,7 +13,11 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-#define uthash_fatal(why) abort()
+
+/* The hash of all uthash tables. uthash's own takes five times the instructions for a short key. */
+unsigned table_hash(const void *key, size_t bytes);
+#define HASH_FUNCTION(key, bytes, hash_out) ((hash_out) = table_hash(key, bytes))
+#define uthash_fatal(why)		    abort()
 #include <uthash.h>
 
 /* Make libevent and jansson abort, too, when they get no memory: they would go on with half an

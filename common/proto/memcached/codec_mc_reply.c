@@ -1,7 +1,6 @@
 #include "common/proto/memcached/codec_mc.h"
 
-#include <uthash.h>
-
+#include "common/base/memory.h"
 #include "common/model/pool/own_names.h"
 
 enum { MC_REPLY_LINE_MAX = 2048 };
