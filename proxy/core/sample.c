@@ -75,6 +75,19 @@ void request_keep_script(struct request *req)
 	req->has_script = true;
 }
 
+bool request_count_slow(struct core *core, const struct request *req, const struct answer *a,
+			uint32_t client, struct noted_slow *noted)
+{
+	const uint16_t command = req->info->id;
+	auto place = &noted->places[(client * 7 + command) % NOTED_SLOW_PLACES];
+	metric_add(&req->pool->stats->slots[core->index].m[POOL_slow_requests], 1);
+	if (place->turn_us == core_now(core) && place->client == client &&
+	    place->command == command && place->err == a->err && place->start_us <= req->start_us)
+		return false;
+	*place = (typeof(*place)){ core_now(core), req->start_us, client, command, a->err };
+	return true;
+}
+
 /* When a server stalls, thousands of requests are slow: no printing here. */
 void request_note_slow(struct core *core, const struct request *req, const struct answer *a,
 		       const struct noted_client *client)
@@ -94,7 +107,6 @@ void request_note_slow(struct core *core, const struct request *req, const struc
 		strlcpy(r.server, a->server, sizeof(r.server));
 	memcpy(r.client_name, client->name, sizeof(r.client_name));
 	if (req->has_script) memcpy(r.script, req->kept_script, sizeof(req->kept_script));
-	metric_add(&stats->slots[core->index].m[POOL_slow_requests], 1);
 	notable_add_slow(stats->notable, &r);
 	heavy_add_slow(stats->heavy, &r, core_now(core));
 }

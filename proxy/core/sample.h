@@ -27,6 +27,24 @@ void request_keep_script(struct request *req);
 
 /* With the request's answer. */
 
+enum { NOTED_SLOW_PLACES = 64 };
+
+/* The slow requests that a worker has noted last, by a hash of their client and command. */
+struct noted_slow {
+	struct {
+		uint64_t turn_us, start_us;
+		uint32_t client;
+		uint16_t command;
+		enum err err : 16;
+	} places[NOTED_SLOW_PLACES];
+};
+
+/* Count a slow request. Returns true if the caller must also note it. If a pipeline is slow, all
+ * its requests are, and to note each would deepen an overload. So a request is left out if one of
+ * the same client, command and result was noted in this turn of the loop, and was at least as slow.
+ */
+bool request_count_slow(struct core *core, const struct request *req, const struct answer *a,
+			uint32_t client, struct noted_slow *noted);
 void request_note_slow(struct core *core, const struct request *req, const struct answer *a,
 		       const struct noted_client *client);
 void request_note_large_reply(struct core *core, const struct request *req, const struct answer *a,

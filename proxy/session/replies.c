@@ -281,7 +281,9 @@ client_note_answer(const struct client_conn *c, const struct request *req, const
 	struct core *core = &c->worker->core;
 	struct noted_client client;
 	if (req->is_sample) request_note_server(req, a);
-	if (core_now(core) - req->start_us < core->inspection.slow_us) return;
+	if (core_now(core) - req->start_us < core->inspection.slow_us ||
+	    !request_count_slow(core, req, a, c->id, &c->worker->noted_slow))
+		return;
 	client_describe(c, &client);
 	request_note_slow(core, req, a, &client);
 }

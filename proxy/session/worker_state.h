@@ -13,6 +13,7 @@
 #include "common/net/mailbox.h"
 #include "proxy/routes/heal/heal_board.h"
 #include "proxy/cache/local_cache.h"
+#include "proxy/core/sample.h"
 #include "proxy/server/destination.h"
 #include "proxy/snapshot/snapshot.h"
 
@@ -181,6 +182,7 @@ struct worker {
 	bool draining, leaving, stopping;
 	bool drained; /* main was told */
 	pthread_t thread;
+	struct noted_slow noted_slow;
 };
 
 /* Whose core this is. */

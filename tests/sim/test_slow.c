@@ -132,6 +132,43 @@ START_TEST(a_timeout_is_slow_and_says_so)
 }
 END_TEST
 
+/* All count, but the log gets the slowest request of each client and command. */
+START_TEST(a_slow_pipeline_is_noted_once)
+{
+	sim_start("redis", 1, "", SLOW_MS);
+	struct sock *one = sim_client(), *other = sim_client();
+	sim_send(one, "GET first\r\n");
+	sim_pass_ms(10);
+	sim_send(one, "SET written 1\r\nGET b\r\nSET c 1\r\nGET d\r\n");
+	sim_send(other, "GET other\r\n");
+	sim_pass_ms(60);
+	sim_send(sim_server(0), "$-1\r\n+OK\r\n$-1\r\n+OK\r\n$-1\r\n$-1\r\n");
+	ck_assert_uint_eq(sim_pool_metric(POOL_slow_requests), 6);
+	ck_assert_uint_eq(slow_count(), 3);
+	is_of(&slow[2], "get", "first", 1, "s0");
+	is_of(&slow[1], "set", "written", 1, "s0");
+	is_of(&slow[0], "get", "other", 1, "s0");
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_slower_request_of_the_same_turn_is_noted)
+{
+	sim_start("redis", 2, "", SLOW_MS);
+	struct sock *c = sim_client();
+	sim_send(c, "GET %s\r\n", sim_key(1, 0));
+	sim_pass_ms(100);
+	sim_send(c, "GET %s\r\n", sim_key(0, 0));
+	sim_pass_ms(60);
+	sim_feed(sim_server(0), "$-1\r\n");
+	sim_feed(sim_server(1), "$-1\r\n");
+	sim_settle();
+	ck_assert_uint_ge(slow_count(), 1);
+	is_of(&slow[0], "get", sim_key(1, 0), 1, "s1");
+	sim_stop();
+}
+END_TEST
+
 START_TEST(a_reload_changes_the_limit)
 {
 	sim_start("redis", 1, "", "  slow_ms: 0\n");
@@ -273,6 +310,8 @@ int main(void)
 	tcase_add_test(t, a_request_of_several_keys_names_its_slowest_server);
 	tcase_add_test(t, time_before_it_was_sent_is_not_the_servers);
 	tcase_add_test(t, a_timeout_is_slow_and_says_so);
+	tcase_add_test(t, a_slow_pipeline_is_noted_once);
+	tcase_add_test(t, a_slower_request_of_the_same_turn_is_noted);
 	tcase_add_test(t, a_reload_changes_the_limit);
 	tcase_add_test(t, a_hot_key_is_found_by_samples);
 	tcase_add_test(t, a_pipeline_counts_as_much_as_single_requests);
