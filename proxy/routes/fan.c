@@ -231,6 +231,32 @@ void fan_ask_leg(struct fan *f, uint32_t child, const struct route *to, struct s
 	route_send(to, req);
 }
 
+/* A route that gives all keys to one handle. multi.c splits them, as the handle is `per_key`. */
+struct splitter {
+	struct route base;
+	const struct route *handle;
+};
+
+static const struct route *splitter_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	(void)key, (void)rng;
+	return ((const struct splitter *)r)->handle;
+}
+
+void fan_send_singly(const struct tree_route *t, struct request *req)
+{
+	static const struct route_ops ops = { .name = "Splitter", .locate = splitter_locate };
+	static const struct handle_type type = { .on_answer = fan_answer };
+	if (req->key_count == 1) {
+		route_send(&t->base, req);
+		return;
+	}
+	const struct splitter s = { { .type = &ops, .pool = t->base.pool }, &t->base };
+	struct fan *f = fan_new_sized(t, req, 0);
+	f->type = &type;
+	route_mc_keys(&s.base, fan_request(f, FAN_AWAITED, f->info, f->head, f->body, f->in));
+}
+
 bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key, fan_ask_fn *ask)
 {
 	const struct slice own_key = f->key, own_head = f->head;

@@ -100,6 +100,8 @@ void fan_ask_keys(struct fan *f, uint32_t child, enum fan_wait wait);
 bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key, fan_ask_fn *ask);
 /* For send_leg(): send all keys, as `head`, to `to`, which is behind this child. */
 void fan_ask_leg(struct fan *f, uint32_t child, const struct route *to, struct slice head);
+/* For send_leg(): split a memcached read into single keys, and give each of them to `t`. */
+void fan_send_singly(const struct tree_route *t, struct request *req);
 /* A begin() and an on_answer() that several types share. */
 void fan_ask_first(struct fan *f);
 void fan_ask_all(struct fan *f);

@@ -90,6 +90,13 @@ bool tree_first_is_up(const struct tree_route *t, const struct ask *ask)
 	return tree_is_up(t->to[0], ask);
 }
 
+uint32_t tree_mc_read_leg_child(const struct tree_route *t, const struct ask *ask,
+				struct slice *key_out)
+{
+	*key_out = ask->key;
+	return ask->info->merge == MERGE_VALUES ? 0 : t->count;
+}
+
 void tree_count_passed(const struct route *r, const struct ask *ask, const struct request *req)
 {
 	if (!req->pool->counts_results && ask->info->access != OP_WRITE) return;

@@ -106,6 +106,8 @@ struct handle_type {
 			      struct slice *key_out);
 	/* In place of leg_child(): keys with the same number reach the handle together. */
 	handle_choose_fn *leg_group;
+	/* With leg_group(): all keys are one group, unless a handle above wants them by server. */
+	bool prefers_one_group;
 	/* Take a request whose keys all have this leg_child(), where `to` takes them together; or
 	 * this leg_group(). */
 	void (*send_leg)(const struct tree_route *t, struct request *req, uint32_t child,
@@ -195,6 +197,10 @@ static inline uint32_t tree_group_of(uint64_t owners)
 
 /* An is_up() for types whose answer comes from the first child alone. */
 bool tree_first_is_up(const struct tree_route *t, const struct ask *ask);
+
+/* A leg_child() that sends the keys of a memcached read to the first child, under their names. */
+uint32_t tree_mc_read_leg_child(const struct tree_route *t, const struct ask *ask,
+				struct slice *key_out);
 
 /* Answer as if there were nothing. */
 void tree_say_empty(const struct tree_route *t, struct request *req);

@@ -146,7 +146,10 @@ static void search_first_child(const struct tree_route *t, struct ask *ask,
 /* Continue the search for the keys in `set`. The handle `t` has made `choice` for all of them. */
 static void follow(const struct tree_route *t, uint32_t choice, struct ask *ask, struct key_set set)
 {
-	if (choice == STAYS && t->type->leg_group) {
+	if (choice == STAYS && t->type->prefers_one_group && !set.is_in_leg) {
+		ask->key = key_at(&set, 0);
+		give_all(&set, legs_find(&t->base, ask, false));
+	} else if (choice == STAYS && t->type->leg_group) {
 		for (uint32_t i = 0; i < set.count; i++) {
 			ask->key = key_at(&set, i);
 			set.out[i] = legs_find(&t->base, ask, set.is_in_leg);

@@ -100,6 +100,7 @@ const struct route *legs_find(const struct route *r, const struct ask *ask, bool
 	if (i != SEES_ITSELF || !(is_in_leg || legs_are_wanted(t, ask->info))) return r;
 	if (t->type->leg_group) {
 		i = t->type->leg_group(t, ask);
+		if (i != LEG_ALONE && t->type->prefers_one_group && !is_in_leg) i = 0;
 		const struct route *leg = i == LEG_ALONE ? NULL : leg_get(core, t, i, r);
 		return leg ? leg : r;
 	}

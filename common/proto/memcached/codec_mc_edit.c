@@ -273,6 +273,22 @@ bool mc_read_value(struct slice reply, struct mc_value *out)
 	return true;
 }
 
+struct mc_values mc_values_of(struct slice reply)
+{
+	struct mc_values values = { .rest = reply };
+	values.has_next = mc_read_value(reply, &values.next);
+	return values;
+}
+
+struct slice mc_values_take(struct mc_values *values, struct slice key)
+{
+	if (!values->has_next || !slice_eq(values->next.key, key)) return (struct slice){ 0 };
+	const struct slice rest = values->rest, body = values->next.body;
+	const size_t bytes = (size_t)(body.p + body.n - rest.p);
+	*values = mc_values_of((struct slice){ rest.p + bytes, rest.n - bytes });
+	return (struct slice){ rest.p, bytes };
+}
+
 /* The end of the key at `p`. */
 static const char *key_end(const char *p, const char *end)
 {

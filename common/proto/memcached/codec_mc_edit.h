@@ -69,4 +69,15 @@ struct mc_value {
 /* Returns false if the reply has no value. */
 bool mc_read_value(struct slice reply, struct mc_value *out);
 
+/* Walks the reply to a read of several keys. memcached returns values in the order of the keys. */
+struct mc_values {
+	struct slice rest;    /* after the last value: END, or an error */
+	struct mc_value next; /* the first value of `rest` */
+	bool has_next;
+};
+struct mc_values mc_values_of(struct slice reply);
+/* Call it for each key of the request, in order. Returns the key's VALUE line with its body, or an
+ * empty slice for a miss. */
+struct slice mc_values_take(struct mc_values *values, struct slice key);
+
 #endif

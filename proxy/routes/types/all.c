@@ -1,10 +1,36 @@
 /* all.c - routes that ask all children at once: AllSyncRoute, AllAsyncRoute, AllInitialRoute,
  * AllFastestRoute and AllMajorityRoute. */
-#include "proxy/routes/fan.h"
+#include "proxy/routes/types/common_values.h"
+
+/* Keys that share a server in each child fail together, so one answer can stand for all. */
+static uint32_t group_by_servers(const struct tree_route *t, const struct ask *ask)
+{
+	uint64_t owners = 0;
+	for (uint32_t i = 0; i < t->count; i++) owners = tree_add_owner(owners, t->to[i], ask);
+	return tree_group_of(owners);
+}
+
+/* Redis commands of several keys reach the handle whole, without legs. */
+static uint32_t sync_group(const struct tree_route *t, const struct ask *ask)
+{
+	return ask->info->merge == MERGE_VALUES ? group_by_servers(t, ask) : LEG_ALONE;
+}
+
+static void sync_send_group(const struct tree_route *t, struct request *req, uint32_t group,
+			    const struct route *to)
+{
+	(void)group, (void)to;
+	if (req->key_count > 1) common_values_send(t, req);
+	else fan_begin(t, req);
+}
 
 const struct handle_type all_sync_handle = {
 	.begin = fan_ask_all,
 	.on_answer = fan_answer_when_all_have,
+	.key_use = KEY_USE_NONE,
+	.leg_group = sync_group,
+	.prefers_one_group = true,
+	.send_leg = sync_send_group,
 	.asks_several = true,
 	.reasons = { "to all, the worst answer counts", "to all, the worst answer counts" },
 };
@@ -22,14 +48,6 @@ const struct handle_type all_async_handle = {
 	.asks_several = true,
 	.reasons = { "to all, nobody waits", "to all, nobody waits" },
 };
-
-/* Keys that share a server in each child fail together, so one answer can stand for all. */
-static uint32_t group_by_servers(const struct tree_route *t, const struct ask *ask)
-{
-	uint64_t owners = 0;
-	for (uint32_t i = 0; i < t->count; i++) owners = tree_add_owner(owners, t->to[i], ask);
-	return tree_group_of(owners);
-}
 
 static void send_group(const struct tree_route *t, struct request *req, uint32_t group,
 		       const struct route *to)

@@ -47,21 +47,17 @@ static void read_elements(const struct fan *f, struct slice reply, struct key_an
 	}
 }
 
-/* memcached returns the values in the order of the keys, so one pass is enough. */
 static void read_values(const struct fan *f, struct slice reply, uint32_t flags,
 			struct key_answer *keys)
 {
 	struct slice *words = xcalloc(f->key_count + 2, sizeof(*words));
 	const struct slice *names =
 	    words + mc_split_keys(f->info, f->head, f->key_count, words) - f->key_count;
-	struct mc_value v;
-	bool has_value = mc_read_value(reply, &v);
-	for (uint32_t i = 0; i < f->key_count && has_value; i++) {
-		if (!slice_eq(v.key, names[i])) continue;
-		const size_t bytes = (size_t)(v.body.p + v.body.n - reply.p);
-		keys[i] = (struct key_answer){ { reply.p, bytes }, true, (v.flags & flags) != 0 };
-		reply = (struct slice){ reply.p + bytes, reply.n - bytes };
-		has_value = mc_read_value(reply, &v);
+	struct mc_values values = mc_values_of(reply);
+	for (uint32_t i = 0; i < f->key_count && values.has_next; i++) {
+		const bool is_special = (values.next.flags & flags) != 0;
+		const struct slice value = mc_values_take(&values, names[i]);
+		if (value.n > 0) keys[i] = (struct key_answer){ value, true, is_special };
 	}
 	free(words);
 }

@@ -6,6 +6,7 @@
 
 struct turn_request {
 	uint32_t server;	  /* that has the key, or UINT32_MAX */
+	uint32_t turns;		  /* that it uses: one for each key of a memcached read */
 	struct fan *next_waiting; /* for a turn at the same server */
 };
 
@@ -34,12 +35,18 @@ struct turns {
 	} queues[QUEUES];
 };
 
+static struct turns *turns_find(const struct core *core, struct turns_of of)
+{
+	struct turns *t;
+	HASH_FIND(hh, core->routes.turns, &of, sizeof(of), t);
+	return t;
+}
+
 static struct turns *turns_get(struct fan *f)
 {
 	struct core *core = f->core;
 	const struct turns_of of = { f->by, request_of(f)->server };
-	struct turns *t;
-	HASH_FIND(hh, core->routes.turns, &of, sizeof(of), t);
+	struct turns *t = turns_find(core, of);
 	if (t) return t;
 	t = xcalloc(1, sizeof(*t));
 	t->of = of;
@@ -73,7 +80,7 @@ static struct fan *turns_next(struct turns *t)
 static void turns_begin(struct fan *f)
 {
 	const struct ask ask = fan_question(f);
-	request_of(f)->server = tree_server(f->by->to[0], &ask);
+	*request_of(f) = (struct turn_request){ tree_server(f->by->to[0], &ask), .turns = 1 };
 	struct turns *t = turns_get(f);
 	if (t->running == f->by->spec->options.outstanding_limit.max) {
 		/* After a reload there is a new queue, where a later request could be faster. */
@@ -85,6 +92,24 @@ static void turns_begin(struct fan *f)
 	fan_ask(f, 0, FAN_AWAITED);
 }
 
+/* The keys of one server travel together if the limit has room for all of them. */
+static void turns_send_leg(const struct tree_route *t, struct request *req, uint32_t child,
+			   const struct route *to)
+{
+	const struct ask ask = { .info = req->info, .key = req->key, .view = req->view };
+	const uint32_t server = tree_server(t->to[0], &ask);
+	const struct turns *turns = turns_find(req->view->core, (struct turns_of){ t, server });
+	if (req->key_count >
+	    t->spec->options.outstanding_limit.max - (turns ? turns->running : 0)) {
+		fan_send_singly(t, req);
+		return;
+	}
+	struct fan *f = fan_new(t, req);
+	*request_of(f) = (struct turn_request){ server, .turns = req->key_count };
+	turns_get(f)->running += req->key_count;
+	fan_ask_leg(f, child, to, f->head);
+}
+
 /* One is ready: the next may go, if its client still waits for it. */
 static void turns_on_answer(struct fan *f, const struct answer *a)
 {
@@ -94,7 +119,7 @@ static void turns_on_answer(struct fan *f, const struct answer *a)
 	struct turns *t = turns_get(f);
 	const enum err late = a->err == ERR_SHUTDOWN ? ERR_SHUTDOWN : ERR_TIMEOUT;
 	fan_answer(f, a);
-	t->running--;
+	t->running -= request_of(f)->turns;
 	while (t->waiting && t->running < f->by->spec->options.outstanding_limit.max) {
 		struct fan *next = turns_next(t);
 		const uint64_t waited_us = core_now(core) - next->parent->start_us;
@@ -118,4 +143,7 @@ const struct handle_type outstanding_limit_handle = {
 	.begin = turns_begin,
 	.on_answer = turns_on_answer,
 	.sees_shutdown = true,
+	.key_use = KEY_USE_NONE,
+	.leg_child = tree_mc_read_leg_child,
+	.send_leg = turns_send_leg,
 };

@@ -28,19 +28,31 @@ ROUTES = {
 MEMCACHED_ROUTES = {
     "big": {"type": "BigValueRoute", "target": A, "split_threshold": 100},
     "renamed": {"type": "ModifyKeyRoute", "target": A, "ensure_key_prefix": "renamed:1"},
+    "sync": {"type": "AllSyncRoute", "children": [A, B]},
+    "sync-half": {"type": "AllSyncRoute", "children": [A, "PoolRoute|half"]},
+    "sync-miss": {"type": "AllSyncRoute", "children": ["PoolRoute|half", A]},
+    "sync-failover": {"type": "FailoverRoute", "children": [
+        {"type": "AllSyncRoute", "children": [A, "PoolRoute|half"]}, B]},
+    "half": "PoolRoute|half",
+    "turns": {"type": "OutstandingLimitRoute", "target": A, "max_outstanding": 40},
+    "few-turns": {"type": "OutstandingLimitRoute", "target": A, "max_outstanding": 3},
+    "rate": {"type": "RateLimitRoute", "target": A, "rates": {"gets_rate": 1e-4, "gets_burst": 50}},
 }
 
 
 class Site:
-    """Two pools of two servers, and a listener for each route."""
+    """Pools of two servers, and a listener for each route. One server of `half` is down."""
 
     def __init__(self, world, protocol):
         self.dir, self.is_redis = world.dir / protocol, protocol == "redis"
         self.dir.mkdir()
-        servers = world.servers(protocol, 4)
+        servers = world.servers(protocol, 5)
         pools = {"a": pool(protocol, servers[:2], timeout_ms=60_000),
-                 "b": pool(protocol, servers[2:], hash="murmur", timeout_ms=60_000),
-                 "dead": {"protocol": protocol, "servers": [str(self.dir / "nobody")]}}
+                 "b": pool(protocol, servers[2:4], hash="murmur", timeout_ms=60_000),
+                 "dead": {"protocol": protocol, "servers": [str(self.dir / "nobody")]},
+                 "half": {"protocol": protocol, "hash": "md5", "timeout_ms": 60_000,
+                          "on_error": "miss", "servers": [f"{servers[4].text}:1 up",
+                                                          f"{self.dir / 'nobody'}:1 down"]}}
         routes = {**ROUTES, **({} if self.is_redis else MEMCACHED_ROUTES)}
         (self.dir / "routes.yml").write_text(json.dumps({
             "proxy": {"threads": 1, "metrics": "127.0.0.1:0"}, "pools": pools, "routes": routes,
@@ -141,3 +153,50 @@ def test_keys_that_get_a_prefix(sites):
     before = site.requests()
     assert site.get("renamed", keys) == [values.get(key) for key in keys]
     assert site.requests() - before <= 4
+
+
+def test_all_sync_finds_the_keys_that_every_child_has(sites):
+    site, keys = sites["memcached"], keys_of("sync")
+    site.put("a", {key: key for i, key in enumerate(keys) if i % 2})
+    site.put("b", {key: key for i, key in enumerate(keys) if i % 3})
+    asked = [*keys, keys[1], keys[2]]
+    before = site.requests("a") + site.requests("b")
+    found = site.get("sync", asked)
+    assert site.requests("a") + site.requests("b") - before == 4
+    assert found == [key if keys.index(key) % 6 in (1, 5) else None for key in asked]
+    assert found == [site.get("sync", [key])[0] for key in asked]
+    assert site.get("sync", keys[0::6]) == [None] * len(keys[0::6])
+
+
+def test_all_sync_fails_only_the_keys_of_a_dead_server(sites):
+    """A route's first pool says whether an error is a miss."""
+    site, keys = sites["memcached"], keys_of("sync-half")
+    site.put("a", dict.fromkeys(keys, b"both"))
+    site.put("b", dict.fromkeys(keys, b"spare"))
+    with Raw(str(site.dir / "half")) as c:
+        up = [key for key in keys if c.mc_set(key, b"both") == b"STORED\r\n"]
+    assert 0 < len(up) < len(keys)
+    with Raw(str(site.dir / "sync-half")) as c:
+        assert c.mc(b"get %s\r\n" % b" ".join(keys)).startswith(b"SERVER_ERROR")
+    assert site.get("sync-half", up) == [b"both"] * len(up)
+    assert site.get("sync-miss", keys) == [b"both" if key in up else None for key in keys]
+    assert site.get("sync-failover", keys) == [b"both" if k in up else b"spare" for k in keys]
+
+
+@pytest.mark.parametrize("route, requests", [("turns", 2), ("few-turns", 40)])
+def test_keys_travel_together_if_the_limit_has_room_for_all(sites, route, requests):
+    site, keys = sites["memcached"], keys_of(route)
+    site.put("a", {key: key for key in keys[::2]})
+    for _ in range(3):  # the turns are given back
+        before = site.requests()
+        assert site.get(route, keys) == [None if i % 2 else key for i, key in enumerate(keys)]
+        assert site.requests() - before == requests
+
+
+def test_each_key_counts_for_a_rate(sites):
+    site, keys = sites["memcached"], keys_of("rate")
+    site.put("a", {key: key for key in keys})
+    before = site.requests()
+    assert site.get("rate", keys) == keys
+    assert site.requests() - before == 2
+    assert [sum(value is not None for value in site.get("rate", keys)) for _ in range(2)] == [10, 0]
