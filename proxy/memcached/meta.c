@@ -78,27 +78,35 @@ void client_await_meta(struct client_conn *c)
 	client_pause(c);
 }
 
-/* The bottom frame of a request whose `out` holds the miss that is to stand for a failure. */
+/* The bottom frame of a request whose `out` holds a copy of its line. */
 static void miss_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct client_conn *c = f->owner;
 	struct core *core = &c->worker->core;
-	struct outq miss = req->out;
-	const struct answer missed = { .chain = &miss, .kind = REPLY_MISS, .server = a->server };
-	const bool is_miss = a->err && mc_failure_is_miss(a->err, req->pool->spec->on_error);
-	req->out = (struct outq){ 0 };
-	if (is_miss) metric_add(&client_pool_slot(c, req->pool)->m[POOL_forward_error], 1);
-	if (is_miss) faults_count_pool(req->pool->stats, core->index, fault_of_error(a->err));
-	client_on_answer(f, req, is_miss ? &missed : a);
-	outq_clear(&core->bufs, &miss);
+	if (!a->err || !mc_failure_is_miss(a->err, req->pool->spec->on_error)) {
+		outq_clear(&core->bufs, &req->out);
+		client_on_answer(f, req, a);
+		return;
+	}
+	struct slice line;
+	struct scratch miss = { 0 };
+	struct buf *joined = outq_join(&core->bufs, &req->out, &line);
+	mc_put_empty(req->info, line, 1, &miss);
+	buf_unref(joined);
+	outq_clear(&core->bufs, &req->out);
+	metric_add(&client_pool_slot(c, req->pool)->m[POOL_forward_error], 1);
+	faults_count_pool(req->pool->stats, core->index, fault_of_error(a->err));
+	client_on_answer(f, req,
+			 &(struct answer){ .bytes = scratch_slice(&miss),
+					   .kind = REPLY_MISS,
+					   .server = a->server });
+	scratch_fini(&miss);
 }
 
 void client_keep_miss(struct client_conn *c, struct request *req)
 {
 	struct core *core = &c->worker->core;
 	if (c->session.apart & APART_BINARY) return; /* its replies repeat the key by themselves */
-	scratch_clear(&core->text);
-	mc_put_empty(req->info, req->head, 1, &core->text);
-	outq_copy(&core->bufs, &req->out, core->text.p, core->text.n, core->text.n);
+	outq_copy(&core->bufs, &req->out, req->head.p, req->head.n, req->head.n);
 	req->bottom.reply = miss_on_answer;
 }

@@ -23,7 +23,7 @@ void client_await_meta(struct client_conn *c);
 /* Call it for a command with CMD_ECHOES, which is an `mg` with the flag `k` (key) or `O` (opaque
  * token). Even a miss must send that key or token back to the client. If the request fails, the
  * proxy may have to answer with a miss, for example with `on_error: miss`. But by the time of the
- * failure, the text of the request is gone, so this function builds the miss in advance. */
+ * failure, the text of the request is gone, so this function keeps a copy. */
 void client_keep_miss(struct client_conn *c, struct request *req);
 /* The callback for core.servers.on_meta. It runs when a worker has found out whether a server
  * supports meta commands. */

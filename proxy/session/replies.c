@@ -252,7 +252,9 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 /* The reply has to wait for earlier ones. */
 static void client_hold_answer(struct client_conn *c, struct request *req, const struct answer *a)
 {
-	bool whole = !a->err && !a->chain && !(req->flags & (REQ_NOREPLY | REQ_QUIET));
+	const bool whole = !a->err && !a->chain &&
+			   (!(req->flags & (REQ_NOREPLY | REQ_QUIET)) ||
+			    (!(req->flags & REQ_NOREPLY) && !client_is_quiet(req, a)));
 	if (whole && a->bytes.n > 0 && a->bytes.n <= sizeof(req->short_reply)) {
 		copy_short(req->short_reply, a->bytes.p, a->bytes.n);
 		req->short_reply_n = (uint8_t)a->bytes.n;

@@ -69,6 +69,8 @@ def memcached() -> list[Row]:
         *rows("large-value", *BYTES, MEMCACHED, large, nutcracker),
         *rows("meta-get", *KEYS, MEMCACHED, keyed(loads.meta_get_many, MC_SETS), one_get,
               MC_GET_MANY),
+        *rows("meta-get-on-error-miss", *KEYS, sites.pool("memcached", on_error="miss"),
+              keyed(loads.meta_get_many, MC_SETS), one_get, MC_GET_MANY),
         *rows("meta-set", *KEYS, MEMCACHED, keyed(each(loads.meta_set)),
               Control("`set`", MEMCACHED), keyed(MC_SETS)),
         *rows("binary-get", *KEYS, MEMCACHED, loads.binary_get_many, one_get, MC_GET_MANY),

@@ -71,7 +71,6 @@ void mc_item_parse(struct slice reply, struct mc_item *out)
 }
 
 enum {
-	MC_OPAQUE_MAX = 31, /* bytes behind the O */
 	/* memcached refuses an `ms` with more than 16 flags, and takes its value for commands.
 	 * While keys move the proxy adds a flag, so it also needs room in the line. */
 	MC_SET_FLAGS_MAX = 15,

@@ -32,7 +32,7 @@ enum parse_result mc_parse_noop(struct mc_request *r);
  * A flag is one letter, directly followed by its argument, which memcached calls a token. The
  * functions are pure, and their slices point into the line. */
 
-enum { MC_META_FLAGS_MAX = 24 };
+enum { MC_META_FLAGS_MAX = 24, MC_OPAQUE_MAX = 31 /* bytes behind the O */ };
 
 /* The flags of a line, in its order. */
 struct mc_flags {

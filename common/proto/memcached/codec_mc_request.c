@@ -478,6 +478,58 @@ static inline bool lone_set(struct parser *p, const struct codec_limits *limits,
 	return true;
 }
 
+/* The bit of a letter in a set of flags; 0 for most other bytes. */
+static inline uint64_t flag_bit(char letter)
+{
+	const unsigned place = (unsigned char)letter - (unsigned)'A';
+	return place < 64 ? UINT64_C(1) << place : 0;
+}
+
+/* "mg KEY FLAGS\r\n", with flags that only ask for something, or an opaque token */
+static inline bool lone_meta_get(struct parser *p, const struct codec_limits *limits,
+				 const char *data, size_t n, struct command *cmd)
+{
+	const uint64_t echoed = flag_bit('k') | flag_bit('O');
+	const uint64_t known = echoed | flag_bit('v') | flag_bit('f') | flag_bit('t') |
+			       flag_bit('s') | flag_bit('h') | flag_bit('l') | flag_bit('u') |
+			       flag_bit('q') | (limits->cas_tags ? 0 : flag_bit('c'));
+	const char *key = data + 3, *end = data + n, *key_end = lone_key_end(key, end);
+	const char *at = key_end, *quiet = NULL;
+	uint64_t seen = 0;
+	if (!key_end) return false;
+	while (end - at > 2 && *at == ' ') {
+		const char *flag = at + 1;
+		if (!(flag_bit(*flag) & known & ~seen)) return false;
+		seen |= flag_bit(*flag);
+		if (*flag == 'q') quiet = at;
+		at = *flag == 'O' ? mc_span(flag, end) : flag + 1;
+		if (at - flag > 1 + MC_OPAQUE_MAX) return false;
+	}
+	if (!lone_is_line_end(at, end)) return false;
+	lone_command(p, MC_MG, data, 2, (struct slice){ key, key_end - key }, at + 2, cmd);
+	if (limits->makes_misses && (seen & echoed)) cmd->flags |= CMD_ECHOES;
+	if (!quiet) return true;
+	/* The server must reply in any case, so it gets the line without " q". */
+	scratch_clear(&p->tmp);
+	char *head = scratch_reserve(&p->tmp, cmd->consumed);
+	memcpy(mempcpy(head, data, quiet - data), quiet + 2, at - quiet);
+	p->tmp.n = cmd->consumed - 2;
+	cmd->head = scratch_slice(&p->tmp);
+	cmd->flags |= CMD_QUIET;
+	return true;
+}
+
+/* Not inline, for the same reason as mc_parse_any(). */
+static __attribute__((noinline)) enum parse_result
+mc_parse_other(struct parser *p, const struct codec_limits *limits, const char *data, size_t n,
+	       struct parse_resume *resume, struct command *cmd, size_t *skip_out)
+{
+	if (n > 3 && memcmp(data, "mg ", 3) == 0 && limits->meta_commands &&
+	    lone_meta_get(p, limits, data, n, cmd))
+		return PARSE_OK;
+	return mc_parse_any(p, limits, data, n, resume, cmd, skip_out);
+}
+
 enum parse_result mc_parse_request(struct parser *p, const struct codec_limits *limits,
 				   const char *data, size_t n, struct parse_resume *resume,
 				   struct command *cmd, size_t *skip_out)
@@ -485,7 +537,7 @@ enum parse_result mc_parse_request(struct parser *p, const struct codec_limits *
 	bool lone = false;
 	if (n > 4 && memcmp(data, "get ", 4) == 0) lone = lone_get(p, data, n, cmd);
 	else if (n > 4 && memcmp(data, "set ", 4) == 0) lone = lone_set(p, limits, data, n, cmd);
-	return lone ? PARSE_OK : mc_parse_any(p, limits, data, n, resume, cmd, skip_out);
+	return lone ? PARSE_OK : mc_parse_other(p, limits, data, n, resume, cmd, skip_out);
 }
 
 /* clang-format off */

@@ -620,6 +620,28 @@ START_TEST(plain_requests_by_either_way)
 }
 END_TEST
 
+START_TEST(meta_gets_by_either_way)
+{
+	static const struct slice rows[] = {
+		SLICE("mg key\r\n"),
+		SLICE("mg key v\r\nmn\r\n"),
+		SLICE("mg key q v f k t s\r\n"),
+		SLICE("mg key h l q u c\r\n"),
+		SLICE("mg key v O123 q\r\n"),
+		SLICE("mg key O0123456789012345678901234567890 v\r\n"), /* the longest token */
+		SLICE("mg key O v T30\r\n"),
+	};
+	struct codec_limits all[] = { limits, limits, limits };
+	all[1].meta_commands = all[2].meta_commands = true;
+	all[2].cas_tags = all[2].makes_misses = true;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		for (size_t k = 0; k < sizeof(all) / sizeof(all[0]); k++)
+			ways_of_neighbours(&all[k], rows[i]);
+	two_ways(&all[1], "mg " K250 " v\r\n", 257);
+	two_ways(&all[1], "mg " K251 " v\r\n", 258);
+}
+END_TEST
+
 /* --- parts --------------------------------------------------------------------------------- */
 
 static void part_is(const char *in, const uint32_t *index, uint32_t count, const char *want)
@@ -1145,6 +1167,7 @@ int main(void)
 	tcase_add_test(t, bodies_by_size);
 	tcase_add_test(t, request_limit_counts_line_and_body);
 	tcase_add_test(t, plain_requests_by_either_way);
+	tcase_add_test(t, meta_gets_by_either_way);
 	tcase_add_test(t, parts_of_a_read);
 	tcase_add_test(t, replies_whole_and_in_pieces);
 	tcase_add_test(t, reply_need_and_line_limit);
