@@ -10,6 +10,8 @@
 #include "proxy/routes/multi_all.h"
 
 enum { PARTS_MAX = 65535 };
+/* A Cluster has a part for each slot. From so many parts on, short replies share their buffers. */
+enum { MANY_PARTS = 16, SHORT_REPLY_BYTES = 256, SHARED_BUF_BYTES = 4096 - 64 };
 
 /* What a part's reply stands in until the merge. */
 struct multi_hold {
@@ -28,6 +30,7 @@ struct multi {
 	uint32_t late_count;	   /* parts that are not sent yet: late_parts.h */
 	struct scratch *late_text; /* [part_count], empty for the others; or NULL */
 	const struct route *again; /* in the first of two rounds of an all_plan: the entry */
+	struct buf *shared;	   /* takes the next short reply; the holds own it; or NULL */
 	struct merge_part *parts;
 	struct multi_hold *holds;
 	uint32_t *ends; /* of each key's value in its part's reply, grouped by part */
@@ -285,6 +288,20 @@ static void multi_keep_name(struct multi *m, uint32_t i, const char *server)
 	m->parts[i].server = kept.p;
 }
 
+/* Keep the reply of a part until the merge. Returns a reference to what it lies in. */
+static struct buf *multi_keep_reply(struct multi *m, const struct answer *a, struct slice *kept_out)
+{
+	const size_t n = a->bytes.n;
+	if (m->part_count < MANY_PARTS || n > SHORT_REPLY_BYTES)
+		return buf_hold(&m->core->bufs, a->buf, a->bytes, kept_out);
+	const bool has_room = m->shared && m->shared->cap - m->shared->len >= n;
+	struct buf *b = has_room ? buf_ref(m->shared) : buf_get(&m->core->bufs, SHARED_BUF_BYTES);
+	*kept_out = (struct slice){ memcpy(b->data + b->len, a->bytes.p, n), n };
+	b->len += (uint32_t)n;
+	m->shared = b;
+	return b;
+}
+
 static void multi_send_late(struct multi *m);
 static void multi_send_second_round(struct multi *m);
 
@@ -303,8 +320,7 @@ static void multi_on_answer(struct frame *f, struct request *req, const struct a
 	if (req->sent_buf) hold->sent = buf_ref(req->sent_buf);
 	bool last = --m->pending == 0;
 	if (a->chain) hold->reply = outq_join(&core->bufs, a->chain, &part->reply);
-	else if (!last && !a->err)
-		hold->reply = buf_hold(&core->bufs, a->buf, a->bytes, &part->reply);
+	else if (!last && !a->err) hold->reply = multi_keep_reply(m, a, &part->reply);
 	if (!last && part->server) multi_keep_name(m, i, part->server);
 	const enum err e = a->err ? a->err : a->part_err;
 	if (e && !err_is_final(m->err)) {

@@ -28,6 +28,8 @@ struct unfinished {
 /* More than this is no server's reply: it bounds cursors and sums. */
 enum { REPLY_BYTES_MAX = INT32_MAX };
 
+static const struct slice one_element = SLICE("*1\r\n"); /* the head of such an array */
+
 static inline bool is_digit(char c)
 {
 	return (unsigned)(c - '0') < 10;
@@ -491,15 +493,40 @@ static inline bool parse_usual(const struct op_info *info, const char *data, siz
 	return true;
 }
 
+/* In a Redis Cluster, most parts of an MGET have one key. False: it may be any other reply. */
+static inline bool parse_one_element(const char *data, size_t n, struct value_ends *ends,
+				     struct reply *out)
+{
+	struct item item;
+	struct unfinished ignored = { 0 };
+	if (n <= one_element.n || memcmp(data, one_element.p, one_element.n) != 0) return false;
+	if (!read_short_bulk(data, n, one_element.n, &item) &&
+	    (read_item(data, n, one_element.n, &item, &ignored) != PARSE_OK ||
+	     !(item.type & (REPLY_T_BULK | REPLY_T_NIL))))
+		return false;
+	const bool is_hit = item.type == REPLY_T_BULK;
+	ends->at[0] = (uint32_t)item.end;
+	ends->told = 1;
+	ends->known = true;
+	*out = (struct reply){ .n = item.end,
+			       .kind = is_hit ? REPLY_HIT : REPLY_MISS,
+			       .hits = is_hit };
+	return true;
+}
+
 /* A reply that is legal RESP belongs to the oldest request, whatever its type: servers answer some
  * forms of a command with types that no table foresees, and that must not cost the others who share
  * the connection. Only the probe insists, as it finds out whether this is Redis at all. */
-enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent, const char *data,
-				   size_t n, struct reply_resume *resume, struct reply *reply_out)
+static __attribute__((noinline)) enum parse_result parse_any(const struct op_info *info,
+							     struct slice sent, const char *data,
+							     size_t n, struct reply_resume *resume,
+							     struct reply *reply_out)
 {
 	const struct resp_command *row = resp_command_of(info);
 	struct item top;
-	if (parse_usual(info, data, n, reply_out)) return PARSE_OK;
+	if (resume->ends && resume->ends->count == 1 && info->id == RESP_MGET &&
+	    resume->depth == 0 && parse_one_element(data, n, resume->ends, reply_out))
+		return PARSE_OK;
 	if (info->shape == REPLY_T_EXEC)
 		return parse_several(true, sent, data, n, resume, reply_out);
 	if (info->shape & REPLY_T_HELD)
@@ -524,6 +551,14 @@ enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent
 	*reply_out = (struct reply){ .n = end };
 	judge(row, &top, value, resume->base.left, reply_out);
 	return PARSE_OK;
+}
+
+/* parse_any() is not inline: a usual reply would pay for the registers that it needs. */
+enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent, const char *data,
+				   size_t n, struct reply_resume *resume, struct reply *reply_out)
+{
+	if (parse_usual(info, data, n, reply_out)) return PARSE_OK;
+	return parse_any(info, sent, data, n, resume, reply_out);
 }
 
 /* --- where the reply ends when it may hold line ends that are not its own ------------------ */
@@ -809,11 +844,12 @@ static inline struct slice next_key_element(struct merge_part *part)
  * could belong to other keys. */
 static void open_array_part(struct merge_part *part, uint32_t keys)
 {
-	size_t head;
-	uint64_t count;
+	size_t head = one_element.n;
+	uint64_t count = 1;
 	part->cursor[1] = 0;
 	if (has_failed(part)) return;
-	if (!resp_array(part->reply, &head, &count) || count != keys) {
+	if ((!slice_begins(part->reply, one_element) && !resp_array(part->reply, &head, &count)) ||
+	    count != keys) {
 		part->err = ERR_DESYNC;
 		return;
 	}

@@ -87,20 +87,30 @@ struct slice resp_member(struct slice pairs, struct slice name)
 	return (struct slice){ 0 };
 }
 
+enum { HEAD_BYTES_MAX = 23 }; /* a type, 20 digits and a line end */
+
+/* Returns the end of what it has written. */
+static inline char *write_head(char *p, char type, uint64_t n)
+{
+	char *end = p + 2;
+	for (uint64_t rest = n; rest >= 10; rest /= 10) end++;
+	*p = type;
+	for (char *digit = end - 1; digit > p; digit--, n /= 10) *digit = (char)('0' + n % 10);
+	return mempcpy(end, "\r\n", 2);
+}
+
 void resp_put_head(struct scratch *out, char type, uint64_t n)
 {
-	char *p = scratch_reserve(out, 24);
-	*p = type;
-	out->n++;
-	scratch_put_u64(out, n);
-	scratch_put(out, "\r\n", 2);
+	const char *end = write_head(scratch_reserve(out, HEAD_BYTES_MAX), type, n);
+	out->n = (size_t)(end - out->p);
 }
 
 void resp_put_bulk(struct scratch *out, struct slice s)
 {
-	resp_put_head(out, '$', s.n);
-	scratch_puts(out, s);
-	scratch_put(out, "\r\n", 2);
+	char *end = write_head(scratch_reserve(out, HEAD_BYTES_MAX + s.n + 2), '$', s.n);
+	if (s.n > 0) end = mempcpy(end, s.p, s.n);
+	end = mempcpy(end, "\r\n", 2);
+	out->n = (size_t)(end - out->p);
 }
 
 void resp_put_command(struct scratch *out, const struct slice *words, size_t count)

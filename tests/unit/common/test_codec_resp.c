@@ -1049,6 +1049,32 @@ static const struct merge_row merges[] = {
 };
 /* clang-format on */
 
+/* The reply to a part of one key has a short way. Without value_ends it takes the usual one. */
+START_TEST(one_element_by_either_way)
+{
+	static const struct slice rows[] = {
+		SLICE("*1\r\n$1\r\na\r\n"),  SLICE("*1\r\n$0\r\n\r\n"),
+		SLICE("*1\r\n$-1\r\n"),	     SLICE("*1\r\n_\r\n"),
+		SLICE("*1\r\n-ERR no\r\n"),  SLICE("*1\r\n*1\r\n:1\r\n"),
+		SLICE("*1\r\n$1\r\nab\r\n"), SLICE("-MOVED 1 a:1\r\n"),
+	};
+	const struct op_info *mget = resp->op(RESP_MGET);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		for (size_t n = 1; n <= rows[i].n; n++) {
+			uint32_t end = 0;
+			struct value_ends ends = { .at = &end, .count = 1 };
+			struct reply_resume with = { .ends = &ends }, without = { 0 };
+			struct reply a = { 0 }, b = { 0 };
+			ck_assert_int_eq(
+			    resp->parse_reply(mget, SLICE(""), rows[i].p, n, &with, &a),
+			    resp->parse_reply(mget, SLICE(""), rows[i].p, n, &without, &b));
+			ck_assert(a.n == b.n && a.kind == b.kind && a.hits == b.hits);
+			if (ends.known) ck_assert_uint_eq(end, a.n);
+		}
+	}
+}
+END_TEST
+
 /* As a connection tells them: from a reply that comes `step` bytes at a time. */
 static void tell_ends(const struct op_info *info, struct merge_part *part, uint32_t keys,
 		      size_t step)
@@ -1301,6 +1327,7 @@ int main(void)
 	LOOP(t, failures_are_told, failures);
 	tcase_add_test(t, every_miss_is_a_legal_reply);
 	tcase_add_test(t, handshakes);
+	tcase_add_test(t, one_element_by_either_way);
 	suite_add_tcase(s, t);
 
 	SRunner *r = srunner_create(s);
