@@ -1,5 +1,7 @@
 #include "proxy/redis/tracking/read_keys.h"
 
+#include <sys/param.h>
+
 #include "proxy/redis/tracking/key_servers.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/session/replies.h"
@@ -73,8 +75,9 @@ static struct read_key *find(const struct tracking *t, struct slice key)
 	 * use the number 0, and one entry covers the name in all databases. */
 	const uint32_t database =
 	    t->client->session.server_database ? 0 : t->client->session.database;
-	scratch_put(name, &database, sizeof(database));
-	scratch_puts(name, key);
+	char *text = scratch_reserve(name, sizeof(database) + key.n);
+	memcpy(mempcpy(text, &database, sizeof(database)), key.p, key.n);
+	name->n = sizeof(database) + key.n;
 	HASH_FIND(hh, t->keys, name->p, name->n, k);
 	return k;
 }
@@ -175,20 +178,21 @@ static struct read_key *add(struct tracking *t, const struct route *entry, struc
 	return k;
 }
 
-bool read_keys_prepare(struct tracking *t, const struct route *entry, struct slice key)
+enum key_question read_keys_prepare(struct tracking *t, const struct route *entry, struct slice key)
 {
 	struct read_key *k = find(t, key);
-	bool has_asked = false;
+	enum key_question question = QUESTION_NONE;
 	if (!k) k = add(t, entry, key);
 	for (uint32_t i = 0; k && i < k->server_count; i++) {
 		struct key_at_server *s = &k->servers[i];
+		if (s->tracked.state == TRACK_ASKED) question = MAX(question, QUESTION_OPEN);
 		if (s->tracked.state != TRACK_OFF) continue;
 		trackers_add_key(&t->client->worker->trackers, s->dest, &s->tracked);
 		if (s->tracked.state != TRACK_ASKED) continue;
 		k->awaited_until_us = tracking_now(t) + report_link_wait_us(s->dest->pool);
-		has_asked = true;
+		question = QUESTION_NEW;
 	}
-	return has_asked;
+	return question;
 }
 
 uint64_t read_keys_awaited_until(const struct tracking *t, struct slice key)

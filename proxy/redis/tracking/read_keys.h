@@ -19,10 +19,14 @@
 
 #include "proxy/redis/tracking/notices.h"
 
+/* Whether servers have been asked to track a key, and have not answered yet. */
+enum key_question { QUESTION_NONE, QUESTION_OPEN, QUESTION_NEW /* this call has asked */ };
+
 /* Asks the key's servers to track the key. Skips a server that already tracks it, or has a request
- * to do so in flight. Call this function before the client's read is sent. Returns true if this
- * call has asked at least one server. */
-bool read_keys_prepare(struct tracking *t, const struct route *entry, struct slice key);
+ * to do so in flight. Call this function before the client's read is sent. After
+ * QUESTION_NEW, call trackers_send_batches(). */
+enum key_question read_keys_prepare(struct tracking *t, const struct route *entry,
+				    struct slice key);
 /* Returns the time until which the read should wait for the server to track the key, or 0 if it
  * need not wait. The client resumes earlier when the server answers. */
 uint64_t read_keys_awaited_until(const struct tracking *t, struct slice key);

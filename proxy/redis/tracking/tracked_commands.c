@@ -19,7 +19,7 @@ struct command_walk {
 	struct tracking *owner;
 	const struct route *entry;
 	bool has_chosen; /* CLIENT CACHING applies to the command that the loop has reached */
-	bool has_asked;
+	enum key_question question; /* the highest of all keys */
 	uint64_t until_us;
 };
 
@@ -68,8 +68,10 @@ static void prepare(struct command_walk *walk, const struct command *cmd)
 {
 	struct tracking *t = walk->owner;
 	const uint32_t count = tracked_count(walk, cmd);
-	for (uint32_t i = 0; i < count; i++)
-		walk->has_asked |= read_keys_prepare(t, walk->entry, command_key(cmd, i));
+	for (uint32_t i = 0; i < count; i++) {
+		const enum key_question q = read_keys_prepare(t, walk->entry, command_key(cmd, i));
+		if (q > walk->question) walk->question = q;
+	}
 	if (count > 0 && script_reads_prepare(t, walk->entry, cmd))
 		t->script_due_us = tracking_now(t) + report_link_wait_us(walk->entry->pool);
 }
@@ -83,7 +85,9 @@ static void find_wait(struct command_walk *walk, const struct command *cmd)
 {
 	struct tracking *t = walk->owner;
 	const uint32_t count = tracked_count(walk, cmd);
-	for (uint32_t i = 0; i < count; i++)
+	const bool may_wait = t->is_waiting || walk->question != QUESTION_NONE;
+	/* One key that must wait is enough. After that wait, all keys are checked again. */
+	for (uint32_t i = 0; may_wait && i < count && walk->until_us <= tracking_now(t); i++)
 		wait_until(walk, read_keys_awaited_until(t, command_key(cmd, i)));
 	if (count > 0 && tracking_now(t) < t->script_due_us &&
 	    script_reads_prepare(t, walk->entry, cmd))
@@ -220,8 +224,11 @@ bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 	if (!tracked_command_is_allowed(c, entry, cmd))
 		return t->has_chosen = t->is_waiting = false;
 	if (!t->is_waiting) walk_commands(&walk, cmd, prepare);
+	if (walk.question == QUESTION_NEW) {
+		prepare_later(&walk, cmd, later);
+		trackers_send_batches(&c->worker->trackers);
+	}
 	if (!t->is_waiting) foreseen_writes_prepare(t, entry, cmd);
-	if (walk.has_asked) prepare_later(&walk, cmd, later);
 	walk_commands(&walk, cmd, find_wait);
 	wait_until(&walk, foreseen_writes_awaited_until(t));
 	t->is_waiting = walk.until_us > tracking_now(t);

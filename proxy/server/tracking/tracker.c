@@ -23,11 +23,17 @@ struct tracker {
 
 	struct key_users *by_name;
 	/* The keys in TRACK_ASKED, in the order in which their reads are sent. */
-	TAILQ_HEAD(, tracked_key) asked;
+	TAILQ_HEAD(asked_keys, tracked_key) asked;
 	/* How many reads of keys this connection has sent, and how many of them are answered. */
 	uint64_t command_count, answer_count;
 	struct tracking_table table;
+	/* The last keys of `asked` wait for trackers_send_batches(). */
+	SLIST_ENTRY(tracker) with_batch;
+	bool has_batch;
+	bool refuses_batches; /* on this connection, EXISTS has got an error */
 };
+
+enum { BATCH_KEYS_MAX = 256, NOT_SENT = 0 /* a tracked_key.command_number */ };
 
 /* --- keys ---------------------------------------------------------------------------------- */
 
@@ -122,6 +128,54 @@ static void tracker_ask(struct tracker *t, struct tracked_key *key)
 	report_link_ask(&t->link, tracker_on_answer, RESP_WORDS(verb, key->name));
 }
 
+/* After an error, each key gets its own PTTL. The user may lack EXISTS, or just one of the keys. */
+static void tracker_on_batch_answer(void *ctx, const struct server_answer *a)
+{
+	struct tracker *t = ctx;
+	const bool is_refused = t->link.is_open && !a->why && resp_is_error(a->bytes);
+	if (!is_refused && !report_link_accepts(&t->link, a)) return;
+	t->answer_count++;
+	t->refuses_batches |= is_refused;
+	for (struct tracked_key *key;
+	     (key = TAILQ_FIRST(&t->asked)) && key->command_number == t->answer_count;) {
+		TAILQ_REMOVE(&t->asked, key, asked);
+		if (is_refused) {
+			TAILQ_INSERT_TAIL(&t->asked, key, asked);
+			tracker_ask(t, key);
+			continue;
+		}
+		t->link.has_worked = true;
+		key->state = TRACK_ON;
+		key->on_event(key, TRACK_FOUND_PRESENT);
+	}
+}
+
+/* Ask for `key` and the keys behind it with one command. Returns the first key that is left. */
+static struct tracked_key *tracker_ask_batch(struct tracker *t, struct tracked_key *key)
+{
+	struct slice words[1 + BATCH_KEYS_MAX];
+	size_t count = 0;
+	words[count++] = SLICE("EXISTS");
+	t->command_count++;
+	for (; key && count <= BATCH_KEYS_MAX; key = TAILQ_NEXT(key, asked)) {
+		key->command_number = t->command_count;
+		words[count++] = key->name;
+	}
+	tracking_table_on_question(&t->table);
+	report_link_ask(&t->link, tracker_on_batch_answer, words, count);
+	return key;
+}
+
+static void tracker_send_batch(struct tracker *t)
+{
+	struct tracked_key *first = NULL;
+	for (struct tracked_key *key = TAILQ_LAST(&t->asked, asked_keys);
+	     key && key->command_number == NOT_SENT; key = TAILQ_PREV(key, asked_keys, asked))
+		first = key;
+	while (first && TAILQ_NEXT(first, asked)) first = tracker_ask_batch(t, first);
+	if (first) tracker_ask(t, first);
+}
+
 /* Handles the reply to a PTTL that only tests whether PTTL is allowed. Close the link if the
  * command itself is refused. Keep the link if an ACL only denies the key that the test uses. */
 static void tracker_on_trial(void *ctx, const struct server_answer *a)
@@ -136,6 +190,7 @@ static void tracker_on_up(struct report_link *l)
 	struct tracker *t = (struct tracker *)l;
 	struct tracked_key *key = NULL;
 	t->command_count = t->answer_count = 0;
+	t->refuses_batches = false;
 	if (l->guards_caches) {
 		report_link_ping(l);
 		report_link_ask(l, tracker_on_trial,
@@ -210,7 +265,24 @@ void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *
 	key->state = TRACK_ASKED;
 	TAILQ_INSERT_TAIL(&t->asked, key, asked);
 	/* If the connection is not up yet, tracker_on_up() sends the read later. */
-	if (server_conn_up(t->link.conn)) tracker_ask(t, key);
+	if (!server_conn_up(t->link.conn)) return;
+	/* The local cache needs each key's TTL, and a Cluster refuses keys of several slots. */
+	if (!all->guard_caches || key->is_of_local_cache || d->pool->slots || t->refuses_batches) {
+		tracker_ask(t, key);
+		return;
+	}
+	key->command_number = NOT_SENT;
+	if (!t->has_batch) SLIST_INSERT_HEAD(&all->with_batch, t, with_batch);
+	t->has_batch = true;
+}
+
+void trackers_send_batches(struct trackers *all)
+{
+	for (struct tracker *t; (t = SLIST_FIRST(&all->with_batch));) {
+		SLIST_REMOVE_HEAD(&all->with_batch, with_batch);
+		t->has_batch = false;
+		tracker_send_batch(t);
+	}
 }
 
 bool tracker_takes_cached_key(struct report_link *l, struct slice key)

@@ -3,10 +3,11 @@
  * Blocking commands that wait for a key need it too.
  *
  * A *tracker* serves one server, over an extra connection called its *link* (report_link.h). To
- * track a key, the tracker reads that key: with PTTL for caches, and otherwise with EXISTS. The
- * server then reports the next change of that key, once. The server also reports FLUSHALL. If the
- * server's tracking table is full, the server drops keys from that table, and reports them as
- * changed. The server does not report SWAPDB, or changes of a stream's consumer groups.
+ * track a key, the tracker reads that key: with PTTL for caches, and otherwise with EXISTS.
+ * Several keys of a client's cache share one EXISTS. The server then reports the next change of
+ * that key, once. The server also reports FLUSHALL. If the server's tracking table is full, the
+ * server drops keys from that table, and reports them as changed. The server does not report
+ * SWAPDB, or changes of a stream's consumer groups.
  *
  * The link opens when the first key is added. A link for blocking commands closes a few seconds
  * after its last key is forgotten. A link for caches may stay open longer, because reconnecting
@@ -34,7 +35,7 @@ enum track_state {
 
 enum track_event {
 	TRACK_FOUND_MISSING, /* tracking has begun, and the key did not exist at that moment */
-	TRACK_FOUND_PRESENT, /* tracking has begun, and the key existed */
+	TRACK_FOUND_PRESENT, /* tracking has begun, and the key existed or shared its EXISTS */
 	TRACK_CHANGED,	     /* the key may have changed; TRACK_ON has become TRACK_OFF */
 	TRACK_FLUSHED,	     /* as TRACK_CHANGED, for all keys of the server */
 	TRACK_LOST,	     /* the connection has ended; the state is TRACK_OFF */
@@ -55,7 +56,7 @@ struct tracked_key {
 	union {
 		/* In TRACK_ASKED: the sequence number of its EXISTS or PTTL. */
 		uint64_t command_number;
-		int64_t ttl_ms; /* in TRACK_ON, for caches: the reply to PTTL */
+		int64_t ttl_ms; /* in TRACK_ON, for the local cache: the reply to PTTL */
 	};
 };
 
@@ -65,6 +66,7 @@ enum { TRACKED_KEY_BYTES = 112 };
 /* All trackers of a worker. A zeroed struct has none. */
 struct trackers {
 	struct tracker *by_server;
+	SLIST_HEAD(, tracker) with_batch;
 	bool guard_caches; /* these trackers serve caches: report_link.guards_caches */
 };
 
@@ -75,6 +77,8 @@ struct report_link *trackers_link(struct trackers *all, struct dest *d);
 /* Have the server report the next change of the key. `d` must be in the worker's newest snapshot.
  * Does nothing if that server already tracks the key, or has been asked to. */
 void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *key);
+/* Call it after adding keys of a client's cache, before anything else uses the trackers. */
+void trackers_send_batches(struct trackers *all);
 /* True if the local cache may add this key now. `l` comes from trackers_link(), and must be
  * ready. */
 bool tracker_takes_cached_key(struct report_link *l, struct slice key);

@@ -1,6 +1,7 @@
 """A client that has read a key is told or closed, whatever fails. Or tracking is refused."""
 
 import json
+import re
 
 import pytest
 
@@ -150,6 +151,23 @@ def test_a_server_that_refuses_is_named(world, right):
              in c.resp("CLIENT", "TRACKING", "ON"), 30, "the refusal")
     servers[1].call("ACL", "SETUSER", "default", f"+{right}")
     wait_for(lambda: c.resp("CLIENT", "TRACKING", "ON") == b"+OK\r\n", 30, "tracking")
+
+
+@pytest.mark.parametrize("right, asked", [("+exists", b"exists"), ("-exists", b"pttl")])
+def test_many_new_keys_are_tracked_with_or_without_exists(world, right, asked):
+    server = world.redis(1)[0]
+    server.call("ACL", "SETUSER", "default", right)
+    c = Tracked(world.add(world.proxy({"p": pool("redis", [server], **PATIENT)}).raw()), "ON")
+    c.holds("first")
+    keys = [f"k{i}" for i in range(300)]
+    server.call("CONFIG", "RESETSTAT")
+    assert c("MGET", *keys) == [None] * len(keys)
+    calls = dict(re.findall(rb"cmdstat_(exists|pttl):calls=([1-9]\d*)",
+                            server.call("INFO", "commandstats")))
+    assert calls == {asked: b"2" if asked == b"exists" else b"300"}
+    for key in (keys[0], keys[255], keys[256], keys[-1]):
+        server.call("SET", key, 1)
+        c.hears(key)
 
 
 def test_routes_by_the_key_work_and_others_are_refused(world):
