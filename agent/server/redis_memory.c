@@ -55,7 +55,8 @@ void redis_memory_read(struct redis_memory *m, struct slice reply)
 	for (struct info_database db; redis_info_next_database(&info, &db);) {
 		all_keys += (double)db.keys;
 		expiring_keys += (double)db.expires;
-		if (db.number == m->database) m->keys = db.keys;
+		if (db.number == m->database || m->database == REDIS_MEMORY_ALL_DATABASES)
+			m->keys += db.keys;
 	}
 	m->evicts_most =
 	    slice_begins(policy, SLICE("allkeys")) || (m->evicts && expiring_keys > all_keys / 2);

@@ -15,6 +15,8 @@
 #include "common/client/server_conn.h"
 #include "common/model/pool/topology.h"
 
+#define REDIS_MEMORY_ALL_DATABASES UINT32_MAX /* as `database` */
+
 struct redis_memory {
 	bool is_known;
 	char run_id[48];

@@ -112,8 +112,9 @@ const struct ctl_command cmd_doctor = {
 	    "each server, and says whether Twinring would look for them there. It writes nothing,\n"
 	    "reads no value, and does not touch the LRU. --timeout is the wait for a silent "
 	    "server.\n"
-	    "Exit status 1: the file does not fit the keys, or a server could not be sampled.\n"
-	    "Keys that an earlier ejection left on another server do not count as errors.\n",
+	    "Exit status 1: Twinring would miss over 10 % of a pool's keys, or a server could not "
+	    "be\n"
+	    "sampled. In a pool that ejects, keys that an ejection left elsewhere do not count.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_FILE,

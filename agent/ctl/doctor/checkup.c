@@ -12,12 +12,12 @@
 
 /* --- the addresses ------------------------------------------------------------------------- */
 
-static void take_servers_from_dns(struct config *config, struct checked_pool *pools)
+static void take_servers_from_dns(struct config *config, const char **failures)
 {
 	for (uint32_t i = 0; i < config->dns_pools.count; i++) {
 		const struct dns_pool *dns = &config->dns_pools.items[i];
 		struct server_set found = { 0 };
-		pools[dns->index].why = dns_lookup(&dns->source, &found);
+		failures[dns->index] = dns_lookup(&dns->source, &found);
 		server_set_give(found, &config->topology->pools[dns->index]);
 		server_set_fini(&found);
 	}
@@ -89,7 +89,8 @@ static bool asks_the_same(const struct server_sample *a, const struct server_sam
 	const struct server_login *x = &a->peer.login, *y = &b->peer.login;
 	return endpoint_equal(&a->peer.endpoint, &b->peer.endpoint) && x->db == y->db &&
 	       a->peer.protocol == b->peer.protocol && a->is_cluster_seed == b->is_cluster_seed &&
-	       texts_equal(x->user, y->user) && texts_equal(x->password, y->password) &&
+	       a->has_all_databases == b->has_all_databases && texts_equal(x->user, y->user) &&
+	       texts_equal(x->password, y->password) &&
 	       texts_equal(x->password_file, y->password_file) &&
 	       texts_equal(x->password_env, y->password_env) && tls_equal(x->tls, y->tls);
 }
@@ -107,7 +108,8 @@ static const struct server_sample *plan_sample(struct checkup *c,
 					       .login = server_login_of(pool, server) },
 				     .wanted_count =
 					 pool_is_cluster(pool) ? 0 : options->sample_keys,
-				     .is_cluster_seed = pool_is_cluster(pool) };
+				     .is_cluster_seed = pool_is_cluster(pool),
+				     .has_all_databases = pool_is_single(pool) };
 	if (c->config->dynomite != NULL) aim_at_store(c, server, options->store_port, s);
 	if (server->is_plain) s->peer.login.tls = NULL;
 	if (server->endpoint.host[0] == '\0') sample_fail(s, "no primary was found");
@@ -135,7 +137,9 @@ void checkup_take(struct config *config, const struct checkup_options *options, 
 	size_t server_count = 0;
 	*out = (struct checkup){ .config = config,
 				 .pools = xcalloc(t->pool_count + 1, sizeof(*out->pools)) };
-	take_servers_from_dns(config, out->pools);
+	const char **dns_failures = xcalloc(t->pool_count + 1, sizeof(*dns_failures));
+	take_servers_from_dns(config, dns_failures);
+	route_roots_init(&out->routes, config);
 	out->primaries = find_primaries(t, options->timeout_ms);
 	for (uint32_t i = 0; i < t->pool_count; i++) server_count += t->pools[i].server_count;
 	out->samples = xcalloc(server_count + 1, sizeof(*out->samples));
@@ -145,14 +149,16 @@ void checkup_take(struct config *config, const struct checkup_options *options, 
 		 * Skip that pool, because the server is also in its rack's pool. */
 		if (config->dynomite != NULL && strcmp(asked->name, DYNOMITE_STORE_POOL) == 0)
 			continue;
+		if (!route_roots_use(&out->routes, &t->pools[i])) continue;
 		struct checked_pool *p = &out->pools[out->pool_count++];
 		p->spec = &t->pools[i];
+		p->why = dns_failures[i];
 		p->samples = xcalloc(asked->server_count + 1, sizeof(const struct server_sample *));
 		for (uint32_t k = 0; k < asked->server_count; k++)
 			p->samples[k] = plan_sample(out, options, asked, &asked->servers[k]);
 	}
+	free(dns_failures);
 	sampling_run(out->samples, out->sample_count, options->timeout_ms);
-	route_roots_init(&out->routes, config);
 	for (uint32_t i = 0; i < out->pool_count; i++) pool_finish_check(out, &out->pools[i]);
 }
 

@@ -43,7 +43,7 @@ struct checkup {
 	/* A copy of the pools, with each server's address replaced by that of its primary. */
 	struct topology *primaries;
 	struct route_roots routes;
-	struct checked_pool *pools;
+	struct checked_pool *pools; /* only those that a request can reach */
 	uint32_t pool_count;
 	struct server_sample *samples;
 	uint32_t sample_count;

@@ -1,5 +1,6 @@
 #include "agent/ctl/doctor/findings.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "agent/ctl/doctor/differences.h"
@@ -85,7 +86,7 @@ static json_t *key_json(const struct pool_spec *pool, const struct found_key *k)
 	struct scratch text = { 0 };
 	scratch_reserve(&text, 1);
 	scratch_put_printable(&text, k->name, SHOWN_KEY_MAX);
-	const bool has_owner = k->is_routed && k->owner != RING_NONE;
+	const bool has_owner = found_key_has_owner(k);
 	json_t *key = json_pack("{s:s%, s:s, s:s?, s:b}", "key", text.p, text.n, "server",
 				pool->servers[k->place].ring_name, "expected_at",
 				has_owner ? pool->servers[k->owner].ring_name : NULL, "is_leftover",
@@ -130,6 +131,9 @@ static json_t *pool_json(const struct checkup *c, const struct checked_pool *poo
 	    "hash", hash_kind_name(spec->hash), "keys", counts, "were_out", were_out, "other_ring",
 	    p->other_ring, "servers", servers_json(pool, &p->keys), "spread", spread_of(pool),
 	    "one_more_server", spread_growth(pool), "differences", differences_of(c->config, spec));
+	json_object_set_new(out, "found_percent",
+			    p->keys.count > 0 ? json_real(floor(1000 * p->found_share) / 10)
+					      : json_null());
 	if (shown_keys > 0)
 		json_object_set_new(out, "examples", examples_json(pool, p, shown_keys));
 	return out;
@@ -139,7 +143,7 @@ static json_t *pool_json(const struct checkup *c, const struct checked_pool *poo
  * because the command needs a file name. The files of mcrouter and libketama define no listeners,
  * so for them the next step is `twinringctl import`. */
 static json_t *next_step(const struct config *config, const struct findings_request *r,
-			 enum pool_verdict worst)
+			 enum pool_verdict worst, bool is_ok)
 {
 	struct advice_names names = { .file = r->path, .options = r->options };
 	enum advice advice = ADVICE_SWITCH_PROXY;
@@ -152,6 +156,10 @@ static json_t *next_step(const struct config *config, const struct findings_requ
 		advice = ADVICE_COMPARE_SETTINGS;
 	} else if (worst >= POOL_NOT_SAMPLED) {
 		advice = ADVICE_CHECK_AGAIN;
+	} else if (worst == POOL_STRAYS && !is_ok) {
+		advice = ADVICE_COMPARE_SETTINGS;
+	} else if (config->dynomite != NULL) {
+		advice = ADVICE_SWITCH_DYNOMITE;
 	} else if (config->unservable.count > 0) {
 		advice = ADVICE_CONVERT_FILE;
 	} else if (config->syntax == CONFIG_MCROUTER || config->listener_count == 0) {
@@ -163,19 +171,32 @@ static json_t *next_step(const struct config *config, const struct findings_requ
 	return json_string(text.text);
 }
 
+static json_t *unused_pools_json(const struct checkup *c)
+{
+	const struct topology *t = c->config->topology;
+	json_t *names = json_array();
+	for (uint32_t i = 0; c->config->dynomite == NULL && i < t->pool_count; i++)
+		if (!route_roots_use(&c->routes, &t->pools[i]))
+			json_array_append_new(names, json_string(t->pools[i].name));
+	return names;
+}
+
 json_t *findings_make(const struct checkup *c, const struct findings_request *request)
 {
 	json_t *pools = json_array();
-	enum pool_verdict worst = POOL_IN_PLACE;
+	enum pool_verdict worst = c->pool_count > 0 ? POOL_IN_PLACE : POOL_EMPTY;
+	bool is_ok = true;
 	for (const struct checked_pool *pool = c->pools; pool < c->pools + c->pool_count; pool++) {
 		struct placement p;
 		placement_judge(c, pool, &p);
 		json_array_append_new(pools, pool_json(c, pool, &p, request->shown_keys));
 		if (p.verdict > worst) worst = p.verdict;
+		is_ok &= placement_is_ok(&p);
 		placement_fini(&p);
 	}
-	return json_pack("{s:b, s:s, s:s, s:o, s:o, s:o}", "ok", worst < POOL_NOT_SAMPLED,
-			 "verdict", verdicts[worst].word, "summary", verdicts[worst].summary,
-			 "pools", pools, "warnings", out_issues_json(request->warnings), "next",
-			 next_step(c->config, request, worst));
+	return json_pack("{s:b, s:s, s:s, s:o, s:o, s:o, s:o}", "ok", is_ok, "verdict",
+			 verdicts[worst].word, "summary", verdicts[worst].summary, "pools", pools,
+			 "unused_pools", unused_pools_json(c), "warnings",
+			 out_issues_json(request->warnings), "next",
+			 next_step(c->config, request, worst, is_ok));
 }

@@ -1,5 +1,7 @@
 #include "agent/ctl/doctor/findings_text.h"
 
+#include <math.h>
+
 #include "agent/view/out.h"
 
 enum { NAMES_MAX = 4 }; /* the most server names to print in one sentence */
@@ -104,6 +106,10 @@ static void print_placement(const json_t *pool)
 	if (sampled == 0) return;
 	out_line("  Twinring would find %lld of %lld sampled keys (%.1f %%).", found, sampled,
 		 percent(found, sampled));
+	const double share = json_number_value(json_object_get(pool, "found_percent"));
+	if (fabs(share - percent(found, sampled)) >= 1)
+		out_line("  That is about %.0f %% of this pool's keys, if each key counts once.",
+			 floor(share));
 	if (json_is_object(other)) print_other_ring(other, sampled);
 	if (shared > 0)
 		out_line("  %.1f %% belong to other pools on the same servers.",
@@ -261,6 +267,16 @@ static void print_pool(const json_t *pool)
 	}
 }
 
+static void print_unused(const json_t *names)
+{
+	struct scratch text = { 0 };
+	put_names(names, &text);
+	if (text.n > 0)
+		out_line("\nNot checked, because no listener or route uses them as pools: %.*s.",
+			 (int)text.n, text.p);
+	scratch_fini(&text);
+}
+
 void findings_print(const json_t *findings)
 {
 	const size_t look = look_of(findings);
@@ -269,6 +285,7 @@ void findings_print(const json_t *findings)
 	out_part(looks[look].color, "%s", looks[look].label);
 	out_line(": %s.", out_string(findings, "summary"));
 	json_array_foreach (json_object_get(findings, "pools"), i, item) print_pool(item);
+	print_unused(json_object_get(findings, "unused_pools"));
 	json_array_foreach (json_object_get(findings, "warnings"), i, item) {
 		if (i == 0) out_line("\nWarnings about the file:");
 		out_line("  %s: %s", out_string(item, "where"), out_string(item, "why"));

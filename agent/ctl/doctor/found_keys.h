@@ -30,6 +30,17 @@ struct found_key {
 	bool is_shared; /* another pool, with a different ring, expects the key on this server */
 };
 
+static inline bool found_key_is_misplaced(const struct found_key *k)
+{
+	return k->class == KEY_LEFTOVER || k->class == KEY_UNEXPLAINED;
+}
+
+/* True if the proxy would look for the key on a server of this pool. */
+static inline bool found_key_has_owner(const struct found_key *k)
+{
+	return k->is_routed && k->owner != RING_NONE;
+}
+
 struct found_keys {
 	const struct checked_pool *pool;
 	struct found_key *items;

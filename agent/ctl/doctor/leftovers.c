@@ -16,7 +16,7 @@
  * takes about 1 s. */
 enum { POINTS_MAX = 10000000, ABSENCES_LEAST = 8, PAIRED_SERVERS_MAX = 12 };
 
-enum { COPIES_LEAST = 20, UNION_KEYS_LEAST = 200 };
+enum { UNION_KEYS_LEAST = 200 };
 
 static const double nearly_all = 0.9, deviations_least = 4;
 
@@ -40,7 +40,7 @@ struct absence_score {
 
 static bool is_open(const struct found_key *k)
 {
-	return k->class == KEY_UNEXPLAINED && k->is_routed && k->owner != RING_NONE;
+	return k->class == KEY_UNEXPLAINED && found_key_has_owner(k);
 }
 
 static struct ring *ring_without(const struct pool_spec *pool, const struct absence *a)
@@ -117,35 +117,6 @@ static bool beats_chance(const struct absence_score *e)
 	       e->hits - e->hits_by_chance > deviations_least * sqrt(e->hits_by_chance + 1);
 }
 
-static int key_compare(const void *left, const void *right)
-{
-	const struct found_key *a = left, *b = right;
-	if (a->name.n != b->name.n) return a->name.n < b->name.n ? -1 : 1;
-	return memcmp(a->name.p, b->name.p, a->name.n);
-}
-
-/* Estimate the fraction of the open keys that also exist on their owners. If nearly all do, the
- * pool's ring is right, and the open keys are only stale duplicates. Only some of each owner's keys
- * were sampled, so the count of duplicates is scaled up accordingly. */
-static double copied_part(const struct found_keys *keys, const struct found_keys *open)
-{
-	struct found_key *placed = xcalloc(keys->count + 1, sizeof(*placed));
-	size_t count = 0;
-	double expected = 0, found = 0;
-	for (size_t i = 0; i < keys->count; i++)
-		if (keys->items[i].class == KEY_IN_PLACE) placed[count++] = keys->items[i];
-	qsort(placed, count, sizeof(*placed), key_compare);
-	for (const struct found_key *k = open->items; k < open->items + open->count; k++) {
-		const struct server_sample *owner = keys->pool->samples[k->owner];
-		expected += owner->total_keys > owner->key_count
-				? owner->key_count / (double)owner->total_keys
-				: 1;
-		found += bsearch(k, placed, count, sizeof(*placed), key_compare) != NULL;
-	}
-	free(placed);
-	return found >= COPIES_LEAST ? found / expected : 0;
-}
-
 static void mark(struct found_keys *keys, const struct ring *ring)
 {
 	for (struct found_key *k = keys->items; k < keys->items + keys->count; k++)
@@ -204,16 +175,15 @@ static bool choose(struct absence_search *s)
 	return s->ring_fits || explained >= nearly_all * (double)s->open.count;
 }
 
-bool leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out)
+void leftovers_mark(struct found_keys *keys, bool ring_fits, double duplicate_part, bool *was_out)
 {
 	const uint32_t server_count = keys->pool->spec->server_count;
 	struct absence_search s = { .open = found_keys_select(keys, is_open),
 				    .sampled = xcalloc(server_count, sizeof(*s.sampled)),
 				    .sampled_sum = (double)keys->count };
 	for (size_t i = 0; i < keys->count; i++) s.sampled[keys->items[i].place]++;
-	const double copied = copied_part(keys, &s.open);
 	if (s.open.count > 0) {
-		s.has_copies = copied >= nearly_all;
+		s.has_copies = duplicate_part >= nearly_all;
 		s.ring_fits = ring_fits || s.has_copies;
 		s.absences = list_absences(&s.open, &s.count);
 	}
@@ -229,5 +199,4 @@ bool leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out)
 	free(s.absences);
 	free(s.sampled);
 	found_keys_fini(&s.open);
-	return copied > 0.5;
 }

@@ -14,7 +14,7 @@
 
 /* Change the class of leftovers from KEY_UNEXPLAINED to KEY_LEFTOVER, and set was_out[i] for each
  * server i that was out. `ring_fits` says whether the pool's ring finds clearly more keys than it
- * would by chance. Returns true if most misplaced keys also exist on their proper servers. */
-bool leftovers_mark(struct found_keys *keys, bool ring_fits, bool *was_out);
+ * would by chance. `duplicate_part` comes from found_share_duplicates(). */
+void leftovers_mark(struct found_keys *keys, bool ring_fits, double duplicate_part, bool *was_out);
 
 #endif

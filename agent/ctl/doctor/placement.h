@@ -31,14 +31,17 @@ struct placement {
 	enum pool_verdict verdict;
 	struct found_keys keys;
 	size_t counts[KEY_CLASS_MAX];
-	bool *was_out;		   /* for each server: leftovers show that it was out of the ring */
-	bool leftovers_are_copies; /* most misplaced keys also exist on their proper servers */
-	json_t *other_ring;	   /* ring settings that find more keys (other_ring.h), or NULL */
-	uint32_t failed_count;	   /* servers that could not be sampled */
+	bool *was_out;	       /* for each server: leftovers show that it was out of the ring */
+	double found_share;    /* of the pool's keys, what the proxy would find: 0 to 1 */
+	double missed_share;   /* what it would not find, without the keys that ejections explain */
+	json_t *other_ring;    /* ring settings that find more keys (other_ring.h), or NULL */
+	uint32_t failed_count; /* servers that could not be sampled */
 };
 
 void placement_judge(const struct checkup *c, const struct checked_pool *pool,
 		     struct placement *out);
+/* False if the proxy would miss too many keys, or a server could not be sampled. */
+bool placement_is_ok(const struct placement *p);
 void placement_fini(struct placement *p);
 
 #endif

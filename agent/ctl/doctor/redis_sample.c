@@ -16,6 +16,22 @@ enum { PAGE_KEYS_LEAST = 25, PAGES_EXTRA = 20 };
 
 static void scan(struct sample_visit *v, uint64_t cursor);
 
+static void on_select(void *ctx, const struct server_answer *a)
+{
+	struct sample_visit *v = ctx;
+	if (a->why != NULL) return;
+	if (resp_is_error(a->bytes)) v->state = VISIT_IS_OVER;
+	else scan(v, 0);
+}
+
+static void scan_next_database(struct sample_visit *v)
+{
+	char text[16];
+	snprintf(text, sizeof(text), "%u", v->redis.databases[--v->redis.database_count]);
+	v->redis.page_count = 0;
+	server_conn_command(v->conn, on_select, v, "SELECT", text);
+}
+
 static void on_page(void *ctx, const struct server_answer *a)
 {
 	struct sample_visit *v = ctx;
@@ -29,7 +45,10 @@ static void on_page(void *ctx, const struct server_answer *a)
 	while (page.elements.left > 0) sample_add_key(s, resp_text(resp_next(&page.elements)));
 	const bool is_spent =
 	    ++v->redis.page_count >= s->wanted_count / PAGE_KEYS_LEAST + PAGES_EXTRA;
-	if (page.cursor == 0 || sample_is_full(s) || is_spent) v->state = VISIT_IS_OVER;
+	const bool is_database_done = page.cursor == 0 || is_spent;
+	if (sample_is_full(s) || (is_database_done && v->redis.database_count == 0))
+		v->state = VISIT_IS_OVER;
+	else if (is_database_done) scan_next_database(v);
 	else scan(v, page.cursor);
 }
 
@@ -54,7 +73,7 @@ static void on_size(void *ctx, const struct server_answer *a)
 	struct server_sample *s = v->sample;
 	int64_t count = 0;
 	if (a->why != NULL) return;
-	if (resp_integer(a->bytes, &count) && count >= 0) {
+	if (resp_integer(a->bytes, &count) && count >= 0 && v->redis.database_count == 0) {
 		s->total_keys = (uint64_t)count;
 		s->knows_total = true;
 	}
@@ -79,20 +98,23 @@ static void on_hello(void *ctx, const struct server_answer *a)
 
 static void read_memory(struct server_sample *s, struct slice reply)
 {
-	struct redis_memory memory = { .database = s->peer.login.db };
+	struct redis_memory memory = { .database = s->has_all_databases ? REDIS_MEMORY_ALL_DATABASES
+									: s->peer.login.db };
 	redis_memory_read(&memory, reply);
 	s->knows_total = true;
 	s->knows_memory = memory.is_known;
 	s->total_keys = memory.keys;
 	s->memory_bytes = memory.data_bytes;
-	if (memory.run_id[0] != '\0')
-		snprintf(s->identity, sizeof(s->identity), "%s", memory.run_id);
+	struct slice id = redis_info_field(resp_text(reply), SLICE("master_replid"));
+	if (id.n == 0) id = slice_of(memory.run_id);
+	if (id.n > 0) snprintf(s->identity, sizeof(s->identity), "%.*s", (int)id.n, id.p);
 	if (memory.evicts && memory.limit_bytes > 0)
 		sample_rule_out(s, "use as a storage pool", "its maxmemory-policy evicts keys");
 }
 
-static void read_info(struct server_sample *s, struct slice info)
+static void read_info(struct sample_visit *v, struct slice info)
 {
+	struct server_sample *s = v->sample;
 	sample_set_version(s, "Redis", redis_info_field(info, SLICE("redis_version")));
 	sample_set_version(s, "Valkey", redis_info_field(info, SLICE("valkey_version")));
 	const bool is_node = redis_info_is(info, "cluster_enabled", "1");
@@ -102,8 +124,11 @@ static void read_info(struct server_sample *s, struct slice info)
 	if (!is_node && s->is_cluster_seed) sample_fail(s, "it is not a node of a Redis Cluster");
 	if (!is_node && redis_info_is(info, "role", "slave"))
 		sample_rule_out(s, "writes and ring changes", "it is a replica");
-	for (struct info_database db; redis_info_next_database(&info, &db);)
+	for (struct info_database db; redis_info_next_database(&info, &db);) {
 		if (db.number == 0) s->keys_in_db0 = db.keys;
+		else if (s->has_all_databases && v->redis.database_count < VISIT_DATABASES_MAX)
+			v->redis.databases[v->redis.database_count++] = db.number;
+	}
 }
 
 static void on_info(void *ctx, const struct server_answer *a)
@@ -113,7 +138,7 @@ static void on_info(void *ctx, const struct server_answer *a)
 	v->sample->answers = true;
 	const struct slice info = resp_text(a->bytes);
 	if (info.n > 0) {
-		read_info(v->sample, info);
+		read_info(v, info);
 		read_memory(v->sample, a->bytes);
 	} else {
 		server_conn_command(v->conn, on_hello, v, "HELLO");

@@ -30,27 +30,6 @@ static bool has_listener(const struct config *config, const char *route)
 	return false;
 }
 
-void route_roots_init(struct route_roots *roots, const struct config *config)
-{
-	json_t *all = config->topology->routes, *route = NULL;
-	const char *name = NULL;
-	*roots = (struct route_roots){
-		.config = config,
-		.items = xcalloc(json_object_size(all) + 1, sizeof(struct route_spec *)),
-	};
-	json_object_foreach (all, name, route) {
-		if (config->listener_count > 0 && !has_listener(config, name)) continue;
-		roots->items[roots->count] = route_spec_get(config->topology, name);
-		roots->count += roots->items[roots->count] != NULL;
-	}
-}
-
-void route_roots_fini(struct route_roots *roots)
-{
-	for (uint32_t i = 0; i < roots->count; i++) route_spec_free(&roots->items[i]);
-	free(roots->items);
-}
-
 static bool renames_keys(const struct route_spec *s)
 {
 	return s->type == ROUTE_KEY || s->type == ROUTE_KEEP_PREFIX || s->type == ROUTE_KEY_SPLIT ||
@@ -91,18 +70,92 @@ static void walk_down(struct way_search *w, const struct route_spec *s, uint32_t
 	}
 }
 
-/* True if keys can also reach the pool without a route: through the pool's own listener, or by
- * failover from another pool. */
-static bool has_other_way(const struct config *config, const struct pool_spec *pool)
+static bool has_own_listener(const struct config *config, const struct pool_spec *pool)
 {
-	const struct topology *t = config->topology;
 	for (uint32_t i = 0; i < config->listener_count; i++)
 		if (config->listeners[i].pool != NULL &&
 		    strcmp(config->listeners[i].pool, pool->name) == 0)
 			return true;
-	for (uint32_t i = 0; i < t->pool_count; i++)
-		if (topology_failover(t, &t->pools[i]) == pool) return true;
 	return false;
+}
+
+/* True if `from` passes requests on to `pool`, by failover or for a client's SELECT. */
+static bool passes_on(const struct topology *t, const struct pool_spec *from,
+		      const struct pool_spec *pool)
+{
+	for (uint32_t i = 0; i < from->database_count; i++)
+		if (from->databases[i].pool != NULL &&
+		    strcmp(from->databases[i].pool, pool->name) == 0)
+			return true;
+	return topology_failover(t, from) == pool;
+}
+
+static bool leads_to(const struct topology *t, const struct route_spec *s,
+		     const struct pool_spec *pool)
+{
+	for (uint32_t i = 0; i < s->count; i++)
+		if (leads_to(t, s->children[i].route, pool)) return true;
+	return s->type == ROUTE_POOL && route_spec_first_pool(t, s) == pool;
+}
+
+static void mark_used(struct route_roots *roots, uint32_t index)
+{
+	const struct topology *t = roots->config->topology;
+	if (roots->is_used[index]) return;
+	roots->is_used[index] = true;
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (passes_on(t, &t->pools[index], &t->pools[i])) mark_used(roots, i);
+}
+
+static void find_used_pools(struct route_roots *roots)
+{
+	const struct config *config = roots->config;
+	const struct topology *t = config->topology;
+	roots->is_used = xcalloc(t->pool_count + 1, sizeof(*roots->is_used));
+	for (uint32_t i = 0; i < t->pool_count; i++) {
+		bool is_used = config->listener_count + roots->count == 0 ||
+			       has_own_listener(config, &t->pools[i]);
+		for (uint32_t k = 0; k < roots->count && !is_used; k++)
+			is_used = leads_to(t, roots->items[k], &t->pools[i]);
+		if (is_used) mark_used(roots, i);
+	}
+}
+
+void route_roots_init(struct route_roots *roots, const struct config *config)
+{
+	json_t *all = config->topology->routes, *route = NULL;
+	const char *name = NULL;
+	*roots = (struct route_roots){
+		.config = config,
+		.items = xcalloc(json_object_size(all) + 1, sizeof(struct route_spec *)),
+	};
+	json_object_foreach (all, name, route) {
+		if (config->listener_count > 0 && !has_listener(config, name)) continue;
+		roots->items[roots->count] = route_spec_get(config->topology, name);
+		roots->count += roots->items[roots->count] != NULL;
+	}
+	find_used_pools(roots);
+}
+
+void route_roots_fini(struct route_roots *roots)
+{
+	for (uint32_t i = 0; i < roots->count; i++) route_spec_free(&roots->items[i]);
+	free(roots->items);
+	free(roots->is_used);
+}
+
+bool route_roots_use(const struct route_roots *roots, const struct pool_spec *pool)
+{
+	return roots->is_used[pool - roots->config->topology->pools];
+}
+
+/* True if keys can also reach the pool without a route. */
+static bool has_other_way(const struct route_roots *roots, const struct pool_spec *pool)
+{
+	const struct topology *t = roots->config->topology;
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (roots->is_used[i] && passes_on(t, &t->pools[i], pool)) return true;
+	return has_own_listener(roots->config, pool);
 }
 
 void route_ways_find(const struct route_roots *roots, const struct pool_spec *pool,
@@ -110,7 +163,7 @@ void route_ways_find(const struct route_roots *roots, const struct pool_spec *po
 {
 	struct way_search w = { .topology = roots->config->topology, .pool = pool, .ways = out };
 	*out = (struct route_ways){ 0 };
-	w.admits_all = has_other_way(roots->config, pool);
+	w.admits_all = has_other_way(roots, pool);
 	for (uint32_t i = 0; i < roots->count; i++) walk_down(&w, roots->items[i], 0, 0);
 	if (w.admits_all) out->count = 0;
 }

@@ -24,10 +24,15 @@ struct route_roots {
 	const struct config *config;
 	struct route_spec **items;
 	uint32_t count;
+	bool *is_used; /* for each pool of the file */
 };
 
 void route_roots_init(struct route_roots *roots, const struct config *config);
 void route_roots_fini(struct route_roots *roots);
+
+/* True if a request can reach the pool: from a listener, through a route, by failover, or by
+ * SELECT. If the file has neither listeners nor routes, all its pools count as used. */
+bool route_roots_use(const struct route_roots *roots, const struct pool_spec *pool);
 
 struct route_choice {
 	const struct route_spec *route; /* NULL marks the end of a way */

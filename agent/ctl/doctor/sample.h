@@ -16,18 +16,19 @@ struct server_sample {
 	struct server_peer peer;
 	uint32_t wanted_count; /* how many keys to list; 0: none */
 	bool is_cluster_seed;
+	bool has_all_databases; /* the pool is `single`, so its clients can SELECT any database */
 
 	bool answers;
 	char why[SAMPLE_WHY_MAX]; /* why sampling failed; empty if it succeeded */
 	char version[64];	  /* such as "Redis 7.0.15"; empty if not known */
-	/* The run_id or numeric address, to recognize one server under two names; empty if not
-	 * known. */
+	/* The same for two names of one server, and for a primary and its replicas: the replication
+	 * id, or else the run_id, or else the numeric address. Empty if not known. */
 	char identity[NET_NAME_MAX];
 	/* List of {feature, why}: Twinring's features that cannot work with this server. */
 	json_t *limits;
 	bool knows_rights; /* Redis has answered ACL DRYRUN */
 	bool knows_total, knows_memory;
-	uint64_t total_keys, memory_bytes; /* both are for the pool's database */
+	uint64_t total_keys, memory_bytes; /* both are for the pool's databases */
 	uint64_t keys_in_db0;
 	/* True if the pool has a password, but the server requires none. Checked only if the pool's
 	 * database is not 0. */
@@ -61,7 +62,7 @@ static inline bool sample_has_failed(const struct server_sample *s)
 	return s->why[0] != '\0';
 }
 
-/* True if both are the same database of the same server. */
+/* True if both are the same database of the same server, or of its replicas. */
 bool sample_is_same_store(const struct server_sample *a, const struct server_sample *b);
 
 void sample_fini(struct server_sample *s);

@@ -18,6 +18,8 @@ enum visit_state {
 	VISIT_IS_OVER,
 };
 
+enum { VISIT_DATABASES_MAX = 64 };
+
 struct sample_visit {
 	struct server_sample *sample; /* NULL if this slot is free for the next server */
 	struct server_conn *conn;
@@ -26,6 +28,9 @@ struct sample_visit {
 	bool logs_in;
 	struct {
 		uint32_t page_count;
+		/* With has_all_databases: those besides 0 that have keys, and are still to be
+		 * listed. */
+		uint32_t databases[VISIT_DATABASES_MAX], database_count;
 		size_t next_row; /* index of the command whose ACL DRYRUN reply comes next */
 		struct redis_lacks lacks;
 		bool lacks_own_keys;

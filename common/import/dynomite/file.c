@@ -417,7 +417,7 @@ static void read_seeds(const struct key_reader *rd)
 	f->node_count = seeds.count;
 }
 
-static void read_tls(const struct key_reader *rd)
+static void read_tls(const struct key_reader *rd, struct report *unservable)
 {
 	char why[SHARED_KEY_WHY_MAX];
 	if (rd->encrypts == NULL) {
@@ -431,7 +431,7 @@ static void read_tls(const struct key_reader *rd)
 	const char *path = rd->key_file != NULL ? rd->key_file->text : DEFAULT_KEY_FILE;
 	const enum shared_key_grade grade = shared_key_check(path, why);
 	if (grade == SHARED_KEY_UNUSABLE)
-		report_error(rd->report, at, AT_VALUE, "pem_key_file '%.100s': %s", path, why);
+		report_error(unservable, at, AT_VALUE, "pem_key_file '%.100s': %s", path, why);
 	if (grade == SHARED_KEY_WEAK)
 		report_warning(rd->report, at, AT_VALUE, "pem_key_file '%.100s': %s", path, why);
 	rd->file->tls = (struct tls_spec){ .key = xstrdup(path),
@@ -550,7 +550,8 @@ static const struct node *find_pool(const struct node *doc, struct report *r)
 	return doc->first;
 }
 
-void dynomite_file_read(const struct node *doc, struct dynomite_file *out, struct report *r)
+void dynomite_file_read(const struct node *doc, struct dynomite_file *out, struct report *r,
+			struct report *unservable)
 {
 	struct key_reader rd = { .file = out, .pool = find_pool(doc, r), .report = r };
 	set_defaults(out);
@@ -561,7 +562,7 @@ void dynomite_file_read(const struct node *doc, struct dynomite_file *out, struc
 	report_duplicate_keys(r, rd.pool, NULL);
 	NODE_FOREACH (n, rd.pool) read_key(&rd, n);
 	read_seeds(&rd);
-	read_tls(&rd);
+	read_tls(&rd, unservable);
 	check_addresses(&rd);
 	check_required(&rd);
 }

@@ -42,7 +42,9 @@ struct dynomite_file {
 /* True if the document is a dyn_o_mite.yml, perhaps with mistakes. */
 bool dynomite_file_is(const struct node *doc);
 
-void dynomite_file_read(const struct node *doc, struct dynomite_file *out, struct report *r);
+/* An unusable pem_key_file goes into `unservable`, because only a proxy needs that key. */
+void dynomite_file_read(const struct node *doc, struct dynomite_file *out, struct report *r,
+			struct report *unservable);
 void dynomite_file_fini(struct dynomite_file *f);
 
 /* Read a level such as "dc_quorum", in any case. */

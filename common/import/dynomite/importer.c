@@ -221,7 +221,10 @@ static void read_dynomite(struct config *c, const struct node *doc,
 				       .store_pool = DYNOMITE_STORE_POOL };
 	for (unsigned i = 0; i < SIDE_ROUTE_MAX; i++)
 		c->dialect.side_routes[i] = dynomite_side_route_name(i);
-	dynomite_file_read(doc, c->dynomite, r);
+	struct report unservable = { .label = r->label };
+	dynomite_file_read(doc, c->dynomite, r, &unservable);
+	config_issues_take(&c->unservable, &unservable);
+	report_fini(&unservable);
 	if (r->error_count == 0) configure(c, c->dynomite, doc->first, r);
 }
 

@@ -111,7 +111,8 @@ def test_leftovers_of_an_ejection(world, protocol, distribution, size, out):
     pool = pool_of(protocol, servers, distribution=distribution, auto_eject_hosts=True)
     fill_during_ejection(world, protocol, pool, [servers[i] for i in out])
     if len(out) == 1:
-        assert doctor(world, pool)["verdict"] == "other_servers", "it may never have been used"
+        found = doctor(world, pool, expect=1)
+        assert found["verdict"] == "other_servers", "it may never have been used"
         fill(world, pool, KEYS[:30])
         assert doctor(world, pool)["verdict"] == "leftovers"
     fill(world, pool)
@@ -142,9 +143,9 @@ def test_a_file_that_was_edited_under_the_running_proxy(world, distribution, run
         f"{server.text}:{weight} s{i}" for i, (server, weight) in enumerate(zip(servers, weights))])
         for weights in (running, claimed))
     fill(world, old)
-    assert ctl("doctor", write_file(world, p=new)).stdout.startswith("WARNING: ")
+    assert ctl("doctor", write_file(world, p=new), expect=1).stdout.startswith("WARNING: ")
     if len(claimed) > len(running):
-        assert doctor(world, new)["verdict"] == "other_servers"
+        assert doctor(world, new, expect=1)["verdict"] == "other_servers"
         fill(world, new)
         assert doctor(world, new)["verdict"] == "leftovers"
 

@@ -158,6 +158,40 @@ def test_the_primary_of_a_server_with_replicas_is_asked(world):
     assert found["servers"][0]["address"] == primary.text
 
 
+def test_replicas_of_one_primary_are_one_store(world):
+    """The samples are so small that they share hardly any key."""
+    primary, *replicas = world.redis(4)
+    primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    primary.call("EVAL", "for i = 1, 50000 do redis.call('SET', 'item:' .. i, i) end", 0)
+    for replica in replicas:
+        replica.call("REPLICAOF", *primary.addr)
+    wait_for(lambda: all(r.call("DBSIZE") == b":50000\r\n" for r in replicas), 60, "the replicas")
+    found = doctor(world, pool_of("redis", replicas, hash="murmur"), "--sample", 100)
+    assert (found["verdict"], found["found_percent"]) == ("in_place", 100)
+
+
+def test_all_databases_of_a_single_pool(world):
+    (server,) = world.redis(1)
+    with server.raw() as c:
+        for database in (1, 7):
+            c.resp_all([("SELECT", database), *(("SET", key, "x") for key in KEYS[:100])])
+    found = native(world, protocol="redis", distribution="single", servers=named([server]))
+    assert (found["verdict"], found["keys"]) == ("in_place", counts(in_place=200))
+    assert found["servers"][0]["keys"] == 200 and found["servers"][0]["memory_bytes"] > 0
+
+
+def test_a_pool_that_nothing_uses_explains_no_key(world):
+    servers, path = world.memcached(3), world.dir / "twinring.yml"
+    fill(world, pool_of("memcached", servers, hash="md5"))
+    config = {"listeners": [{"listen": "127.0.0.1:1", "pool": "p"}], "pools": {
+        "p": {"hash": "md5", "servers": named(servers[::-1])},
+        "unused": {"hash": "md5", "servers": named(servers)}}}
+    path.write_text(yaml.safe_dump(config))
+    found = ctl_json("doctor", path, expect=1)
+    assert ([p["pool"] for p in found["pools"]], found["unused_pools"]) == (["p"], ["unused"])
+    assert "as pools: unused." in ctl("doctor", path, expect=1).stdout
+
+
 def test_servers_from_dns(world):
     servers = world.memcached(1)
     fill(world, pool_of("memcached", servers))
