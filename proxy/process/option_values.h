@@ -33,7 +33,8 @@ struct options {
 	uint32_t where_key_count;
 
 	/* In place of a file: quick_pool.h. NULL: not given. */
-	const char *servers, *listen, *protocol;
+	char *servers; /* of all `--servers`, joined by commas; or NULL */
+	const char *listen, *protocol;
 	char *pending_folder; /* with `servers`: for the gutter's pending deletes; or NULL */
 	bool names_file;      /* -c was given */
 

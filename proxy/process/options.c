@@ -18,7 +18,7 @@
 #define DEBIAN_LOG_DIR	"/var/log/nutcracker"
 #define DYNOMITE_CONFIG "conf/dynomite.yml"
 
-enum option_kind { FLAG, NUMBER, PORT, STRING, FILE_NAME };
+enum option_kind { FLAG, NUMBER, PORT, STRING, FILE_NAME, LIST /* it may be repeated */ };
 
 /* One table makes the parser and the help. */
 struct proxy_option {
@@ -47,8 +47,8 @@ static const struct proxy_option own_rows[] = {
 	{ "output", 'o', FILE_NAME, FIELD(log_file), 0, 0, "set logging file", "stderr", "stderr" },
 	{ "conf-file", 'c', FILE_NAME, FIELD(config_file), 0, 0, "set configuration file",
 	  "conf/nutcracker.yml", "/etc/twinring/proxy.yml" },
-	{ "servers", 0, STRING, FIELD(servers), 0, 0,
-	  "serve HOST:PORT,HOST:PORT,... without a file", NULL, NULL },
+	{ "servers", 0, LIST, FIELD(servers), 0, 0, "serve HOST:PORT,HOST:PORT,... without a file",
+	  NULL, NULL },
 	{ "listen", 0, STRING, FIELD(listen), 0, 0, "with --servers: the address for clients", NULL,
 	  QUICK_POOL_LISTEN },
 	{ "protocol", 0, STRING, FIELD(protocol), 0, 0, "with --servers: memcached or redis", NULL,
@@ -300,6 +300,13 @@ static bool options_set_number(const struct options *o, const struct proxy_optio
 	return true;
 }
 
+static void append_to_list(char **list, const char *text)
+{
+	char *before = *list;
+	*list = before != NULL ? xasprintf("%s,%s", before, text) : xstrdup(text);
+	free(before);
+}
+
 static bool options_set(struct options *o, const struct proxy_option *row, const char *text,
 			FILE *messages)
 {
@@ -311,6 +318,7 @@ static bool options_set(struct options *o, const struct proxy_option *row, const
 	case PORT: return options_set_number(o, row, text, (uint32_t *)(void *)field, messages);
 	case STRING:
 	case FILE_NAME: *(const char **)(void *)field = text; return true;
+	case LIST: append_to_list((char **)(void *)field, text); return true;
 	}
 	return false;
 }
@@ -417,7 +425,8 @@ void options_fini(struct options *o)
 	json_decref(o->warnings);
 	json_decref(o->texts);
 	free(o->pending_folder);
-	o->pending_folder = NULL;
+	free(o->servers);
+	o->pending_folder = o->servers = NULL;
 	o->warnings = o->texts = NULL;
 }
 

@@ -7,32 +7,93 @@
 #include "common/base/memory.h"
 #include "common/import/load.h"
 #include "common/model/pool/gutter_check.h"
-#include "proxy/process/detect_protocol.h"
+#include "proxy/process/quick_roles.h"
 
 #define PROGRAM "twinring-proxy"
 #define POOL	"main"
 
 static const char *const kind_names[] = { [KIND_MEMCACHED] = "memcached", [KIND_REDIS] = "redis" };
 
+/* Append the server of a URL such as redis://HOST:PORT/0, or else `item` as it is. Returns false if
+ * the URL has more to say than an address. */
+static bool put_server(struct slice item, struct scratch *out)
+{
+	static const struct {
+		struct slice scheme;
+		const char *port;
+	} schemes[] = { { SLICE("redis://"), ":6379" },
+			{ SLICE("valkey://"), ":6379" },
+			{ SLICE("memcached://"), ":11211" } };
+	for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
+		if (!slice_begins(item, schemes[i].scheme)) continue;
+		const char *host = item.p + schemes[i].scheme.n, *end = item.p + item.n;
+		const struct slice address = { host, strcspn(host, "/?#@, \t\n") };
+		const struct slice rest = { host + address.n, (size_t)(end - host) - address.n };
+		if (address.n == 0 || !slice_begins(SLICE("/0"), rest)) return false;
+		scratch_puts(out, address);
+		if (memchr(host, ':', address.n) == NULL || host[address.n - 1] == ']')
+			scratch_puts(out, slice_of(schemes[i].port));
+		return true;
+	}
+	scratch_puts(out, item);
+	return memmem(item.p, item.n, "://", 3) == NULL &&
+	       (item.p[0] == '/' || memchr(item.p, '@', item.n) == NULL);
+}
+
+/* Returns NULL if the text has a URL that cannot be used. */
 static json_t *server_list(const char *text)
 {
+	struct scratch server = { 0 };
+	bool is_usable = true;
 	json_t *list = json_array();
 	while (*(text += strspn(text, ", \t\n")) != '\0') {
 		const size_t n = strcspn(text, ",\n");
 		size_t used = n;
 		while (text[used - 1] == ' ' || text[used - 1] == '\t') used--;
+		scratch_clear(&server);
+		is_usable &= put_server((struct slice){ text, used }, &server);
 		/* No UTF-8 check here: the configuration parser reports invalid bytes. */
-		json_array_append_new(list, json_stringn_nocheck(text, used));
+		json_array_append_new(list, json_stringn_nocheck(server.p, server.n));
 		text += n;
 	}
-	return list;
+	scratch_fini(&server);
+	if (is_usable) return list;
+	json_decref(list);
+	return NULL;
+}
+
+/* The message repeats nothing of the argument, because any part of it may belong to a password. */
+static bool check_urls(const struct options *o, FILE *messages)
+{
+	json_t *list = server_list(o->servers);
+	if (list == NULL)
+		fputs(
+		    PROGRAM
+		    ": --servers takes HOST:PORT, or a URL with nothing else: redis://HOST:PORT. "
+		    "Leave the database in the application's URL. For a password or TLS, save the "
+		    "output of --servers HOST:PORT --protocol redis --dump-config, give the pool "
+		    "`auth` "
+		    "or `tls` there, and start with -c FILE\n",
+		    messages);
+	json_decref(list);
+	return list != NULL;
+}
+
+static size_t server_count(const struct options *o)
+{
+	json_t *list = server_list(o->servers);
+	const size_t count = json_array_size(list);
+	json_decref(list);
+	return count;
 }
 
 /* The options that the handbook recommends for a new pool. A Redis server may hold the only copy of
  * its data. So a Redis pool gets no gutter (a fallback cache), and its failures are not turned into
- * misses. */
+ * misses. One Redis keeps all its databases and commands. */
 static json_t *pool_options(const struct options *o, enum server_kind kind)
 {
+	if (kind == KIND_REDIS && server_count(o) == 1)
+		return json_pack("{s:s}", "distribution", "single");
 	if (kind == KIND_REDIS) return json_pack("{s:s, s:s}", "hash", "murmur", "hash_tag", "{}");
 	if (!o->pending_folder)
 		return json_pack("{s:s, s:s}", "hash", "murmur", "on_error", "miss");
@@ -108,20 +169,18 @@ static struct config *parse(struct options *o, enum server_kind kind, FILE *mess
 	return c;
 }
 
-/* Asks the servers for their protocol. On failure it prints the reason and returns KIND_UNKNOWN. */
-static enum server_kind ask_servers(const struct pool_spec *pool, FILE *messages)
+/* The protocol that the servers speak. On failure it prints the reason and returns KIND_UNKNOWN. */
+static enum server_kind found_kind(const struct pool_spec *pool, const struct detected *found,
+				   FILE *messages)
 {
-	struct detected *found = xcalloc(pool->server_count, sizeof(*found));
 	const char *first[] = {
 		[KIND_UNKNOWN] = NULL, [KIND_MEMCACHED] = NULL, [KIND_REDIS] = NULL
 	};
 	const char *closed = NULL;
-	detect_protocol(pool, found);
 	for (uint32_t i = pool->server_count; i-- > 0;) {
 		first[found[i].kind] = pool->servers[i].ring_name;
 		if (found[i].wants_login) closed = pool->servers[i].ring_name;
 	}
-	free(found);
 	if ((first[KIND_MEMCACHED] == NULL) == (first[KIND_REDIS] == NULL)) {
 		if (first[KIND_REDIS] == NULL)
 			fputs(PROGRAM ": no server answers as memcached or Redis", messages);
@@ -150,6 +209,23 @@ static enum server_kind named_kind(const char *name, FILE *messages)
 	return KIND_UNKNOWN;
 }
 
+/* Returns KIND_UNKNOWN, after it has printed the reason, if the servers cannot form a pool. */
+static enum server_kind ask_servers(const struct options *o, const struct pool_spec *pool,
+				    FILE *messages)
+{
+	enum server_kind kind =
+	    o->protocol != NULL ? named_kind(o->protocol, messages) : KIND_REDIS;
+	if (kind != KIND_REDIS) return kind;
+	struct detected *found = detect_protocol(pool);
+	char *listen = listen_address(o);
+	if (o->protocol == NULL) kind = found_kind(pool, found, messages);
+	if (kind == KIND_REDIS && !quick_roles_check(pool, found, listen, messages))
+		kind = KIND_UNKNOWN;
+	free(listen);
+	detected_free(found, pool->server_count);
+	return kind;
+}
+
 static void tell_choice(const struct options *o, enum server_kind kind, FILE *messages)
 {
 	char *listen = listen_address(o);
@@ -170,11 +246,9 @@ static void tell_choice(const struct options *o, enum server_kind kind, FILE *me
 bool quick_pool_prepare(struct options *o, FILE *messages)
 {
 	o->config_file = "--servers";
-	struct config *c = parse(o, KIND_MEMCACHED, messages);
+	struct config *c = check_urls(o, messages) ? parse(o, KIND_MEMCACHED, messages) : NULL;
 	if (c == NULL) return false;
-	const enum server_kind kind = o->protocol != NULL
-					  ? named_kind(o->protocol, messages)
-					  : ask_servers(&c->topology->pools[0], messages);
+	const enum server_kind kind = ask_servers(o, &c->topology->pools[0], messages);
 	config_free(&c);
 	if (kind == KIND_MEMCACHED) make_pending_folder(o, messages);
 	if (kind == KIND_UNKNOWN || !set_text(o, kind)) return false;

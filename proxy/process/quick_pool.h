@@ -1,7 +1,7 @@
 /* quick_pool.h - the configuration of `twinring-proxy --servers`, which needs no file.
  *
  * Threads:   main, before the proxy serves clients. The call may block while it asks the servers
- *            for their protocol.
+ *            what they are.
  * Ownership: the generated configuration text lives until options_fini().
  * Errors:    are written to `messages`.
  */

@@ -1,6 +1,7 @@
 """twinring-proxy --servers: one pool, and no file."""
 
 import json
+import shlex
 import signal
 import socket
 import subprocess
@@ -11,6 +12,8 @@ from harness import env
 from harness.clients.wire import Raw
 from harness.env import free_port, wait_for
 from harness.processes.process import Process
+from harness.processes.redis_cluster import RedisCluster
+from harness.processes.sentinels import Sentinel, copies
 
 KEYS = [b"key:%d" % i for i in range(60)]
 
@@ -66,6 +69,83 @@ def test_a_redis_that_is_down_gives_errors_and_no_misses(world):
     assert {c.resp("GET", key)[:2] for key in KEYS} >= {b"$1"}
     assert {c.resp("GET", key)[:1] for key in KEYS} == {b"$", b"-"}
     assert b"$-1\r\n" not in {c.resp("GET", key) for key in KEYS}
+
+
+@pytest.mark.parametrize("form", ["{}", "redis://{}", "redis://{}/", "valkey://{}/0"])
+def test_one_redis_keeps_its_databases(world, form):
+    [server], port = world.redis(1), free_port()
+    with server.raw() as direct:
+        direct.resp_all([("SELECT", 1), ("SET", "menu", "cached")])
+    _, c = serve(world, port, "--servers", form.format(server.text), "--listen", str(port))
+    assert c.resp_all([("SELECT", 1), ("GET", "menu")]) == [b"+OK\r\n", b"$6\r\ncached\r\n"]
+
+
+def test_a_repeated_option_adds_servers(world):
+    a, b, c = world.memcached(3)
+    assert (pool_of("--servers", a.text, f"--servers={listed([b, c])}")[0]
+            == pool_of("--servers", listed([a, b, c]))[0])
+
+
+def test_a_url_without_a_port_gets_the_usual_one():
+    """With memcached as the protocol, no server is asked."""
+    words = ["--protocol", "memcached", "--servers"]
+    assert (pool_of(*words, "memcached://127.0.0.1,redis://[::1]")[0]
+            == pool_of(*words, "127.0.0.1:11211,[::1]:6379")[0])
+
+
+@pytest.mark.parametrize("url", [
+    "redis://:hunter2@127.0.0.1:1", "redis://user:hunter2,hunter2@127.0.0.1:1/0",
+    "redis://127.0.0.1:1?password=hunter2", "hunter2@127.0.0.1:1", "redis://a:hunter2/x@127.0.0.1",
+    "rediss://127.0.0.1:1", "redis://127.0.0.1:1/1", "redis://", "http://127.0.0.1:1"])
+def test_a_url_that_says_more_is_explained_and_not_repeated(url):
+    done = run("--servers", url)
+    assert done.returncode == 1 and "redis://HOST:PORT" in done.stderr and "`auth`" in done.stderr
+    assert "hunter2" not in done.stdout + done.stderr
+
+
+def refusal(*words):
+    done = run(*words, "--dump-config")
+    assert done.returncode == 1 and done.stdout == "", done.stderr
+    return done.stderr
+
+
+def takes_writes(world, port, *words):
+    _, c = serve(world, port, *words)
+    wait_for(lambda: {c.resp("SET", key, "v") for key in KEYS} == {b"+OK\r\n"}, 30, "writes")
+
+
+@pytest.mark.parametrize("chosen, options", [
+    ([0, 1, 2], []), ([2, 1], []), ([1, 3, 0], ["--protocol", "redis"])])
+def test_replicas_are_refused_and_the_printed_command_works(world, chosen, options):
+    servers, port = [*copies(world, 3), *world.redis(1)], free_port()
+    said = refusal("--servers", listed(servers[i] for i in chosen), "--listen", str(port), *options)
+    assert "is a replica" in said
+    words = shlex.split(said.split("List only primaries: twinring-proxy ")[1])
+    assert sorted(words[1].split(",")) == sorted(servers[i].text for i in {0, *chosen} - {1, 2})
+    takes_writes(world, port, *words)
+
+
+def test_one_replica_is_served_with_a_warning(world):
+    pool, said = pool_of("--servers", copies(world, 2)[1].text)
+    assert pool["distribution"] == "single" and "is a replica" in said.splitlines()[0]
+
+
+def follow_printed_file(world, servers, why):
+    port, path = free_port(), world.dir / "printed.yml"
+    said, text = refusal("--servers", listed(servers), "--listen", str(port)).split("\n\n")
+    assert why in said
+    path.write_text(text)
+    takes_writes(world, port, "-c", path)
+
+
+def test_a_sentinel_is_refused_and_the_printed_file_works(world):
+    sentinel = world.add(Sentinel(world, world.redis(1)[0])).launch()
+    follow_printed_file(world, [sentinel], "is a Sentinel")
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_cluster_is_refused_and_the_printed_file_works(world, count):
+    follow_printed_file(world, RedisCluster(world, replicas=0).nodes[:count], "a Redis Cluster")
 
 
 def test_it_listens_on_loopback(world):
