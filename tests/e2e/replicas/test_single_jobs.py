@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from harness.clients.jobs import HERE, Application, job_line
+from harness.clients.jobs import HERE, QUEUES, Application, job_line
 from harness.clients.wire import decode
 from harness.env import wait_for
 from harness.faults import netns
@@ -56,6 +56,19 @@ def failed_records(app):
     """How often that record was in flight when the primary died. The proxy does not send a write
     again, and Celery does not either: it drops the job, as it does with one Redis."""
     return len(re.findall(r'kombu/transport/redis.py", line \d+, in append', app.worker.log()))
+
+
+def unanswered(app, proxies):
+    """The missing jobs whose pop the dead primary has run, and has not answered."""
+    queues = [name for proxy in proxies for name in
+              re.findall(r"element of '(\w+)' may be lost: server s0 did not answer", proxy.log())]
+    found = set()
+    for job in sorted(app.missing()):
+        queue = QUEUES[int(job.split()[0]) % len(QUEUES)]
+        if queue in queues:
+            queues.remove(queue)
+            found.add(job)
+    return found
 
 
 @pytest.mark.slow
@@ -106,15 +119,20 @@ def test_no_popped_job_is_withheld_in_a_promotion_a_kill_or_a_silent_host(node_c
 
     def have_all_arrived():
         for app in apps:
-            assert len(app.missing()) <= failed_records(app), f"{app.name} lacks {app.missing()}"
+            lacking = app.missing() - unanswered(app, proxies)
+            assert len(lacking) <= failed_records(app), f"{app.name} lacks {lacking}"
         return True
     wait_for(have_all_arrived, 120, "the last jobs", every=0.2)
+    with fleet.primary().raw() as c:
+        c.resp("SELECT", DATABASES["celery"])
+        wait_for(lambda: c.resp("EXISTS", *QUEUES) == b":0\r\n", 60, "empty queues")
+    time.sleep(1)  # only for the figures: the last jobs may still run
     kept = kept_by_celery(fleet.primary())
     for app in apps:
         assert set(app.runs()) <= set(map(job_line, range(app.asked)))
         assert failed_records(app) <= 2, "a planned promotion leaves no write in doubt"
         print(f"{app.name}: {app.asked} jobs, {len(app.missing() & kept)} still wait, "
-              f"{len(app.missing() - kept)} lost with their record, "
+              f"{len(app.missing() - kept)} lost, {failed_records(app)} failed records, "
               f"{len(app.runs()) - len(set(app.runs()))} ran twice")
     with fleet.primary().raw() as c:
         assert all(key.startswith(b"twinring:") for key in decode(c.resp("KEYS", "*")))
