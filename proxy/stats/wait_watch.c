@@ -30,7 +30,7 @@ const char *wait_cause_text(enum wait_cause cause)
 	case WAIT_WITHOUT_CONTACT: return "the proxy cannot connect to a replica";
 	case WAIT_IN_CLUSTER: return "its replicas have cluster-enabled";
 	case WAIT_FOR_LACK_OF_RIGHTS:
-		return "the pool's Redis user lacks +subscribe +publish &" REDIS_CONFIRM_PREFIX "*";
+		return "the pool's Redis user lacks +@pubsub &" REDIS_CONFIRM_PREFIX "*";
 	}
 	return "the replicas that the proxy reaches are slow, or do not follow the primary";
 }

@@ -43,11 +43,11 @@ static const char *own_name(const char *line)
 					     "GET twinring:copies",
 					     "INCR twinring:progress",
 					     "PUBLISH twinring:copies",
-					     "PUBLISH twinring:confirm",
+					     "SPUBLISH twinring:confirm",
 					     "WAIT",
 					     "CLIENT",
 					     "HELLO",
-					     "SUBSCRIBE",
+					     "SSUBSCRIBE",
 					     "PING" };
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (begins(line, names[i])) return names[i];
@@ -86,12 +86,12 @@ static void put_own_reply(struct fake_redis *r, struct sock *s, const char *line
 		if (!r->holds_wait) scratch_puts(out, slice_of(count));
 	} else if (begins(line, "HELLO")) {
 		scratch_puts(out, SLICE("%1\r\n+proto\r\n:3\r\n"));
-	} else if (begins(line, "SUBSCRIBE")) {
+	} else if (begins(line, "SSUBSCRIBE")) {
 		r->subscriber = s;
 		snprintf(r->channel, sizeof(r->channel), "%s", strchr(line, ' ') + 1);
 		scratch_printf(out, ">3\r\n+subscribe\r\n+%s\r\n:1\r\n", r->channel);
 	} else {
-		if (begins(line, "PUBLISH " REDIS_CONFIRM_PREFIX))
+		if (begins(line, "SPUBLISH " REDIS_CONFIRM_PREFIX))
 			r->published = strtoull(strrchr(line, ' '), NULL, 10);
 		scratch_puts(out, begins(line, "PING") ? SLICE("+PONG\r\n") : SLICE(":1\r\n"));
 	}
@@ -103,7 +103,7 @@ void deliver(uint32_t index, uint64_t number)
 	const struct fake_redis *r = &instances[index];
 	struct scratch text = { 0 }, message = { 0 };
 	scratch_printf(&text, "%llu", (unsigned long long)number);
-	scratch_puts(&message, SLICE(">3\r\n$7\r\nmessage\r\n"));
+	scratch_puts(&message, SLICE(">3\r\n$8\r\nsmessage\r\n"));
 	resp_put_bulk(&message, slice_of(r->channel));
 	resp_put_bulk(&message, scratch_slice(&text));
 	sim_send_bytes(r->subscriber, message.p, message.n);

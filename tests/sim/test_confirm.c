@@ -12,7 +12,7 @@
 #define OPTIONS	    "    timeout_ms: 1000\n    promoted_by: other\n    write_copies: 2\n"
 #define COPIES	    "GET twinring:copies|"
 #define INCR	    "INCR twinring:progress|"
-#define PUBLISH	    "PUBLISH twinring:confirm|"
+#define PUBLISH	    "SPUBLISH twinring:confirm|"
 #define WAIT	    "PUBLISH twinring:copies|WAIT|INFO replication|"
 #define ONE	    "$1\r\n1\r\n"
 #define OK	    "+OK\r\n"
@@ -163,7 +163,9 @@ START_TEST(a_write_is_confirmed_by_its_count_and_its_message)
 	pass_ms(30000);
 	answered_own(0, INCR PUBLISH);
 	answered_own(1, "");
-	ck_assert_msg(fake_connection(SIM_PORT, 1)->closed, "the side connection stays");
+	ck_assert_msg(fake_connection_count(SIM_PORT) == 1,
+		      "a first write opens a side connection");
+	ck_assert_int_eq(sim_dest(0)->server->stats->wait_watch.noted, WAIT_WITHOUT_CAUSE);
 	ck_assert_uint_eq(sim_server_metric(0, SERVER_copy_messages), 2);
 	stop();
 }
@@ -213,7 +215,7 @@ START_TEST(an_instance_that_cannot_prove_gets_no_publish)
 	fake_redis_start();
 	if (_i == 0) replica->process = primary->process;
 	if (_i == 1) replica->history = "aaaa\r\ncluster_enabled:1";
-	if (_i == 2) override(replica, 0, "SUBSCRIBE", "-NOPERM no\r\n");
+	if (_i == 2) override(replica, 0, "SSUBSCRIBE", "-NOPERM no\r\n");
 	struct sock *c = subscribe(give_replicas);
 	run_write(c);
 	for (uint64_t number = 1; _i == 0 && number < 5; number++) deliver(1, number);
@@ -229,7 +231,7 @@ END_TEST
 START_TEST(a_refused_subscription_is_tried_again)
 {
 	fake_redis_start();
-	override(replica, 0, "SUBSCRIBE", "-NOPERM no\r\n");
+	override(replica, 0, "SSUBSCRIBE", "-NOPERM no\r\n");
 	struct sock *c = subscribe(give_coordinator);
 	primary->lacks_replica = false;
 	override(replica, 0, NULL, NULL);
@@ -248,12 +250,12 @@ START_TEST(a_refused_publish_is_not_repeated_for_each_write)
 {
 	struct sock *c = start_subscribed();
 	primary->lacks_replica = false;
-	override(primary, 0, "PUBLISH twinring:confirm", "-NOPERM no\r\n");
+	override(primary, 0, "SPUBLISH twinring:confirm", "-NOPERM no\r\n");
 	for (int i = 0; i < 2; i++) {
 		run_write(c);
 		sim_expect(c, OK);
 	}
-	answered_own(0, INCR PUBLISH WAIT INCR WAIT);
+	answered_own(0, INCR PUBLISH "INFO|" WAIT INCR WAIT);
 	stop();
 }
 END_TEST
@@ -310,6 +312,8 @@ START_TEST(a_primary_that_goes_on_alone_needs_no_message)
 	run_write(c);
 	sim_expect(c, OK);
 	answered_own(0, COPIES INCR);
+	pass_ms(5000);
+	ck_assert_msg(fake_connection(SIM_PORT, 1)->closed, "the side connection stays");
 	/* A replica has joined. */
 	primary->is_alone = false;
 	run_write(c);

@@ -18,6 +18,8 @@ struct redis_identity redis_identity_of(struct slice info)
 		.former = field_hash(info, SLICE("master_replid2")),
 		.has_no_former = redis_info_is(info, "master_replid2",
 					       "0000000000000000000000000000000000000000"),
+		.lacks_shard_channels =
+		    slice_begins(redis_info_field(info, SLICE("redis_version")), SLICE("6.")),
 		.is_master = redis_info_is(info, "role", "master"),
 	};
 }

@@ -18,6 +18,7 @@ struct redis_identity {
 	uint64_t history; /* master_replid */
 	uint64_t former;  /* master_replid2 */
 	bool has_no_former, is_master;
+	bool lacks_shard_channels; /* it is Redis 6 */
 };
 
 struct redis_identity redis_identity_of(struct slice info);

@@ -56,6 +56,15 @@ static void send_get_copies(struct conn *c, struct check *check)
 	scratch_fini(&head);
 }
 
+/* A WAIT covers only what precedes a change by its own connection: the count, or else a PUBLISH.
+ * RESP_SPUBLISH tells this command from the one for the message. */
+static void send_wait(struct conn *c, struct check *check)
+{
+	send_command(c, check, RESP_SPUBLISH, SLICE(RESP_REQUEST_PUBLISH_COPIES));
+	send_command(c, check, RESP_WAIT, SLICE(PROOF_WAIT));
+	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
+}
+
 void check_send(struct conn *c, struct prover *p, struct check *check)
 {
 	const struct pool_spec *spec = c->dest->pool->spec;
@@ -68,6 +77,7 @@ void check_send(struct conn *c, struct prover *p, struct check *check)
 	if (!(may_be_waived && c->dest->copies == 1) &&
 	    proof_put_publish(p, &check->proof, publish))
 		send_command(c, check, RESP_PUBLISH, scratch_slice(publish));
+	if (check->is_recheck && proof_needs_own_wait(p, &check->proof)) send_wait(c, check);
 	/* RESP_LABEL stands for any command whose reply is a text. The handshake of a connection
 	 * that is older than the server's first replica has not asked for the identity. */
 	if (c->identity.process == 0) send_command(c, check, RESP_LABEL, SLICE(RESP_REQUEST_INFO));
@@ -107,8 +117,15 @@ static void on_info(struct conn *c, struct check *check, struct slice reply)
 	struct redis_identity now = redis_identity_of(reply);
 	if (c->identity.process == 0) c->identity = now;
 	check->is_refused |= !redis_identity_has_lasted(&c->identity, &now);
-	now.process = c->identity.process;
-	if (now.is_master && check->is_recheck) c->identity = now;
+	if (now.is_master && check->is_recheck) c->identity.history = now.history;
+}
+
+/* A refusal is left to the side connection, which reports it. */
+static void on_wait(struct prover *p, struct check *check, struct slice reply)
+{
+	int64_t replicas = 0;
+	if (check->has_changed && resp_integer(reply, &replicas) && replicas > 0)
+		proof_on_wait(p, &check->proof);
 }
 
 void check_on_reply(struct conn *c, struct prover *p, struct check *check, enum resp_id id,
@@ -117,6 +134,7 @@ void check_on_reply(struct conn *c, struct prover *p, struct check *check, enum 
 	if (id == RESP_INCR || id == RESP_EVAL) {
 		const enum progress_result result = on_count(c, id, reply);
 		check->is_uncounted = result != PROGRESS_RAISED;
+		check->has_changed = result == PROGRESS_RAISED;
 		if (result == PROGRESS_NO_WRITES && check->has_writes) {
 			check->is_refused = true;
 			proof_log_refusal(c->dest, "INCR " REDIS_PROGRESS_KEY, reply);
@@ -125,6 +143,10 @@ void check_on_reply(struct conn *c, struct prover *p, struct check *check, enum 
 		on_copies(c, check, reply);
 	} else if (id == RESP_LABEL) {
 		on_info(c, check, reply);
+	} else if (id == RESP_SPUBLISH) {
+		check->has_changed |= !resp_is_error(reply);
+	} else if (id == RESP_WAIT) {
+		on_wait(p, check, reply);
 	} else if (id == RESP_PUBLISH && resp_is_error(reply)) {
 		proof_on_refused_publish(p, &check->proof, reply);
 	}

@@ -14,7 +14,8 @@
  * that batch. While twinring:copies is 2, it has only the count and PUBLISH.
  *
  * A *recheck* covers all replies that have arrived before it. The primary may have been demoted and
- * promoted again since those requests ran, so a recheck always has INFO.
+ * promoted again since those requests ran, so a recheck always has INFO. It has a WAIT if its proof
+ * needs one there.
  *
  * The twinring:* keys are in database 0, so a connection in another database reaches them through
  * scripts.
@@ -41,6 +42,7 @@ struct check {
 	bool is_recheck, counts, has_writes;
 	uint32_t replies_left; /* 0: it is answered */
 	bool is_uncounted;     /* the count has failed */
+	bool has_changed;      /* the server has run a command of the check that it replicates */
 	bool is_refused;
 	bool is_waived; /* twinring:copies is 1 */
 	struct proof proof;

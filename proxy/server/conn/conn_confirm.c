@@ -194,6 +194,7 @@ void conn_confirm_configure(struct dest *d)
 	d->confirms.reads = is_replicated && spec->reads == READS_CONFIRMED;
 	d->confirms.moves = is_replicated && server_moves_wait_for_replica(spec, d->server->spec);
 	d->confirms.counts = progress_is_kept(d);
+	if (d->prover) prover_follow_pool(d->prover);
 }
 
 void conn_confirm_begin(struct conn *c, conn_deliver_fn *deliver)
@@ -464,8 +465,11 @@ static void batch_on_answered(struct conn *c, struct batch *b)
 	}
 	batch_judge(c, b);
 	if (!b->is_judged && b->check.is_recheck) recheck_on_open(c, b);
-	if (!b->is_judged && (b->first < b->end || state->is_lagging))
+	if (!b->is_judged && (b->first < b->end || state->is_lagging)) {
 		proof_on_answered(state->prover, &b->check.proof);
+		state->owes_recheck |=
+		    !b->check.is_recheck && proof_needs_own_wait(state->prover, &b->check.proof);
+	}
 	if (!io_timer_armed(&state->timer)) io_timer_set(&state->timer, late_us(c));
 	conn_mark_dirty(c);
 }

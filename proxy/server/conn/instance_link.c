@@ -18,6 +18,7 @@ static void link_on_refusal(struct instance_link *l, enum wait_cause cause)
 {
 	l->cause = cause;
 	l->refused_us = core_now(l->core);
+	if (l->on_failure != NULL) l->on_failure(l);
 }
 
 static void link_on_subscribed(void *ctx, const struct server_answer *a)
@@ -42,7 +43,7 @@ static void link_on_info(void *ctx, const struct server_answer *a)
 		link_on_refusal(l, WAIT_IN_CLUSTER);
 	} else {
 		struct scratch text = { 0 };
-		resp_put_strings(&text, RESP_STRINGS("SUBSCRIBE", l->channel));
+		resp_put_strings(&text, RESP_STRINGS(l->subscribe, l->channel));
 		server_conn_ask(l->conn, SERVER_PUSHED, scratch_slice(&text), link_on_subscribed,
 				l);
 		scratch_fini(&text);
@@ -60,11 +61,12 @@ static void link_on_down(void *ctx, const char *why)
 {
 	(void)why;
 	struct instance_link *l = ctx;
+	if (l->process == 0 && l->on_failure != NULL) l->on_failure(l);
 	l->process = l->refused_us = 0;
 	l->cause = WAIT_WITHOUT_CONTACT;
 }
 
-/* The link has one channel, so each push is ["message", channel, text], and ends with the text and
+/* The link has one channel, so each push is ["smessage", channel, text], and ends with the text and
  * CRLF. Our texts have no line breaks. */
 static void link_on_push(void *ctx, struct slice push)
 {
@@ -113,7 +115,8 @@ void instance_link_close(struct instance_link *l)
 {
 	server_conn_end_requests(l->conn, "closed");
 	server_conn_free(&l->conn);
-	link_on_down(l, NULL);
+	l->process = l->refused_us = 0;
+	l->cause = WAIT_WITHOUT_CAUSE;
 }
 
 void instance_link_doubt(struct instance_link *l)

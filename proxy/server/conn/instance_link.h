@@ -5,7 +5,7 @@
  *
  * Threads:   the worker's own.
  * Ownership: the struct is part of its owner, and must not move while it is open.
- * Errors:    `refusal` keeps the server's last error reply.
+ * Errors:    `cause` says why a link is not ready.
  */
 #ifndef TWINRING_PROXY_SERVER_CONN_INSTANCE_LINK_H
 #define TWINRING_PROXY_SERVER_CONN_INSTANCE_LINK_H
@@ -17,13 +17,14 @@ struct instance_link {
 	/* The owner sets these before the link opens. The callbacks must not close a link. */
 	void *owner;
 	void (*on_ready)(struct instance_link *l);
+	void (*on_failure)(struct instance_link *l); /* an attempt to connect has failed */
 	/* Gets the text of each message on `channel`. */
 	void (*on_message)(struct instance_link *l, struct slice text);
-	const char *channel; /* the link subscribes to it; or NULL */
+	const char *channel, *subscribe; /* it subscribes to the one by the other; or NULL */
 
 	struct server_conn *conn; /* NULL: closed */
 	uint64_t process;	  /* as in struct redis_identity; 0 unless the link is ready */
-	/* While it is not ready: why it cannot be used. */
+	/* While it is not ready: why it cannot be used. WAIT_WITHOUT_CAUSE at its first attempt. */
 	enum wait_cause cause;
 
 	/* Private to instance_link.c. */

@@ -16,17 +16,15 @@
 #include "proxy/server/conn/instance_link.h"
 
 enum {
-	/* The next proofs cannot use a WAIT that is already in flight, so each WAIT is short. */
-	WAIT_MS = 100,
 	SIDE_IDLE_US = 5000000,
-	REFUSAL_US = 10000000, /* between two log lines, and two tries of a forbidden PUBLISH */
+	REFUSAL_US = 10000000, /* between two log lines, and two tries of what was refused */
 	REFUSAL_SHOWN_BYTES = 160,
 };
 
 struct prover {
 	struct dest *dest;
 	uint32_t refs;
-	uint64_t serial; /* of the pool whose settings the links have */
+	const char *subscribe; /* the command that suits the primary's version */
 	char channel[sizeof(REDIS_CONFIRM_PREFIX) + 16];
 	struct scratch publish;	    /* the PUBLISH command, without its number */
 	TAILQ_HEAD(, proof) proofs; /* the open ones, by number */
@@ -38,7 +36,8 @@ struct prover {
 	uint64_t forbidden_until_us; /* the primary has refused the channel */
 
 	struct instance_link side; /* opened on demand */
-	struct io_timer side_idle;
+	struct io_timer side_end;
+	uint64_t side_refused_until_us;
 	bool counts; /* the side connection may not publish, so it raises the progress counter */
 	/* Of the WAIT in flight: */
 	bool is_waiting, is_void;
@@ -89,13 +88,21 @@ static void on_message(struct instance_link *l, struct slice text)
 	proof_decide(p, proof, PROOF_GIVEN);
 }
 
-/* Returns WAIT_WITHOUT_CAUSE if a message may come. */
+static bool may_get_message(const struct prover *p, const struct conn *c)
+{
+	for (const struct instance_link *l = p->replicas; l < p->replicas + p->replica_count; l++)
+		if (link_may_prove(l, c)) return p->forbidden_until_us <= core_now(c->core);
+	return false;
+}
+
+/* Returns WAIT_WITHOUT_CAUSE if messages come, or a link is at its first attempt to connect. */
 static enum wait_cause cause_of_wait(const struct prover *p, const struct conn *c)
 {
 	enum wait_cause cause = WAIT_WITHOUT_REPLICA;
 	if (p->forbidden_until_us > core_now(c->core)) return WAIT_FOR_LACK_OF_RIGHTS;
 	for (const struct instance_link *l = p->replicas; l < p->replicas + p->replica_count; l++) {
-		if (link_may_prove(l, c)) return WAIT_WITHOUT_CAUSE;
+		if (link_may_prove(l, c) || (l->process == 0 && l->cause == WAIT_WITHOUT_CAUSE))
+			return p->is_late ? WAIT_FOR_LATE_MESSAGES : WAIT_WITHOUT_CAUSE;
 		if (l->process == 0) cause = MAX(cause, l->cause);
 	}
 	return cause;
@@ -103,7 +110,7 @@ static enum wait_cause cause_of_wait(const struct prover *p, const struct conn *
 
 bool proof_put_publish(struct prover *p, struct proof *proof, struct scratch *out)
 {
-	proof->is_published = cause_of_wait(p, proof->conn) == WAIT_WITHOUT_CAUSE;
+	proof->is_published = may_get_message(p, proof->conn);
 	if (!proof->is_published) return false;
 	scratch_puts(out, scratch_slice(&p->publish));
 	redis_import_put_number(out, (int64_t)proof->number);
@@ -120,6 +127,21 @@ void proof_on_refused_publish(struct prover *p, struct proof *proof, struct slic
 /* --- by WAIT ------------------------------------------------------------------------------- */
 
 static void side_wait(struct prover *p);
+
+void proof_on_wait(struct prover *p, struct proof *proof)
+{
+	const enum wait_cause cause = cause_of_wait(p, proof->conn);
+	if (cause != WAIT_WITHOUT_CAUSE)
+		wait_watch_note(&p->dest->server->stats->wait_watch, cause);
+	proof_decide(p, proof, PROOF_GIVEN);
+}
+
+bool proof_needs_own_wait(const struct prover *p, const struct proof *proof)
+{
+	if (proof->is_published && !p->is_late) return false;
+	return p->side_refused_until_us > core_now(p->dest->core) ||
+	       (p->side.conn == NULL && cause_of_wait(p, proof->conn) == WAIT_WITHOUT_CAUSE);
+}
 
 /* Since Redis 7.2, WAIT waits only for the changes that its own connection has made. So the side
  * connection first makes a change. Replication keeps the order, so a replica that has this change
@@ -169,9 +191,7 @@ static void side_on_info(void *ctx, const struct server_answer *a)
 		if (p->result == PROOF_REFUSED) {
 			proof_decide(p, proof, PROOF_REFUSED);
 		} else if (redis_identity_has_lasted(&proof->conn->identity, &now)) {
-			wait_watch_note(&p->dest->server->stats->wait_watch,
-					MAX(cause_of_wait(p, proof->conn), WAIT_FOR_LATE_MESSAGES));
-			proof_decide(p, proof, PROOF_GIVEN);
+			proof_on_wait(p, proof);
 		} else if (a->why == NULL) {
 			proof_decide(p, proof, PROOF_REFUSED);
 		}
@@ -182,25 +202,31 @@ static void side_on_info(void *ctx, const struct server_answer *a)
 static void side_open(struct prover *p, const struct conn *c)
 {
 	const struct dest *d = p->dest;
+	if (p->side_refused_until_us > core_now(d->core)) return;
 	instance_link_open(&p->side, d, d->server->name != NULL ? &c->dial.addr : &d->server->addr,
 			   pool_server_host(d->server));
-	io_timer_set(&p->side_idle, SIDE_IDLE_US);
+	io_timer_set(&p->side_end, SIDE_IDLE_US);
 }
 
-/* Without a subscription the connection stays, because the server might refuse a new one. */
-static void side_on_idle(int fd, short what, void *owner)
+static void side_on_end(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct prover *p = owner;
-	for (const struct instance_link *l = p->replicas; l < p->replicas + p->replica_count; l++)
-		if (l->process != 0 && l->process != p->side.process) instance_link_close(&p->side);
+	instance_link_close(&p->side);
+}
+
+/* The server may be at `maxclients`, where its replicas need the connections more than we do. */
+static void side_on_failure(struct instance_link *l)
+{
+	struct prover *p = l->owner;
+	p->side_refused_until_us = core_now(p->dest->core) + REFUSAL_US;
+	io_timer_set(&p->side_end, 0);
 }
 
 /* Sends a WAIT if a proof needs one, and none is in flight. */
 static void side_wait(struct prover *p)
 {
 	struct server_conn *side = p->side.conn;
-	struct scratch wait = { 0 };
 	struct proof *proof = NULL;
 	if (p->is_waiting || p->side.process == 0) return;
 	TAILQ_FOREACH (proof, &p->proofs, link) {
@@ -215,10 +241,7 @@ static void side_wait(struct prover *p)
 			p->way == PROGRESS_NOT_COUNTED ? SLICE(RESP_REQUEST_PUBLISH_COPIES)
 						       : redis_progress_request(p->way),
 			side_on_change, p);
-	scratch_puts(&wait, SLICE("*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n"));
-	redis_import_put_number(&wait, WAIT_MS);
-	server_conn_ask(side, SERVER_RESP, scratch_slice(&wait), side_on_wait, p);
-	scratch_fini(&wait);
+	server_conn_ask(side, SERVER_RESP, SLICE(PROOF_WAIT), side_on_wait, p);
 	server_conn_ask(side, SERVER_RESP, SLICE(RESP_REQUEST_INFO_REPLICATION), side_on_info, p);
 	metric_add(&p->dest->stats->m[SERVER_copy_waits], 1);
 }
@@ -237,7 +260,7 @@ void proof_on_answered(struct prover *p, struct proof *proof)
 {
 	proof->is_answered = true;
 	if (proof->number == 0 || (proof->is_published && !p->is_late)) return;
-	side_open(p, proof->conn);
+	if (!proof_needs_own_wait(p, proof)) side_open(p, proof->conn);
 	side_wait(p);
 	prover_doubt_replicas(p);
 }
@@ -247,8 +270,6 @@ void prover_on_late(struct prover *p, const struct conn *c)
 	p->is_late = true;
 	side_open(p, c);
 	side_wait(p);
-	server_conn_hurry(p->side.conn);
-	instance_link_doubt(&p->side);
 	prover_doubt_replicas(p);
 }
 
@@ -260,12 +281,11 @@ static void prover_close_replicas(struct prover *p)
 	free(p->replicas);
 }
 
-static void prover_open_replicas(struct prover *p)
+void prover_follow_pool(struct prover *p)
 {
 	const struct dest *d = p->dest;
 	const struct server_copy *primary = d->server->copy;
 	const uint32_t count = primary != NULL ? primary->other_count : 0;
-	p->serial = d->pool->serial;
 	if (count != p->replica_count) {
 		prover_close_replicas(p);
 		p->replicas = xcalloc(count + 1, sizeof(*p->replicas));
@@ -276,13 +296,13 @@ static void prover_open_replicas(struct prover *p)
 		l->owner = p;
 		l->on_message = on_message;
 		l->channel = p->channel;
+		l->subscribe = p->subscribe;
 		instance_link_open(l, d, &primary->others[i].addr, primary->others[i].host);
 	}
 }
 
 void proof_begin(struct prover *p, struct proof *proof, struct conn *c)
 {
-	if (p->serial != p->dest->pool->serial) prover_open_replicas(p);
 	*proof = (struct proof){ .conn = c, .number = ++p->last_number };
 	TAILQ_INSERT_TAIL(&p->proofs, proof, link);
 }
@@ -295,13 +315,19 @@ struct prover *prover_ref(const struct conn *c)
 		random_bytes(&id, sizeof(id));
 		p = c->dest->prover = xcalloc(1, sizeof(*p));
 		p->dest = c->dest;
-		p->side = (struct instance_link){ .owner = p, .on_ready = side_on_ready };
+		p->side = (struct instance_link){ .owner = p,
+						  .on_ready = side_on_ready,
+						  .on_failure = side_on_failure };
 		snprintf(p->channel, sizeof(p->channel), REDIS_CONFIRM_PREFIX "%016" PRIx64, id);
-		scratch_puts(&p->publish, SLICE("*3\r\n$7\r\nPUBLISH\r\n"));
+		/* Redis would match each PUBLISH against all patterns of the application. */
+		p->subscribe = c->identity.lacks_shard_channels ? "SUBSCRIBE" : "SSUBSCRIBE";
+		resp_put_head(&p->publish, '*', 3);
+		resp_put_bulk(&p->publish, c->identity.lacks_shard_channels ? SLICE("PUBLISH")
+									    : SLICE("SPUBLISH"));
 		resp_put_bulk(&p->publish, slice_of(p->channel));
-		io_timer_init(&p->side_idle, &c->core->loop, side_on_idle, p);
+		io_timer_init(&p->side_end, &c->core->loop, side_on_end, p);
 		TAILQ_INIT(&p->proofs);
-		prover_open_replicas(p);
+		prover_follow_pool(p);
 	}
 	p->refs++;
 	return p;
@@ -311,7 +337,7 @@ void prover_unref(struct prover *p)
 {
 	if (--p->refs > 0) return;
 	p->dest->prover = NULL;
-	io_timer_stop(&p->side_idle);
+	io_timer_stop(&p->side_end);
 	instance_link_close(&p->side);
 	prover_close_replicas(p);
 	scratch_fini(&p->publish);

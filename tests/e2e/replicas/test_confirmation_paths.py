@@ -51,7 +51,7 @@ def test_the_commands_of_a_write_and_of_a_watch(world, plane, database):
     c = world.add(fleet.proxy.raw())
     assert c.resp("SELECT", database) == OK
     write_by_message(fleet.proxy, c)
-    check = ["EVAL", "SELECT", "INCRBY", "PUBLISH"] if database else ["INCR", "PUBLISH"]
+    check = ["EVAL", "SELECT", "INCRBY", "SPUBLISH"] if database else ["INCR", "SPUBLISH"]
 
     def watch():
         assert c.resp_all([("WATCH", "k"), ("MULTI",), ("SET", "k", 2), ("EXEC",)])[-1] == b"*1\r\n" + OK
@@ -118,9 +118,33 @@ def test_a_second_address_of_the_primary_confirms_nothing(world, path):
     proxy = world.proxy({"p": {**spec, "servers": [entry]}}, threads=1)
     c = world.add(proxy.raw())
     write_by_message(proxy, c)
-    wait_for(lambda: info(pair.primary, "stats")["pubsub_channels"] == "1", 10, "the alias")
+    wait_for(lambda: info(pair.primary, "stats")["pubsubshard_channels"] == "1", 10, "the alias")
     pair.replica.pause()
     assert c.resp("SET", "k", 2).startswith(b"-UNCONFIRMED")
+
+
+def test_the_slow_path_works_without_a_further_connection(world):
+    [pair] = pairs(world, 1)
+    entry = {key: value for key, value in pair.entry("s0").items() if key != "replicas"}
+    spec = pool("redis", [], promoted_by="other", write_copies=2, timeout_ms=int(scaled(2000)))
+    proxy = world.proxy({"p": {**spec, "servers": [entry]}}, threads=1)
+    c, direct = world.add(proxy.raw()), world.add(pair.primary.raw())
+    wait_for(lambda: c.resp("EXISTS", "k") == b":0\r\n", patience(10), "the primary")
+    assert direct.resp("CONFIG", "SET", "maxclients", 1) == OK
+    for number in range(50):
+        assert c.resp("SET", "k", number) == OK
+        assert decode(pair.replica.call("GET", "k")) == b"%d" % number
+    pair.replica.pause()
+    assert c.resp("SET", "k", 0).startswith(b"-UNCONFIRMED")
+
+
+def test_a_removed_replica_loses_its_subscribers(world, plane):
+    fleet = Fleet(world, plane, copies=3).start(proxy_options=ONE_THREAD)
+    write_by_message(fleet.proxy, world.add(fleet.proxy.raw()))
+    removed = fleet.copies["s0"].pop()
+    wait_for(lambda: info(removed, "stats")["pubsubshard_channels"] == "1", 10, "a subscriber")
+    fleet.write_spec()
+    wait_for(lambda: info(removed, "stats")["pubsubshard_channels"] == "0", patience(20), "its end")
 
 
 def test_messages_come_again_after_each_change(world, plane):

@@ -193,7 +193,7 @@ def test_routes_neither_repeat_a_write_nor_deny_it(world):
 def test_a_user_that_may_not_publish_gets_no_acknowledgement(world, path):
     [pair] = pairs(world, 1, path)
     proxy = start(world, [pair])
-    assert pair.primary.call("ACL", "SETUSER", "default", "-publish") == OK
+    assert pair.primary.call("ACL", "SETUSER", "default", "-@pubsub") == OK
     with proxy.raw() as c:
         assert c.resp("SET", "k", 1).startswith(b"-UNCONFIRMED the request has run")
     assert b"answers PUBLISH twinring:copies with -NOPERM" in proxy.log_path.read_bytes()

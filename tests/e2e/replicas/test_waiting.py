@@ -34,7 +34,7 @@ def stall(world, primary, replica, proxy):
     replica.pause()
     before = proxy.stats()["p"]["s0"]["copy_waits"]
     c.send(command("INCR", "first"))
-    wait_for(lambda: proxy.stats()["p"]["s0"]["copy_waits"] >= before + 4, 20, "three WAITs")
+    wait_for(lambda: proxy.stats()["p"]["s0"]["copy_waits"] >= before + 8, 20, "WAITs of 50 ms")
     return c
 
 
