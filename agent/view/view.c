@@ -318,6 +318,7 @@ static json_t *proxy_of(const json_t *from, int64_t wanted)
 					    "state", "error", "listens" };
 	json_t *out = json_object();
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) take(out, from, keys[i]);
+	if (json_object_get(from, "routed") != NULL) take(out, from, "routed");
 	const json_t *version = json_object_get(from, "version");
 	int64_t lag = wanted - json_integer_value(version);
 	json_object_set_new(
@@ -377,13 +378,23 @@ enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out)
 	return e;
 }
 
-bool view_listens_for(const json_t *proxy, const char *pool)
+static bool has_name(const json_t *names, const char *pool)
 {
 	const json_t *name = NULL;
 	size_t i = 0;
-	json_array_foreach (json_object_get(proxy, "listens"), i, name)
+	json_array_foreach (names, i, name)
 		if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0) return true;
 	return false;
+}
+
+bool view_listens_for(const json_t *proxy, const char *pool)
+{
+	return has_name(json_object_get(proxy, "listens"), pool);
+}
+
+bool view_routes_to(const json_t *proxy, const char *pool)
+{
+	return has_name(json_object_get(proxy, "routed"), pool);
 }
 
 static void agents_row(struct table *t, const json_t *a, const json_t *p)

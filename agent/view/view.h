@@ -89,6 +89,8 @@ enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out);
 /* `proxy` is an entry of "proxies". True if one of its listeners leads directly to the pool, and
  * not through a route. */
 bool view_listens_for(const json_t *proxy, const char *pool);
+/* True if the proxy reports that a listener's route reaches the pool. */
+bool view_routes_to(const json_t *proxy, const char *pool);
 
 /* [{"agent", "abstains": null or why}], a new reference. */
 enum store_rc nannies_read(struct store_client *c, json_t **out);

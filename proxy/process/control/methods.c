@@ -78,6 +78,30 @@ static json_t *control_listens(const struct proxy *p)
 	return list;
 }
 
+/* `names` is a set: an object whose values are true. */
+static void add_routed_pool(const struct server_pool *pool, void *names)
+{
+	for (; pool != NULL; pool = pool->failover != NULL ? pool->failover->pool : NULL)
+		json_object_set_new(names, pool->spec->name, json_true());
+}
+
+/* The pools that the listeners' routes can reach. */
+static json_t *control_routed(const struct proxy *p)
+{
+	json_t *names = json_object(), *list = json_array(), *value = NULL;
+	const char *name = NULL;
+	for (uint32_t i = 0; p->snapshot != NULL && i < p->snapshot->entry_count; i++) {
+		const struct route *entry = p->snapshot->entries[i];
+		if (entry == NULL || p->snapshot->named_pools[i] != NULL) continue;
+		if (entry->type->each_pool != NULL)
+			entry->type->each_pool(entry, add_routed_pool, names);
+		else add_routed_pool(entry->pool, names);
+	}
+	json_object_foreach (names, name, value) json_array_append_new(list, json_string(name));
+	json_decref(names);
+	return list;
+}
+
 static json_t *topology_state(const struct proxy *p)
 {
 	const struct topology *t = p->topology;
@@ -91,6 +115,7 @@ static json_t *topology_state(const struct proxy *p)
 	if (json_array_size(blocked) > 0) json_object_set(out, "blocked_on", blocked);
 	json_decref(blocked);
 	json_object_set_new(out, "listens", control_listens(p));
+	json_object_set_new(out, "routed", control_routed(p));
 	return out;
 }
 

@@ -94,6 +94,27 @@ def test_status_counts_the_hosts_that_may_use_the_pool(world, listens, users):
     assert "web1 cannot reach s2; other hosts may read stale values" in text
 
 
+def test_a_host_counts_if_its_route_reaches_the_pool(world, plane):
+    """web1 has a listener for `p`. web2 has one for another pool, and a route to `p`."""
+    caches = world.memcached(3)
+    hosts = Hosts(world, plane, {"p": ("memcached", caches, GUTTER),
+                                 "q": ("memcached", world.memcached(1), {})}, count=1)
+    routes = world.dir / "routes.json"
+    routes.write_text(json.dumps({"r": {"type": "FailoverRoute", "children": ["PoolRoute|p"]}}))
+    hosts.ctl("route", "set", routes, expect=0)
+    routed = plane.proxy_unstarted(plane.agent(id="web2", coordinator=False), ["q"])
+    config = routed.native()
+    config["listeners"].append({"listen": str(world.dir / "r"), "route": "r",
+                                "protocol": "memcached"})
+    routed.native = lambda: config
+    routed.launch()
+    hosts.wait_status("2 proxies on 2 hosts, all up to date", expect=0)
+    keys = keys_of(hosts.proxies[0], caches[1], 1)
+    caches[1].pause()
+    delete(hosts.proxies[0], keys)
+    hosts.wait_status("the keys of s1 are at the gutter on 1 of 2 hosts", expect=1)
+
+
 def test_held_keys_stay_at_the_gutter(world):
     files = FileTree(world)
     files("init")
