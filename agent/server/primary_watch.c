@@ -13,6 +13,9 @@ struct watched_primary {
 	char *key;		       /* see key_of() */
 	struct primary_search *search; /* NULL once the server has left the pool */
 	bool is_coordinated, is_wanted, has_searched;
+	/* The coordinator has taken over, as from Sentinel, and has not labelled the primary yet.
+	 */
+	bool awaits_label;
 	struct primary_place place; /* endpoint.host is NULL while no primary is known */
 	const char *loss;	    /* the result of primary_watch_loss(); a static text */
 	UT_hash_handle hh;
@@ -78,6 +81,9 @@ static bool take_result(struct watched_primary *x, const struct search_result *r
 static const char *loss_of(const struct watched_primary *x, const struct search_result *r)
 {
 	if (!x->is_coordinated) return NULL;
+	/* The search finds no primary without a label. Probes of the last known one still tell
+	 * whether it has died. */
+	if (x->awaits_label) return NULL;
 	if (!r->primary) return "no instance is the primary";
 	return r->primary->probe.is_refused ? "the primary refuses connections" : NULL;
 }
@@ -93,6 +99,7 @@ static void on_search(void *ctx, bool has_changed)
 	const struct search_result *r = primary_search_result(x->search);
 	const char *old_loss = x->loss;
 	x->has_searched = true;
+	if (r->primary && r->primary->probe.facts.label.term > 0) x->awaits_label = false;
 	x->loss = loss_of(x, r);
 	if (take_result(x, r) || is_first || x->loss != old_loss)
 		x->owner->on_change(x->owner->ctx);
@@ -137,7 +144,7 @@ static void begin_search(struct watched_primary *x, const struct pool_spec *pool
 	};
 	/* The server may have left the pool and returned. Forget the primary that it had before. */
 	endpoint_fini(&x->place.endpoint);
-	x->has_searched = false;
+	x->has_searched = x->awaits_label = false;
 	x->loss = NULL;
 	/* The search recognizes a primary by its label (label.h). Each label contains the fleet's
 	 * id (lineage), but that id can be out of date. A recreated tree has a new id, and the
@@ -155,6 +162,8 @@ static void want_ring(struct primary_watch *w, const struct pool_spec *pool)
 		if (!x) x = add(w, s);
 		if (x->is_wanted) continue; /* the server is in both rings */
 		x->is_wanted = true;
+		x->awaits_label |=
+		    !x->is_coordinated && pool_is_coordinated(pool) && x->place.endpoint.host;
 		x->is_coordinated = pool_is_coordinated(pool);
 		if (x->search) primary_search_update(x->search, pool, s);
 		else begin_search(x, pool, s);

@@ -41,12 +41,13 @@ static json_t *read_faults(const struct local_question *q)
 }
 
 static json_t *ejection_json(const struct pool_spec *pool, const struct server_spec *s,
-			     const json_t *traffic)
+			     const json_t *traffic, bool is_from_file)
 {
-	return json_pack("{s:s, s:o, s:I, s:s, s:b}", "server", s->ring_name, "address",
-			 address_json(s), "since", out_integer(traffic, "ejected_at_us") / 1000,
-			 "meanwhile", tell_keys_meanwhile(pool), "keys_fail",
-			 pool->failover == FAILOVER_ERROR);
+	const json_int_t since_us = out_integer(traffic, "ejected_at_us");
+	return json_pack("{s:s, s:o, s:I, s:s, s:s, s:b}", "server", s->ring_name, "address",
+			 address_json(s), "since", since_us / 1000, "outlook",
+			 ejection_outlook(pool, is_from_file, since_us > 0), "meanwhile",
+			 tell_keys_meanwhile(pool), "keys_fail", pool->failover == FAILOVER_ERROR);
 }
 
 /* If the proxies have marked the server down, add it to `faults`. The server is then reported as
@@ -104,6 +105,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 	json_t *cluster = json_object_get(json_object_get(told, "clusters"), pool->name);
 	size_t k;
 	json_t *ejected = json_array(), *faults = json_object_get(report, "faults");
+	const bool is_from_file = t->lineage == NULL || t->lineage[0] == '\0';
 	const json_int_t percent = out_integer(report, "failed_percent");
 	faults = faults != NULL ? json_deep_copy(faults) : json_array();
 	mark_new_addresses(pool, faults);
@@ -114,10 +116,10 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 		const struct server_spec *s = &pool->servers[i];
 		const json_t *own =
 		    json_object_get(json_object_get(traffic, "servers"), s->ring_name);
-		if (s->ejected) json_array_append_new(ejected, ejection_json(pool, s, own));
+		if (s->ejected)
+			json_array_append_new(ejected, ejection_json(pool, s, own, is_from_file));
 		else add_marked_down(s->ring_name, address_json(s), traffic, faults);
 	}
-	const bool is_from_file = t->lineage == NULL || t->lineage[0] == '\0';
 	json_t *replicated = copies_of(pool, traffic);
 	const struct diagnosis_context scene = {
 		.name = pool->name,

@@ -149,11 +149,15 @@ static void add_unlisted(struct replica_set_report *r, const struct linked_repli
 static void judge(struct replica_set_report *r, const struct search_result *result)
 {
 	for (uint32_t i = 0; i < r->copy_count; i++)
-		r->is_protected |=
-		    r->primary[0] != '\0' && r->copies[i].role == REPLICA_ROLE_REPLICA;
+		r->is_protected |= r->primary[0] != '\0' && !result->is_guess &&
+				   r->copies[i].role == REPLICA_ROLE_REPLICA;
 	if (r->primary[0] == '\0')
 		snprintf(r->why, sizeof(r->why), "as seen from this host, %s",
 			 result->why[0] != '\0' ? result->why : "the primary does not answer");
+	else if (result->is_guess)
+		snprintf(r->why, sizeof(r->why),
+			 "as seen from this host, no Sentinel names its master. "
+			 "Running proxies keep their primary, but a new proxy finds none");
 	else if (!r->is_protected) snprintf(r->why, sizeof(r->why), "no replica is in sync");
 }
 
@@ -224,9 +228,9 @@ json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
 	struct io_loop *loop = server_round_loop(round);
 	const struct resolver_config config = { 0 };
 	struct resolver *resolver = resolver_new(io_loop_base(loop), &config);
-	const struct search_options options = { .loop = loop,
-						.resolver = resolver,
-						.on_change = ignore_change };
+	const struct search_options options = {
+		.loop = loop, .resolver = resolver, .may_guess = true, .on_change = ignore_change
+	};
 	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
 	struct redis_query *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
 	json_t *out = json_object();

@@ -338,7 +338,10 @@ static void hear_sentinels(struct primary_search *s)
 
 static struct found_copy *choose_by_sentinels(struct primary_search *s)
 {
-	struct found_copy *chosen = NULL;
+	struct found_copy *chosen =
+	    s->options.may_guess && s->named.name == 0 ? choose_only_master(s) : NULL;
+	s->result.is_guess = chosen != NULL;
+	if (chosen != NULL) return chosen;
 	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
 		if (is_master(c) && is_named(s, c) && (chosen == NULL || c == s->primary))
 			chosen = c;

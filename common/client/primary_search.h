@@ -61,6 +61,7 @@ struct search_result {
 	bool is_settled;
 	/* The pool lists replicas, and no instance has answered for SEARCH_LOST_MS. */
 	bool is_lost;
+	bool is_guess;			  /* see search_options.may_guess */
 	const struct found_copy *primary; /* NULL: there is none */
 	const struct found_copy *copies;  /* a list that includes the primary */
 	uint64_t term;			  /* the highest seen; 0 with `promoted_by: other` */
@@ -71,6 +72,9 @@ struct search_options {
 	struct io_loop *loop;
 	struct resolver *resolver; /* borrowed; NULL: the search makes its own */
 	uint32_t interval_ms;	   /* 0: SEARCH_INTERVAL_MS */
+	/* For reports only. While no Sentinel names a master, running proxies keep their primary. A
+	 * new search does not know that primary, and takes the only instance that is a master. */
+	bool may_guess;
 	/* Called after each round of answers. `has_changed` is true if any of these has changed:
 	 * `is_settled`, `is_lost`, the primary, the term, or an instance's role or run_id. */
 	void (*on_change)(void *ctx, bool has_changed);

@@ -86,3 +86,10 @@ json_t *pool_text_native(const struct pool_spec *p)
 	json_decref(defaults);
 	return out;
 }
+
+const char *ejection_outlook(const struct pool_spec *pool, bool is_from_file, bool was_auto_ejected)
+{
+	if (pool->auto_eject_hosts && was_auto_ejected) return EJECTION_ENDS_BY_ITSELF;
+	return is_from_file ? "until you remove its `ejected: true` from the file, and reload"
+			    : "until the coordinator puts it back";
+}

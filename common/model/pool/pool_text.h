@@ -26,4 +26,10 @@ void pool_text_address(const struct server_spec *s, struct scratch *out);
 /* The same as a new reference. */
 json_t *address_json(const struct server_spec *s);
 
+#define EJECTION_ENDS_BY_ITSELF "back when it answers again"
+/* When an ejected server returns, as far as a proxy can tell. `was_auto_ejected`: that proxy has
+ * ejected the server by itself. */
+const char *ejection_outlook(const struct pool_spec *pool, bool is_from_file,
+			     bool was_auto_ejected);
+
 #endif

@@ -197,9 +197,21 @@ static void describe_fault(const struct proxy *p, const struct server_pool *pool
 	json_array_append(lines, json_object_get(fault, "help"));
 }
 
+static json_t *unused_sentence(const struct proxy *p, const struct server_pool *pool,
+			       const struct pool_server *s)
+{
+	if (!s->spec->ejected)
+		return json_sprintf(
+		    "%s does not answer: requests for its keys fail until it does. Start it again",
+		    s->spec->ring_name);
+	const bool was_auto_ejected = stats_server_sum(s->stats, SERVER_server_ejected_at) > 0;
+	return json_sprintf("%s is out of the ring, %s", s->spec->ring_name,
+			    ejection_outlook(pool->spec, !p->pushed, was_auto_ejected));
+}
+
 /* Add a line for each server in this state that has no line yet. Returns their number. */
-static uint32_t describe_unused(const struct server_pool *pool, const char *state, const char *text,
-				json_t *lines)
+static uint32_t describe_unused(const struct proxy *p, const struct server_pool *pool,
+				const char *state, json_t *lines)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
@@ -208,7 +220,7 @@ static uint32_t describe_unused(const struct server_pool *pool, const char *stat
 		    stats_server_sum(s->stats, SERVER_no_primary) > 0 ||
 		    (!s->spec->ejected && (fault_watch_is_failing(s) || is_away(s))))
 			continue;
-		json_array_append_new(lines, json_sprintf("%s %s", s->spec->ring_name, text));
+		json_array_append_new(lines, unused_sentence(p, pool, s));
 		count++;
 	}
 	return count;
@@ -260,14 +272,11 @@ static int describe_failures(const struct proxy *p, const struct server_pool *po
 	json_array_foreach (json_object_get(report, "faults"), i, fault)
 		describe_fault(p, pool, fault, lines);
 	json_decref(report);
-	describe_unused(pool, "failing",
-			"does not answer: requests for its keys fail until it does. Start it again",
-			lines);
+	describe_unused(p, pool, "failing", lines);
 	bool is_failing = json_array_size(lines) > 0;
 	const bool has_away = add_gutter_lines(gutter, GUTTER_AWAY, lines);
 	if (has_away) is_failing = percent > 0;
-	const uint32_t out =
-	    describe_unused(pool, "out", "is out of the ring, back when it answers again", lines);
+	const uint32_t out = describe_unused(p, pool, "out", lines);
 	is_failing |= out > 0 && keys_fail;
 	if (is_failing && percent > 0)
 		json_array_append_new(lines, json_sprintf("%d %% of requests fail", percent));
