@@ -332,11 +332,30 @@ function fillLocalCache(list, cache) {
 	setText(find(".cache-memory", list), `${showBytes(cache.bytes)} of ${showBytes(cache.limit_bytes)}`);
 }
 
+/* The reader's choices, by pool. A choice ends when the pool's word changes. */
+const folds = new Map();
+
+/* Beside other pools, a healthy one shows only its state and its figures. */
+function fillFold(section, words, hasOthers) {
+	if (folds.get(words.pool)?.word !== words.word) folds.delete(words.pool);
+	const isFolded = hasOthers && (folds.get(words.pool)?.isFolded ?? words.word === "OK");
+	const button = find(".fold", section);
+	section.classList.toggle("folded", isFolded);
+	button.hidden = !hasOthers;
+	button.setAttribute("aria-expanded", !isFolded);
+	setText(button, isFolded ? "Show servers" : "Hide servers");
+	button.onclick = () => {
+		folds.set(words.pool, { word: words.word, isFolded: !isFolded });
+		fillFold(section, words, hasOthers);
+	};
+}
+
 function fillPool(section, words, doc, fleet) {
 	const known = poolOf(words.pool, doc, fleet);
 	const { lines, hits, isOwn } = chartLines(words.pool, doc, fleet);
 	for (const note of section.querySelectorAll(".whose")) setText(note, fleet && isOwn ? ", this host" : "");
 	section.dataset.pool = words.pool;
+	fillFold(section, words, doc.words.pools.length > 1);
 	setText(find("h2", section), words.pool);
 	setText(find(".word", section), words.word);
 	setClass(find(".word", section), "word " + words.color);
@@ -447,13 +466,10 @@ function proxyState(agent, proxy) {
 	return proxy.lag > 0 ? "behind: it has not applied the newest topology" : "up to date";
 }
 
-function fillProxies(section, words, agents) {
+function fillProxies(section, agents) {
 	fillTable(section, agents.flatMap((a) => [
 		...(a.dead_proxies || []).map((p) => [a.agent, p.name, "dead since " + showTime(p.since)]),
 		...a.proxies.map((p) => [a.agent, p.name, proxyState(a, p)])]));
-	fillLines(find(".lines", section), words.hosts);
-	if (words.hosts.length > 0) section.hidden = false;
-	find("table", section).hidden = agents.length === 0;
 }
 
 function fillPage(doc, fleetAnswer = null) {
@@ -466,7 +482,9 @@ function fillPage(doc, fleetAnswer = null) {
 	const pools = [...words.pools].sort((a, b) => b.rank - a.rank); /* the worst first */
 	fillList(find("#pools"), pools, copyOf("pool"), (section, pool) => fillPool(section, pool, doc, fleet));
 	fillLog(find("#log"), doc.log || []);
-	fillProxies(find("#proxies"), words, status.agents || []);
+	fillLines(find("#host-problems .lines"), words.hosts);
+	find("#host-problems").hidden = words.hosts.length === 0;
+	fillProxies(find("#proxies"), status.agents || []);
 	fillUsage(fleet || doc);
 	forgetOld(doc.at_ms);
 }

@@ -102,7 +102,7 @@ def test_without_zookeeper_the_pools_of_this_host_stay(world, plane, page):
     refusing.begin("OOM")
     wait_banner(page, "red", "DEGRADED", "p: s0 is out of memory")
     wait_error_rates(page, "p", "s0")
-    assert "does not answer. Proxies keep" in page.text("#proxies")
+    assert "does not answer. Proxies keep" in page.text("#host-problems")
     told = ctl("--source", source, "--run-dir", agent.run_dir, "--timeout", 1, "status", "--check",
                expect=5)
     assert told.stdout.startswith("p  DEGRADED  s0 is out of memory")

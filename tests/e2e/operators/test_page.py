@@ -35,6 +35,16 @@ def arcs(browser, pool_name):
             .map((g) => [...g.children].map(length))""", pool_name)
 
 
+def unfolded(browser):
+    """The pools whose servers a reader sees."""
+    return browser.run("""return [...document.querySelectorAll(".pool")]
+        .filter((p) => p.querySelector(".servers").offsetHeight > 0).map((p) => p.dataset.pool)""")
+
+
+def unfold(browser, pool_name):
+    browser.run("document.querySelector(arguments[0]).click()", f'[data-pool="{pool_name}"] .fold')
+
+
 def get(address, path, **headers):
     connection = http.client.HTTPConnection(address, timeout=10)
     connection.request("GET", path, headers=headers)
@@ -141,7 +151,10 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     assert text == "2 pools, 1 proxy on 1 host, all up to date"
     assert browser.run("return [...document.querySelectorAll('.pool h2')].slice(0, 2).map("
                        "(h) => h.innerText)") == ["carts", "sessions"]
+    assert unfolded(browser) == []
+    unfold(browser, "sessions")
     rows = wait_figures(browser, "sessions")
+    assert unfolded(browser) == ["sessions"]
     assert [r[2] for r in rows.values()] == ["up"] * 3
     assert browser.rows("#proxies") == [["web1", proxy.name, "up to date"]]
 
@@ -167,6 +180,8 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     wait_for(lambda: arcs(browser, "sessions")[3][1] > has, 20, "the arc to go on filling")
     plane.set_spec({**wanted, "servers": four, "moving": {"keys_per_s": 0}}, "sessions")
     wait_summary(browser, "green", "OK", 60)
+    assert unfolded(browser) == []
+    unfold(browser, "sessions")
     assert servers(browser, "sessions")["cache4"][2] == "up"
     wait_for(lambda: "transition done" in browser.text("#log"), 10, "the decision")
 
@@ -177,6 +192,7 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     wait_for(lambda: "back when it answers again" in browser.text("#text"), 10, "what will help")
     assert servers(browser, "sessions")["cache2"][2].startswith("out")
     assert browser.text('[data-pool="sessions"] .ring .big') == "3 of 4"
+    assert unfolded(browser) == ["sessions"]
     wait_for(lambda: "cache2 ejected" in browser.text("#log"), 10, "the decision")
     keep_pictures(browser, "dead-server")
     assert not browser.complaints()
