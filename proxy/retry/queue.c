@@ -716,7 +716,7 @@ static bool entry_advance(struct retry_entry *e, struct dest *d)
 	case GATE_AWAIT_COPY:
 		q->delay = ERR_NO_COPY;
 		q->has_stalled = true;
-		d->lagged_us = core_now(q->core);
+		d->confirms.lagged_us = core_now(q->core);
 		break;
 	}
 	return false;

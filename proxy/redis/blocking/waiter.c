@@ -178,7 +178,7 @@ static bool waiter_is_too_late(const struct waiter *x, const struct request *req
 		return false;
 	const struct dest *d = wait_request_server(req, a);
 	return x->is_at_last_try || d == NULL || d->last_snapshot != NULL ||
-	       d->lagged_us >= x->until_us;
+	       d->confirms.lagged_us >= x->until_us;
 }
 
 void waiter_disconnect(struct waiter *x)

@@ -239,7 +239,8 @@ static void on_selected(struct frame *f, struct request *req, const struct answe
 	struct dest *d = f->owner;
 	struct conn *conn = !a->err ? dest_own_conn(d, req->via) : NULL;
 	/* Only the WATCH follows, so no later SELECT is in flight. */
-	if (conn && conn->count <= 1 && a->kind != REPLY_ERROR) conn->database = req->via.database;
+	if (conn && conn->count <= 1 && a->kind != REPLY_ERROR)
+		conn->redis.database = req->via.database;
 	request_drop(d->core, req);
 	if (conn && a->kind == REPLY_ERROR) conn_retire(conn, CONN_OWED_US);
 	dest_unref(d);
@@ -249,13 +250,13 @@ bool guard_must_select(const struct guard *g, const struct dest *d)
 {
 	const struct conn *conn = dest_own_conn(d, g->via);
 	return pool_is_single(d->pool->spec) &&
-	       (conn ? conn->database : 0) != g->client->session.server_database;
+	       (conn ? conn->redis.database : 0) != g->client->session.server_database;
 }
 
 void guard_forget_database(const struct guard *g, const struct dest *d)
 {
 	struct conn *conn = dest_own_conn(d, g->via);
-	if (conn) conn->database = DATABASE_ANY;
+	if (conn) conn->redis.database = DATABASE_ANY;
 }
 
 static void select_on_own_lane(const struct guard *g, struct dest *d)

@@ -22,7 +22,7 @@
 #include "proxy/server/base/dest.h"
 
 /* A connection that is reserved for one client may send SELECT. Until the server has accepted that,
- * conn.database is DATABASE_ANY. */
+ * conn.redis.database is DATABASE_ANY. */
 enum { DATABASE_ANY = -1 };
 
 /* Gives the database a group, if it has none. The caller must open a connection in that group at

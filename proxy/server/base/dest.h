@@ -69,14 +69,14 @@ struct dest {
 	bool has_one_address;	 /* so every proxy uses `addr` */
 	uint32_t address_skip;	 /* for dial_next() */
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
-	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
 	struct {
-		bool writes, reads, moves;   /* their replies wait for a replica */
-		bool counts;		     /* progress_is_kept() */
-	} confirms;			     /* private: conn_confirm */
-	struct prover *prover;		     /* conn/proof.h; or NULL */
-	uint8_t copies;			     /* twinring:copies, as last read; 0: not known */
-	uint64_t lagged_us;		     /* when this worker last saw late confirmations */
+		bool writes, reads, moves; /* their replies wait for a replica */
+		bool counts;		   /* progress_is_kept() */
+		uint8_t copies;		   /* twinring:copies, as last read; 0: not known */
+		struct prover *prover;	   /* conn/proof.h; or NULL */
+		uint64_t lagged_us;	   /* when this worker last saw late confirmations */
+		uint64_t log_us; /* the log may tell of a refused check again from then on */
+	} confirms;
 	uint64_t doubted_us;		     /* when it last sent MAIN_DOUBT */
 	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
 	struct {

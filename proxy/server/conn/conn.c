@@ -41,7 +41,7 @@ static void conn_retry(struct conn *c)
 	conn_drop_server_id(c);
 	reply_resume_reset(&c->resume);
 	c->tag = 0;
-	c->label_due_us = c->deadline_us = 0;
+	c->redis.label_due_us = c->deadline_us = 0;
 	conn_set_state(c, CONN_RETRYING);
 	conn_mark_dirty(c);
 }
@@ -151,7 +151,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 	c->core = d->core;
 	conn_socket_init(c);
 	c->lane = lane;
-	c->database = database_of_lane(d, lane);
+	c->redis.database = database_of_lane(d, lane);
 	c->tail = &c->head;
 	c->inspects_requests = d->pool->has_local_cache || d->pool->slots;
 	c->handshake = handshake_new();

@@ -36,7 +36,7 @@ enum check_result {
 	CHECK_REFUSED, /* the server cannot confirm writes now */
 };
 
-struct check {
+struct conn_check {
 	/* The caller sets these three. If `counts` is set, the check has a count where the server
 	 * allows one. `has_writes` means that a reply which it covers needs that count. */
 	bool is_recheck, counts, has_writes;
@@ -48,7 +48,7 @@ struct check {
 	struct proof proof;
 };
 
-void check_send(struct conn *c, struct prover *p, struct check *check);
+void check_send(struct conn *c, struct prover *p, struct conn_check *check);
 /* Sends a *loose* count, for writes that need no confirmation. No reply waits for it. */
 void check_send_loose_count(struct conn *c);
 
@@ -58,12 +58,12 @@ void check_on_answer(struct frame *f, struct request *req, const struct answer *
 void check_on_loose_answer(struct frame *f, struct request *req, const struct answer *a);
 
 /* Handles the reply to the check's next command, whose id is `id`. */
-void check_on_reply(struct conn *c, struct prover *p, struct check *check, enum resp_id id,
+void check_on_reply(struct conn *c, struct prover *p, struct conn_check *check, enum resp_id id,
 		    struct slice reply);
 /* Returns true if the count must be sent again, in another way. */
 bool check_on_loose_reply(struct conn *c, enum resp_id id, struct slice reply);
 
 /* For a check that is answered. */
-enum check_result check_result(const struct check *check);
+enum check_result check_result(const struct conn_check *check);
 
 #endif

@@ -39,9 +39,9 @@ struct held_reply {
 };
 
 /* A check, and the replies that it covers. */
-struct batch {
-	struct check check;
-	TAILQ_ENTRY(batch) link;
+struct checked_batch {
+	struct conn_check check;
+	TAILQ_ENTRY(checked_batch) link;
 	uint64_t queued_at;  /* it covers no request that was queued before this position */
 	uint64_t first, end; /* the numbers of the held replies that it covers */
 	uint64_t answered_us;
@@ -59,9 +59,9 @@ struct conn_confirm {
 	struct held_reply *held;
 	uint64_t held_first, held_end, held_room;
 
-	TAILQ_HEAD(, batch) batches; /* oldest first */
-	struct batch *unanswered;    /* the oldest of those that are not answered */
-	uint64_t flushed_at;	     /* conn.queued_bytes at the last flush */
+	TAILQ_HEAD(, checked_batch) batches; /* oldest first */
+	struct checked_batch *unanswered;    /* the oldest of those that are not answered */
+	uint64_t flushed_at;		     /* conn.queued_bytes at the last flush */
 	bool awaits_recheck;
 
 	/* Since the last flush, these have been queued: a request that needs a check; such a write;
@@ -90,7 +90,7 @@ static void set_lagging(const struct conn *c, bool lags)
 {
 	uint32_t *count = c->dest->server->lag_count;
 	lags &= c->state == CONN_READY && dest_can_fail_over(c->dest) && count != NULL;
-	if (lags) c->dest->lagged_us = core_now(c->core);
+	if (lags) c->dest->confirms.lagged_us = core_now(c->core);
 	if (c->confirm->is_lagging == lags) return;
 	c->confirm->is_lagging = lags;
 	if (lags) __atomic_add_fetch(count, 1, __ATOMIC_RELAXED);
@@ -101,7 +101,7 @@ static void set_lagging(const struct conn *c, bool lags)
 static uint64_t held_for_us(const struct conn *c)
 {
 	const struct conn_confirm *state = c->confirm;
-	const struct batch *b = TAILQ_FIRST(&state->batches);
+	const struct checked_batch *b = TAILQ_FIRST(&state->batches);
 	while (b != state->unanswered && b->end <= state->held_first) b = TAILQ_NEXT(b, link);
 	return b != state->unanswered ? core_now(c->core) - b->answered_us : 0;
 }
@@ -194,7 +194,7 @@ void conn_confirm_configure(struct dest *d)
 	d->confirms.reads = is_replicated && spec->reads == READS_CONFIRMED;
 	d->confirms.moves = is_replicated && server_moves_wait_for_replica(spec, d->server->spec);
 	d->confirms.counts = progress_is_kept(d);
-	if (d->prover) prover_follow_pool(d->prover);
+	if (d->confirms.prover) prover_follow_pool(d->confirms.prover);
 }
 
 void conn_confirm_begin(struct conn *c, conn_deliver_fn *deliver)
@@ -217,7 +217,7 @@ void conn_confirm_free(struct conn_confirm *state)
 
 void conn_confirm_move(struct conn *from, struct conn *to)
 {
-	struct batch *b = NULL;
+	struct checked_batch *b = NULL;
 	set_lagging(from, false);
 	free(to->confirm);
 	to->confirm = from->confirm;
@@ -227,7 +227,7 @@ void conn_confirm_move(struct conn *from, struct conn *to)
 	TAILQ_FOREACH (b, &to->confirm->batches, link) b->check.proof.conn = to;
 }
 
-static void batch_free(struct conn_confirm *state, struct batch *b)
+static void batch_free(struct conn_confirm *state, struct checked_batch *b)
 {
 	proof_end(state->prover, &b->check.proof);
 	TAILQ_REMOVE(&state->batches, b, link);
@@ -237,7 +237,7 @@ static void batch_free(struct conn_confirm *state, struct batch *b)
 void conn_confirm_end(struct conn *c, enum err why)
 {
 	struct conn_confirm *state = c->confirm;
-	struct batch *b = NULL, *next = NULL;
+	struct checked_batch *b = NULL, *next = NULL;
 	const bool has_crashed = why == ERR_CLOSED && c->head && !is_overdue(c, c->head);
 	if (c->is_responsive && !has_crashed) note_missing_replica(c);
 	set_lagging(c, false);
@@ -305,9 +305,9 @@ void conn_confirm_on_queue(struct conn *c, const struct request *req)
 static void send_check(struct conn *c, bool is_recheck, bool counts)
 {
 	struct conn_confirm *state = c->confirm;
-	struct batch *b = xmalloc(sizeof(*b));
-	*b = (struct batch){ .check = { .is_recheck = is_recheck, .counts = counts },
-			     .queued_at = state->flushed_at };
+	struct checked_batch *b = xmalloc(sizeof(*b));
+	*b = (struct checked_batch){ .check = { .is_recheck = is_recheck, .counts = counts },
+				     .queued_at = state->flushed_at };
 	if (!state->prover) state->prover = prover_ref(c);
 	TAILQ_INSERT_TAIL(&state->batches, b, link);
 	if (!state->unanswered) state->unanswered = b;
@@ -379,7 +379,7 @@ static inline void deliver(struct conn *c, struct request **link, struct held_re
 }
 
 /* If `e` is ERR_NONE, the replies that `b` covers are confirmed. Otherwise they fail with `e`. */
-static void batch_decide(struct conn *c, const struct batch *b, enum err e)
+static void batch_decide(struct conn *c, const struct checked_batch *b, enum err e)
 {
 	struct conn_confirm *state = c->confirm;
 	const uint64_t first = MAX(b->first, state->held_first);
@@ -398,7 +398,7 @@ static void batch_decide(struct conn *c, const struct batch *b, enum err e)
 }
 
 /* `b` is answered. */
-static void batch_judge(struct conn *c, struct batch *b)
+static void batch_judge(struct conn *c, struct checked_batch *b)
 {
 	struct conn_confirm *state = c->confirm;
 	const enum check_result result = check_result(&b->check);
@@ -417,7 +417,7 @@ static void batch_judge(struct conn *c, struct batch *b)
 void conn_confirm_settle(struct conn *c)
 {
 	struct conn_confirm *state = c->confirm;
-	struct batch *b = NULL, *next = NULL;
+	struct checked_batch *b = NULL, *next = NULL;
 	for (b = TAILQ_FIRST(&state->batches); b != state->unanswered; b = TAILQ_NEXT(b, link))
 		if (!b->is_judged) batch_judge(c, b);
 	while (has_held(state) && held_at(state, state->held_first)->is_decided) {
@@ -441,7 +441,7 @@ void conn_confirm_settle(struct conn *c)
 /* --- the replies to a check ---------------------------------------------------------------- */
 
 /* The primary has answered a recheck, so it is up, but no replica has confirmed. */
-static void recheck_on_open(struct conn *c, const struct batch *b)
+static void recheck_on_open(struct conn *c, const struct checked_batch *b)
 {
 	const struct dest *d = c->dest;
 	if (held_for_us(c) >= RETRY_SILENCE_US) note_missing_replica(c);
@@ -452,7 +452,7 @@ static void recheck_on_open(struct conn *c, const struct batch *b)
 	review_lag(c);
 }
 
-static void batch_on_answered(struct conn *c, struct batch *b)
+static void batch_on_answered(struct conn *c, struct checked_batch *b)
 {
 	struct conn_confirm *state = c->confirm;
 	state->unanswered = TAILQ_NEXT(b, link);
@@ -554,7 +554,7 @@ static __attribute__((noinline)) void grow_held(struct conn_confirm *state)
 static inline void cover(struct conn *c, const struct request *req, bool needs_count)
 {
 	struct conn_confirm *state = c->confirm;
-	struct batch *b = state->unanswered;
+	struct checked_batch *b = state->unanswered;
 	if (b && (b->check.is_recheck || req->queued_at >= b->queued_at) &&
 	    (b->check.counts || !needs_count)) {
 		if (b->end == 0) b->first = state->held_end - 1;
@@ -587,7 +587,7 @@ static __attribute__((noinline)) void on_any_reply(struct conn *c, struct reques
 	struct conn_confirm *state = c->confirm;
 	struct held_reply h = { .bytes = bytes, .buf = buf, .reply = *reply };
 	if (req->bottom.reply == check_on_answer) {
-		struct batch *b = state->unanswered;
+		struct checked_batch *b = state->unanswered;
 		b->check.has_writes |=
 		    b->check.is_recheck && state->uncounted_end > state->held_first;
 		check_on_reply(c, state->prover, &b->check, req->info->id, bytes);

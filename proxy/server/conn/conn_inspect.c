@@ -21,8 +21,8 @@ static void conn_queue_asking(struct conn *c, const struct request *req)
  * `req`, all its bytes are kept in req->sent. */
 void conn_queue_inspected(struct conn *c, struct request *req)
 {
-	if (c->owes_login) conn_login_before(c, req);
-	if (c->label_due_us) conn_reread_label(c, req->deadline_us);
+	if (c->redis.owes_login) conn_login_before(c, req);
+	if (c->redis.label_due_us) conn_reread_label(c, req->deadline_us);
 	if (c->confirm) conn_confirm_on_queue(c, req);
 	if (req->asks) conn_queue_asking(c, req);
 	const bool may_repeat =
@@ -41,8 +41,8 @@ void conn_queue_inspected(struct conn *c, struct request *req)
 void conn_queue_kept(struct conn *c, struct request *req)
 {
 	c->has_direct = true;
-	if (c->owes_login || c->label_due_us || c->dest->pool->has_local_cache || req->sent_buf ||
-	    req->body.n > 0) {
+	if (c->redis.owes_login || c->redis.label_due_us || c->dest->pool->has_local_cache ||
+	    req->sent_buf || req->body.n > 0) {
 		conn_queue_inspected(c, req);
 		return;
 	}

@@ -14,7 +14,7 @@ void conn_login_on_update(struct dest *d, const struct server_pool *pool,
 	if (pool->spec->protocol != PROTOCOL_REDIS) return;
 	for (uint32_t i = 0; i < d->lane_count; i++) {
 		struct conn *c = d->lanes[i];
-		if (c != NULL) c->owes_login = c->inspects_requests = true;
+		if (c != NULL) c->redis.owes_login = c->inspects_requests = true;
 	}
 }
 
@@ -25,7 +25,7 @@ void conn_login_see_error(struct conn *c, struct slice error)
 	    credentials_of(d->pool->spec, d->server->spec).password == NULL)
 		return;
 	handshake_restore_login(&d->quirks.handshake);
-	c->owes_login = c->inspects_requests = true;
+	c->redis.owes_login = c->inspects_requests = true;
 }
 
 static void on_answer(struct frame *f, struct request *req, const struct answer *a)
@@ -45,7 +45,7 @@ void conn_login_before(struct conn *c, const struct request *req)
 	 * sequence that no other command may interrupt. So postpone AUTH until a client's request
 	 * is queued. */
 	if (req->view == NULL) return;
-	c->owes_login = false;
+	c->redis.owes_login = false;
 	if (c->is_site_link || (d->quirks.handshake.left_out & HANDSHAKE_AUTH)) return;
 	struct scratch head = { 0 };
 	const struct pool_spec login = pool_spec_for_server(d->pool->spec, d->server->spec);

@@ -13,7 +13,7 @@ struct request *conn_queue_own(struct conn *c, const struct op_info *info, struc
 			       struct slice head, uint64_t deadline_us)
 {
 	const struct dest *d = c->dest;
-	if (c->label_due_us) conn_reread_label(c, deadline_us);
+	if (c->redis.label_due_us) conn_reread_label(c, deadline_us);
 	struct request *req = request_new_own(c->core, info, bottom, head);
 	req->deadline_us = deadline_us;
 	req->via.dialect = conn_dialect(c);
@@ -24,7 +24,7 @@ struct request *conn_queue_own(struct conn *c, const struct op_info *info, struc
 
 bool conn_needs_script_for_own_keys(const struct conn *c)
 {
-	return c->database != 0;
+	return c->redis.database != 0;
 }
 
 static void on_label_reread(struct frame *f, struct request *req, const struct answer *a)
@@ -54,16 +54,17 @@ static void on_label_reread(struct frame *f, struct request *req, const struct a
 
 void conn_begin_rereading(struct conn *c)
 {
-	c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
+	c->redis.label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
 	c->inspects_requests = true;
 }
 
 void conn_reread_label(struct conn *c, uint64_t deadline_us)
 {
 	struct scratch head = { 0 };
-	if (core_now(c->core) < c->label_due_us) return;
-	c->label_due_us = core_now(c->core) +
-			  (dest_label(c->dest) ? LABEL_REREAD_MS : NO_LABEL_REREAD_MS) * 1000ull;
+	if (core_now(c->core) < c->redis.label_due_us) return;
+	c->redis.label_due_us =
+	    core_now(c->core) +
+	    (dest_label(c->dest) ? LABEL_REREAD_MS : NO_LABEL_REREAD_MS) * 1000ull;
 	const struct op_info *info = &resp_command_at(RESP_LABEL)->op;
 	if (conn_needs_script_for_own_keys(c))
 		resp_put_get_in_database(&head, SLICE(REDIS_LABEL_KEY), 0);

@@ -48,11 +48,9 @@ struct conn {
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
 	bool is_site_link;	/* it has been asked to forward: site_link.h */
 	bool inspects_requests; /* conn_inspect.h */
-	bool owes_login;	/* conn_login.h; it also sets `inspects_requests` */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
 	uint32_t lane;
-	int32_t database; /* that it has selected: database_lanes.h */
 
 	struct request *head, **tail;	   /* unanswered, oldest first                  */
 	struct request *cursor;		   /* the oldest that has not timed out         */
@@ -61,14 +59,18 @@ struct conn {
 	uint32_t unsent;		   /* of these, not wholly handed to the kernel */
 	uint64_t queued_bytes, sent_bytes; /* of requests, since it was opened */
 	uint64_t read_us;		   /* when the last bytes of a reply came */
-	uint64_t deadline_us;  /* until READY: stop waiting then; QUARANTINE: close then */
-	uint64_t label_due_us; /* conn_reread_label() from then on; 0: never */
+	uint64_t deadline_us; /* until READY: stop waiting then; QUARANTINE: close then */
 	struct outq out;
 	struct buf *in; /* an incomplete reply */
 	struct reply_resume resume;
 	struct dial dial;
-	struct redis_identity identity; /* of a server with replicas; zeros: not known */
 	struct garbage garbage;
+	struct {
+		struct redis_identity identity; /* of a server with replicas; zeros: not known */
+		uint64_t label_due_us;		/* conn_reread_label() from then on; 0: never */
+		int32_t database;		/* that it has selected: database_lanes.h */
+		bool owes_login;		/* conn_login.h; it also sets `inspects_requests` */
+	} redis;
 
 	/* Only their modules know these types. */
 	struct handshake *handshake;

@@ -279,7 +279,7 @@ static enum err conn_redis_answer(struct conn *c, struct slice bytes, const stru
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);
 	case CONN_ASKS_NODE: return conn_role_answer_node(c->dest, bytes);
 	case CONN_ASKS_ROLE:
-		c->identity = redis_identity_of(bytes);
+		c->redis.identity = redis_identity_of(bytes);
 		return conn_role_answer(c->dest, bytes);
 	case CONN_ASKS_NOTHING:
 	case CONN_ASKS_VERSION:
@@ -337,8 +337,8 @@ static void conn_greet(struct conn *c)
 				       &c->dest->quirks.handshake, core->client_name,
 				       conn_dialect(c), &h->step, &core->aside);
 	if (!h->info) h->info = conn_ask(c, &core->aside);
-	h->is_selecting = !h->info && c->database > 0;
-	if (h->is_selecting) h->info = resp_put_select(&core->aside, (uint32_t)c->database);
+	h->is_selecting = !h->info && c->redis.database > 0;
+	if (h->is_selecting) h->info = resp_put_select(&core->aside, (uint32_t)c->redis.database);
 	if (!h->info) {
 		conn_begin_carrying(c);
 		return;

@@ -48,8 +48,8 @@ struct prover {
 void proof_log_refusal(struct dest *d, const char *command, struct slice reply)
 {
 	reply = slice_trim_newline(reply);
-	if (core_now(d->core) < d->confirm_log_us) return;
-	d->confirm_log_us = core_now(d->core) + REFUSAL_US;
+	if (core_now(d->core) < d->confirms.log_us) return;
+	d->confirms.log_us = core_now(d->core) + REFUSAL_US;
 	log_warn("pool %s: server %s cannot confirm writes: it answers %s with %.*s",
 		 d->pool->spec->name, d->server->spec->ring_name, command,
 		 (int)MIN(reply.n, REFUSAL_SHOWN_BYTES), reply.p);
@@ -72,7 +72,8 @@ static void proof_decide(struct prover *p, struct proof *proof, enum proof_state
 
 static bool link_may_prove(const struct instance_link *l, const struct conn *c)
 {
-	return l->process != 0 && c->identity.process != 0 && l->process != c->identity.process;
+	return l->process != 0 && c->redis.identity.process != 0 &&
+	       l->process != c->redis.identity.process;
 }
 
 static void on_message(struct instance_link *l, struct slice text)
@@ -190,7 +191,7 @@ static void side_on_info(void *ctx, const struct server_answer *a)
 		if (!was_in_wait || p->result == PROOF_OPEN) continue;
 		if (p->result == PROOF_REFUSED) {
 			proof_decide(p, proof, PROOF_REFUSED);
-		} else if (redis_identity_has_lasted(&proof->conn->identity, &now)) {
+		} else if (redis_identity_has_lasted(&proof->conn->redis.identity, &now)) {
 			proof_on_wait(p, proof);
 		} else if (a->why == NULL) {
 			proof_decide(p, proof, PROOF_REFUSED);
@@ -231,7 +232,7 @@ static void side_wait(struct prover *p)
 	if (p->is_waiting || p->side.process == 0) return;
 	TAILQ_FOREACH (proof, &p->proofs, link) {
 		proof->is_in_wait =
-		    proof->is_answered && proof->conn->identity.process == p->side.process;
+		    proof->is_answered && proof->conn->redis.identity.process == p->side.process;
 		p->is_waiting |= proof->is_in_wait && (p->is_late || !proof->is_published);
 	}
 	if (!p->is_waiting) return;
@@ -309,21 +310,22 @@ void proof_begin(struct prover *p, struct proof *proof, struct conn *c)
 
 struct prover *prover_ref(const struct conn *c)
 {
-	struct prover *p = c->dest->prover;
+	struct prover *p = c->dest->confirms.prover;
 	if (p == NULL) {
 		uint64_t id = 0;
 		random_bytes(&id, sizeof(id));
-		p = c->dest->prover = xcalloc(1, sizeof(*p));
+		p = c->dest->confirms.prover = xcalloc(1, sizeof(*p));
 		p->dest = c->dest;
 		p->side = (struct instance_link){ .owner = p,
 						  .on_ready = side_on_ready,
 						  .on_failure = side_on_failure };
 		snprintf(p->channel, sizeof(p->channel), REDIS_CONFIRM_PREFIX "%016" PRIx64, id);
 		/* Redis would match each PUBLISH against all patterns of the application. */
-		p->subscribe = c->identity.lacks_shard_channels ? "SUBSCRIBE" : "SSUBSCRIBE";
+		p->subscribe = c->redis.identity.lacks_shard_channels ? "SUBSCRIBE" : "SSUBSCRIBE";
 		resp_put_head(&p->publish, '*', 3);
-		resp_put_bulk(&p->publish, c->identity.lacks_shard_channels ? SLICE("PUBLISH")
-									    : SLICE("SPUBLISH"));
+		resp_put_bulk(&p->publish, c->redis.identity.lacks_shard_channels
+					       ? SLICE("PUBLISH")
+					       : SLICE("SPUBLISH"));
 		resp_put_bulk(&p->publish, slice_of(p->channel));
 		io_timer_init(&p->side_end, &c->core->loop, side_on_end, p);
 		TAILQ_INIT(&p->proofs);
@@ -336,7 +338,7 @@ struct prover *prover_ref(const struct conn *c)
 void prover_unref(struct prover *p)
 {
 	if (--p->refs > 0) return;
-	p->dest->prover = NULL;
+	p->dest->confirms.prover = NULL;
 	io_timer_stop(&p->side_end);
 	instance_link_close(&p->side);
 	prover_close_replicas(p);
