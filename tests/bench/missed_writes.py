@@ -11,13 +11,17 @@ from collections.abc import Iterator
 from multiprocessing.sharedctypes import RawValue
 from pathlib import Path
 
-from confirmed_cpu import cpu_us
 from procs import rss_kib
 from queues_clients import encode
 from resharding_systems import Server, wait_until
 from sizes import BATCH, Proxy, processes
 
 KEY_BYTES = 20
+
+
+def cpu_us(pids: list[int]) -> float:
+    files = [f for pid in pids for f in Path(f"/proc/{pid}/task").glob("*/schedstat")]
+    return sum(int(f.read_text().split()[0]) for f in files) / 1000
 
 
 def batches(tag: bytes, count: int) -> Iterator[list[bytes]]:

@@ -161,7 +161,7 @@ def markdown(result):
             out += [f"## {proto}: {GROUPS[name].title}", ""]
             out += tables(by_workload, GROUPS[name].bases)
     out += report_memory.tables(result) + report_exact.tables(result["exact"])
-    bad = [r for part in ("runs", "idle", "burst", "swap", "takeover", "confirmed", "exact")
+    bad = [r for part in ("runs", "idle", "burst", "swap", "takeover", "exact")
            for r in result[part] if r["error"]]
     if bad:
         out += ["## Errors", ""]

@@ -55,18 +55,6 @@ def takeover(rows):
     return out + [""]
 
 
-def confirmed(rows):
-    out = ["| primaries | write_copies | WAITs per write | requests/s | p50 us | p99 us |",
-           "|---|---|---|---|---|---|"]
-    for case in sorted({(r["primaries"], r["copies"]) for r in rows}):
-        runs = [r for r in rows if (r["primaries"], r["copies"]) == case]
-        waits, *others = (median(r[f] for r in runs)
-                          for f in ("waits_per_write", "req_s", "p50_us", "p99_us"))
-        out.append(f"| {case[0]} | {case[1]} | {waits:.3f} | "
-                   + " | ".join(f"{figure:.0f}" for figure in others) + " |")
-    return out + [""]
-
-
 def neighbours(rows):
     out = ["| proxy | beside it | runs | with wrong or no replies | p50 us | p99 us | / alone "
            "| / the abuser elsewhere |", "|---|---|---|---|---|---|---|---|"]
@@ -83,7 +71,6 @@ def neighbours(rows):
 PARTS = [("idle", "idle connections", idle), ("burst", "memory after large values", burst),
          ("swap", "a ring of 1,000 servers changed under load (medians)", swap),
          ("takeover", "500 clients, while new processes take over", takeover),
-         ("confirmed", "50 writers, and a replica for each primary (medians)", confirmed),
          ("neighbours", "one client beside others that misbehave (medians)", neighbours)]
 
 

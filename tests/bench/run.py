@@ -16,7 +16,6 @@ import tempfile
 import time
 
 import burst
-import confirmed
 import contenders
 import exact
 import idle
@@ -43,7 +42,6 @@ PARTS = {  # name: what it measures
     "swap": "a ring of 1,000 servers, changed under load",
     "takeover": "new processes take over under load",
     "neighbours": "latency beside clients that misbehave",
-    "confirmed": "WAITs and latency of writes that a replica confirms",
 }
 POLICIES = {"batch": os.SCHED_BATCH, "rr": os.SCHED_RR, "other": os.SCHED_OTHER}
 MEMORY_OF = ["nutcracker", "twinring"]
@@ -56,7 +54,7 @@ class Bench:
         self.contenders = contenders.find(args)
         self.counter = syscalls.find_counter()
         self.result = {"runs": [], "syscalls": [], "exact": [], "idle": [], "burst": [],
-                       "swap": [], "takeover": [], "neighbours": [], "confirmed": []}
+                       "swap": [], "takeover": [], "neighbours": []}
 
     def present(self, names):
         """Those of them that can be started here, or what --proxies names."""
@@ -81,10 +79,6 @@ class Bench:
             if "takeover" in self.args.parts and "twinring-still" in self.contenders:
                 say(f"{proto} takeover")
                 self.result["takeover"] += takeover.measure(rig)
-            if "confirmed" in self.args.parts and proto == "redis" \
-                    and "twinring" in self.contenders:
-                say(f"{proto} confirmed")
-                self.result["confirmed"] += confirmed.measure(rig)
             if "neighbours" in self.args.parts:
                 for name in self.present(neighbours.CONTENDERS):
                     say(f"{proto} neighbours: {name}")

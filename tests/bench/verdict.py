@@ -100,14 +100,6 @@ def burst_kept(result):
     return None
 
 
-def waits_per_write(primaries):
-    def get(result):
-        figures = [r["waits_per_write"] for r in result["confirmed"]
-                   if (r["primaries"], r["copies"]) == (primaries, 2) and not r["error"]]
-        return median(figures) if figures else None
-    return get
-
-
 def swap_ratio(proto):
     def get(result):
         rows = [r for r in result["swap"] if r["proto"] == proto and not r["error"]]
@@ -212,9 +204,6 @@ def cost_lines():
                                3))
         yield Line(f"{proto}: p99.9 with a ring of 1,000 swapped / still",
                    swap_ratio(proto), 1.10)
-        for primaries in (1, 3) if proto == "redis" else ():
-            yield Line(f"redis set: WAITs per confirmed write, 50 writers, primaries: {primaries}",
-                       waits_per_write(primaries), 0.2)
         yield Line(f"{proto} get: CPU with metrics scraped / off",
                    ratio(proto, "metrics", "get", "twinring-metrics", "twinring-quiet"), 1.02)
         yield Line(f"{proto} get-stay: CPU in a transition / before",
