@@ -109,7 +109,7 @@ static bool has_stand_in(const struct listed *l, uint32_t i)
 {
 	const struct detected *replica = &l->found[i];
 	for (uint32_t k = 0; k < l->pool->server_count; k++)
-		if (l->found[k].info.n > 0 && (k < i || role_of(&l->found[k]) != ROLE_REPLICA) &&
+		if ((k < i || role_of(&l->found[k]) != ROLE_REPLICA) && l->found[k].info.n > 0 &&
 		    slice_eq(field_of(&l->found[k], "master_replid"),
 			     field_of(replica, "master_replid")))
 			return true;

@@ -13,15 +13,10 @@ from pathlib import Path
 
 from procs import rss_kib
 from queues_clients import encode
-from resharding_systems import Server, wait_until
+from resharding_systems import Server, cpu_seconds, wait_until
 from sizes import BATCH, Proxy, processes
 
 KEY_BYTES = 20
-
-
-def cpu_us(pids: list[int]) -> float:
-    files = [f for pid in pids for f in Path(f"/proc/{pid}/task").glob("*/schedstat")]
-    return sum(int(f.read_text().split()[0]) for f in files) / 1000
 
 
 def batches(tag: bytes, count: int) -> Iterator[list[bytes]]:
@@ -31,10 +26,10 @@ def batches(tag: bytes, count: int) -> Iterator[list[bytes]]:
 
 def write_all(proxy: Proxy, tag: bytes, count: int) -> float:
     """Returns the proxy's CPU time per write, in microseconds."""
-    before = cpu_us([proxy.pid])
+    before = cpu_seconds(proxy.pid)
     for keys in batches(tag, count):
         proxy.write(keys)
-    return (cpu_us([proxy.pid]) - before) / count
+    return (cpu_seconds(proxy.pid) - before) * 1e6 / count
 
 
 def tag_of(proxy: Proxy, server: Server, name: bytes) -> bytes:

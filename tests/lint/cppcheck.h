@@ -2,6 +2,8 @@
  * beyond cppcheck. Only what they look like matters, not what they do. */
 /* clang-format off */
 #define LIST_HEAD(name, type) struct name { struct type *lh_first; }
+#define SLIST_HEAD(name, type) struct name { struct type *slh_first; }
+#define SLIST_ENTRY(type) struct { struct type *sle_next; }
 #define LIST_ENTRY(type) struct { struct type *le_next, **le_prev; }
 #define LIST_FOREACH(var, head, field) \
 	for ((var) = (head)->lh_first; (var); (var) = (var)->field.le_next)
