@@ -392,6 +392,8 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 			leaf = at;
 		}
 		uint32_t part = exec_find_part(x, leaf);
+		if (cmd.info->id == RESP_SELECT)
+			guard_forget_database(x->guard, x->guard->servers[0].dest);
 		x->parts[part].commands++;
 		x->parts[part].is_late |= late_parts_announces(cmd.info);
 		all_put_command(entry->pool, cmd.info, cmd.head, &x->parts[part].text);

@@ -203,6 +203,16 @@ def test_a_transaction_leaves_the_shared_connection_in_its_database(site):
     assert set(contents(site.server)) == {(1, b"k"), (2, b"k")}
 
 
+@pytest.mark.parametrize("database", [0, 1])
+def test_select_in_a_watched_transaction_does_not_move_the_next_client(site, database):
+    a, b = site.client(database), site.client(database)
+    for c, commands in (a, [("SELECT", 2), ("SET", "a", 1)]), (b, [("SET", "b", 1)]):
+        for command_ in [("WATCH", "k"), ("MULTI",), *commands]:
+            c.resp(*command_)
+        assert c.resp("EXEC") == b"*%d\r\n" % len(commands) + OK * len(commands)
+    assert set(contents(site.server)) == {(2, b"a"), (database, b"b")}
+
+
 def test_a_database_that_the_server_refuses_harms_nobody(site):
     c, other = site.client(1), site.client(2)
     assert c.resp_all([("SELECT", n) for n in range(16, 216)]) == [OUT_OF_RANGE] * 200
