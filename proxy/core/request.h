@@ -186,6 +186,7 @@ struct request {
 	bool holds_departure : 1;   /* it has a reference to its client's record: departures.h */
 	bool is_retry : 1;	    /* proxy/retry has made it, so no retry queue takes it */
 	bool is_write_check : 1;    /* it always needs a check and a count: retry/write_check.h */
+	bool met_close : 1;	    /* it was sent, and then its server closed the connection */
 	bool met_silence : 1;	    /* it has failed after its server had fallen silent */
 	bool skips_gutter : 1;	    /* it is for copies, or does a kept delete */
 	bool stands_for_client : 1; /* a flow has sent it, and it is the client's command */

@@ -453,16 +453,17 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	/* The client has closed its connection. But that may be only a half-close, after which the
 	 * client still reads replies. So the proxy has to guess whether the client has timed out:
 	 * - If an outage has delayed the request, assume a timeout, and drop the request.
-	 * - If the client left at once, keep its writes, as a stalled Redis would. Not its pops.
+	 * - If the client left at once, and no server has refused the write, keep it, as a stalled
+	 *   Redis would. Pops are an exception.
 	 * - If a slow replica has delayed a write, assume a timeout too, and drop the write.
 	 * - Keep any other read.
 	 * - Drop any other write only if departure_has_given_up() is true. That function guesses
 	 *   from how long the client has waited. */
-	if (!err_is_outage(e->err) && departure_was_at_once(core, req->lane) &&
-	    !outcome_has_pop(req))
+	if (e->err == ERR_NONE && departure_was_at_once(core, req->lane) && !outcome_has_pop(req))
 		return false;
-	if (!err_is_outage(e->err) && !(e->writes && e->queue->has_stalled))
-		return e->writes && departure_has_given_up(core, req->lane);
+	if (!err_is_outage(e->err) &&
+	    !(e->writes && (e->queue->has_stalled || departure_has_given_up(core, req->lane))))
+		return false;
 	departure_give_up(core, req->lane);
 	return true;
 }
@@ -550,6 +551,15 @@ static bool may_run_long(const struct op_info *info)
 	       resp_command_of(info)->rule == RULE_SCRIPT;
 }
 
+/* A slow read can silence a server. A read of many values can exhaust its memory, which ends a pool
+ * that has only this server. */
+static bool is_likely_cause(const struct dest *d, const struct request *try)
+{
+	if (try->met_silence && may_run_long(try->info)) return true;
+	return try->met_close && pool_is_single(d->pool->spec) &&
+	       (try->info->shape & REPLY_T_MANY) != 0;
+}
+
 static void late_write_on_end(struct frame *f, struct request *try, const struct answer *a)
 {
 	(void)a;
@@ -586,11 +596,12 @@ static void try_on_answer(struct frame *f, struct request *try, const struct ans
 	}
 	/* A try that has timed out is still queued at its server, so do not send another. */
 	e->is_over |= (try->flags & REQ_EXPIRED) != 0;
-	/* The server fell silent during this read. The read itself may be the cause, and would then
-	 * stall the next primary too. So retry the read at most once, and not at all if the command
-	 * is known to be slow. */
-	if (try->met_silence) e->is_over |= e->has_met_silence || may_run_long(try->info);
-	e->has_met_silence |= try->met_silence;
+	/* The server fell silent or hung up during this read. The read itself may be the cause, and
+	 * would then stall or crash the next primary too. So retry the read at most once. */
+	if (try->met_silence || try->met_close) {
+		e->is_over |= e->has_met_failure || is_likely_cause(q->dest, try);
+		e->has_met_failure = true;
+	}
 	if (q->counts[RETRY_SENT] == 0) queue_mark_due(q);
 	struct pending_write *late = entry_claim_late(e, try);
 	q->policy->judge(e, try, a);

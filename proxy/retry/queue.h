@@ -54,7 +54,7 @@ struct retry_entry {
 	struct pending_write *pending;
 	bool writes;  /* the request may change something */
 	bool is_over; /* the request must not be sent again */
-	bool is_counted, has_met_silence;
+	bool is_counted, has_met_failure;
 	/* The policy sets the next two members. */
 	bool asks; /* the next try is preceded by ASKING */
 	/* True for a multi-key request or a transaction in a Cluster. While the slot is migrating,

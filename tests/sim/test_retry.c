@@ -239,6 +239,24 @@ START_TEST(other_clients_read_while_a_write_waits)
 }
 END_TEST
 
+/* As when the reply exceeds the server's memory or its `client-output-buffer-limit`. */
+START_TEST(a_read_that_has_ended_two_connections_fails)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	sim_send(c, "LRANGE l 0 -1\r\n");
+	kill_primary();
+	promote();
+	pass_ms(20);
+	struct sock *second = sim_server(1);
+	ck_assert_ptr_nonnull(memmem(second->out, second->out_n, "LRANGE", 6));
+	end_stream(second);
+	pass_ms(1100);
+	answered(1, "");
+	sim_take_line(c, "-TRYAGAIN");
+	stop();
+}
+END_TEST
+
 START_TEST(a_lost_connection_repeats_only_reads_that_no_write_follows)
 {
 	struct sock *c = start(NO_TIMEOUT);
@@ -977,6 +995,7 @@ int main(void)
 	tcase_add_loop_test(t, a_read_that_may_run_long_does_not_follow_a_silent_primary, 0,
 			    sizeof(silent_reads) / sizeof(silent_reads[0]));
 	tcase_add_test(t, a_read_that_has_silenced_two_primaries_fails);
+	tcase_add_test(t, a_read_that_has_ended_two_connections_fails);
 	tcase_add_loop_test(t, no_request_waits_for_a_server_that_is_lost, 0, 2);
 	tcase_add_test(t, a_client_that_only_shuts_its_side_gets_all_answers);
 	tcase_add_loop_test(t, a_client_that_sends_and_closes_has_its_write_run_after_a_stall, 0,

@@ -40,6 +40,7 @@ void conn_fail(const struct conn *c, struct request *req, enum err e)
 {
 	const char *server = c->dest->server->spec->ring_name;
 	const bool was_sent = req->queued_at < c->sent_bytes;
+	req->met_close = was_sent && e == ERR_CLOSED;
 	req->met_silence = was_sent && !c->is_responsive;
 	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));

@@ -47,7 +47,8 @@ def test_a_blocking_pop_gets_no_nil_while_there_is_no_primary(world, plane, pop,
     assert c.send(command(*pop)).silent(0.6)
     fleet.agents[0].resume()
     assert c.to_eof() == b"" if on_error == "close" else c.resp_raw().startswith(b"-UNCONFIRMED")
-    assert other.resp("LLEN", "q") == b":1\r\n"  # so its thread has found the primary too
+    # The element goes back after the error. An answer also shows that this thread has a primary.
+    wait_for(lambda: other.resp("LLEN", "q") == b":1\r\n", patience(10), "the element")
     assert decode(other.resp("BLPOP", "q", 0)) == [b"q", b"job"]
 
 
@@ -198,3 +199,14 @@ def test_a_blocked_client_keeps_waiting_during_a_slow_script(world, plane):
         assert b"killed" in slow.resp_raw()
     assert primary.call("XADD", "s", "1-1", "a", "b") == b"$3\r\n1-1\r\n"
     assert b"1-1" in c.resp_raw()
+
+
+@pytest.mark.parametrize("read, runs", [(("MGET", "big", "big"), 1), (("GET", "big"), 2)],
+                         ids=["MGET", "GET"])
+def test_a_read_that_ends_its_connection_is_not_repeated_without_end(world, plane, read, runs):
+    fleet, c = start(world, plane, on_error="close")
+    primary = fleet.primary()
+    assert c.resp("SET", "big", "x" * 4_000_000) == b"+OK\r\n"
+    primary.call("CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0")
+    assert c.send(command(*read)).to_eof() == b""
+    assert primary.log().count("overcoming of output buffer limits") == runs
