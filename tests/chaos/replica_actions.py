@@ -303,7 +303,8 @@ class ReplicaFaults(Faults):
             host, network = self.host(), self.system.network
             self.say(f"{host.id}: reaches no replica of {primary.address}, {seconds + 5} s")
             rules = [rule for copy in self.system.box_at(primary.address).copies
-                     if copy is not primary for rule in network.hide(host.number, copy.ip, copy.port)]
+                     if copy is not primary
+                     for rule in network.hide(host.number, copy.ip, copy.port)]
             yield seconds + 5
             if self.random.randrange(2):
                 yield from self._any_fault()(primary, 1)

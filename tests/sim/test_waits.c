@@ -65,6 +65,7 @@ static void answer_for_list(struct sock *s, struct slice name, struct list *l, s
 		else sim_feed(s, ":%u\r\n", length);
 	} else if (resp_is(name, "lpush")) {
 		l->first--;
+		ck_assert_ptr_nonnull(value.p);
 		ck_assert(model.takes_any_order || strtoul(value.p, NULL, 10) == l->first);
 		sim_feed(s, ":%u\r\n", length + 1);
 		report_change(l);

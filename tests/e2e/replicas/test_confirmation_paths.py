@@ -54,11 +54,13 @@ def test_the_commands_of_a_write_and_of_a_watch(world, plane, database):
     check = ["EVAL", "SELECT", "INCRBY", "SPUBLISH"] if database else ["INCR", "SPUBLISH"]
 
     def watch():
-        assert c.resp_all([("WATCH", "k"), ("MULTI",), ("SET", "k", 2), ("EXEC",)])[-1] == b"*1\r\n" + OK
+        replies = c.resp_all([("WATCH", "k"), ("MULTI",), ("SET", "k", 2), ("EXEC",)])
+        assert replies[-1] == b"*1\r\n" + OK
     # On a busy machine a message may be late, which adds a recheck.
     for action, own in ((lambda: c.resp("SET", "k", 1), ["SET"]),
                         (watch, ["WATCH", "MULTI", "SET", "EXEC"])):
-        wait_for(lambda action=action, own=own: monitored(fleet.primary(), c, action) == own + check,
+        wait_for(lambda action=action, own=own:
+                 monitored(fleet.primary(), c, action) == own + check,
                  patience(10), f"{own} and {check} alone")
 
 
@@ -94,7 +96,8 @@ def test_a_user_without_the_channel_takes_the_slow_path(world, plane):
 
 @pytest.mark.slow
 def test_a_host_that_reaches_no_replica_takes_the_slow_path(own_network, world):
-    fleet = Fleet(world, Plane(world, world.add(Ensemble(world.dir, "zk")).launch())).start().write()
+    plane = Plane(world, world.add(Ensemble(world.dir, "zk")).launch())
+    fleet = Fleet(world, plane).start().write()
     [replica] = fleet.replicas()
     rule = ["INPUT", "-p", "tcp", "--dport", str(replica.port), "-m", "string", "--algo", "bm",
             "--string", "HELLO", "-j", "REJECT", "--reject-with", "tcp-reset"]
