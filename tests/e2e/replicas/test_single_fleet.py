@@ -408,12 +408,13 @@ def test_with_sentinel_the_rules_follow_its_primary(world, plane):
 # --- older programs ------------------------------------------------------------------------------
 
 @pytest.mark.slow
-def test_a_pool_that_recover_lets_in_gets_a_warning(world, plane):
+def test_recover_lets_no_other_pool_in(world, plane):
     fleet = single_fleet(world, plane, 1)
     plane.set_spec(storage([named("s0", world.redis(1)[0])], redis_db=3), "q")
     plane.wait_status("ok", "q", seconds=30)
     plane.set_spec(storage([fleet.entry("s0")], redis_db=3), "q")
     plane.wait_status("rejected", "q", seconds=30)
     fleet.operate("recover")
-    wait_for(lambda: any("used by pool q, too: the clients of this pool can read and flush" in text
-                         for text in plane.status()["warnings"]), 30, "the warning")
+    wait_for(lambda: plane.state()["epoch"] > 1, 30, "the recovery")
+    assert "a server of its own" in plane.wait_status("rejected", "q")["rejected"]["why"]
+    assert plane.state("q")["epoch"] == 1
