@@ -217,7 +217,8 @@ static void options_usage(const struct options *o, FILE *f)
 	}
 	fputs("\nOptions:\n", f);
 	for (int i = 0; i < count; i++) {
-		static const char *const values[] = { "", "=N", "=N", "=S", "=S" };
+		static const char *const values[] = { "", "=N", "=N", "=S", "=S", "=S" };
+		static_assert(sizeof(values) / sizeof(values[0]) == LIST + 1);
 		char name[64];
 		if (!options_has(o, &rows[i])) continue;
 		const char *value =
@@ -325,8 +326,9 @@ static bool options_set(struct options *o, const struct proxy_option *row, const
 
 static bool options_bad(const struct options *o, int c, char **argv, FILE *messages)
 {
-	static const char *const wants[] = { "nothing", "a number", "a number", "a string",
-					     "a file name" };
+	static const char *const wants[] = { "nothing",	 "a number",	"a number",
+					     "a string", "a file name", "a list" };
+	static_assert(sizeof(wants) / sizeof(wants[0]) == LIST + 1);
 	const char *program = options_program(o);
 	int count;
 	const struct proxy_option *rows = options_rows(o, &count);
