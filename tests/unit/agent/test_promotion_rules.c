@@ -415,7 +415,7 @@ START_TEST(test_only_a_copy_of_this_server_may_join_with_keys)
 	ck_assert(admission_may_join(&c, a, b, why));
 	SET(b->view.label.cluster, "another");
 	ck_assert(!admission_may_join(&c, a, b, why));
-	b->view.has_label = b->view.has_copies = false;
+	b->view.has_label = b->view.has_copies = b->view.has_progress_key = false;
 	ck_assert(!admission_may_join(&c, a, b, why));
 	b->view.key_count = 0;
 	ck_assert(admission_may_join(&c, a, b, why));
