@@ -551,8 +551,9 @@ static bool may_run_long(const struct op_info *info)
 	       resp_command_of(info)->rule == RULE_SCRIPT;
 }
 
-/* A slow read can silence a server. A read of many values can exhaust its memory, which ends a pool
- * that has only this server. */
+/* True if `try` may well have caused its server's failure. A slow command can stall a server. A
+ * reply with many values can exhaust its memory, and in a `single` pool a second crash would affect
+ * all keys. */
 static bool is_likely_cause(const struct dest *d, const struct request *try)
 {
 	if (try->met_silence && may_run_long(try->info)) return true;

@@ -607,7 +607,7 @@ static __attribute__((noinline)) void on_any_reply(struct conn *c, struct reques
 	deliver(c, c->last_held ? &c->last_held->dest_next : &c->head, &h);
 }
 
-/* The usual reply to a write, +OK, needs no judgement and no copy. */
+/* The usual reply to a write, +OK, needs neither judge() nor a copy. */
 void conn_confirm_on_reply(struct conn *c, struct request *req, struct slice bytes, struct buf *buf,
 			   const struct reply *reply)
 {
